@@ -26,7 +26,7 @@ pub const fn push_pull_scale(n: u32) -> u64 {
 }
 
 /// The limits of a suspicion's time-out, fixed when it starts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SuspicionLimits {
     /// Time-out after all expected confirmations.
     pub min: Nanos,

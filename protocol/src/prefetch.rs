@@ -28,6 +28,14 @@ pub fn prefetch_end<T>(items: &[T], index: usize, lines: usize) {
     }
 }
 
+/// Prefetches all items.
+#[inline]
+pub fn prefetch_all<T>(items: &[T]) {
+    for offset in (0..size_of_val(items)).step_by(CACHE_LINE) {
+        hint(items.as_ptr().cast::<i8>().wrapping_add(offset));
+    }
+}
+
 /// Asks for huge pages for the memory of a large vector with random accesses, best before it is
 /// filled. Does nothing where the operating system has none.
 pub fn advise_huge_pages<T>(list: &Vec<T>) {

@@ -1,5 +1,7 @@
-//! A hash table for small records with a number as their key: open addressing with linear probing.
-//! A lookup usually touches one cache line, which can be prefetched.
+//! A table of small records with a number as their key. Once it holds a good part of all numbers up
+//! to its greatest, the key is the index of the record. Until then it is a hash table, by open
+//! addressing with linear probing. A lookup usually touches one cache line, which can be
+//! prefetched.
 
 use crate::prefetch::prefetch;
 
@@ -7,21 +9,25 @@ use crate::prefetch::prefetch;
 pub(crate) trait TableRecord: Copy {
     /// Marks a vacant slot; its key is `u32::MAX`, which no record has.
     const VACANT: Self;
+    /// A table is indexed by key if that takes at most so many slots for each record.
+    const MAX_SLOTS_PER_RECORD: usize = 4;
 
     /// The record's key.
     fn key(&self) -> u32;
 }
 
-/// The hash table. At least a quarter of its slots is vacant.
+/// The table.
 #[derive(Clone, Debug)]
 pub(crate) struct Table<R> {
     slots: Vec<R>,
     len: u32,
+    /// Each record is at the index of its key. Else at least a quarter of the slots is vacant.
+    is_direct: bool,
 }
 
 impl<R> Default for Table<R> {
     fn default() -> Self {
-        Self { slots: Vec::new(), len: 0 }
+        Self { slots: Vec::new(), len: 0, is_direct: false }
     }
 }
 
@@ -35,6 +41,9 @@ impl<R: TableRecord> Table<R> {
     /// The slot where the search for a key begins.
     #[inline]
     fn home(&self, key: u32) -> usize {
+        if self.is_direct {
+            return key as usize;
+        }
         let spread = u64::from(key.wrapping_mul(0x9e37_79b9));
         ((spread * self.slots.len() as u64) >> u32::BITS) as usize
     }
@@ -50,11 +59,11 @@ impl<R: TableRecord> Table<R> {
     fn find(&self, key: u32) -> Result<usize, usize> {
         let mut slot = self.home(key);
         while let Some(record) = self.slots.get(slot) {
-            if record.key() == key {
-                return Ok(slot);
-            }
             if record.key() == u32::MAX {
                 break;
+            }
+            if record.key() == key {
+                return Ok(slot);
             }
             slot = self.after(slot);
         }
@@ -84,37 +93,54 @@ impl<R: TableRecord> Table<R> {
         self.slots.iter().filter(|record| record.key() != u32::MAX)
     }
 
-    /// Adds a record; it replaces the one with the same key.
+    /// Adds a record. Returns the one with the same key, which it replaces.
     #[inline]
-    pub fn insert(&mut self, record: R) {
+    pub fn insert(&mut self, record: R) -> Option<R> {
+        let has_room = |slot| {
+            let is_sparse = 4 * (self.len as usize + 1) <= 3 * self.slots.len();
+            if self.is_direct { slot < self.slots.len() } else { is_sparse }
+        };
         match self.find(record.key()) {
-            Ok(slot) => self.slots[slot] = record,
-            Err(slot) if 4 * (self.len as usize + 1) <= 3 * self.slots.len() => {
+            Ok(slot) => return Some(std::mem::replace(&mut self.slots[slot], record)),
+            Err(slot) if has_room(slot) => {
                 self.slots[slot] = record;
                 self.len += 1;
             }
-            Err(_) => {
-                self.resize(self.slots.len() + self.slots.len() / 4 + 2);
-                self.insert(record);
-            }
+            Err(_) => self.resize(Some(record)),
+        }
+        None
+    }
+
+    /// Moves all records, and a new one, into a table of the right size for them.
+    #[cold]
+    fn resize(&mut self, new: Option<R>) {
+        let len = self.len as usize + usize::from(new.is_some());
+        let mut records = std::mem::take(&mut self.slots);
+        records.retain(|record| record.key() != u32::MAX);
+        let keys = records.iter().chain(&new).map(|record| record.key() as usize + 1).max();
+        let keys = keys.filter(|keys| *keys <= R::MAX_SLOTS_PER_RECORD * len);
+        self.slots = vec![R::VACANT; keys.map_or(2 * len, |keys| keys + keys / 16)];
+        (self.len, self.is_direct) = (len as u32, keys.is_some());
+        for record in records.into_iter().chain(new) {
+            let (Ok(slot) | Err(slot)) = self.find(record.key());
+            self.slots[slot] = record;
         }
     }
 
-    fn resize(&mut self, slots: usize) {
-        let mut new = Self { slots: Vec::with_capacity(slots), len: 0 };
-        new.slots.resize(slots, R::VACANT);
-        self.iter().for_each(|record| new.insert(*record));
-        *self = new;
+    /// Removes all records, and keeps the room.
+    pub fn clear(&mut self) {
+        self.slots.fill(R::VACANT);
+        self.len = 0;
     }
 
     /// Removes the record with a key, if there is one.
     pub fn remove(&mut self, key: u32) -> Option<R> {
-        let mut hole = self.find(key).ok().filter(|_| key != u32::MAX)?;
+        let mut hole = self.find(key).ok()?;
         let removed = std::mem::replace(&mut self.slots[hole], R::VACANT);
         self.len -= 1;
         let mut slot = self.after(hole);
         // Records after the hole move back into it, unless that leads before their own home.
-        while self.slots[slot].key() != u32::MAX {
+        while !self.is_direct && self.slots[slot].key() != u32::MAX {
             let home = self.home(self.slots[slot].key());
             let stays =
                 if hole < slot { hole < home && home <= slot } else { hole < home || home <= slot };
@@ -124,8 +150,8 @@ impl<R: TableRecord> Table<R> {
             }
             slot = self.after(slot);
         }
-        if self.slots.len() >= 16 && 4 * self.len as usize <= self.slots.len() {
-            self.resize(self.len as usize * 2);
+        if self.slots.len() >= 16 && 16 * self.len as usize <= self.slots.len() {
+            self.resize(None);
         }
         Some(removed)
     }
@@ -133,7 +159,7 @@ impl<R: TableRecord> Table<R> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
+    use std::collections::{BTreeMap, BTreeSet};
 
     use super::*;
     use crate::rng::{Rng, RngKeys};
@@ -150,19 +176,22 @@ mod tests {
     fn it_equals_a_map() {
         let mut rng = RngKeys::new(3).stream(0);
         let (mut table, mut map) = (Table::default(), BTreeMap::new());
-        for step in 0..30_000 {
-            // A range of few keys takes turns with one of many.
-            let key = rng.below(if step / 3000 % 2 == 0 { 500 } else { 9 });
-            if rng.below(3) == 0 {
+        let mut forms = BTreeSet::new();
+        for step in 0..27_000 {
+            // It is filled and emptied in turn, with keys that lie close together or far apart.
+            let spacing = [1, 1, 1, 1, 3, 3, 50, 50][step as usize / 3000 % 8];
+            let key = rng.below(500) * spacing;
+            if step / 3000 % 2 == 1 || rng.below(3) == 0 {
                 assert_eq!(table.remove(key), map.remove_entry(&key));
             } else {
-                table.insert((key, step));
-                map.insert(key, step);
+                assert_eq!(table.insert((key, step)).map(|old| old.1), map.insert(key, step));
             }
-            let key = rng.below(500);
+            forms.insert((table.is_direct, table.len() > 100));
+            let key = rng.below(500) * spacing;
             assert_eq!(table.get(key).map(|record| record.1), map.get(&key).copied());
             assert_eq!(table.len() as usize, map.len());
         }
+        assert_eq!(forms.len(), 4, "both forms, small and large");
         let mut all: Vec<_> = table.iter().copied().collect();
         all.sort_unstable();
         assert_eq!(all, map.into_iter().collect::<Vec<_>>());

@@ -8,10 +8,10 @@
 //! modelled.
 //!
 //! Up to 64 broadcasts are a sorted list here, and two need no memory of their own: in a large
-//! cluster, most queues hold one or two. More are in `buckets`. Names whose broadcast was replaced
+//! cluster, most queues hold one or two. More are in a `log`. Names whose broadcast was replaced
 //! are kept apart.
 
-mod buckets;
+mod log;
 #[cfg(test)]
 mod tests;
 
@@ -21,7 +21,7 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
 use crate::{belief::MemberId, message::Message};
-use buckets::{Buckets, Removal};
+use log::{Log, Removal};
 
 /// The name of a broadcast. A new broadcast invalidates an earlier one of the same name
 /// (`broadcast.go: Invalidates`).
@@ -35,14 +35,13 @@ pub enum BroadcastName {
     Unique,
 }
 
-const ADDRESS: u32 = u32::MAX - 1;
 const UNIQUE: u32 = u32::MAX;
 
 impl BroadcastName {
     const fn number(self) -> u32 {
         match self {
-            Self::Member(member) => member.0,
-            Self::Address => ADDRESS,
+            Self::Address => 0,
+            Self::Member(member) => member.0 + 1,
             Self::Unique => UNIQUE,
         }
     }
@@ -108,16 +107,16 @@ struct SortKey {
 
 /// Marks a broadcast that was taken into the present packet, instead of its number of transmits.
 const TAKEN: u16 = u16::MAX;
-/// More broadcasts than this are moved to [`Buckets`].
+/// More broadcasts than this are moved to a [`Log`].
 const MAX_SORTED: usize = 64;
 /// Fewer broadcasts than this are moved back to a sorted list.
-const MIN_IN_BUCKETS: u32 = 32;
+const MIN_IN_LOG: u32 = 32;
 
 #[derive(Clone, Debug)]
 enum Items {
     /// Ascending by their keys: the last one is sent first.
     Sorted(SmallVec<[Broadcast; 2]>),
-    Buckets(Box<Buckets>),
+    Log(Box<Log>),
 }
 
 /// State that most queues never need.
@@ -158,16 +157,11 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// How long the next message may be when `used` bytes are taken; none if there is no room.
-    fn free(&self, used: u32) -> Option<u32> {
-        self.limit.checked_sub(used + self.overhead).filter(|free| *free > 0)
-    }
-
-    /// How many messages of length `len` fit when `used` bytes are taken.
+    /// Whether a message of length `len` fits when `used` bytes are taken. An empty one needs a
+    /// byte of room, too.
     #[inline]
-    fn fitting(&self, used: u32, len: u32) -> u32 {
-        let rest = self.limit.checked_sub(used + self.overhead + len.max(1));
-        rest.map_or(0, |rest| 1 + rest / (self.overhead + len).max(1))
+    fn fits(&self, used: u32, len: u32) -> bool {
+        used + self.overhead + len.max(1) <= self.limit
     }
 }
 
@@ -176,7 +170,7 @@ impl BroadcastQueue {
     /// for.
     pub fn push_without_invalidating(&mut self, member: MemberId, message: Message, len: u32) {
         self.id += 1;
-        let (id, name) = (self.id, member.0);
+        let (id, name) = (self.id, BroadcastName::Member(member).number());
         self.insert(Broadcast { message, id, name, len, transmits: 0, notify: NOBODY });
     }
 
@@ -211,7 +205,7 @@ impl BroadcastQueue {
                 let index = items.iter().position(|item| item.name == name);
                 index.map(|index| items.remove(index).notify)
             }
-            Items::Buckets(buckets) => buckets.invalidate(name),
+            Items::Log(log) => log.invalidate(name),
         };
         if let Some(notify) = invalidated {
             self.finish(notify);
@@ -223,7 +217,7 @@ impl BroadcastQueue {
                     let index = items.binary_search_by_key(&key, Broadcast::key).ok();
                     index.map(|index| items.remove(index))
                 }
-                Items::Buckets(buckets) => buckets.delete(key),
+                Items::Log(log) => log.delete(key),
             };
             if let Some(other) = other.filter(|other| other.name != UNIQUE) {
                 self.cold().stale_names.insert(other.name, key);
@@ -235,9 +229,6 @@ impl BroadcastQueue {
     /// Deletes the broadcast of a name, as if a new one invalidated it.
     pub fn remove(&mut self, name: BroadcastName, id_reset: bool) {
         self.invalidate(name.number(), id_reset);
-        if let Items::Buckets(buckets) = &mut self.items {
-            buckets.forget_name(name.number());
-        }
     }
 
     /// Fills a packet: calls `take` with each broadcast that fits, in order, and counts a transmit
@@ -245,26 +236,27 @@ impl BroadcastQueue {
     pub fn fill(&mut self, budget: Budget, id_reset: bool, mut take: impl FnMut(Message)) -> u32 {
         let items = match &mut self.items {
             Items::Sorted(items) => items,
-            Items::Buckets(buckets) if buckets.len() < MIN_IN_BUCKETS => {
-                let mut items: SmallVec<[Broadcast; 2]> = buckets.items().collect();
+            Items::Log(log) if log.len() < MIN_IN_LOG => {
+                let mut items = log.items();
                 items.sort_unstable_by_key(Broadcast::key);
-                self.items = Items::Sorted(items);
+                self.items = Items::Sorted(items.into());
                 return self.fill(budget, id_reset, take);
             }
-            Items::Buckets(_) => return self.fill_from_buckets(budget, id_reset, take),
+            Items::Log(_) => return self.fill_from_log(budget, id_reset, take),
         };
-        if let [item] = &mut items[..] {
-            // The original removes a single broadcast and inserts it again. In between, the queue
-            // is empty, which restarts the ids.
-            let fits = budget.free(0).is_some_and(|free| item.len() <= free);
-            if fits && u32::from(item.transmits) + 1 < budget.transmit_limit {
-                if id_reset {
-                    self.id = 0;
-                }
+        let all: u64 = items.iter().map(|item| u64::from(budget.overhead + item.len)).sum();
+        let stays = |item: &Broadcast| u32::from(item.transmits) + 1 < budget.transmit_limit;
+        if all < budget.limit.into() && items.first().is_some_and(stays) {
+            // All fit and stay queued, in their order. The original removes them and inserts them
+            // again. In between, the queue is empty, which restarts the ids.
+            for item in items.iter_mut().rev() {
                 take(item.message);
                 item.transmits += 1;
-                return budget.overhead + item.len();
             }
+            if id_reset {
+                self.id = 0;
+            }
+            return all as u32;
         }
         let mut used = 0;
         // Broadcasts that stay queued are put back at the end, so that none is taken twice.
@@ -272,8 +264,7 @@ impl BroadcastQueue {
         // Among broadcasts with equal transmits the longest come first, and the room only shrinks.
         // So one that did not fit will not fit later, and one pass is enough.
         for item in items.iter_mut().rev() {
-            let Some(free) = budget.free(used) else { break };
-            if item.len() <= free {
+            if budget.fits(used, item.len) {
                 used += budget.overhead + item.len();
                 take(item.message);
                 taken.push(*item);
@@ -297,16 +288,16 @@ impl BroadcastQueue {
         used
     }
 
-    /// The same for a queue in [`Buckets`].
-    fn fill_from_buckets(
+    /// The same for a queue in a [`Log`].
+    fn fill_from_log(
         &mut self,
         budget: Budget,
         id_reset: bool,
         mut take: impl FnMut(Message),
     ) -> u32 {
-        let Items::Buckets(buckets) = &mut self.items else { return 0 };
-        let (mut not_taken, mut removed) = (buckets.len(), SmallVec::new());
-        let used = buckets.fill(budget, &mut removed, |message| {
+        let Items::Log(log) = &mut self.items else { return 0 };
+        let (mut not_taken, mut removed) = (log.len(), SmallVec::new());
+        let used = log.fill(budget, &mut removed, |message| {
             not_taken -= 1;
             take(message);
         });
@@ -353,25 +344,17 @@ impl BroadcastQueue {
 
     /// Prefetches what is needed to invalidate the broadcast about a member.
     #[inline]
-    pub fn prefetch(&self, member: MemberId) {
-        if let Items::Buckets(buckets) = &self.items {
-            buckets.prefetch(member.0);
+    pub fn prefetch_member(&self, member: MemberId) {
+        if let Items::Log(log) = &self.items {
+            log.prefetch_name(BroadcastName::Member(member).number());
         }
     }
 
-    /// Prefetches the broadcast about a member, after [`Self::prefetch`].
+    /// Prefetches what is needed to queue broadcasts and to fill a packet.
     #[inline]
-    pub fn prefetch_broadcast(&self, member: MemberId) {
-        if let Items::Buckets(buckets) = &self.items {
-            buckets.prefetch_item(member.0);
-        }
-    }
-
-    /// Prefetches the broadcasts of the next packet.
-    #[inline]
-    pub fn prefetch_packet(&self) {
-        if let Items::Buckets(buckets) = &self.items {
-            buckets.prefetch_first(MAX_SORTED as u32);
+    pub fn prefetch(&self) {
+        if let Items::Log(log) = &self.items {
+            log.prefetch();
         }
     }
 
@@ -385,7 +368,7 @@ impl BroadcastQueue {
     pub fn len(&self) -> u32 {
         match &self.items {
             Items::Sorted(items) => items.len() as u32,
-            Items::Buckets(buckets) => buckets.len(),
+            Items::Log(log) => log.len(),
         }
     }
 
@@ -399,7 +382,7 @@ impl BroadcastQueue {
     pub fn items(&self) -> impl Iterator<Item = (u32, Broadcast)> + '_ {
         let mut items: Vec<Broadcast> = match &self.items {
             Items::Sorted(items) => items.to_vec(),
-            Items::Buckets(buckets) => buckets.items().collect(),
+            Items::Log(log) => log.items(),
         };
         items.sort_unstable_by_key(|item| Reverse(item.key()));
         items.into_iter().map(|item| (item.transmits.into(), item))
@@ -459,13 +442,13 @@ impl BroadcastQueue {
                     }
                     items.insert(index, item);
                     if items.len() > MAX_SORTED {
-                        let items = std::mem::take(items);
-                        self.items = Items::Buckets(Box::new(Buckets::from_items(items)));
+                        items.sort_unstable_by_key(|item| item.id);
+                        self.items = Items::Log(Box::new(Log::new(items, self.id + 1)));
                     }
                     None
                 }
             },
-            Items::Buckets(buckets) => buckets.insert(item),
+            Items::Log(log) => log.insert(item),
         };
         if let Some(old) = replaced {
             self.note_replaced(old, item);
@@ -487,7 +470,7 @@ impl BroadcastQueue {
             if id_reset {
                 self.id = 0;
             }
-            if matches!(self.items, Items::Buckets(_)) {
+            if matches!(self.items, Items::Log(_)) {
                 self.items = Items::Sorted(SmallVec::new());
             }
         }

@@ -268,11 +268,6 @@ impl<D: MessageData> Packets<D> {
         messages: &[Message],
     ) -> (Shape, Option<D::Shape>, ByteCounts) {
         let interner = contents.interner;
-        let mut user_shape = D::Shape::default();
-        let mut counts = [0; 4];
-        let mut bytes = ByteCounts::default();
-        let mut incarnations = (u32::MAX, 0);
-        let mut longest = 0;
         self.packet = self.packet.wrapping_add(1);
         if self.packet == 0 {
             self.last_packet_with.fill(0);
@@ -284,44 +279,42 @@ impl<D: MessageData> Packets<D> {
         }
         let (last_packet_with, packet) = (&mut self.last_packet_with[..], self.packet);
         let mut names = Names { interner, last_packet_with, packet, count: 0, bytes: 0 };
-        let mut new_names = 0;
         if let Primary::Ping { target, .. } | Primary::IndirectPing { target, .. } = primary {
             names.add(target);
             names.add(me);
         }
-        for &message in messages {
-            let kind = message.kind();
-            if kind == MessageKind::User {
-                // User messages come last, so the names in all others are known.
-                let message_id = message.belief().0;
-                let is_new = |member| {
-                    let is_new = names.add(member);
-                    new_names += u32::from(is_new);
-                    is_new
-                };
-                if !contents.delegates.add_to_shape(&mut user_shape, message_id, is_new) {
-                    counts[kind as usize] += 1;
-                    bytes.user += interner.user_message_len(message_id);
-                }
-                continue;
-            }
-            counts[kind as usize] += 1;
+        let mut bytes = ByteCounts::default();
+        let (mut alive, mut suspect, mut dead, mut longest) = (0, 0, 0, 0);
+        // The bits that are set in all incarnations, and in any.
+        let (mut in_all, mut in_any) = (u32::MAX, 0);
+        // User messages come last.
+        for message in messages.iter().take_while(|message| message.kind() != MessageKind::User) {
             let belief = interner.belief(message.belief());
-            let (least, most) = incarnations;
-            incarnations = (least.min(belief.incarnation), most.max(belief.incarnation));
+            (in_all, in_any) = (in_all & belief.incarnation, in_any | belief.incarnation);
             names.add(belief.member);
-            if kind == MessageKind::Alive {
+            if message.kind() == MessageKind::Alive {
                 let meta = u32::from(interner.attributes(belief.attributes).meta_len);
-                bytes.meta += meta;
-                longest = longest.max(meta);
+                (alive, bytes.meta, longest) = (alive + 1, bytes.meta + meta, longest.max(meta));
             } else {
                 names.add(message.from());
+                dead += u32::from(message.kind() == MessageKind::Dead);
+                suspect += 1;
             }
         }
-        bytes.names = names.bytes;
-        let [alive, mut suspect, mut dead, user] = counts;
+        suspect -= dead;
         let claims = alive + suspect + dead;
-        let mut names = names.count - new_names;
+        let (mut user_shape, mut user, own_names) = (D::Shape::default(), 0, names.count);
+        let mut user_names = names;
+        for message in &messages[claims as usize..] {
+            let message_id = message.belief().0;
+            let is_new = |member| user_names.add(member);
+            if !contents.delegates.add_to_shape(&mut user_shape, message_id, is_new) {
+                user += 1;
+                bytes.user += interner.user_message_len(message_id);
+            }
+        }
+        bytes.names = user_names.bytes;
+        let mut names = own_names;
         if claims > MAX_DETAILED {
             // The number of accusers is rounded to a multiple of four. If there are suspect and
             // dead messages, they are taken to be as many of each.
@@ -335,7 +328,7 @@ impl<D: MessageData> Packets<D> {
             primary: primary_index(primary),
             kinds: [alive, suspect, dead, user].map(|n| rounded(n).min(255) as u8),
             names: rounded(names).min(255) as u8,
-            has_mixed_incarnations: incarnations.0 < incarnations.1,
+            has_mixed_incarnations: in_any & !in_all != 0,
             meta: longest as u16,
             metas: rounded((bytes.meta + longest / 2).checked_div(longest).unwrap_or(0)).min(255)
                 as u8,

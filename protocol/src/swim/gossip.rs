@@ -124,7 +124,7 @@ impl Node {
         if is_blocked || self.nothing_to_gossip(env) || !env.out.begins_gossip() {
             return;
         }
-        self.queue.prefetch_packet();
+        self.queue.prefetch();
         let mut targets = std::mem::take(&mut env.world.scratch.selected);
         targets.clear();
         self.select(env, env.config.gossip_nodes, Candidates::Gossip, &mut targets);

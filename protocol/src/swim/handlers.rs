@@ -1,10 +1,10 @@
 //! The handlers of alive, suspect and dead, and refutation
 //! (`state.go: aliveNode, suspectNode, deadNode, refute`; memberlist 6).
 
-use super::{Env, Event, Node, Outbox, RngPurpose, Via, lifecycle::LEAVE};
+use super::{Env, Event, Node, Outbox, RngPurpose, Via, lifecycle::LEAVE, timeouts::StageTimeout};
 use crate::{
     belief::{Belief, BeliefId, Interner, MemberId, Status},
-    config::Config,
+    formulas,
     message::{Message, MessageKind},
     queue::{BroadcastName, Notify},
     view::View,
@@ -43,8 +43,8 @@ pub fn is_redundant(interner: &Interner, held: Option<BeliefId>, message: Messag
 impl Node {
     /// Whether an accusation of `member` by `from` surely changes nothing.
     #[inline]
-    pub fn ignores_accuser(&self, config: &Config, member: MemberId, from: MemberId) -> bool {
-        self.non_alive_filter.may_have(member) && self.non_alive.ignores(config, member, from)
+    pub fn ignores_accuser(&self, member: MemberId, from: MemberId) -> bool {
+        self.non_alive_filter.may_have(member) && self.non_alive.ignores(member, from)
     }
 
     /// Prefetches the record that [`Self::ignores_accuser`] reads.
@@ -57,7 +57,7 @@ impl Node {
     #[inline]
     pub fn prefetch_member(&self, member: MemberId) {
         self.non_alive.prefetch(member);
-        self.queue.prefetch(member);
+        self.queue.prefetch_member(member);
     }
 
     /// Handles a gossiped message.
@@ -145,7 +145,7 @@ impl Node {
             self.broadcast(env, BroadcastName::Member(a.member), message, notify);
         }
         if record.status != Status::Alive {
-            self.non_alive.set_alive(a.member);
+            self.non_alive.set_alive(&env.world.timeouts, a.member);
             self.non_alive_filter = self.non_alive.filter();
         }
         let via = match origin {
@@ -167,7 +167,7 @@ impl Node {
         if a.incarnation == 0 {
             let id = env.world.interner.intern_belief(record);
             env.view.set(a.member, id);
-            self.non_alive.set_dead_or_left(a.member, None, Status::Dead);
+            self.non_alive.set_dead_or_left(&env.world.timeouts, a.member, None, Status::Dead);
             self.non_alive_filter.insert(a.member);
         }
         record
@@ -191,7 +191,7 @@ impl Node {
         via: Via,
     ) {
         let s = env.world.interner.belief(claim);
-        if self.ignores_accuser(env.config, s.member, from) {
+        if self.ignores_accuser(s.member, from) {
             return;
         }
         let Some(old) = env.view.get(s.member) else { return };
@@ -202,7 +202,7 @@ impl Node {
         let message = Message::suspect(claim, from);
         if record.status == Status::Suspect {
             self.timers_dirty = true;
-            self.non_alive.confirm(env.config, env.now, s.member, from);
+            self.non_alive.confirm(&env.world.timeouts, env.now, s.member, from);
             env.out.emit(Event::Confirmed { member: s.member, from });
             self.broadcast(env, BroadcastName::Member(s.member), message, Notify::None);
             return;
@@ -217,7 +217,9 @@ impl Node {
         self.broadcast(env, BroadcastName::Member(s.member), message, Notify::None);
         let new = Belief { status: Status::Suspect, incarnation: s.incarnation, ..record };
         let new = env.world.interner.intern_belief(new);
-        self.non_alive.start_suspicion(env.config, env.now, s.member, from, self.order.len());
+        let limits = formulas::suspicion_limits(env.config, self.order.len());
+        let stage = env.world.timeouts.first_stage(limits);
+        self.non_alive.start_suspicion(&env.world.timeouts, env.now, s.member, from, stage);
         self.timers_dirty = true;
         self.non_alive_filter.insert(s.member);
         self.update_record(env, Some(old), new, from, via);
@@ -260,7 +262,7 @@ impl Node {
         let status = if from == d.member { Status::Left } else { Status::Dead };
         let new = Belief { status, incarnation: d.incarnation, ..record };
         let new = env.world.interner.intern_belief(new);
-        self.non_alive.set_dead_or_left(d.member, Some(env.now), status);
+        self.non_alive.set_dead_or_left(&env.world.timeouts, d.member, Some(env.now), status);
         self.non_alive_filter.insert(d.member);
         self.update_record(env, Some(old), new, from, via);
         env.out.emit(Event::Accepted { kind: Status::Dead });
@@ -293,15 +295,10 @@ impl Node {
     /// The earliest suspicion timed out: declares the suspect dead (`state.go: suspectNode`;
     /// memberlist 5.5).
     pub(super) fn expire_suspicion<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
-        let Some(suspicion) = self.non_alive.expire() else { return };
+        let suspicion = self.non_alive.next_to_expire().expect("a deadline that is due has a timer");
         let (member, since) = (suspicion.member, suspicion.since());
-        let confirmations = suspicion.confirmations();
-        let expected = self.non_alive.expected(env.config, &suspicion);
-        let Some(old) = env.view.get(member) else { return };
-        let record = env.world.interner.belief(old);
-        if record.status != Status::Suspect {
-            return;
-        }
+        let StageTimeout { confirmations, expected, .. } = env.world.timeouts.get(suspicion.stage);
+        let record = env.world.interner.belief(env.view.get(member).expect("a suspect is known"));
         env.out.emit(Event::SuspicionExpired { member, confirmations, expected, since });
         let claim = env.world.interner.intern_accusation(member, Status::Dead, record.incarnation);
         self.dead_node(env, claim, self.me(), Via::Own);

@@ -130,7 +130,6 @@ impl Node {
     /// now has an interval starts at a random time within it.
     pub fn reconfigured<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>, old: &Config) {
         let (config, now) = (env.config, env.now);
-        self.non_alive.keep_limits(old, config);
         let mut phase = self.rng(env, RngPurpose::Phase);
         // The first number is that of `start_push_pull`.
         phase.word();

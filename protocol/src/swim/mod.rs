@@ -17,6 +17,7 @@ mod lifecycle;
 mod non_alive;
 mod probe;
 mod push_pull;
+mod timeouts;
 
 use std::collections::VecDeque;
 
@@ -48,6 +49,7 @@ use non_alive::{MemberFilter, NonAliveMembers};
 pub use probe::ProbeEnd;
 use probe::{Probe, RelayedPing};
 use push_pull::{Join, PushPull};
+use timeouts::Timeouts;
 
 /// What all nodes in a program share: a simulation has one `World`.
 #[derive(Debug)]
@@ -60,6 +62,8 @@ pub struct World<D: SharedDelegateData = ()> {
     pub rng_keys: RngKeys,
     /// What the delegates of all nodes share.
     pub delegates: D,
+    /// The time-outs of suspicions.
+    timeouts: Timeouts,
     /// Buffers that are reused; each call leaves them in any state.
     scratch: Scratch,
 }
@@ -80,6 +84,7 @@ impl<D: SharedDelegateData> World<D> {
             sizes: Sizes::default(),
             rng_keys,
             delegates: D::default(),
+            timeouts: Timeouts::default(),
             scratch: Scratch::default(),
         }
     }
@@ -406,6 +411,9 @@ impl Node {
         if self.next_probe_tick <= now {
             self.probe_tick(env);
         }
+        if self.next_other_timer <= now {
+            self.non_alive.advance_horizon(&env.world.timeouts, now);
+        }
         let overtakes = self.overtakes_gossip(env);
         if self.next_gossip_tick <= now && !overtakes {
             self.gossip_tick(env);
@@ -484,15 +492,7 @@ impl Node {
         for message in packet.messages.iter().rev().filter(is_alive) {
             self.handle_message(env, *message);
         }
-        for (i, message) in packet.messages.iter().enumerate().rev() {
-            if is_alive(&message) {
-                continue;
-            }
-            if let Some(next) = packet.messages.get(i.wrapping_sub(2))
-                && next.kind() != MessageKind::User
-            {
-                self.queue.prefetch_broadcast(env.world.interner.belief(next.belief()).member);
-            }
+        for message in packet.messages.iter().rev().filter(|message| !is_alive(message)) {
             self.handle_message(env, *message);
         }
     }

@@ -5,48 +5,47 @@
 //! network partition, every node has one for each member of the other side. Dead and left members
 //! keep theirs until the probe cursor wraps and they are reaped.
 
+use std::{cmp::Reverse, collections::BinaryHeap};
+
+use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
-use super::probe::Candidates;
+use super::{
+    probe::Candidates,
+    timeouts::{Stage, Timeouts},
+};
 use crate::{
     belief::{MemberId, Status},
-    config::Config,
-    formulas::{self, SuspicionLimits},
     table::{Table, TableRecord},
     time::{NEVER, Nanos, Time},
 };
 
-/// Number of accusers in a record: all that the LAN profile needs, because the one who completes
-/// the expected confirmations need not be known.
-const INLINE_ACCUSERS: usize = 2;
-/// Bits for the number of known members; the number of accusers is above them.
-const KNOWN_BITS: u32 = 22;
 /// Bits for a time; the status is above them.
 const SINCE_BITS: u32 = 62;
 const SINCE: u64 = (1 << SINCE_BITS) - 1;
+/// Stands for all accusers: no accusation changes anything.
+const EVERYBODY: MemberId = MemberId(u32::MAX);
 
 /// A member that is suspect, dead or left.
 #[derive(Clone, Copy, Debug)]
 #[repr(C)]
 pub(super) struct NonAliveMember {
     pub(super) member: MemberId,
-    /// Number of known members when the suspicion began, which determines its limits until it ends
-    /// (memberlist S29), and above that the number of accusers.
-    known_and_accusers: u32,
+    /// The first two accusers of a suspect, or the first twice: all that the LAN profile needs,
+    /// because the one who completes the expected confirmations need not be known.
+    accusers: [MemberId; 2],
+    /// How far a suspicion has come.
+    pub(super) stage: Stage,
     /// When the member got its status, and above that the status.
     since_and_status: u64,
-    /// When a suspicion times out; [`NEVER`] once it has, and for the dead and left.
-    deadline: Time,
-    first_accusers: [MemberId; INLINE_ACCUSERS],
 }
 
 impl TableRecord for NonAliveMember {
     const VACANT: Self = Self {
         member: MemberId(u32::MAX),
-        known_and_accusers: 0,
+        accusers: [EVERYBODY; 2],
+        stage: Stage::NONE,
         since_and_status: 0,
-        deadline: NEVER,
-        first_accusers: [MemberId(0); INLINE_ACCUSERS],
     };
 
     #[inline]
@@ -81,19 +80,10 @@ impl NonAliveMember {
         self.since() != NEVER && now - self.since() <= span
     }
 
-    /// Number of known members when the suspicion began.
-    fn known(&self) -> u32 {
-        self.known_and_accusers & ((1 << KNOWN_BITS) - 1)
-    }
-
-    /// Number of accusers of a suspect.
-    fn accusers(&self) -> usize {
-        (self.known_and_accusers >> KNOWN_BITS) as usize
-    }
-
-    /// Number of confirmations of a suspicion: of its accusers without the first.
-    pub(super) fn confirmations(&self) -> u32 {
-        self.accusers() as u32 - 1
+    /// When its suspicion times out; none if it is no suspect.
+    #[inline]
+    fn deadline(&self, timeouts: &Timeouts) -> Option<Time> {
+        (self.status() == Status::Suspect).then(|| self.since() + timeouts.get(self.stage).timeout)
     }
 }
 
@@ -129,27 +119,26 @@ pub(super) struct NonAliveMembers {
     /// What most nodes never need.
     cold: Option<Box<ColdState>>,
     suspects: u32,
-    /// The earliest deadlines of suspicions; the very earliest is last.
-    earliest: SmallVec<[Deadline; 1]>,
-    /// The earliest deadline that is not in `earliest`.
-    earliest_other: Deadline,
+    /// Deadlines before this time are in `ColdState::timers`; all others only in the records. Most
+    /// suspicions end before it comes, and so never have a timer.
+    horizon: Time,
+    /// The earlier one of the horizon and the first timer.
+    next_deadline: Time,
 }
-
-type Deadline = (Time, MemberId);
-const NO_DEADLINE: Deadline = (NEVER, MemberId(u32::MAX));
 
 #[derive(Clone, Debug, Default)]
 struct ColdState {
-    /// Suspects and those of their accusers that did not fit into the record.
-    more_accusers: Vec<(MemberId, MemberId)>,
-    /// The limits of suspicions that began before the settings changed, by suspect.
-    limits: Vec<(MemberId, SuspicionLimits)>,
+    /// By suspect: the accusers that did not fit into its record.
+    more_accusers: FxHashMap<MemberId, SmallVec<[MemberId; 4]>>,
+    /// Deadlines and their suspects. A timer stays when its suspicion ends or is shortened, and is
+    /// dropped when it is the first.
+    timers: BinaryHeap<Reverse<(Time, MemberId)>>,
 }
 
 impl Default for NonAliveMembers {
     fn default() -> Self {
-        let (records, earliest) = (Table::default(), SmallVec::new());
-        Self { records, suspects: 0, earliest, earliest_other: NO_DEADLINE, cold: None }
+        let records = Table::default();
+        Self { records, cold: None, suspects: 0, horizon: NEVER, next_deadline: NEVER }
     }
 }
 
@@ -235,178 +224,163 @@ impl NonAliveMembers {
         }
     }
 
-    /// The earliest deadline of a suspicion.
+    /// No suspicion times out before this time. If it is the time of the last
+    /// [`Self::advance_horizon`] or earlier, one does time out then.
     #[inline]
     pub(super) fn next_deadline(&self) -> Time {
-        self.earliest.last().map_or(NEVER, |deadline| deadline.0)
+        self.next_deadline
     }
 
-    /// The settings change. Suspicions keep the limits with which they began (memberlist S29).
-    pub(super) fn keep_limits(&mut self, old: &Config, new: &Config) {
-        let of = |c: &Config| {
-            (c.suspicion_mult, c.suspicion_max_timeout_mult, c.probe_interval, c.lifeguard)
-        };
-        if self.suspects == 0 || of(old) == of(new) {
-            return;
-        }
-        let suspected = self.suspected_members().into_iter();
-        let limits = suspected.filter_map(|m| Some((m, self.limits(old, self.get(m)?)))).collect();
-        self.cold.get_or_insert_default().limits = limits;
-    }
-
-    /// The limits of a suspicion.
-    fn limits(&self, config: &Config, record: &NonAliveMember) -> SuspicionLimits {
-        let kept = || {
-            let limits = &self.cold.as_deref()?.limits;
-            let i = limits.binary_search_by_key(&record.member.0, |(of, _)| of.0).ok()?;
-            Some(limits[i].1)
-        };
-        kept().unwrap_or_else(|| formulas::suspicion_limits(config, record.known()))
-    }
-
-    /// Number of confirmations that a suspicion expects.
-    pub(super) fn expected(&self, config: &Config, record: &NonAliveMember) -> u32 {
-        if self.cold.is_some() {
-            return self.limits(config, record).expected;
-        }
-        formulas::expected_confirmations(config, record.known())
+    /// The earliest deadline in all records, for audits.
+    pub(super) fn earliest_deadline(&self, timeouts: &Timeouts) -> Time {
+        self.records.iter().filter_map(|record| record.deadline(timeouts)).min().unwrap_or(NEVER)
     }
 
     /// Whether an accusation of `member` by `from` changes nothing: the member is dead or left, or
     /// it is a suspect with this accuser or with all expected confirmations.
     #[inline]
-    pub(super) fn ignores(&self, config: &Config, member: MemberId, from: MemberId) -> bool {
-        let Some(record) = self.get(member) else { return false };
-        let first = &record.first_accusers;
-        let has_accuser = |cold: &ColdState| cold.more_accusers.contains(&(member, from));
-        record.status() != Status::Suspect
-            || first[..record.accusers().min(INLINE_ACCUSERS)].contains(&from)
-            || record.confirmations() >= self.expected(config, record)
-            || self.cold.as_deref().is_some_and(has_accuser)
+    pub(super) fn ignores(&self, member: MemberId, from: MemberId) -> bool {
+        let Some(&NonAliveMember { accusers: [first, second], .. }) = self.get(member) else {
+            return false;
+        };
+        let has_accuser = |cold: &ColdState| {
+            cold.more_accusers.get(&member).is_some_and(|more| more.contains(&from))
+        };
+        [EVERYBODY, from].contains(&first)
+            || second == from
+            || first != second && self.cold.as_deref().is_some_and(has_accuser)
     }
 
     /// Starts the suspicion of a member that was alive.
     pub(super) fn start_suspicion(
         &mut self,
-        config: &Config,
+        timeouts: &Timeouts,
         now: Time,
         member: MemberId,
         from: MemberId,
-        known: u32,
+        stage: Stage,
     ) {
-        let limits = formulas::suspicion_limits(config, known);
-        let deadline = now + if limits.expected >= 1 { limits.max } else { limits.min };
-        self.records.insert(NonAliveMember {
-            deadline,
-            first_accusers: [from; INLINE_ACCUSERS],
-            known_and_accusers: known.min((1 << KNOWN_BITS) - 1) | 1 << KNOWN_BITS,
-            ..NonAliveMember::new(member, Status::Suspect, now)
-        });
+        let first = timeouts.get(stage);
+        let accusers = [if first.is_last() { EVERYBODY } else { from }; 2];
+        let record = NonAliveMember::new(member, Status::Suspect, now);
+        self.records.insert(NonAliveMember { accusers, stage, ..record });
         self.suspects += 1;
-        self.schedule((deadline, member));
+        self.schedule(now, now + first.timeout, member);
     }
 
     /// Adds an accuser of a suspect, which shortens the time-out. [`Self::ignores`] has to be false
     /// for it (`suspicion.go: Confirm`; memberlist 5.2, 5.3).
-    pub(super) fn confirm(&mut self, config: &Config, now: Time, member: MemberId, from: MemberId) {
-        let Some(&(mut record)) = self.get(member) else { return };
-        let (limits, accusers) = (self.limits(config, &record), record.accusers());
-        if let Some(vacant) = record.first_accusers.get_mut(accusers) {
-            *vacant = from;
-        } else if record.confirmations() + 1 < limits.expected {
-            self.cold.get_or_insert_default().more_accusers.push((member, from));
+    pub(super) fn confirm(
+        &mut self,
+        timeouts: &Timeouts,
+        now: Time,
+        member: MemberId,
+        from: MemberId,
+    ) {
+        self.advance_horizon(timeouts, now);
+        let Some(record) = self.records.get_mut(member.0) else { return };
+        record.stage = record.stage.next();
+        let stage = timeouts.get(record.stage);
+        if stage.is_last() {
+            record.accusers = [EVERYBODY; 2];
+        } else if stage.confirmations == 1 {
+            record.accusers[1] = from;
+        } else {
+            self.cold.get_or_insert_default().more_accusers.entry(member).or_default().push(from);
         }
-        record.known_and_accusers += 1 << KNOWN_BITS;
-        let timeout = formulas::suspicion_timeout(limits, record.confirmations());
         // If the shorter time-out has passed already, the suspicion times out now.
-        let deadline = (record.since() + timeout).max(now);
-        let before = record.deadline;
-        record.deadline = deadline;
-        self.records.insert(record);
-        self.schedule((deadline, member));
-        self.unschedule((before, member));
+        let deadline = (record.since() + stage.timeout).max(now);
+        self.schedule(now, deadline, member);
     }
 
     /// Records that a member is dead or left since a time; none if it was never alive here.
     pub(super) fn set_dead_or_left(
         &mut self,
+        timeouts: &Timeouts,
         member: MemberId,
         since: Option<Time>,
         status: Status,
     ) {
-        self.end_suspicion(member);
-        self.records.insert(NonAliveMember::new(member, status, since.unwrap_or(NEVER)));
+        let old = self.records.insert(NonAliveMember::new(member, status, since.unwrap_or(NEVER)));
+        self.end_suspicion(timeouts, old);
     }
 
-    /// Removes the record of a member that is alive or reaped.
-    pub(super) fn set_alive(&mut self, member: MemberId) {
-        self.end_suspicion(member);
-        self.records.remove(member.0);
+    /// Removes the record of a member that is alive.
+    pub(super) fn set_alive(&mut self, timeouts: &Timeouts, member: MemberId) {
+        let old = self.records.remove(member.0);
+        self.end_suspicion(timeouts, old);
     }
 
-    /// Ends the suspicion of a member, if there is one. The caller then replaces or removes its
-    /// record.
-    fn end_suspicion(&mut self, member: MemberId) {
-        let Some(record) = self.records.get_mut(member.0) else { return };
-        if record.status() != Status::Suspect {
+    /// Ends the suspicion of a record that was replaced or removed, if it had one.
+    #[inline]
+    fn end_suspicion(&mut self, timeouts: &Timeouts, old: Option<NonAliveMember>) {
+        let Some(old) = old.filter(|old| old.status() == Status::Suspect) else { return };
+        self.suspects -= 1;
+        if self.suspects == 0 {
+            (self.horizon, self.next_deadline) = (NEVER, NEVER);
+        }
+        let Some(cold) = &mut self.cold else { return };
+        if !cold.more_accusers.is_empty() {
+            cold.more_accusers.remove(&old.member);
+        }
+        if self.suspects > 0 && self.next_deadline == self.horizon {
             return;
         }
-        let (deadline, accusers) = (record.deadline, record.accusers());
-        // So that `unschedule` does not find it.
-        record.deadline = NEVER;
-        self.suspects -= 1;
-        if let Some(cold) = &mut self.cold {
-            if accusers > INLINE_ACCUSERS {
-                cold.more_accusers.retain(|(of, _)| *of != member);
+        while let Some(&Reverse((at, member))) = cold.timers.peek() {
+            let deadline = self.records.get(member.0).and_then(|record| record.deadline(timeouts));
+            if deadline.is_some_and(|deadline| deadline <= at) {
+                self.next_deadline = at;
+                return;
             }
-            cold.limits.retain(|(of, _)| *of != member);
+            cold.timers.pop();
         }
-        self.unschedule((deadline, member));
+        self.next_deadline = self.horizon;
     }
 
-    /// Removes the earliest deadline and returns the record of its suspect.
-    pub(super) fn expire(&mut self) -> Option<NonAliveMember> {
-        let deadline = *self.earliest.last()?;
-        let record = self.records.get_mut(deadline.1.0)?;
-        record.deadline = NEVER;
-        let record = *record;
-        self.unschedule(deadline);
-        Some(record)
+    /// The suspect whose deadline is the next one, if it has a timer.
+    pub(super) fn next_to_expire(&self) -> Option<NonAliveMember> {
+        let Reverse((_, member)) = self.cold.as_ref()?.timers.peek()?;
+        self.get(*member).copied()
     }
 
     /// Adds a deadline.
-    fn schedule(&mut self, deadline: Deadline) {
-        if deadline >= self.earliest_other {
+    #[inline]
+    fn schedule(&mut self, now: Time, deadline: Time, member: MemberId) {
+        if deadline >= self.horizon {
             return;
         }
-        // With few suspects, it is cheap to look through all records for the next deadline.
-        let capacity = if self.suspects > 64 { 64 } else { 1 };
-        let index = self.earliest.partition_point(|other| *other > deadline);
-        if self.earliest.len() < capacity {
-            self.earliest.insert(index, deadline);
-        } else if index == 0 {
-            self.earliest_other = deadline;
+        let has_timers = self.next_deadline < self.horizon;
+        if has_timers || deadline <= now {
+            self.cold.get_or_insert_default().timers.push(Reverse((deadline, member)));
         } else {
-            self.earliest_other = self.earliest[0];
-            self.earliest[..index].rotate_left(1);
-            self.earliest[index - 1] = deadline;
+            self.horizon = deadline;
+        }
+        self.next_deadline = self.next_deadline.min(deadline);
+    }
+
+    /// Moves the horizon beyond the present time, if it has been reached.
+    #[inline]
+    pub(super) fn advance_horizon(&mut self, timeouts: &Timeouts, now: Time) {
+        if self.horizon <= now {
+            self.start_timers(timeouts, now);
         }
     }
 
-    /// Removes a deadline. When none of the earliest is left, looks for the next ones in all
-    /// records.
-    fn unschedule(&mut self, deadline: Deadline) {
-        if let Ok(index) = self.earliest.binary_search_by(|other| deadline.cmp(other)) {
-            self.earliest.remove(index);
-        }
-        if self.earliest.is_empty() && self.earliest_other != NO_DEADLINE {
-            self.earliest_other = NO_DEADLINE;
-            let records = std::mem::take(&mut self.records);
-            for record in records.iter().filter(|record| record.deadline != NEVER) {
-                self.schedule((record.deadline, record.member));
+    /// Starts the timers of the suspicions that end within a quarter of the shortest time-out. So
+    /// the records are read only a few times in the life of a suspicion.
+    #[cold]
+    fn start_timers(&mut self, timeouts: &Timeouts, now: Time) {
+        let until = now + timeouts.shortest() / 4;
+        let timers = &mut self.cold.get_or_insert_default().timers;
+        let before = std::mem::replace(&mut self.horizon, NEVER);
+        for record in self.records.iter() {
+            match record.deadline(timeouts) {
+                Some(at) if at > until => self.horizon = self.horizon.min(at),
+                Some(at) if at >= before => timers.push(Reverse((at, record.member))),
+                _ => {}
             }
-            self.records = records;
         }
+        self.next_deadline = timers.peek().map_or(self.horizon, |first| first.0.0);
     }
 
     /// Removes the records of the dead and left for which `is_due` holds, and returns these
@@ -417,7 +391,7 @@ impl NonAliveMembers {
         }
         let reaped = self.members(|record| record.status() != Status::Suspect && is_due(record));
         for member in &reaped {
-            self.set_alive(*member);
+            self.records.remove(member.0);
         }
         reaped
     }
@@ -426,7 +400,19 @@ impl NonAliveMembers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::{Rng, RngKeys};
+    use crate::{
+        config::Config,
+        formulas,
+        rng::{Rng, RngKeys},
+    };
+
+    /// A suspicion as the original keeps it.
+    struct Plain {
+        member: MemberId,
+        since: Time,
+        deadline: Time,
+        accusers: Vec<MemberId>,
+    }
 
     /// With few or many suspects, deadlines come in the order of time and then of members, and
     /// those that were removed do not come.
@@ -434,49 +420,50 @@ mod tests {
     fn deadlines_come_in_order() {
         let config = Config::wan();
         for (seed, members) in [(1, 30), (2, 400), (3, 90)] {
+            let limits = formulas::suspicion_limits(&config, members);
             let mut rng = RngKeys::new(seed).stream(0);
-            let mut non_alive = NonAliveMembers::default();
-            let mut plain: Vec<(MemberId, Time, Vec<MemberId>)> = Vec::new();
-            let mut now = 0;
+            let (mut non_alive, mut timeouts) = (NonAliveMembers::default(), Timeouts::default());
+            let first = timeouts.first_stage(limits);
+            let mut plain: Vec<Plain> = Vec::new();
+            let (mut now, mut expired) = (0, 0);
             for _ in 0..6000 {
-                now += rng.span(2_000_000_000);
-                let next = |plain: &[(MemberId, Time, Vec<MemberId>)]| {
-                    plain.iter().map(|p| (p.1, p.0)).min().filter(|p| p.0 != NEVER)
-                };
-                while non_alive.next_deadline() <= now {
-                    let (at, member) = next(&plain).expect("a deadline");
-                    assert_eq!(non_alive.next_deadline(), at);
-                    assert_eq!(non_alive.expire().map(|record| record.member), Some(member));
-                    let i = plain.iter().position(|p| p.0 == member).expect("a record");
-                    plain[i].1 = NEVER;
+                now += rng.span(1_000_000_000);
+                plain.sort_by_key(|p| Reverse((p.deadline, p.member)));
+                non_alive.advance_horizon(&timeouts, now);
+                while let Some(due) = plain.pop_if(|p| p.deadline <= now) {
+                    assert_eq!(non_alive.next_deadline(), due.deadline);
+                    assert_eq!(non_alive.next_to_expire().map(|r| r.member), Some(due.member));
+                    non_alive.set_alive(&timeouts, due.member);
+                    expired += 1;
                 }
+                assert!(non_alive.next_deadline() > now);
                 let (member, from) = (MemberId(rng.below(members)), MemberId(rng.below(9)));
-                let at = plain.iter().position(|p| p.0 == member);
-                match (rng.below(8), at) {
+                match (rng.below(8), plain.iter().position(|p| p.member == member)) {
                     (0, Some(i)) => {
-                        non_alive.set_alive(member);
+                        non_alive.set_alive(&timeouts, member);
                         plain.remove(i);
                     }
                     (_, None) => {
-                        non_alive.start_suspicion(&config, now, member, from, members);
-                        let limits = formulas::suspicion_limits(&config, members);
-                        plain.push((member, now + limits.max, vec![from]));
+                        non_alive.start_suspicion(&timeouts, now, member, from, first);
+                        let (deadline, accusers) = (now + limits.max, vec![from]);
+                        plain.push(Plain { member, since: now, deadline, accusers });
                     }
                     (_, Some(i)) => {
-                        let (_, deadline, accusers) = &mut plain[i];
+                        let Plain { since, deadline, accusers, .. } = &mut plain[i];
                         let new = accusers.len() <= 4 && !accusers.contains(&from);
-                        assert_eq!(non_alive.ignores(&config, member, from), !new);
+                        assert_eq!(non_alive.ignores(member, from), !new);
                         if new {
-                            non_alive.confirm(&config, now, member, from);
+                            non_alive.confirm(&timeouts, now, member, from);
+                            let left = formulas::suspicion_timeout(limits, accusers.len() as u32);
+                            *deadline = now.max(*since + left);
                             accusers.push(from);
-                            let at = non_alive.get(member).expect("a record").deadline;
-                            assert!(at < *deadline || *deadline == NEVER);
-                            *deadline = at;
                         }
                     }
                 }
-                assert_eq!(non_alive.next_deadline(), next(&plain).map_or(NEVER, |p| p.0));
+                let next = plain.iter().map(|p| p.deadline).min().unwrap_or(NEVER);
+                assert!(non_alive.next_deadline() <= next);
             }
+            assert!(expired > 200, "{expired}");
         }
     }
 }

@@ -167,7 +167,7 @@ impl<W: Watch> Simulation<'_, W> {
                 && (is_redundant(interner, self.views.get(slot, member), *message)
                     || message.kind() == MessageKind::Suspect
                         && node.as_ref().is_some_and(|node| {
-                            node.ignores_accuser(config, member, message.from())
+                            node.ignores_accuser(member, message.from())
                         }))
         };
         if !messages.into_iter().all(|message| is_redundant(&message)) {

@@ -187,15 +187,18 @@ impl<M: MeasureSet> MetricsCollector<M> {
         // The process before may have had the same incarnation. What was said of it counts only for
         // suspicions that are older than the present process.
         let started = self.levels.processes.since(subject);
-        let suspicion_began = self.declarations.since(member, from).unwrap_or(now);
-        let accused_since = if suspicion_began > started { started } else { 0 };
-        if cut_explains_it || !self.accusations.contains(member, new.incarnation, accused_since) {
+        let began = (!cut_explains_it).then(|| self.declarations.since(member, from).unwrap_or(now));
+        let is_accused = |&began: &Time| {
+            let accused_since = if began > started { started } else { 0 };
+            self.accusations.contains(member, new.incarnation, accused_since)
+        };
+        let Some(suspicion_began) = began.filter(is_accused) else {
             if !cut {
                 self.counts.stale_deaths += 1;
                 self.stale_deaths.add_observer(member, observer, now, slots);
             }
             return;
-        }
+        };
         let opens = self.false_deaths.add_observer(member, observer, now, slots);
         self.counts.false_deaths += u64::from(opens);
         self.counts.false_deaths_records += 1;

@@ -32,6 +32,7 @@ struct Probed {
 
 impl TableRecord for Probed {
     const VACANT: Self = Self { member: u32::MAX, times: 0 };
+    const MAX_SLOTS_PER_RECORD: usize = 2;
 
     #[inline]
     fn key(&self) -> u32 {

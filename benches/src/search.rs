@@ -92,8 +92,8 @@ pub fn compare() -> Result<SearchComparison, Error> {
     let cost = Figure::parse("bandwidth.node:avg").map_err(Error::Usage)?;
     let knobs = knobs();
     let sweep = Sweep::new(&base, &knobs)?;
-    let swept = sweep.run(Shard::WHOLE, Options::default(), None)?;
-    let study = sweep.study(swept.runs);
+    let sweep_runs = sweep.run(Shard::WHOLE, Options::default(), None)?;
+    let study = sweep.study(sweep_runs.runs);
     let passing = study.points.iter().enumerate().filter(|(_, p)| p.passed == Some(true));
     let best = passing
         .filter_map(|(i, p)| Some((cost.value(&p.report)?, i)))

@@ -29,7 +29,7 @@ pub fn wall(sweep: &Sweep, repetitions: usize) -> Vec<f64> {
     let simulated = (sweep.run_count() as u64 * SECONDS) as f64;
     medians(2, repetitions, |which| {
         let options = Options { threads: which + 1, ..Options::default() };
-        timed(|| assert!(sweep.run(Shard::WHOLE, options, None).is_ok_and(|s| s.is_whole())))
+        timed(|| assert!(sweep.run(Shard::WHOLE, options, None).is_ok_and(|s| s.is_complete())))
             / simulated
     })
 }

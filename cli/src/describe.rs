@@ -183,7 +183,7 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
             SerfAction::UserEvent { name, payload, coalesce, .. } => format!(
                 "user event {name} from {}{}{}",
                 who(w),
-                bytes(payload.as_deref()),
+                payload_length(payload.as_deref()),
                 if *coalesce { "" } else { ", never coalesced" }
             ),
             SerfAction::Query(q) => format!("query {} from {}{}", q.name, who(w), query(q)),
@@ -234,9 +234,10 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
             AppAction::RingChange => format!("{} change in the ring", who(w)),
             AppAction::Forget => format!("forget {} in the ring", who(w)),
             AppAction::Receiver(receiver) => {
-                let fails = (!receiver.fails.is_zero())
-                    .then(|| format!(", and {} fail", percent(receiver.fails.share())));
-                let takes = duration(receiver.takes);
+                let fails = (!receiver.failure_probability.is_zero()).then(|| {
+                    format!(", and {} fail", percent(receiver.failure_probability.share()))
+                });
+                let takes = duration(receiver.latency);
                 format!(
                     "the receiver takes {takes} over a notification{}",
                     fails.unwrap_or_default()
@@ -282,7 +283,7 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
 }
 
 /// The length of a payload.
-fn bytes(payload: Option<&[u8]>) -> String {
+fn payload_length(payload: Option<&[u8]>) -> String {
     payload.map_or(String::new(), |p| format!(" with {} B", p.len()))
 }
 
@@ -301,7 +302,7 @@ fn relayed(factor: u8) -> String {
 
 /// The parameters of a query, except for its name and origin.
 fn query(query: &Query) -> String {
-    let mut out = bytes(query.payload.as_deref());
+    let mut out = payload_length(query.payload.as_deref());
     if let Some(nodes) = &query.nodes {
         let shown = nodes.iter().take(2).map(String::as_str).collect::<Vec<_>>().join(", ");
         let more = if nodes.len() > 2 { ", ..." } else { "" };

@@ -63,7 +63,7 @@ pub fn scenario_path(path: &Path) -> String {
 }
 
 /// What shows the results of another command that wrote this folder.
-fn other_results(path: &Path) -> Option<String> {
+fn other_results_hint(path: &Path) -> Option<String> {
     let pages = ["sweep.html", "compare.html", "answer.html"].map(|page| path.join(page));
     if let Some(page) = pages.iter().find(|page| page.is_file()) {
         return Some(format!("open {}", page.display()));
@@ -79,7 +79,7 @@ pub fn read(path: &Path, screen: &Screen) -> Result<ScenarioReport, Failure> {
     let kept = if path.is_dir() { Store::new(path).count() } else { 0 };
     let text = read_text(&file, MAX_REPORT_BYTES).map_err(|why| {
         let file = file.display();
-        Failure::Usage(match (other_results(path), kept) {
+        Failure::Usage(match (other_results_hint(path), kept) {
             (Some(instead), _) => format!("{} is no run folder: {instead}", path.display()),
             (None, 0) => format!("cannot read {file}: {why}; `wavetank run SCENARIO --out DIR` writes a run folder"),
             (None, _) => format!(

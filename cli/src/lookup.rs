@@ -90,6 +90,11 @@ pub fn usual_nodes(preset: &str) -> u32 {
 }
 
 /// The scenario that runs without a file, not yet checked.
-pub fn default(preset: &str, nodes: u32, loss: Option<&str>, latency: Option<&str>) -> Scenario {
+pub fn default_scenario(
+    preset: &str,
+    nodes: u32,
+    loss: Option<&str>,
+    latency: Option<&str>,
+) -> Scenario {
     Scenario::raw("default", &default_text(preset, nodes, loss, latency))
 }

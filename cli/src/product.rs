@@ -62,7 +62,7 @@ pub struct ConfigFiles {
     #[arg(long, value_name = "FILE|GROUP=FILE")]
     pub config: Vec<String>,
     #[command(flatten)]
-    pub which: ProductChoice,
+    pub product_choice: ProductChoice,
 }
 
 impl ConfigFiles {
@@ -71,7 +71,8 @@ impl ConfigFiles {
         let files: Vec<PathBuf> =
             self.config.iter().filter(|c| split_group(c).is_none()).map(PathBuf::from).collect();
         if files.is_empty() {
-            if self.config.is_empty() && (self.which.product.is_some() || self.which.pool.is_some())
+            if self.config.is_empty()
+                && (self.product_choice.product.is_some() || self.product_choice.pool.is_some())
             {
                 return Err(Failure::Usage(
                     "--product and --pool say whose file it is: name the file with --config"
@@ -80,7 +81,7 @@ impl ConfigFiles {
             }
             return Ok(None);
         }
-        let imported = read(&files, None, &self.which)?;
+        let imported = read(&files, None, &self.product_choice)?;
         print_notes(&imported, screen);
         Ok(Some(imported))
     }
@@ -113,10 +114,10 @@ impl ConfigFiles {
                     names.join(", ")
                 )));
             }
-            let imported = read(&files, None, &self.which)?;
+            let imported = read(&files, None, &self.product_choice)?;
             print_notes(&imported, screen);
             let preset = checked.as_ref().map(|checked| checked.preset);
-            if let Some(preset) = preset.filter(|preset| !runs_same(&imported, &preset.config)) {
+            if let Some(preset) = preset.filter(|preset| !layers_match(&imported, &preset.config)) {
                 return Err(Failure::Usage(format!(
                     "--config {group}=...: these are settings of {}, and the scenario's members are those of the \
                      preset {}; add `--set cluster.preset={}`, or `--config FILE` for all groups",
@@ -131,8 +132,8 @@ impl ConfigFiles {
     }
 }
 
-/// Whether members with this configuration run what an imported one has settings of.
-fn runs_same(imported: &Imported, members: &Config) -> bool {
+/// Whether `members` have every layer (Serf or an application) that the import has.
+fn layers_match(imported: &Imported, members: &Config) -> bool {
     let layers = [Layer::Serf, Layer::Alertmanager, Layer::Ring, Layer::NetworkDb];
     layers.into_iter().all(|layer| !layer.is_in(&imported.config) || layer.is_in(members))
 }
@@ -148,24 +149,28 @@ fn split_group(argument: &str) -> Option<(&str, &str)> {
 pub fn read(
     paths: &[PathBuf],
     flags: Option<&str>,
-    which: &ProductChoice,
+    product_choice: &ProductChoice,
 ) -> Result<Imported, Failure> {
     let mut texts = Vec::new();
     for path in paths {
         texts.extend(load(path)?);
     }
-    refuse_own_files(&texts, which)?;
+    refuse_scenarios_and_results(&texts, product_choice)?;
     texts.extend(flags.map(|flags| ("flags".to_owned(), flags.to_owned())));
     let files: Vec<File<'_>> = texts.iter().map(|(name, text)| File { name, text }).collect();
-    import(&files, which.product, which.pool.unwrap_or_default()).map_err(Failure::Invalid)
+    import(&files, product_choice.product, product_choice.pool.unwrap_or_default())
+        .map_err(Failure::Invalid)
 }
 
 /// Refuses scenarios and results of this program, in which there are words of products too.
-fn refuse_own_files(texts: &[(String, String)], which: &ProductChoice) -> Result<(), Failure> {
+fn refuse_scenarios_and_results(
+    texts: &[(String, String)],
+    product_choice: &ProductChoice,
+) -> Result<(), Failure> {
     for (name, text) in texts {
         let what = if holds_results(text) {
             "results"
-        } else if which.product.is_none() && is_scenario(text) {
+        } else if product_choice.product.is_none() && is_scenario(text) {
             "a scenario"
         } else {
             continue;

@@ -31,7 +31,8 @@ pub fn bar(screen: &Screen, template: &str) -> ProgressBar {
 /// `memory` bytes. An interrupt ends them early.
 pub fn with_bar<T>(
     screen: &Screen,
-    (jobs, memory): (usize, u64),
+    jobs: usize,
+    memory: u64,
     run: impl FnOnce(Options<'_>) -> T,
 ) -> T {
     let bar = bar(screen, "{msg:>12}  {bar:28}  {percent:>3}%  {rate}  {eta} left");

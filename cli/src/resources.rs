@@ -11,17 +11,17 @@ use wavetank::{
 use crate::{args, exit::Failure, screen::Screen};
 
 /// The available memory in bytes, on Linux: of the machine, or of the container or batch job.
-fn available() -> Option<u64> {
+fn available_memory() -> Option<u64> {
     let read = |path: &str| std::fs::read_to_string(path).ok();
     let text = read("/proc/meminfo")?;
     let line = text.lines().find_map(|l| l.strip_prefix("MemAvailable:"))?;
     let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-    Some(left_to_groups(read).map_or(kib * 1024, |left| left.min(kib * 1024)))
+    Some(cgroup_memory_left(read).map_or(kib * 1024, |left| left.min(kib * 1024)))
 }
 
 /// What the limits of this process's control groups (version 2) leave, if there are any. Cached
 /// files do not count, since they make room.
-fn left_to_groups(read: impl Fn(&str) -> Option<String>) -> Option<u64> {
+fn cgroup_memory_left(read: impl Fn(&str) -> Option<String>) -> Option<u64> {
     let groups = read("/proc/self/cgroup")?;
     let own = groups.lines().find_map(|line| line.strip_prefix("0::"))?;
     let left = |group: &Path| {
@@ -59,7 +59,7 @@ pub fn largest_parts(plan: &Plan) -> String {
 /// The memory limit of all runs together, and where it comes from in a word: `--memory`, or else
 /// the available memory.
 fn memory_limit(memory: Option<u64>) -> Option<(u64, &'static str)> {
-    memory.map(|limit| (limit, "allowed")).or_else(|| Some((available()?, "free here")))
+    memory.map(|limit| (limit, "allowed")).or_else(|| Some((available_memory()?, "free here")))
 }
 
 /// A warning if one run needs more memory than the limit. Given the scenario, it names the number
@@ -121,12 +121,12 @@ impl Resources {
 
 #[cfg(test)]
 mod tests {
-    use super::left_to_groups;
+    use super::cgroup_memory_left;
 
     #[test]
     fn a_container_has_what_its_limits_leave() {
         let left = |files: &[(&str, &str)]| {
-            left_to_groups(|path| {
+            cgroup_memory_left(|path| {
                 files.iter().find(|file| file.0 == path).map(|file| file.1.to_owned())
             })
         };

@@ -36,7 +36,7 @@ pub struct Screen {
     /// Columns of standard output; 80 if it is no terminal.
     pub width: usize,
     /// Colours on standard error.
-    color_err: bool,
+    color_stderr: bool,
     quiet: bool,
     /// Whether long lines on standard error are wrapped, as on a terminal.
     wraps: bool,
@@ -58,7 +58,7 @@ impl Screen {
         Self {
             color: on(io::stdout().is_terminal()),
             width: console::Term::stdout().size_checked().map_or(WIDTH, |(_, width)| width.into()),
-            color_err: on(io::stderr().is_terminal()),
+            color_stderr: on(io::stderr().is_terminal()),
             quiet: common.quiet,
             wraps: io::stderr().is_terminal(),
             out: io::stdout(),
@@ -113,15 +113,15 @@ impl Screen {
     }
 
     /// Prints plain text to standard error, unless `--quiet` is given.
-    pub fn say(&self, text: &str) {
+    pub fn print_status(&self, text: &str) {
         if !self.quiet {
-            let _ = writeln!(io::stderr(), "{}", sanitize(text, self.color_err));
+            let _ = writeln!(io::stderr(), "{}", sanitize(text, self.color_stderr));
         }
     }
 
     /// Prints a question without a line break, so that the answer is typed on its line.
     pub fn ask(&self, text: &str) {
-        let _ = write!(io::stderr(), "{}", sanitize(text, self.color_err));
+        let _ = write!(io::stderr(), "{}", sanitize(text, self.color_stderr));
     }
 
     /// Prints a warning to standard error.
@@ -139,14 +139,14 @@ impl Screen {
         }
         if !result_names_them {
             let places = files.to_open.iter().map(|path| path.display().to_string());
-            self.say(&format!("to look at: {}", places.collect::<Vec<_>>().join(", ")));
+            self.print_status(&format!("to look at: {}", places.collect::<Vec<_>>().join(", ")));
         }
     }
 
     /// Prints the problems of a scenario, if there are any.
     pub fn problems(&self, problems: &Problems) {
         if !problems.is_empty() {
-            self.write(problems.render(self.color_err).trim_end());
+            self.write(problems.render(self.color_stderr).trim_end());
         }
     }
 
@@ -165,18 +165,18 @@ impl Screen {
     }
 
     fn write_labelled(&self, code: &str, word: &str, text: &str) {
-        let word = style(self.color_err, code, word);
+        let word = style(self.color_stderr, code, word);
         self.write(&format!("{word}: {text}"));
     }
 
     fn write(&self, text: &str) {
         let text = if self.wraps { wrap_lines(text) } else { text.to_owned() };
-        let _ = writeln!(io::stderr(), "{}", sanitize(&text, self.color_err));
+        let _ = writeln!(io::stderr(), "{}", sanitize(&text, self.color_stderr));
     }
 }
 
 /// Pretty-printed JSON, with control characters escaped.
-pub fn pretty(value: &Value) -> String {
+pub fn pretty_json(value: &Value) -> String {
     sanitize_json(&format!("{value:#}\n")).into_owned()
 }
 

@@ -34,7 +34,7 @@ pub struct Source {
 
 impl Source {
     /// Whether any of these options is given, except for the seeds.
-    pub fn is_given(&self) -> bool {
+    pub fn has_any_option(&self) -> bool {
         self.command_words(Some("")).is_none_or(|words| words.len() > 1)
     }
 
@@ -51,7 +51,7 @@ impl Source {
                 "no scenario named: the default one with {settings} and {nodes} nodes \
                  (`wavetank scenarios` lists others)"
             ));
-            lookup::default(preset, nodes, loss, latency)
+            lookup::default_scenario(preset, nodes, loss, latency)
         };
         Ok(self.scenario_or(name, default, screen)?.0)
     }
@@ -109,8 +109,11 @@ impl Source {
         for file in &self.config.config {
             option("config", Some(file.clone()));
         }
-        option("product", self.config.which.product.map(|product| product.name().to_owned()));
-        option("pool", self.config.which.pool.map(|pool| pool_name(pool).to_owned()));
+        option(
+            "product",
+            self.config.product_choice.product.map(|product| product.name().to_owned()),
+        );
+        option("pool", self.config.product_choice.pool.map(|pool| pool_name(pool).to_owned()));
         option("nodes", self.changes.nodes.map(|nodes| nodes.to_string()));
         option("loss", self.loss.clone());
         option("latency", self.latency.clone());

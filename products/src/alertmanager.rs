@@ -18,14 +18,14 @@ use crate::{
     flags,
     import_builder::ImportBuilder,
     keys::{self, Key, KeyMeaning, UnknownKeys, key_of},
-    settings_of,
+    preset_config,
     source_files::{Node, NodeKind, Pair, SourceFiles, SourceSpan, span},
     writers, yaml,
 };
 use KeyMeaning::{Custom, Irrelevant, Label, NotModelled, Setting};
 
 /// Fewest gossip targets (`cluster.go: Create`).
-const MIN_TARGETS: u64 = 3;
+const MIN_GOSSIP_NODES: u64 = 3;
 
 const TLS: KeyMeaning =
     NotModelled("TLS around the gossip is not simulated; bytes and streams will differ");
@@ -52,7 +52,7 @@ const FLAGS: &[Key] = &[
 ];
 
 /// Flags that differ from peer to peer.
-const OWN_FLAGS: [&str; 4] =
+const PER_PEER_FLAGS: [&str; 4] =
     ["cluster.peer", "cluster.listen-address", "cluster.advertise-address", "cluster.peer-name"];
 
 /// Fields of the Prometheus Operator.
@@ -79,23 +79,23 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let (sources, product) = (SourceFiles::new(files), Product::Alertmanager);
     let (preset, profile) = ("alertmanager", "memberlist-lan");
     let mut builder = ImportBuilder::new(sources, product, pool, preset, profile, flag_of);
-    let mut found = Found::default();
+    let mut state = ImportState::default();
     for (file, File { text, .. }) in files.iter().enumerate() {
         let has_routes = read_routes(file, &mut builder);
-        if is_operator(text) {
-            read_operator(file, &mut builder, &mut found);
+        if is_operator_yaml(text) {
+            read_operator(file, &mut builder, &mut state);
         } else if !has_routes || !containers(files, file).is_empty() {
-            read_flags(file, &mut builder, &mut found);
+            read_flags(file, &mut builder, &mut state);
         }
     }
-    count_pods(&mut builder, &mut found);
-    builder.nodes = found.members();
-    let count = found.peers.len() as u64;
-    let targets = (count / 2).max(MIN_TARGETS);
-    let rule = format!("max({count} peers / 2, {MIN_TARGETS})");
-    let first = found.peers.first().map(|(_, at)| *at);
+    add_operator_peers(&mut builder, &mut state);
+    builder.nodes = state.members();
+    let count = state.peers.len() as u64;
+    let targets = (count / 2).max(MIN_GOSSIP_NODES);
+    let rule = format!("max({count} peers / 2, {MIN_GOSSIP_NODES})");
+    let first = state.peers.first().map(|(_, at)| *at);
     builder.set("gossip_nodes", "", ConfigValue::Number(targets), Origin::Derived { rule }, first);
-    if let Some(first) = first.filter(|_| targets > MIN_TARGETS) {
+    if let Some(first) = first.filter(|_| targets > MIN_GOSSIP_NODES) {
         let text = format!("{count} peers: gossip_nodes is half of their number, {targets}");
         builder.note(NoteKind::Quirk, "--cluster.peer", first, text);
     }
@@ -109,17 +109,17 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
 
 /// What was read beside settings.
 #[derive(Default)]
-struct Found {
+struct ImportState {
     /// Each peer as it is named, and where.
     peers: Vec<(String, SourceSpan)>,
     /// Where this one listens for the others.
-    own: Option<SocketAddr>,
+    own_address: Option<SocketAddr>,
     /// Number of pods in a manifest.
     replicas: Option<u32>,
     /// Number of command lines in a manifest or a compose file.
     command_lines: u32,
     /// Flags that were given.
-    seen: BTreeMap<String, SourceSpan>,
+    seen_flags: BTreeMap<String, SourceSpan>,
     /// What the operator starts, if there is one.
     pods: Option<Pods>,
 }
@@ -131,12 +131,12 @@ struct Pods {
     name: String,
     replicas: Option<(u32, SourceSpan)>,
     /// Whether a single one forms a cluster too.
-    is_forced: bool,
-    /// As in [`Found::peers`].
+    force_cluster_mode: bool,
+    /// As in [`ImportState::peers`].
     additional_peers: Vec<(String, SourceSpan)>,
 }
 
-impl Found {
+impl ImportState {
     /// Number of members: each peer once, however often it is named, and this one if its address is
     /// not among theirs. A single name may stand for all, as that of a headless service does.
     fn members(&self) -> Option<u32> {
@@ -145,17 +145,18 @@ impl Found {
         names.dedup();
         let command_lines = Some(self.command_lines).filter(|count| *count > 1);
         let addresses: Result<Vec<SocketAddr>, _> = names.iter().map(|name| name.parse()).collect();
-        let is_another =
-            self.own.is_some_and(|own| addresses.is_ok_and(|peers| !peers.contains(&own)));
-        if names.is_empty() || names.len() == 1 && !is_another {
+        let is_unlisted = self
+            .own_address
+            .is_some_and(|own_address| addresses.is_ok_and(|peers| !peers.contains(&own_address)));
+        if names.is_empty() || names.len() == 1 && !is_unlisted {
             return self.replicas.max(command_lines);
         }
-        Some(names.len() as u32 + u32::from(is_another)).max(command_lines)
+        Some(names.len() as u32 + u32::from(is_unlisted)).max(command_lines)
     }
 }
 
 /// Whether a text is YAML of the operator.
-fn is_operator(text: &str) -> bool {
+fn is_operator_yaml(text: &str) -> bool {
     let is_field = |line: &str| {
         let mut fields =
             keys::each_key(OPERATOR_FIELDS).filter(|(name, _)| name.starts_with("cluster"));
@@ -171,14 +172,16 @@ fn is_operator(text: &str) -> bool {
     text.lines().map(bare).any(|line| is_resource(&line) || is_field(&line))
 }
 
-fn read_flags(file: usize, builder: &mut ImportBuilder<'_>, found: &mut Found) {
+fn read_flags(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportState) {
     let text = builder.sources.text(file);
     let takes_value = |flag: &str| match flag.strip_prefix("cluster.")? {
         "peer" | "listen-address" => Some(true),
         flag => keys::takes_value(FLAGS, flag),
     };
     let Some(flags) = flags::read(builder, file, &takes_value) else { return };
-    if flags.is_empty() && !matches!(text.trim(), "" | "alertmanager") && !flags::is_arguments(text)
+    if flags.is_empty()
+        && !matches!(text.trim(), "" | "alertmanager")
+        && !flags::holds_arguments(text)
     {
         let at = span(file, 0..0);
         let help = "give the command line with its `--cluster.` flags, the unit file or the manifest that \
@@ -187,23 +190,23 @@ fn read_flags(file: usize, builder: &mut ImportBuilder<'_>, found: &mut Found) {
         let message = "no flag in this file: `alertmanager.yml` has no say in gossip";
         builder.sources.problem(at, message, "here", Some(help));
     }
-    let flags = of_one_command_line(file, flags, builder, found);
-    apply_flags(flags, builder, found);
+    let flags = flags_of_first_container(file, flags, builder, state);
+    apply_flags(flags, builder, state);
 }
 
 /// Of several Alertmanagers in a manifest or a compose file, the flags of the first. Notes where
 /// others have other settings.
-fn of_one_command_line(
+fn flags_of_first_container(
     file: usize,
     flags: Vec<Pair>,
     builder: &mut ImportBuilder<'_>,
-    found: &mut Found,
+    state: &mut ImportState,
 ) -> Vec<Pair> {
     let all = containers(builder.sources.files(), file);
     let with_settings = all.iter().filter_map(|container| {
         let ours = flags.iter().filter(|f| f.key.starts_with("cluster.") && container.has(f));
         let ours: Vec<&Pair> = ours.collect();
-        let settings = ours.iter().filter(|flag| !OWN_FLAGS.contains(&flag.key.as_str()));
+        let settings = ours.iter().filter(|flag| !PER_PEER_FLAGS.contains(&flag.key.as_str()));
         let settings: BTreeSet<_> = settings.map(|f| (&f.key, f.value.text())).collect();
         (!ours.is_empty()).then_some((container, settings))
     });
@@ -214,15 +217,15 @@ fn of_one_command_line(
         let text = format!("other settings than at {place}, which are taken for all");
         builder.note(NoteKind::Quirk, "--cluster", other.command[0].span, text);
     }
-    found.replicas = first.replicas.or(found.replicas);
-    found.command_lines = found.command_lines.max(command_lines.len() as u32);
+    state.replicas = first.replicas.or(state.replicas);
+    state.command_lines = state.command_lines.max(command_lines.len() as u32);
     let is_kept =
         |flag: &&Pair| first.has(flag) || !others.iter().any(|(other, _)| other.has(flag));
     flags.iter().filter(is_kept).cloned().collect()
 }
 
 /// Reads flags without their dashes.
-fn apply_flags(flags: Vec<Pair>, builder: &mut ImportBuilder<'_>, found: &mut Found) {
+fn apply_flags(flags: Vec<Pair>, builder: &mut ImportBuilder<'_>, state: &mut ImportState) {
     let mut of_cluster = Vec::new();
     for flag in flags {
         match flag.key.strip_prefix("cluster.") {
@@ -236,29 +239,30 @@ fn apply_flags(flags: Vec<Pair>, builder: &mut ImportBuilder<'_>, found: &mut Fo
         "--cluster.",
         FLAGS,
         UnknownKeys::Noted,
-        &mut |builder, key, _, flag| read_own_flag(builder, key, flag, found),
+        &mut |builder, key, _, flag| read_custom_flag(builder, key, flag, state),
     );
 }
 
 /// What the table leaves to code: peers are counted, and no other flag may repeat.
-fn read_own_flag(
+fn read_custom_flag(
     builder: &mut ImportBuilder<'_>,
     key: &str,
     flag: &Pair,
-    found: &mut Found,
+    state: &mut ImportState,
 ) -> bool {
     let (at, text) = (flag.key_span, flag.value.text().unwrap_or_default());
     if flag.key == "peer" {
-        found.peers.push((text.to_owned(), at));
+        state.peers.push((text.to_owned(), at));
         return true;
     }
     if let Ok(address) = text.parse::<SocketAddr>()
         && !address.ip().is_unspecified()
-        && (flag.key == "advertise-address" || flag.key == "listen-address" && found.own.is_none())
+        && (flag.key == "advertise-address"
+            || flag.key == "listen-address" && state.own_address.is_none())
     {
-        found.own = Some(address);
+        state.own_address = Some(address);
     }
-    if let Some(before) = found.seen.insert(flag.key.clone(), at) {
+    if let Some(before) = state.seen_flags.insert(flag.key.clone(), at) {
         let message = format!("{key}: given twice, which Alertmanager refuses");
         let place = if before.text_index == at.text_index {
             format!("line {}", builder.sources.line(before))
@@ -376,12 +380,14 @@ fn with_go_units(value: &Node) -> Node {
 }
 
 /// The map that has a key, wherever it stands.
-fn holder<'v>(node: &'v Node, key: &str) -> Option<&'v Node> {
+fn find_map_with_key<'v>(node: &'v Node, key: &str) -> Option<&'v Node> {
     let has_key = node.get(key).is_some();
-    has_key.then_some(node).or_else(|| node.pairs().iter().find_map(|p| holder(&p.value, key)))
+    has_key
+        .then_some(node)
+        .or_else(|| node.pairs().iter().find_map(|p| find_map_with_key(&p.value, key)))
 }
 
-fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, found: &mut Found) {
+fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportState) {
     let Some(documents) = yaml::documents(&mut builder.sources, file) else { return };
     // `kubectl get` may write resources as the items of a list.
     let items = documents.iter().filter_map(|root| root.get("items")).flat_map(Node::children);
@@ -389,7 +395,7 @@ fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, found: &mut Found
     // The resource, alone or among other manifests; values of a chart that makes it; its fields.
     let is_resource = |root: &&Node| root.get("kind").and_then(Node::text) == Some("Alertmanager");
     let resource = roots.iter().copied().find(is_resource);
-    let chart = roots.iter().find_map(|root| holder(root, "alertmanagerSpec"));
+    let chart = roots.iter().find_map(|root| find_map_with_key(root, "alertmanagerSpec"));
     if let Some(route) = chart.and_then(|chart| chart.get("config")?.get("route")) {
         read_route(route, true, builder);
     }
@@ -410,7 +416,7 @@ fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, found: &mut Found
     // What the operator sets itself.
     builder.set_default("rejoin_timeout", ConfigValue::Duration(5 * MINUTE));
     let metadata = |key: &str| root.get("metadata")?.get(key)?.text();
-    let mut pods = found.pods.take().unwrap_or_default();
+    let mut pods = state.pods.take().unwrap_or_default();
     if let Some(name) = metadata("name") {
         name.clone_into(&mut pods.name);
         builder.set_label(&format!("{}/{name}", metadata("namespace").unwrap_or("default")));
@@ -433,7 +439,7 @@ fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, found: &mut Found
                         builder.wrong_type(key, value, "a number up to 1000");
                     }
                 },
-                "forceEnableClusterMode" => pods.is_forced = value.text() == Some("true"),
+                "forceEnableClusterMode" => pods.force_cluster_mode = value.text() == Some("true"),
                 "additionalPeers" => match &value.kind {
                     NodeKind::List(named) => {
                         let name = |peer: &Node| peer.text().unwrap_or_default().to_owned();
@@ -448,7 +454,7 @@ fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, found: &mut Found
                         let value = argument.get("value").unwrap_or(argument).clone();
                         Some(Pair { key, key_span: argument.span, value })
                     };
-                    apply_flags(value.children().filter_map(flag).collect(), builder, found);
+                    apply_flags(value.children().filter_map(flag).collect(), builder, state);
                 }
                 // The chart leaves out what is empty.
                 _ if value.text() == Some("") && (name != "clusterLabel" || !is_named) => {}
@@ -457,28 +463,28 @@ fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, found: &mut Found
             true
         },
     );
-    found.pods = Some(pods);
+    state.pods = Some(pods);
 }
 
 /// Adds the peers that the operator names, which are all of its pods and `additionalPeers`. With a
 /// single pod there is no cluster.
-fn count_pods(builder: &mut ImportBuilder<'_>, found: &mut Found) {
-    let Some(pods) = found.pods.take() else { return };
+fn add_operator_peers(builder: &mut ImportBuilder<'_>, state: &mut ImportState) {
+    let Some(pods) = state.pods.take() else { return };
     if pods.name.is_empty() && builder.config.label.len == 0 {
         let text = "the operator labels packets NAMESPACE/NAME, which is not in this file: they are simulated without \
                     it, and shorter";
         builder.note_rule("clusterLabel", text);
     }
-    found.peers.extend(pods.additional_peers);
+    state.peers.extend(pods.additional_peers);
     let Some((count, at)) = pods.replicas else { return };
-    if count == 0 || (count == 1 && !pods.is_forced) {
+    if count == 0 || (count == 1 && !pods.force_cluster_mode) {
         let help = "write `replicas: 3`, or `forceEnableClusterMode: true`";
         let message = format!("spec.replicas: with {count} the operator turns clustering off");
         return builder.sources.problem(at, message, "nothing gossips", Some(help));
     }
     let name = pods.name;
     let peer = |i| (format!("alertmanager-{name}-{i}.alertmanager-operated:9094"), at);
-    found.peers.extend((0..count).map(peer));
+    state.peers.extend((0..count).map(peer));
 }
 
 /// Writes flags.
@@ -489,7 +495,7 @@ pub fn export(
 ) -> Result<Exported, Vec<Inexpressible>> {
     let targets = config.gossip_nodes;
     let why = |name: &str| match name {
-        "gossip_nodes" if u64::from(targets) > MIN_TARGETS => format!(
+        "gossip_nodes" if u64::from(targets) > MIN_GOSSIP_NODES => format!(
             "Alertmanager takes half the number of peers: name {} or {} of them with `--cluster.peer`",
             2 * targets,
             2 * targets + 1
@@ -502,7 +508,7 @@ pub fn export(
         }
         _ => "Alertmanager has no flag for it; keep memberlist's value".to_owned(),
     };
-    let default = options.defaults.unwrap_or(settings_of("alertmanager"));
+    let default = options.defaults.unwrap_or(preset_config("alertmanager"));
     let mut settings = export_settings(config, default, flag_of, why, options.always_written);
     settings.check_encryption(config, "Alertmanager has TLS (`--cluster.tls-config`)");
     let mut notes = settings.comments(options)?;

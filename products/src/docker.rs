@@ -1,7 +1,8 @@
 //! Docker's daemon, for the gossip of Swarm (networkdb): `daemon.json` or flags of `dockerd`.
 //!
 //! One key counts: the control plane's MTU. A packet holds 100 bytes less. All else is memberlist's
-//! LAN profile with encryption, set in code. What networkdb does above memberlist is no part of the settings.
+//! LAN profile with encryption, set in code. What networkdb does above memberlist is no part of
+//! the settings.
 
 use wavetank_protocol::Config;
 use wavetank_scenarios::{ConfigValue, Problems};
@@ -12,16 +13,16 @@ use crate::{
     flags, hcl,
     import_builder::ImportBuilder,
     keys::{self, Key, KeyMeaning, UnknownKeys},
-    settings_of,
+    preset_config,
     source_files::{Node, Pair, SourceFiles, SourceSpan, span},
     writers,
 };
 
 const MTU: &str = "network-control-plane-mtu";
 /// What libnetwork keeps of the MTU for headers.
-const HEADERS: u64 = 100;
+const HEADER_BYTES: u64 = 100;
 /// What the simulator can take: a packet of at least 512 bytes.
-const MIN_MTU: u64 = 512 + HEADERS;
+const MIN_MTU: u64 = 512 + HEADER_BYTES;
 const MAX_MTU: u64 = 65_535;
 
 /// What `daemon.json` knows.
@@ -53,8 +54,8 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let (sources, preset) = (SourceFiles::new(files), "docker-networkdb");
     let mut builder =
         ImportBuilder::new(sources, Product::Docker, pool, preset, "memberlist-lan", |_| None);
-    let rule = Origin::Derived { rule: format!("{MTU} 1500 - {HEADERS}") };
-    builder.set("udp_buffer_size", "", ConfigValue::Number(1500 - HEADERS), rule, None);
+    let rule = Origin::Derived { rule: format!("{MTU} 1500 - {HEADER_BYTES}") };
+    builder.set("udp_buffer_size", "", ConfigValue::Number(1500 - HEADER_BYTES), rule, None);
     // Where the MTU was given last, and whether as a flag.
     let mut given: Option<(bool, SourceSpan)> = None;
     for (index, file) in files.iter().enumerate() {
@@ -65,20 +66,20 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
             let root = hcl::json_object(&mut builder.sources, index);
             (root.map_or(Vec::new(), |root| root.pairs().to_vec()), "")
         };
-        let own =
+        let custom =
             &mut |builder: &mut ImportBuilder<'_>, key: &str, meaning: KeyMeaning, entry: &Pair| {
                 let is_mtu = matches!(meaning, KeyMeaning::Custom);
                 if is_mtu {
-                    mtu(builder, key, &entry.value, is_flag, &mut given);
+                    read_mtu(builder, key, &entry.value, is_flag, &mut given);
                 }
                 is_mtu
             };
-        keys::read(&mut builder, &entries, prefix, KEYS, UnknownKeys::Noted, own);
+        keys::read(&mut builder, &entries, prefix, KEYS, UnknownKeys::Noted, custom);
     }
     builder.note_rule(
         "",
         format!(
-            "a packet holds {MTU} less {HEADERS} bytes; Docker has no other key for its gossip"
+            "a packet holds {MTU} less {HEADER_BYTES} bytes; Docker has no other key for its gossip"
         ),
     );
     builder.finish()
@@ -90,17 +91,17 @@ fn read_flags(file: usize, builder: &mut ImportBuilder<'_>) -> Vec<Pair> {
     let text = builder.sources.text(file);
     let takes_value = |flag: &str| (flag == MTU).then_some(true);
     let Some(mut flags) = flags::read(builder, file, &takes_value) else { return Vec::new() };
-    if flags.is_empty() && !matches!(text.trim(), "" | "dockerd") && !flags::is_arguments(text) {
+    if flags.is_empty() && !matches!(text.trim(), "" | "dockerd") && !flags::holds_arguments(text) {
         let at = span(file, 0..0);
         let help = "give `daemon.json`, or the command line of `dockerd`";
         builder.sources.problem(at, "no JSON and no flag of Docker", "here", Some(help));
     }
-    let alone = !builder.sources.files().iter().any(File::is_json);
+    let only_flags = !builder.sources.files().iter().any(File::is_json);
     flags.retain(|flag| {
         let words = ["control-plane", "gossip", "tlskey"];
         let looked_at = words.iter().any(|word| flag.key.contains(*word));
         let key = format!("--{}", flag.key);
-        if flag.key == "config-file" && alone {
+        if flag.key == "config-file" && only_flags {
             builder.note_unread_file(&key, &flag.value);
         } else if !looked_at {
             builder.note_irrelevant(&key, flag.key_span);
@@ -111,7 +112,7 @@ fn read_flags(file: usize, builder: &mut ImportBuilder<'_>) -> Vec<Pair> {
 }
 
 /// The MTU, from a file or a flag. Docker does not start when it is in both.
-fn mtu(
+fn read_mtu(
     builder: &mut ImportBuilder<'_>,
     key: &str,
     value: &Node,
@@ -134,8 +135,8 @@ fn mtu(
         let help = "the control plane runs over UDP: 1500 is Ethernet's, 9000 that of jumbo frames";
         return builder.sources.problem(value.span, message, "out of range", Some(help));
     }
-    let rule = format!("{MTU} {bytes} - {HEADERS}, {}", builder.sources.place(value.span));
-    let budget = ConfigValue::Number(bytes - HEADERS);
+    let rule = format!("{MTU} {bytes} - {HEADER_BYTES}, {}", builder.sources.place(value.span));
+    let budget = ConfigValue::Number(bytes - HEADER_BYTES);
     builder.set("udp_buffer_size", "", budget, Origin::Derived { rule }, Some(value.span));
 }
 
@@ -147,19 +148,19 @@ pub fn export(
 ) -> Result<Exported, Vec<Inexpressible>> {
     let dashes = if options.form == Form::Flags { "--" } else { "" };
     let key = |name: &str| {
-        let fits = u64::from(config.udp_buffer_size) + HEADERS <= MAX_MTU;
+        let fits = u64::from(config.udp_buffer_size) + HEADER_BYTES <= MAX_MTU;
         (name == "udp_buffer_size" && fits).then(|| format!("{dashes}{MTU}"))
     };
     let why = |name: &str| match name {
         "udp_buffer_size" => format!("{MTU} is at most {MAX_MTU}"),
         _ => "Docker sets it in code".to_owned(),
     };
-    let default = settings_of("docker-networkdb");
+    let default = preset_config("docker-networkdb");
     let mut settings = export_settings(config, default, key, why, options.always_written);
     for (_, difference) in &mut settings.keys {
         for bytes in [&mut difference.wanted, &mut difference.default] {
             if let ConfigValue::Number(bytes) = bytes {
-                *bytes += HEADERS;
+                *bytes += HEADER_BYTES;
             }
         }
     }

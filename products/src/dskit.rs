@@ -17,11 +17,11 @@ use crate::{
     ExportOptions, Exported, File, Form, Imported, Inexpressible, NoteKind, Origin, Pool, Product,
     export::{Difference, export_settings, label_text},
     flags,
-    import_builder::{ImportBuilder, go_bool},
+    import_builder::{ImportBuilder, normalize_go_bool},
     keys::{self, Key, KeyMeaning, SAME_NAME, UnknownKeys},
     placeholders::{RENDER_HINT, resolve_placeholders},
+    preset_config,
     remarks::append_remarks,
-    settings_of,
     source_files::{Node, NodeKind, Pair, SourceFiles, SourceSpan},
     writers::{self, quoted},
     yaml,
@@ -29,14 +29,15 @@ use crate::{
 use KeyMeaning::{Custom, Irrelevant, Label, NotModelledUnless, Secret, Setting};
 
 // Why some keys are not simulated.
-const TOMBSTONES: &str = "keys of dskit's key-value store are never deleted here";
-const STORE: &str = "this part of dskit's key-value store is not simulated";
-const TRANSPORT: &str = "the simulator has the default";
-const LABELS: &str = "dskit's fork of memberlist then takes packets with, without and with another label \
-                      (grafana/dskit#187), so that a label can be rolled out; memberlist's \
-                      `skip_inbound_label_check`, which is what the simulator has, drops packets that carry \
-                      a label: the setting stays false, and members of different labels do not hear each \
-                      other here, while there they do";
+const TOMBSTONES_NOTE: &str = "keys of dskit's key-value store are never deleted here";
+const STORE_NOTE: &str = "this part of dskit's key-value store is not simulated";
+const TRANSPORT_NOTE: &str = "the simulator has the default";
+const LABELS_NOTE: &str = "\
+    dskit's fork of memberlist then takes packets with, without and with another label \
+    (grafana/dskit#187), so that a label can be rolled out; memberlist's \
+    `skip_inbound_label_check`, which is what the simulator has, drops packets that carry a \
+    label: the setting stays false, and members of different labels do not hear each other here, \
+    while there they do";
 
 /// Keys below `memberlist:`, with a dot for a map in it.
 const KEYS: &[Key] = &[
@@ -59,15 +60,15 @@ const KEYS: &[Key] = &[
     ("tls_key_path", Secret),
     ("randomize_node_name zone_aware_routing.role", Custom),
     ("compression_algorithm", NotModelledUnless("lzw", "only LZW is simulated; sizes will differ")),
-    ("notify_interval", NotModelledUnless("0s", STORE)),
-    ("tombstone_timeout", NotModelledUnless("5m", TOMBSTONES)),
-    ("processed_messages_queue_size", NotModelledUnless("1024", STORE)),
-    ("broadcast_timeout_for_local_updates_on_shutdown", NotModelledUnless("10s", STORE)),
-    ("cluster_label_verification_disabled", NotModelledUnless("false", LABELS)),
-    ("obsolete_entries_timeout", NotModelledUnless("30s", TOMBSTONES)),
+    ("notify_interval", NotModelledUnless("0s", STORE_NOTE)),
+    ("tombstone_timeout", NotModelledUnless("5m", TOMBSTONES_NOTE)),
+    ("processed_messages_queue_size", NotModelledUnless("1024", STORE_NOTE)),
+    ("broadcast_timeout_for_local_updates_on_shutdown", NotModelledUnless("10s", STORE_NOTE)),
+    ("cluster_label_verification_disabled", NotModelledUnless("false", LABELS_NOTE)),
+    ("obsolete_entries_timeout", NotModelledUnless("30s", TOMBSTONES_NOTE)),
     ("leave_timeout", NotModelledUnless("20s", "write it in the scenario: `leave: {timeout}`")),
-    ("packet_write_timeout", NotModelledUnless("5s", TRANSPORT)),
-    ("acquire_writer_timeout", NotModelledUnless("250ms", TRANSPORT)),
+    ("packet_write_timeout", NotModelledUnless("5s", TRANSPORT_NOTE)),
+    ("acquire_writer_timeout", NotModelledUnless("250ms", TRANSPORT_NOTE)),
     (
         "tls_enabled",
         NotModelledUnless(
@@ -108,11 +109,11 @@ static FLAGS: LazyLock<Vec<Key>> = LazyLock::new(|| {
 const TEMPO_JOIN: &str = "host-port";
 
 /// Settings that dskit sets in code. No released version has a key for them yet.
-const PROPOSED: [&str; 3] = ["probe_interval", "probe_timeout", "suspicion_mult"];
+const UNRELEASED_SETTINGS: [&str; 3] = ["probe_interval", "probe_timeout", "suspicion_mult"];
 
 /// The key of a setting below `memberlist:`, or its flag there, in released versions.
 fn key_of(table: &[Key], setting: &str) -> Option<String> {
-    keys::key_of(table, setting).filter(|_| !PROPOSED.contains(&setting))
+    keys::key_of(table, setting).filter(|_| !UNRELEASED_SETTINGS.contains(&setting))
 }
 
 /// Reads the application's YAML files and flags.
@@ -127,44 +128,44 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     // dskit sets it in code, though to the profile's value.
     let mult = ConfigValue::Number(builder.config.suspicion_mult.into());
     builder.set("suspicion_mult", "", mult, Origin::Fixed, None);
-    let flagged: Vec<bool> = files.iter().map(|f| is_flags(f.text)).collect();
-    let mut found = ReadKeys {
+    let holds_flags: Vec<bool> = files.iter().map(|f| is_flags(f.text)).collect();
+    let mut state = ImportState {
         ring: ring::Ring::default(),
-        randomised: true,
+        randomize_node_name: true,
         // An export without a difference is empty.
         sets_memberlist: files.iter().all(|f| f.text.trim().is_empty()),
-        only_flags: flagged.iter().all(|flags| *flags),
+        only_flags: holds_flags.iter().all(|flags| *flags),
         arguments: Vec::new(),
     };
-    for (file, _) in flagged.iter().enumerate().filter(|(_, flags)| !**flags) {
-        read_yaml(file, &mut builder, &mut found);
+    for (file, _) in holds_flags.iter().enumerate().filter(|(_, flags)| !**flags) {
+        read_yaml(file, &mut builder, &mut state);
     }
-    for flag in std::mem::take(&mut found.arguments) {
-        read_flag(&flag, &mut builder, &mut found);
+    for flag in std::mem::take(&mut state.arguments) {
+        read_flag(&flag, &mut builder, &mut state);
     }
-    for (file, _) in flagged.iter().enumerate().filter(|(_, flags)| **flags) {
+    for (file, _) in holds_flags.iter().enumerate().filter(|(_, flags)| **flags) {
         let takes_value = |flag: &str| match flag.strip_prefix("memberlist.") {
             Some(flag) => keys::takes_value(&FLAGS, flag),
             None => keys::takes_value(ring::FLAGS, flag),
         };
         for flag in flags::read(&mut builder, file, &takes_value).unwrap_or_default() {
-            read_flag(&flag, &mut builder, &mut found);
+            read_flag(&flag, &mut builder, &mut state);
         }
     }
-    let ReadKeys { ring, randomised, sets_memberlist, .. } = found;
+    let ImportState { ring, randomize_node_name, sets_memberlist, .. } = state;
     ring.finish(&mut builder);
     if !sets_memberlist && !builder.sources.has_problems() {
         let help = "the defaults are `wavetank run --preset dskit`; a chart's own are in what `helm template` renders";
         let message = "nothing here sets memberlist: no `memberlist:` block with settings, no `-memberlist.` flag";
         builder.sources.problem(SourceSpan::default(), message, "", Some(help));
     }
-    note_rules(&mut builder, randomised);
+    note_rules(&mut builder, randomize_node_name);
     builder.finish()
 }
 
 /// Adds notes that no key of the files causes.
-fn note_rules(builder: &mut ImportBuilder<'_>, randomised: bool) {
-    if let Some(fixed) = builder.describe_unset(&PROPOSED) {
+fn note_rules(builder: &mut ImportBuilder<'_>, randomize_node_name: bool) {
+    if let Some(fixed) = builder.describe_unset(&UNRELEASED_SETTINGS) {
         let min_suspicion = suspicion_limits(&builder.config, 3).min;
         let text = format!(
             "dskit's code fixes {fixed}: three members suspect for at least {}",
@@ -182,7 +183,7 @@ fn note_rules(builder: &mut ImportBuilder<'_>, randomised: bool) {
             "a scenario has zones and bridges as groups: `labels: {zone: a}`, and `config: {bridge: true}`",
         );
     }
-    if randomised {
+    if randomize_node_name {
         builder.note_rule(
             "memberlist.randomize_node_name",
             "a restarted member has a new name (4 random bytes behind it) and the old one stays as a dead \
@@ -192,10 +193,10 @@ fn note_rules(builder: &mut ImportBuilder<'_>, randomised: bool) {
 }
 
 /// What was read beside settings.
-struct ReadKeys {
+struct ImportState {
     ring: ring::Ring,
     /// Members have random names.
-    randomised: bool,
+    randomize_node_name: bool,
     /// Some key or flag is memberlist's.
     sets_memberlist: bool,
     /// Flags came without the application's file.
@@ -209,10 +210,10 @@ fn is_flags(text: &str) -> bool {
     let keys =
         ["memberlist:", "memberlist.", "memberlistConfig:", "extraMemberlistConfig:", "extraArgs:"];
     let block = text.lines().any(|line| keys.iter().any(|key| line.trim_start().starts_with(key)));
-    !block && flags::is_arguments(text)
+    !block && flags::holds_arguments(text)
 }
 
-fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, found: &mut ReadKeys) {
+fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportState) {
     let Some(mut roots) = yaml::documents(&mut builder.sources, file) else { return };
     if let Some(wrong) =
         roots.iter().find(|root| !matches!(root.kind, NodeKind::Map(_) | NodeKind::Null))
@@ -248,10 +249,10 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, found: &mut ReadKeys)
     let owner = blocks.first().map(|block| top_key(&block.path));
     // Values may have flags alone.
     let owner = owner.or_else(|| ring::chart_key(&roots)).unwrap_or_default();
-    read.extend(found.ring.read_yaml(&roots, &owner, builder).iter().map(|path| top_key(path)));
+    read.extend(state.ring.read_yaml(&roots, &owner, builder).iter().map(|path| top_key(path)));
     for block in &blocks {
         let chart::Block { entry, path } = block;
-        found.sets_memberlist |= block.has_settings() || path.is_empty();
+        state.sets_memberlist |= block.has_settings() || path.is_empty();
         read.insert(if path.is_empty() { entry.key.clone() } else { top_key(path) });
         if !path.is_empty() && block.has_settings() {
             let path = builder.sources.redacted_path(entry.key_span, path);
@@ -263,15 +264,15 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, found: &mut ReadKeys)
         }
         match &entry.value.kind {
             NodeKind::Map(_) => {
-                let entries: Vec<Pair> = block.settings().flat_map(with_dots).collect();
-                read_keys(builder, &entries, "memberlist.", KEYS, found);
+                let entries: Vec<Pair> = block.settings().flat_map(flatten_nested_keys).collect();
+                read_keys(builder, &entries, "memberlist.", KEYS, state);
             }
             NodeKind::Null => {}
             _ => builder.wrong_type("memberlist", &entry.value, "a map of settings"),
         }
     }
     match template {
-        Some(at) if !found.sets_memberlist && arguments.is_empty() => {
+        Some(at) if !state.sets_memberlist && arguments.is_empty() => {
             let message = "the `memberlist:` block is in a template, which nobody has rendered";
             builder.sources.problem(at, message, "here it begins", Some(RENDER_HINT));
         }
@@ -292,13 +293,13 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, found: &mut ReadKeys)
             "a flag of these members alone (`{path}`), which counts over the file; here it holds for all nodes"
         );
         builder.note(NoteKind::Quirk, &format!("-{}", flag.key), flag.key_span, text);
-        found.sets_memberlist |= flag.key.starts_with("memberlist.");
-        found.arguments.push(flag);
+        state.sets_memberlist |= flag.key.starts_with("memberlist.");
+        state.arguments.push(flag);
     }
 }
 
 /// An entry below `memberlist:`, or those of the map in it under the names that the table has.
-fn with_dots(entry: &Pair) -> Vec<Pair> {
+fn flatten_nested_keys(entry: &Pair) -> Vec<Pair> {
     let NodeKind::Map(inner) = &entry.value.kind else { return vec![entry.clone()] };
     let with_dot = |pair: &Pair| {
         let key = format!("{}.{}", entry.key, pair.key);
@@ -313,7 +314,7 @@ fn read_keys(
     entries: &[Pair],
     prefix: &str,
     table: &[Key],
-    found: &mut ReadKeys,
+    state: &mut ImportState,
 ) {
     keys::read(
         builder,
@@ -322,13 +323,13 @@ fn read_keys(
         table,
         UnknownKeys::Noted,
         &mut |builder, key, meaning, entry| {
-            if matches!(meaning, Setting(name) if PROPOSED.contains(&name)) {
+            if matches!(meaning, Setting(name) if UNRELEASED_SETTINGS.contains(&name)) {
                 let text = "released versions refuse this key and do not start; it is proposed in grafana/dskit#1034";
                 builder.note(NoteKind::Quirk, key, entry.value.span, text);
             }
             let is_custom = matches!(meaning, Custom);
             if is_custom {
-                read_custom(builder, key, &entry.value, found);
+                read_custom(builder, key, &entry.value, state);
             }
             is_custom
         },
@@ -336,30 +337,30 @@ fn read_keys(
 }
 
 /// What the table leaves to code.
-fn read_custom(builder: &mut ImportBuilder<'_>, key: &str, value: &Node, found: &mut ReadKeys) {
+fn read_custom(builder: &mut ImportBuilder<'_>, key: &str, value: &Node, state: &mut ImportState) {
     let Some(value) = resolve_placeholders(builder, key, value) else { return };
-    match value.text().map(go_bool) {
+    match value.text().map(normalize_go_bool) {
         Some(role @ ("member" | "bridge")) if key.ends_with("role") => {
             builder.set_at("bridge", key, ConfigValue::Flag(role == "bridge"), value.span);
         }
         _ if key.ends_with("role") => builder.wrong_type(key, &value, "member or bridge"),
-        Some(text @ ("true" | "false")) => found.randomised = text == "true",
+        Some(text @ ("true" | "false")) => state.randomize_node_name = text == "true",
         _ => builder.wrong_type(key, &value, "true or false"),
     }
 }
 
 /// Reads a flag, of memberlist's, the ring's or another.
-fn read_flag(flag: &Pair, builder: &mut ImportBuilder<'_>, found: &mut ReadKeys) {
+fn read_flag(flag: &Pair, builder: &mut ImportBuilder<'_>, state: &mut ImportState) {
     let key = format!("-{}", flag.key);
-    found.ring.notice_flag(&flag.key);
+    state.ring.infer_program_from_flag(&flag.key);
     if let Some(name) = flag.key.strip_prefix("memberlist.") {
-        found.sets_memberlist = true;
+        state.sets_memberlist = true;
         let flag = Pair { key: name.to_owned(), ..flag.clone() };
-        read_keys(builder, &[flag], "-memberlist.", &FLAGS, found);
+        read_keys(builder, &[flag], "-memberlist.", &FLAGS, state);
     } else if ring::is_flag(&flag.key) {
-        found.ring.read(flag, "-", ring::FLAGS, builder);
-    } else if flag.key == "config.file" && found.only_flags {
-        found.sets_memberlist = true;
+        state.ring.read(flag, "-", ring::FLAGS, builder);
+    } else if flag.key == "config.file" && state.only_flags {
+        state.sets_memberlist = true;
         builder.note_unread_file(&key, &flag.value);
     } else {
         builder.note_irrelevant(&key, flag.key_span);
@@ -399,7 +400,7 @@ pub fn export(
         };
         text.to_owned()
     };
-    let mut default = settings_of("dskit").clone();
+    let mut default = preset_config("dskit").clone();
     // The preset has as many tokens as Grafana's own deployments; by default there are fewer.
     if let Some(app) = &mut default.app {
         app.tokens = ring::DEFAULT_TOKENS;

@@ -29,7 +29,7 @@ pub(crate) struct Word {
     /// Its bytes in the file.
     pub at: Range<usize>,
     /// Whether it is an item of a list: such a word may contain spaces.
-    pub is_item: bool,
+    pub is_list_item: bool,
     /// The variable to which it was assigned.
     pub variable: Option<String>,
 }
@@ -53,7 +53,7 @@ pub(crate) fn words(text: &str) -> Result<Vec<Word>, SyntaxError> {
 fn container_words(text: &str) -> Result<Vec<Word>, SyntaxError> {
     let word = |text: String, node: &Node| {
         let (file, at) = (0, node.span.range());
-        Word { text, file, at, is_item: true, variable: None }
+        Word { text, file, at, is_list_item: true, variable: None }
     };
     let mut words = Vec::new();
     for Container { command, variables, .. } in containers(&[File { name: "", text }], 0) {
@@ -94,8 +94,8 @@ fn split(text: &str) -> Result<Vec<Word>, SyntaxError> {
         let message = format!("the flags are longer than {} MiB", MAX_BYTES >> 20);
         return Err(SyntaxError::new(0..0, message, "this is no command line"));
     }
-    let is_unit = variables::is_unit(text);
-    let mut lexer = Lexer { text, pos: 0, depth: 0, is_unit, words: Vec::new() };
+    let is_systemd_unit = variables::is_systemd_unit(text);
+    let mut lexer = Lexer { text, pos: 0, depth: 0, is_systemd_unit, words: Vec::new() };
     while lexer.pos < text.len() {
         lexer.line()?;
     }
@@ -169,7 +169,7 @@ struct Lexer<'a> {
     /// Number of open brackets.
     depth: usize,
     /// Whether the text is a unit of systemd.
-    is_unit: bool,
+    is_systemd_unit: bool,
     words: Vec<Word>,
 }
 
@@ -209,7 +209,7 @@ impl Lexer<'_> {
         self.skip_spaces();
         let line = self.rest().split('\n').next().unwrap_or_default();
         let key = line.split_once('=').map(|(key, _)| key.trim_end());
-        if self.is_unit && !matches!(key, Some("ExecStart" | "Environment")) {
+        if self.is_systemd_unit && !matches!(key, Some("ExecStart" | "Environment")) {
             self.skip_line();
             return Ok(());
         }
@@ -243,7 +243,7 @@ impl Lexer<'_> {
                 }
                 '\\' if self.rest()[1..].trim_start_matches('\r').starts_with('\n') => {
                     self.pos += 1 + self.rest()[1..].find('\n').map_or(0, |i| i + 1);
-                    continued = self.is_unit;
+                    continued = self.is_systemd_unit;
                 }
                 '[' => {
                     self.depth += 1;
@@ -274,7 +274,7 @@ impl Lexer<'_> {
             self.pos += text.len();
             text
         };
-        self.words.push(Word { text, at: from..self.pos, is_item: true, ..Word::default() });
+        self.words.push(Word { text, at: from..self.pos, is_list_item: true, ..Word::default() });
         self.skip_comment();
         self.pos += usize::from(self.pos < self.text.len());
         Ok(())
@@ -311,8 +311,8 @@ impl Lexer<'_> {
                 }
             }
         }
-        let is_item = self.depth > 0;
-        self.words.push(Word { text: word, at: from..self.pos, is_item, ..Word::default() });
+        let is_list_item = self.depth > 0;
+        self.words.push(Word { text: word, at: from..self.pos, is_list_item, ..Word::default() });
         Ok(())
     }
 
@@ -378,7 +378,7 @@ pub(crate) fn find(
     let text = files.get(file).map_or("", |f| f.text);
     // In a manifest other texts may be templates.
     if let Some(at) = template_statement(text)
-        && is_arguments(text)
+        && holds_arguments(text)
         && containers(files, file).is_empty()
     {
         return Err((file, SyntaxError::new(at, "a template", "here")));
@@ -388,9 +388,9 @@ pub(crate) fn find(
 }
 
 /// Whether a text is a command line, a unit, or a file of variables.
-pub(crate) fn is_arguments(text: &str) -> bool {
-    variables::is_unit(text)
-        || variables::is_environment(text)
+pub(crate) fn holds_arguments(text: &str) -> bool {
+    variables::is_systemd_unit(text)
+        || variables::is_environment_file(text)
         || words(text).is_ok_and(|words| words.iter().any(|w| flag_body(&w.text).is_some()))
 }
 
@@ -449,7 +449,7 @@ fn flags(
         let (name, blank) = name.split_once(' ').map_or((name, false), |(name, _)| (name, true));
         let takes = takes_value(name);
         // Other programs, such as memcached, do take `-m 5120` as one argument.
-        if word.is_item && blank && takes.is_some() {
+        if word.is_list_item && blank && takes.is_some() {
             let message = format!(
                 "an item of a list is one argument: {product} finds no flag with a blank in its \
                  name"

@@ -88,7 +88,7 @@ const DECISIVE_WORDS: [&str; 11] = [
 const CONSUL_TOP_KEYS: [&str; 2] = ["retry_join", "encrypt"];
 
 /// Whether a text is a program in Go.
-fn is_program(text: &str) -> bool {
+fn is_go_source(text: &str) -> bool {
     let begins = |line: &str| ["package ", "func "].iter().any(|word| line.starts_with(word));
     // Templates in values of charts assign too.
     text.lines().any(begins) || text.contains(" := ") && !text.contains("{{")
@@ -97,7 +97,7 @@ fn is_program(text: &str) -> bool {
 /// Guesses the product. Errors: several products are equally likely, or none is.
 pub fn guess(files: &[File<'_>]) -> Result<Guess, String> {
     // A program may contain words of every product.
-    if files.iter().any(|file| is_program(file.text)) {
+    if files.iter().any(|file| is_go_source(file.text)) {
         return Ok(Guess { product: Product::Memberlist, evidence: vec!["func"] });
     }
     let texts: Vec<String> =
@@ -120,8 +120,8 @@ pub fn guess(files: &[File<'_>]) -> Result<Guess, String> {
         found.retain(|g| g.product != Product::Nomad);
     }
     let weight = |guess: &Guess| {
-        let sure = guess.evidence.iter().filter(|w| DECISIVE_WORDS.contains(w)).count();
-        (sure > 0, guess.evidence.len())
+        let decisive = guess.evidence.iter().filter(|w| DECISIVE_WORDS.contains(w)).count();
+        (decisive > 0, guess.evidence.len())
     };
     found.sort_by_key(|guess| std::cmp::Reverse(weight(guess)));
     match found.as_slice() {
@@ -130,10 +130,10 @@ pub fn guess(files: &[File<'_>]) -> Result<Guess, String> {
             files.first().map_or("no file", |f| f.name)
         )),
         [first, second, ..] if weight(first) == weight(second) => {
-            let even = |g: &&Guess| weight(g) == weight(first);
+            let is_tied = |g: &&Guess| weight(g) == weight(first);
             let names: Vec<String> = found
                 .iter()
-                .filter(even)
+                .filter(is_tied)
                 .map(|g| format!("{} (`{}`)", g.product, g.evidence.join("`, `")))
                 .collect();
             Err(format!("it could belong to {}", names.join(" or to ")))

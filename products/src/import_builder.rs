@@ -9,7 +9,7 @@ use wavetank_scenarios::{CONFIG_KEYS, ConfigKey, ConfigValue, Layer, Problems, p
 use crate::{
     Form, Imported, Note, NoteKind, Origin, Pool, Product, Setting,
     placeholders::resolve_placeholders,
-    settings_of,
+    preset_config,
     source_files::{Node, NodeKind, SourceFiles, SourceSpan},
 };
 
@@ -51,7 +51,7 @@ impl<'a> ImportBuilder<'a> {
         profile: &str,
         key: impl Fn(&str) -> Option<String>,
     ) -> Self {
-        let (config, profile) = (settings_of(preset).clone(), settings_of(profile));
+        let (config, profile) = (preset_config(preset).clone(), preset_config(profile));
         let library = Config::lan().with(|c| c.serf = Some(serf::Config::library()));
         let origin = |setting: &'static ConfigKey| {
             let value = setting.get(&config)?;
@@ -73,7 +73,7 @@ impl<'a> ImportBuilder<'a> {
 
     /// Whether files of the product are HCL or JSON: Go's decoders for them check the types of
     /// values and ignore the case of keys. In YAML and flags every value is a text.
-    pub fn is_typed(&self) -> bool {
+    pub fn has_typed_syntax(&self) -> bool {
         !matches!(self.product, Product::Dskit | Product::Alertmanager)
     }
 
@@ -158,7 +158,7 @@ impl<'a> ImportBuilder<'a> {
     pub fn read_value(&mut self, name: &str, key: &str, value: &Node) -> Option<ConfigValue> {
         let value = &resolve_placeholders(self, key, value)?;
         let setting = ConfigKey::named(name);
-        let (typed, default) = (self.is_typed(), setting.default());
+        let (typed, default) = (self.has_typed_syntax(), setting.default());
         let expected = match default {
             _ if !typed => "a single value",
             ConfigValue::Duration(_) => "a duration in quotation marks, such as \"30s\"",
@@ -174,7 +174,7 @@ impl<'a> ImportBuilder<'a> {
             }
         };
         let is_flag = !typed && matches!(default, ConfigValue::Flag(_));
-        match setting.parse(if is_flag { go_bool(text) } else { text }) {
+        match setting.parse(if is_flag { normalize_go_bool(text) } else { text }) {
             Ok(value) => Some(value),
             Err((message, label)) => {
                 self.sources.problem(value.span, format!("{key}: {message}"), label, None);
@@ -274,7 +274,7 @@ impl<'a> ImportBuilder<'a> {
 
 /// `true` or `false` for any spelling of a boolean that Go takes on a command line
 /// (`strconv.ParseBool`); any other text is returned unchanged.
-pub fn go_bool(text: &str) -> &str {
+pub fn normalize_go_bool(text: &str) -> &str {
     match text {
         "1" | "t" | "T" | "TRUE" | "True" => "true",
         "0" | "f" | "F" | "FALSE" | "False" => "false",

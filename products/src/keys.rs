@@ -21,7 +21,7 @@ pub enum KeyMeaning {
     /// The cluster label.
     Label,
     /// A secret key that encrypts gossip; only its presence matters.
-    Encrypts,
+    EncryptionKey,
     /// Another secret, or the path of one.
     Secret,
     /// Matters in a cluster, but is not simulated from here; the text says why, or what to use.
@@ -33,7 +33,7 @@ pub enum KeyMeaning {
     /// A block of further keys; any other key in it is unknown.
     Block(&'static [Key]),
     /// A block with these keys; any other key in it is an error, as in the product.
-    Strict(&'static [Key]),
+    StrictBlock(&'static [Key]),
     /// Read by code of the product's module ([`CustomReader`]).
     Custom,
     /// Nothing to do with gossip.
@@ -66,7 +66,7 @@ pub fn each_key(table: &[Key]) -> impl Iterator<Item = Key> {
 pub fn key_of(table: &[Key], setting: &str) -> Option<String> {
     each_key(table).find_map(|(name, meaning)| match meaning {
         KeyMeaning::Setting(known) => (known == setting).then(|| name.to_owned()),
-        KeyMeaning::Block(inner) | KeyMeaning::Strict(inner) => {
+        KeyMeaning::Block(inner) | KeyMeaning::StrictBlock(inner) => {
             Some(format!("{name}.{}", key_of(inner, setting)?))
         }
         _ => None,
@@ -113,14 +113,14 @@ pub fn read<'a, 'p>(
     let mut blocks: Vec<&Pair> = Vec::new();
     for entry in entries {
         let same = |name: &str| {
-            name == entry.key || builder.is_typed() && name.eq_ignore_ascii_case(&entry.key)
+            name == entry.key || builder.has_typed_syntax() && name.eq_ignore_ascii_case(&entry.key)
         };
         let Some((name, meaning)) = each_key(table).find(|(name, _)| same(name)) else {
             report_unknown(builder, entry, prefix, table, unknown_keys);
             continue;
         };
         let key = format!("{prefix}{name}");
-        if matches!(meaning, KeyMeaning::Block(_) | KeyMeaning::Strict(_)) {
+        if matches!(meaning, KeyMeaning::Block(_) | KeyMeaning::StrictBlock(_)) {
             let twice = |block: &&&Pair| block.key.eq_ignore_ascii_case(&entry.key);
             if let Some(first) = blocks.iter().find(twice) {
                 let message = format!("{key}: the block is given twice in one file");
@@ -153,11 +153,11 @@ fn read_one<'a>(
         KeyMeaning::Block(inner) => {
             return read_block(builder, key, value, inner, UnknownKeys::Noted, custom);
         }
-        KeyMeaning::Strict(inner) => {
+        KeyMeaning::StrictBlock(inner) => {
             return read_block(builder, key, value, inner, UnknownKeys::Refused, custom);
         }
-        KeyMeaning::Encrypts if value.text() == Some("") => return,
-        KeyMeaning::Encrypts => return builder.encrypt(key, *at),
+        KeyMeaning::EncryptionKey if value.text() == Some("") => return,
+        KeyMeaning::EncryptionKey => return builder.encrypt(key, *at),
         KeyMeaning::Secret => (NoteKind::Secret, "present, not read"),
         KeyMeaning::NotModelledUnless(usual, _) if value.text() == Some(usual) => return,
         KeyMeaning::NotModelled(text) | KeyMeaning::NotModelledUnless(_, text) => {

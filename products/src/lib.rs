@@ -121,7 +121,7 @@ type Import = fn(&[File<'_>], Pool) -> Result<Imported, Problems>;
 type Export = fn(Pool, &Config, ExportOptions<'_>) -> Result<Exported, Vec<Inexpressible>>;
 
 /// The settings of a preset; callers name presets in code.
-fn settings_of(preset: &str) -> &'static Config {
+fn preset_config(preset: &str) -> &'static Config {
     &presets::get(preset).expect("a preset of this project").config
 }
 

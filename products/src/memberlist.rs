@@ -17,12 +17,12 @@ use crate::{
     hcl,
     import_builder::ImportBuilder,
     keys::{self, Key, KeyMeaning, UnknownKeys, key_of},
+    preset_config,
     remarks::append_remarks,
-    settings_of,
     source_files::{Pair, SourceFiles, span},
     writers::{json, quoted},
 };
-use KeyMeaning::{Encrypts, Irrelevant, Label, NotModelled, NotModelledUnless, Setting};
+use KeyMeaning::{EncryptionKey, Irrelevant, Label, NotModelled, NotModelledUnless, Setting};
 
 /// The profiles, with their presets.
 const PROFILES: [(&str, &str); 3] = [
@@ -42,7 +42,7 @@ static FIELDS: LazyLock<Vec<Key>> = LazyLock::new(|| {
 /// The fields that are no plain settings.
 const OTHER_FIELDS: &[Key] = &[
     ("Label", Label),
-    ("SecretKey Keyring", Encrypts),
+    ("SecretKey Keyring", EncryptionKey),
     ("QueueCheckInterval", NotModelledUnless("30s", "the check only writes a metric")),
     ("DisableTcpPingsForNode", NotModelled("stream pings are on or off for all, not by member")),
     ("CIDRsAllowed", NotModelled("addresses are not filtered")),
@@ -64,11 +64,11 @@ const OTHER_FIELDS: &[Key] = &[
 ];
 
 /// Settings that are no fields of memberlist's `Config` or of Serf's.
-const NO_FIELDS: [&str; 3] = ["processors", "handler_time", "replay_on_join"];
+const NOT_GO_FIELDS: [&str; 3] = ["processors", "handler_time", "replay_on_join"];
 
 /// The field of a setting: `gossip_nodes` is `GossipNodes`.
 fn go_name(setting: &str) -> Option<String> {
-    if NO_FIELDS.contains(&setting) {
+    if NOT_GO_FIELDS.contains(&setting) {
         return None;
     }
     if setting == "snapshot" {
@@ -160,13 +160,13 @@ pub fn export(
     let is_json = options.form == Form::Json;
     let serf = config.serf.filter(|_| !is_json).map(|_| serf::Config::library());
     let settings_over = |preset: &str| {
-        let base = settings_of(preset).clone().with(|c| c.serf = serf);
+        let base = preset_config(preset).clone().with(|c| c.serf = serf);
         let why = |_: &str| "memberlist and Serf have no such field".to_owned();
         export_settings(config, &base, go_name, why, options.always_written)
     };
     let usable = if is_json { &PROFILES[..1] } else { &PROFILES[..] };
-    let settings = usable.iter().map(|(call, preset)| (*call, settings_over(preset)));
-    let (call, settings) =
+    let settings = usable.iter().map(|(constructor, preset)| (*constructor, settings_over(preset)));
+    let (constructor, settings) =
         settings.min_by_key(|(_, settings)| settings.keys.len()).expect("there are profiles");
     let comments = settings.comments(options)?;
     let mut notes = Vec::new();
@@ -175,7 +175,7 @@ pub fn export(
     }
     let label = label_text(config, options, "Label", &mut notes).map(quoted);
     if !is_json {
-        let text = write_go(call, serf.is_some(), &settings, label, &comments, options);
+        let text = write_go(constructor, serf.is_some(), &settings, label, &comments, options);
         return Ok(Exported { text, notes });
     }
     notes.extend(comments);
@@ -194,7 +194,7 @@ pub fn export(
 /// Go source that starts from the profile that memberlist's function `call` returns; with `serf`,
 /// from Serf's defaults with this profile.
 fn write_go(
-    call: &str,
+    constructor: &str,
     serf: bool,
     settings: &ExportSettings,
     label: Option<String>,
@@ -204,10 +204,10 @@ fn write_go(
     let (mut lines, conf) = if serf {
         (vec!["conf := serf.DefaultConfig()".to_owned()], "conf.MemberlistConfig")
     } else {
-        (vec![format!("conf := memberlist.{call}()")], "conf")
+        (vec![format!("conf := memberlist.{constructor}()")], "conf")
     };
-    if serf && call != PROFILES[0].0 {
-        lines.push(format!("{conf} = memberlist.{call}()"));
+    if serf && constructor != PROFILES[0].0 {
+        lines.push(format!("{conf} = memberlist.{constructor}()"));
     }
     lines.extend(label.map(|text| format!("{conf}.Label = {text}")));
     let values = settings.keys.iter().map(|(key, difference)| {
@@ -228,8 +228,8 @@ fn write_go(
 mod tests {
     use super::*;
 
-    /// A setting that the library lacks belongs into `NO_FIELDS`, or programs are written that do
-    /// not compile.
+    /// A setting that the library lacks belongs into `NOT_GO_FIELDS`, or programs are written that
+    /// do not compile.
     #[test]
     fn settings_of_memberlist_are_fields_of_its_config() {
         // `config.go` at v0.5.3.

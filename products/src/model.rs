@@ -6,7 +6,7 @@ use wavetank_protocol::Config;
 
 use crate::{
     Form,
-    variables::{is_unit, is_uppercase_environment},
+    variables::{is_systemd_unit, is_uppercase_environment_file},
 };
 
 /// A product whose configuration can be read and written.
@@ -53,11 +53,6 @@ impl Product {
             Self::Docker => "docker",
         }
     }
-
-    /// The product of a name.
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|p| p.name() == name)
-    }
 }
 
 impl fmt::Display for Product {
@@ -91,8 +86,8 @@ impl File<'_> {
     /// systemd unit or a file of environment variables.
     pub(crate) fn is_flags(&self) -> bool {
         self.name.rsplit(['/', '\\']).next() == Some("flags")
-            || is_unit(self.text)
-            || is_uppercase_environment(self.text)
+            || is_systemd_unit(self.text)
+            || is_uppercase_environment_file(self.text)
     }
 
     /// Whether it holds an object of JSON.
@@ -190,7 +185,7 @@ pub struct Imported {
     pub nodes: u32,
     /// The same settings as a configuration.
     pub config: Config,
-    /// Those that the program has without any that an export can write.
+    /// The settings that the program would have if none of the exportable keys were set.
     pub defaults: Config,
     /// Notes, in the order of the files.
     pub notes: Vec<Note>,

@@ -10,12 +10,12 @@ use crate::{
     hcl,
     import_builder::ImportBuilder,
     keys::{self, JOIN, Key, KeyMeaning, LEAVE, SAME_NAME, UnknownKeys},
-    settings_of,
+    preset_config,
     source_files::{Node, SourceFiles},
     writers::hcl_or_json,
 };
 
-use KeyMeaning::{Block, Encrypts, Irrelevant, NotModelled, Secret};
+use KeyMeaning::{Block, EncryptionKey, Irrelevant, NotModelled, Secret};
 
 const OLD_JOIN: KeyMeaning =
     NotModelled("the older form of `server_join`; who joins whom is the scenario's");
@@ -25,7 +25,7 @@ const HEARTBEAT: KeyMeaning =
 const SERVER_JOIN: &[Key] = &[("retry_join start_join retry_max retry_interval", JOIN)];
 
 const SERVER: &[Key] = &[
-    ("encrypt", Encrypts),
+    ("encrypt", EncryptionKey),
     ("rejoin_after_leave", SAME_NAME),
     ("server_join", Block(SERVER_JOIN)),
     ("retry_join start_join retry_max retry_interval", OLD_JOIN),
@@ -104,7 +104,7 @@ pub fn export(
 ) -> Result<Exported, Vec<Inexpressible>> {
     let key = |name: &str| keys::key_of(TOP, name);
     let why = |_: &str| "no gossip setting of Nomad has a key".to_owned();
-    let default = settings_of("nomad");
+    let default = preset_config("nomad");
     let mut settings = export_settings(config, default, key, why, options.always_written);
     settings.check_label(config);
     let mut comments = settings.comments(options)?;

@@ -17,9 +17,9 @@ pub struct Remarks<'a> {
 
 impl ExportOptions<'_> {
     /// The lines above all values. `sign` begins a comment, such as `# `.
-    pub(crate) fn header(&self, sign: &str) -> Vec<String> {
+    pub(crate) fn header(&self, comment_marker: &str) -> Vec<String> {
         let head = self.remarks.map_or(&[][..], |remarks| remarks.header);
-        head.iter().map(|line| sign.to_owned() + &single_line(line)).collect()
+        head.iter().map(|line| comment_marker.to_owned() + &single_line(line)).collect()
     }
 
     /// The same and further comments, as a text.
@@ -52,11 +52,14 @@ impl ExportOptions<'_> {
 
 /// Lines with their remarks, aligned in a column. `sign` begins a comment, with the blanks before
 /// it that the syntax's formatter wants.
-pub(crate) fn append_remarks(lines: Vec<(String, Option<String>)>, sign: &str) -> Vec<String> {
+pub(crate) fn append_remarks(
+    lines: Vec<(String, Option<String>)>,
+    comment_marker: &str,
+) -> Vec<String> {
     let remarked = lines.iter().filter(|(_, remark)| remark.is_some());
     let width = remarked.map(|(line, _)| line.chars().count()).max().unwrap_or(0);
     let whole = |(line, remark): (String, Option<String>)| match remark {
-        Some(remark) => format!("{line:<width$}{sign} {remark}"),
+        Some(remark) => format!("{line:<width$}{comment_marker} {remark}"),
         None => line,
     };
     lines.into_iter().map(whole).collect()

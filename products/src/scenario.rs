@@ -11,7 +11,7 @@ use crate::{Imported, Origin, Product, Setting, writers::flow_yaml};
 
 impl Imported {
     /// The settings that a file sets or that differ from the preset.
-    pub fn own_settings(&self) -> impl Iterator<Item = &Setting> {
+    pub fn preset_overrides(&self) -> impl Iterator<Item = &Setting> {
         let preset = presets::get(self.preset).map(|p| &p.config);
         // Without this key a scenario would compute it from its own number of nodes.
         let depends_on_size = |setting: &Setting| {
@@ -35,7 +35,7 @@ impl Imported {
         for (key, value) in &self.cluster {
             let _ = writeln!(out, "  {key}: {}", scalar(key, value));
         }
-        let own: Vec<&Setting> = self.own_settings().collect();
+        let own: Vec<&Setting> = self.preset_overrides().collect();
         if own.is_empty() {
             out += "  # every setting is the preset's\n";
         } else {
@@ -53,7 +53,7 @@ impl Imported {
     /// values of `--set`. They replace its preset and its `config`, but for what is the scenario's
     /// alone.
     pub fn changes(&self, scenario: &str) -> Vec<(String, String)> {
-        let own = self.own_settings().map(|s| format!("{}: {}", s.name, s.value));
+        let own = self.preset_overrides().map(|s| format!("{}: {}", s.name, s.value));
         let pairs: Vec<String> = own.chain(self.kept_config(scenario, None)).collect();
         let mut changes = vec![
             ("cluster.preset".to_owned(), self.preset.to_owned()),

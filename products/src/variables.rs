@@ -30,12 +30,12 @@ pub fn arguments(files: &[File<'_>], file: usize) -> Result<Vec<Word>, SyntaxErr
     let values = values(&all);
     let names: BTreeSet<&str> = all.iter().filter_map(|w| variable_reference(&w.text)).collect();
     let is_named = |word: &Word| word.variable.as_deref().is_some_and(|v| names.contains(v));
-    let alone = !is_unit(text) && !own.iter().any(is_named);
+    let is_standalone = !is_systemd_unit(text) && !own.iter().any(is_named);
     let mut arguments = Vec::new();
     for word in own {
         match variable_reference(&word.text).and_then(|name| values.get(name)) {
             // The flags in a variable count where a command line names it, not where it is set.
-            _ if word.variable.is_some() && plain_value(&word).is_none() && !alone => {}
+            _ if word.variable.is_some() && plain_value(&word).is_none() && !is_standalone => {}
             Some(value) if arguments.len() + value.len() > MAX_ARGUMENTS => {
                 let message = format!("more than {MAX_ARGUMENTS} arguments");
                 return Err(SyntaxError::new(word.at, message, "this is no command line"));
@@ -96,7 +96,7 @@ fn is_name(name: &str) -> bool {
 }
 
 /// Whether a text is a unit of systemd.
-pub fn is_unit(text: &str) -> bool {
+pub fn is_systemd_unit(text: &str) -> bool {
     text.lines().any(|line| line.trim() == "[Service]")
 }
 
@@ -108,14 +108,14 @@ pub fn environment_file(unit: &str) -> Option<&str> {
 }
 
 /// Whether a text starts with an assignment, as files of variables do.
-pub fn is_environment(text: &str) -> bool {
+pub fn is_environment_file(text: &str) -> bool {
     assignments(text).next().is_some_and(|name| name.is_some())
 }
 
 /// Whether a text is a file of variables and not HCL: `datacenter="dc1"` differs only in its case.
-pub fn is_uppercase_environment(text: &str) -> bool {
+pub fn is_uppercase_environment_file(text: &str) -> bool {
     let capitals = |name: &str| !name.contains(|c: char| c.is_ascii_lowercase());
-    is_environment(text) && assignments(text).flatten().any(capitals)
+    is_environment_file(text) && assignments(text).flatten().any(capitals)
 }
 
 /// The variable that each line sets, if any; blank lines and comments are skipped.

@@ -69,6 +69,13 @@ impl Message {
         BeliefId(self.content)
     }
 
+    /// The id of a user message in the interner.
+    #[inline]
+    #[must_use]
+    pub const fn user_message_id(self) -> u32 {
+        self.content
+    }
+
     /// The member that accuses.
     #[inline]
     pub const fn from(self) -> MemberId {

@@ -74,9 +74,9 @@ pub trait Rng {
         ((u128::from(self.word()) * u128::from(n)) >> 64) as u32
     }
 
-    /// A uniform duration in `0..n` nanoseconds; 0 when `n` is 0.
+    /// The same for 64 bits, as durations need: a uniform integer in `0..n`; 0 when `n` is 0.
     #[inline]
-    fn span(&mut self, n: u64) -> u64 {
+    fn below_u64(&mut self, n: u64) -> u64 {
         ((u128::from(self.word()) * u128::from(n)) >> 64) as u64
     }
 
@@ -100,7 +100,7 @@ pub struct CounterRng {
 impl CounterRng {
     /// The same stream from the draw number `counter` on.
     #[must_use]
-    pub const fn from_draw(mut self, counter: u64) -> Self {
+    pub const fn with_counter(mut self, counter: u64) -> Self {
         self.counter = counter;
         self
     }

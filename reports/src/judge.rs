@@ -11,7 +11,8 @@ use wavetank_sim_core::{
 
 use crate::{
     report::{
-        Interval, MED, MetricView, Number, Report, Run, SeedVerdict, ThresholdVerdict, is_maximum,
+        Interval, MEDIAN, MetricView, Number, Report, Run, SeedVerdict, ThresholdVerdict,
+        depends_on_maximum,
     },
     stats::{
         TAIL,
@@ -31,9 +32,9 @@ enum Stability {
     /// They are not expected to.
     Settled,
     /// They could, until there are about this many more.
-    Seeds(u64),
+    NeedsSeeds(u64),
     /// They could, and it is not known how many would settle it. The text says why.
-    Open(String),
+    Unsettled(String),
 }
 
 /// Judges a threshold over all runs of a report and over each run alone.
@@ -50,17 +51,17 @@ pub(crate) fn judge(report: &Report, threshold: &Threshold) -> ThresholdVerdict 
                 settled = true;
                 notes.push("more seeds are not expected to change the verdict".into());
             }
-            Stability::Seeds(n) => {
+            Stability::NeedsSeeds(n) => {
                 more_seeds = Some(n);
                 let more = units::plural(n, "more seed");
                 notes.push(format!(
                     "more seeds could change the verdict: about {more} would settle it"
                 ));
             }
-            Stability::Open(words) => notes.push(words),
+            Stability::Unsettled(words) => notes.push(words),
         }
     } else {
-        notes.push(absence(&view));
+        notes.push(no_data_note(&view));
     }
     ThresholdVerdict {
         metric: threshold.metric.name.to_owned(),
@@ -91,7 +92,7 @@ pub(crate) fn measure(view: &MetricView<'_>, aggregate: Aggregate) -> Option<Num
         (MetricKind::Trend, Aggregate::Min) => whole(samples.min()),
         (MetricKind::Trend, Aggregate::Max) => whole(samples.max()),
         (MetricKind::Trend, Aggregate::Mean) => whole(samples.mean()),
-        (MetricKind::Trend, Aggregate::Median) => whole(samples.percentile(MED)),
+        (MetricKind::Trend, Aggregate::Median) => whole(samples.percentile(MEDIAN)),
         (MetricKind::Trend, Aggregate::Percentile(p)) => whole(samples.percentile(p)),
         (MetricKind::Counter, _) if view.run_count() == 0 => None,
         (MetricKind::Counter, Aggregate::Count) => Some(Number::Whole(view.count())),
@@ -107,7 +108,7 @@ pub(crate) fn measure(view: &MetricView<'_>, aggregate: Aggregate) -> Option<Num
     }
 }
 
-fn absence(view: &MetricView<'_>) -> String {
+fn no_data_note(view: &MetricView<'_>) -> String {
     match view.metric().kind {
         MetricKind::Trend => {
             "no samples: nothing in the timeline made one, so it cannot pass".into()
@@ -124,10 +125,10 @@ fn value_notes(view: &MetricView<'_>, aggregate: Aggregate, found: Number) -> Ve
     let (n, missing) = (view.sorted().count(), view.sorted().missing());
     let p = match aggregate {
         Aggregate::Percentile(p) => Some(p),
-        Aggregate::Median => Some(MED),
+        Aggregate::Median => Some(MEDIAN),
         _ => None,
     };
-    if let Some(p) = p.filter(|&p| is_maximum(n, p)) {
+    if let Some(p) = p.filter(|&p| depends_on_maximum(n, p)) {
         let near = if n == 1 { "" } else { " or next to it" };
         notes.push(format!("p{p} of {} is the maximum{near}", units::plural(n, "sample")));
     }
@@ -156,7 +157,7 @@ pub(crate) fn is_overdispersed(view: &MetricView<'_>) -> bool {
 fn stability(view: &MetricView<'_>, t: &Threshold, passed: bool) -> Stability {
     match (view.metric().kind, t.aggregate) {
         (MetricKind::Trend, Aggregate::Percentile(p)) => percentile_stability(view, t, p),
-        (MetricKind::Trend, Aggregate::Median) => percentile_stability(view, t, MED),
+        (MetricKind::Trend, Aggregate::Median) => percentile_stability(view, t, MEDIAN),
         (MetricKind::Counter, Aggregate::Rate)
             if view.metric().unit == Unit::Bytes || is_overdispersed(view) =>
         {
@@ -199,7 +200,7 @@ fn monotone_stability(t: &Threshold, passed: bool, view: &MetricView<'_>) -> Sta
     if let Some(bound) = rare_event_bound(view, t) {
         words = format!("{words}; {bound}");
     }
-    Stability::Open(words)
+    Stability::Unsettled(words)
 }
 
 /// An upper bound for how often further runs will have an event, or a sample beyond those seen.
@@ -242,13 +243,13 @@ fn percentile_stability(view: &MetricView<'_>, t: &Threshold, p: Percent) -> Sta
         return Stability::Settled;
     }
     if p.numerator() == 0 || p.numerator() == Percent::WHOLE {
-        return Stability::Open("more seeds could change the verdict".into());
+        return Stability::Unsettled("more seeds could change the verdict".into());
     }
     // Assume that the share stays the same. If all samples are below, p^n alone decides.
     let samples = if below == n {
         min_samples(p)
     } else {
-        least_decisive(n, |n2| {
+        min_size_to_decide(n, |n2| {
             decided((u128::from(below) * u128::from(n2) / u128::from(n)) as u64, n2)
         })
     };
@@ -258,19 +259,19 @@ fn percentile_stability(view: &MetricView<'_>, t: &Threshold, p: Percent) -> Sta
 fn rate_stability(view: &MetricView<'_>, t: &Threshold) -> Stability {
     let (count, exposure) = (view.count(), view.exposure_node_hours());
     if exposure <= 0.0 {
-        return Stability::Open("no node ran".into());
+        return Stability::Unsettled("no node ran".into());
     }
     // Whether the verdict would be settled with this multiple of the seeds, in hundredths.
     let decided = |hundredths: u64| {
-        let times = hundredths as f64 / 100.0;
-        let (low, high) = poisson::interval(libm::rint(count as f64 * times) as u64);
-        let exposure = exposure * times;
+        let factor = hundredths as f64 / 100.0;
+        let (low, high) = poisson::interval(libm::rint(count as f64 * factor) as u64);
+        let exposure = exposure * factor;
         low / exposure > t.value || high / exposure < t.value
     };
     if decided(100) {
         return Stability::Settled;
     }
-    seeds_for(least_decisive(100, decided).map(|h| h as f64 / 100.0), view)
+    seeds_for(min_size_to_decide(100, decided).map(|h| h as f64 / 100.0), view)
 }
 
 /// For shares. As long as none of n cases counts, the upper bound is the p with (1 - p)^n at 2.5 %.
@@ -292,25 +293,25 @@ fn interval_stability(
     interval: Interval<f64>,
 ) -> Stability {
     let (Some(actual), [Some(low), Some(high)]) = (actual, interval) else {
-        return Stability::Open(
+        return Stability::Unsettled(
             "more seeds could change the verdict: one run says nothing about the next".into(),
         );
     };
     if t.value < low || t.value > high {
         return Stability::Settled;
     }
-    let (reach, distance) = ((high - low) / 2.0, libm::fabs(t.value - actual));
-    if reach == 0.0 {
+    let (half_width, distance) = ((high - low) / 2.0, libm::fabs(t.value - actual));
+    if half_width == 0.0 {
         // All runs gave exactly the wanted value.
         return Stability::Settled;
     }
-    let times = (distance > 0.0).then(|| reach / distance * (reach / distance));
-    seeds_for(times, view)
+    let factor = (distance > 0.0).then(|| half_width / distance * (half_width / distance));
+    seeds_for(factor, view)
 }
 
 /// The least number above `start` with which the verdict is `decided`, by doubling and bisection.
 /// It is an estimate, as more data may make a verdict undecided again.
-fn least_decisive(start: u64, decided: impl Fn(u64) -> bool) -> Option<u64> {
+fn min_size_to_decide(start: u64, decided: impl Fn(u64) -> bool) -> Option<u64> {
     let mut high = start;
     while !decided(high) {
         high = high.checked_mul(2).filter(|&h| h / start <= MAX_SEEDS_FACTOR)?;
@@ -327,15 +328,15 @@ fn least_decisive(start: u64, decided: impl Fn(u64) -> bool) -> Option<u64> {
     Some(high)
 }
 
-/// The number of further seeds that gives `times` as much data.
-fn seeds_for(times: Option<f64>, view: &MetricView<'_>) -> Stability {
+/// The number of further seeds that gives `factor` times as much data.
+fn seeds_for(factor: Option<f64>, view: &MetricView<'_>) -> Stability {
     let runs = view.run_count() as f64;
-    match times {
-        Some(times) if times <= MAX_SEEDS_FACTOR as f64 => {
-            let total = libm::ceil(times * runs) as u64;
-            Stability::Seeds(total.saturating_sub(runs as u64).max(1))
+    match factor {
+        Some(factor) if factor <= MAX_SEEDS_FACTOR as f64 => {
+            let total = libm::ceil(factor * runs) as u64;
+            Stability::NeedsSeeds(total.saturating_sub(runs as u64).max(1))
         }
-        _ => Stability::Open(
+        _ => Stability::Unsettled(
             "more seeds could change the verdict; it is too close to say how many would settle it"
                 .into(),
         ),

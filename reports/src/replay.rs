@@ -13,16 +13,18 @@ pub struct Replay {
     /// Simulated time, in nanoseconds.
     pub duration_ns: u64,
     /// The time at which the data end, if there were more changes than a page can hold.
-    pub ends_ns: Option<u64>,
+    #[serde(rename = "ends_ns")]
+    pub truncated_at_ns: Option<u64>,
     /// The groups, each with its number of members. Slots are numbered through all groups.
     pub groups: Vec<(String, u32)>,
     /// Names of the members, by slot.
     pub names: Vec<String>,
     /// The performed entries of the timeline.
-    pub acts: Vec<Act>,
+    #[serde(rename = "acts")]
+    pub entries: Vec<ReplayedEntry>,
     /// Messages that spread, and groups of alerts.
     pub messages: Vec<Message>,
-    /// The changes, in base64. Each is three numbers, encoded by [`Packed::push`]: microseconds
+    /// The changes, in base64. Each is three numbers, encoded by [`Varints::push`]: microseconds
     /// since the previous change; the observer's slot; and [`Change`] plus 16 times the subject's
     /// slot or the message's index.
     pub changes: String,
@@ -43,7 +45,7 @@ pub struct Message {
 
 /// A performed entry of the timeline.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Act {
+pub struct ReplayedEntry {
     /// Id of the entry.
     pub entry: String,
     /// Its verb.
@@ -98,9 +100,9 @@ pub enum Change {
 
 /// Numbers encoded for a page.
 #[derive(Clone, Debug, Default)]
-pub struct Packed(Vec<u8>);
+pub struct Varints(Vec<u8>);
 
-impl Packed {
+impl Varints {
     /// Adds a number as a variable-length integer (LEB128): seven bits a byte, the least
     /// significant first; the eighth bit is set if more bytes follow.
     pub fn push(&mut self, mut number: u64) {
@@ -119,14 +121,14 @@ impl Packed {
 
 /// Bytes in base64, which JavaScript's `atob` decodes.
 pub fn base64(bytes: &[u8]) -> String {
-    const SIGNS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
     for three in bytes.chunks(3) {
         let bits = three.iter().fold(0, |bits, &byte| bits << 8 | usize::from(byte));
         let bits = bits << (8 * (3 - three.len()));
         for digit in 0..4 {
-            let sign = SIGNS[bits >> (18 - 6 * digit) & 63];
-            text.push(if digit > three.len() { '=' } else { char::from(sign) });
+            let symbol = ALPHABET[bits >> (18 - 6 * digit) & 63];
+            text.push(if digit > three.len() { '=' } else { char::from(symbol) });
         }
     }
     text
@@ -143,10 +145,10 @@ mod tests {
         {
             assert_eq!(base64(bytes.as_bytes()), text);
         }
-        let mut packed = Packed::default();
+        let mut varints = Varints::default();
         for number in [0, 127, 128, 300] {
-            packed.push(number);
+            varints.push(number);
         }
-        assert_eq!(packed.0, [0, 127, 0x80, 1, 0xac, 2]);
+        assert_eq!(varints.0, [0, 127, 0x80, 1, 0xac, 2]);
     }
 }

@@ -28,7 +28,7 @@ pub fn from_name(name: &str) -> Unit {
 /// `12.3 s`, `1.25 MB/s`. Times from two minutes on are written as `3 m 20 s`.
 pub fn human(value: f64, unit: Unit) -> String {
     if unit == Unit::Nanoseconds && value >= 119.95e9 {
-        return long(value);
+        return long_duration(value);
     }
     let (divisor, name) = scale(value, unit);
     format!("{}{name}", number(value / divisor, unit))
@@ -37,7 +37,7 @@ pub fn human(value: f64, unit: Unit) -> String {
 /// A value for a sentence, without superfluous digits: `9.1 s`, `233 ms`, `18.7/s`, `4 m`.
 pub fn brief(value: f64, unit: Unit) -> String {
     if unit == Unit::Nanoseconds && value >= 119.95e9 {
-        let text = long(value);
+        let text = long_duration(value);
         return text.strip_suffix(" 0 s").or(text.strip_suffix(" 0 m")).unwrap_or(&text).to_owned();
     }
     let (divisor, name) = scale(value, unit);
@@ -121,7 +121,7 @@ fn scale(value: f64, unit: Unit) -> (f64, &'static str) {
 }
 
 /// A long span: `3 m 20 s`, `2 h 5 m`.
-fn long(ns: f64) -> String {
+fn long_duration(ns: f64) -> String {
     let [seconds, minutes] = [1e9, 60e9].map(|unit| (ns / unit + 0.5) as u64);
     if seconds < 3600 {
         format!("{} m {} s", seconds / 60, seconds % 60)

@@ -40,7 +40,7 @@ pub enum Layer {
     /// Serf above it.
     Serf,
     /// The user's own program above it (`app::Kind::UserProgram`).
-    Own,
+    UserProgram,
     /// Alertmanager above it.
     Alertmanager,
     /// dskit's ring above it.
@@ -56,8 +56,8 @@ impl Layer {
         match (self, &config.app) {
             (Self::Memberlist, _) => true,
             (Self::Serf, _) => config.serf.is_some(),
-            (Self::Own, Some(app)) => matches!(app.kind, app::Kind::UserProgram),
-            (Self::Own, None) => config.serf.is_none(),
+            (Self::UserProgram, Some(app)) => matches!(app.kind, app::Kind::UserProgram),
+            (Self::UserProgram, None) => config.serf.is_none(),
             (Self::Alertmanager, Some(app)) => matches!(app.kind, app::Kind::Alertmanager),
             (Self::Ring, Some(app)) => matches!(app.kind, app::Kind::Ring),
             (Self::NetworkDb, Some(app)) => matches!(app.kind, app::Kind::NetworkDb),
@@ -266,7 +266,7 @@ config_keys! {
         enable_name_conflict_resolution "two members of one name put it to the vote";
         disable_coordinates "no effect on the agent, which forgets the key; `quirks: {dead_config: false}` lets it act";
     }
-    Own {
+    UserProgram {
         broadcast_mult [0, 1000] "how often each node sends a broadcast, times the digits of the number of members (`RetransmitMult` of the program's own queue)";
         pass_on "who gets a broadcast queues it too";
         exchange_all "a state exchange carries all that a node has";

@@ -55,7 +55,7 @@ fn workload(preset: &str, quiet: u64) -> String {
 }
 
 /// From this number of nodes on, searches take the scenario for large clusters.
-const LARGE: u32 = 500;
+const LARGE_CLUSTER_NODES: u32 = 500;
 
 /// The text of a scenario for searches: as many crashes and updates as fit into little simulated
 /// time without overlapping. Every accusation of a running node is a false positive. All times are
@@ -73,7 +73,7 @@ pub fn tuning_text(
     // One node in eight crashes at most, or a single one, so that the cluster keeps its size. In a
     // large cluster an update takes as long to simulate as minutes without one, and only those
     // bound the rate of false positives.
-    let large = nodes >= LARGE;
+    let large = nodes >= LARGE_CLUSTER_NODES;
     let (crashes, updates) = if large { (2, 3) } else { ((nodes / 8).clamp(1, 3), 6) };
     let (crash_every, update_every, end) = if large { (60, 60, 240) } else { (30, 15, 120) };
     let [crash_every, update_every, end] = [crash_every, update_every, end].map(scaled);

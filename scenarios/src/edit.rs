@@ -44,7 +44,7 @@ pub fn add_entry(text: &str, entry: &str) -> Result<String, String> {
         Some((list, NodeKind::List(items))) => match items.last() {
             Some(last) if !is_flow(text, list) => {
                 let end = line_end(text, last.span.to);
-                let indent = " ".repeat(dash(text, last).ok_or(NO_PLACE)?.1);
+                let indent = " ".repeat(item_dash(text, last).ok_or(NO_PLACE)?.1);
                 format!("{}\n{indent}- {entry}{}", &text[..end], &text[end..])
             }
             last => {
@@ -55,7 +55,7 @@ pub fn add_entry(text: &str, entry: &str) -> Result<String, String> {
         },
         Some(_) => return Err(NO_PLACE.to_owned()),
     };
-    valid(new)
+    validated(new)
 }
 
 /// The text without an entry of its timeline, counted from 0. Errors: a problem of the result, in
@@ -65,17 +65,20 @@ pub fn remove_entry(text: &str, index: usize) -> Result<String, String> {
     let timeline = root.pair("timeline").ok_or(NO_PLACE)?;
     let NodeKind::List(items) = &timeline.value.kind else { return Err(NO_PLACE.to_owned()) };
     let item = items.get(index).filter(|_| !is_flow(text, &timeline.value)).ok_or(NO_PLACE)?;
-    let from =
-        if items.len() == 1 { timeline.key_span.from } else { dash(text, item).ok_or(NO_PLACE)?.0 };
+    let from = if items.len() == 1 {
+        timeline.key_span.from
+    } else {
+        item_dash(text, item).ok_or(NO_PLACE)?.0
+    };
     let end = (line_end(text, item.span.to) + 1).min(text.len());
-    valid(format!("{}{}", &text[..line_start(text, from)], &text[end..]))
+    validated(format!("{}{}", &text[..line_start(text, from)], &text[end..]))
 }
 
 /// Returns the text if it is a valid scenario. Errors: its problems, in short.
-fn valid(text: String) -> Result<String, String> {
+fn validated(text: String) -> Result<String, String> {
     match load(Source::new("scenario", &text), &Overrides::default()) {
         Ok(_) => Ok(text),
-        Err(problems) => Err(problems.in_short()),
+        Err(problems) => Err(problems.one_line()),
     }
 }
 
@@ -99,7 +102,7 @@ fn line_end(text: &str, at: usize) -> usize {
 }
 
 /// The dash before an item of a block list: its byte in the text, and its column.
-fn dash(text: &str, item: &Node) -> Option<(usize, usize)> {
+fn item_dash(text: &str, item: &Node) -> Option<(usize, usize)> {
     let start = line_start(text, item.span.from);
     let column = text[start..item.span.from].find('-')?;
     Some((start + column, column))

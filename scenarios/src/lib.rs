@@ -82,8 +82,8 @@ pub fn full_path(key: &str) -> String {
     if matches!(key, "loss" | "latency") {
         return format!("network.{key}");
     }
-    let special = lower::config::SPECIAL.iter().map(|key| key.name);
-    let names: Vec<&str> = CONFIG_KEYS.iter().map(|key| key.name).chain(special).collect();
+    let non_plain = lower::config::NON_PLAIN_KEYS.iter().map(|key| key.name);
+    let names: Vec<&str> = CONFIG_KEYS.iter().map(|key| key.name).chain(non_plain).collect();
     let sections: Vec<&str> = lower::SECTIONS.iter().map(|section| section.name).collect();
     let is_near = |words: &[&str]| nearest(key, words.iter().copied()).is_some();
     let near = is_near(&names) && !is_near(&sections);
@@ -97,7 +97,7 @@ pub fn full_path(key: &str) -> String {
 /// The verbs of the timeline: name, help, and whether it is a condition, which may have a duration
 /// (`for`).
 pub fn verbs() -> impl Iterator<Item = (&'static str, &'static str, bool)> {
-    lower::verbs::all().map(|verb| (verb.name, verb.help, verb.instead_of_for.is_empty()))
+    lower::verbs::all().map(|verb| (verb.name, verb.help, verb.duration_error_help.is_empty()))
 }
 
 /// A scenario without errors, ready to run.

@@ -179,7 +179,7 @@ impl Edit<'_> {
                 && let Some(verb) = verbs::get(parts[2].0)
                 && let Some(key) = verbs::short_key(verb, &node.kind)
             {
-                *node = node.clone().under(key);
+                *node = node.clone().nested_under(key);
             }
             node = match &mut node.kind {
                 NodeKind::Map(_) if part.starts_with('[') => {
@@ -215,7 +215,7 @@ impl Edit<'_> {
     fn scale(&mut self, root: &mut Node, total: u32) {
         let nodes = self.number(u64::from(total));
         let Some(cluster) = value_mut(root, "cluster") else {
-            return put(root, "cluster", nodes.under("nodes"));
+            return put(root, "cluster", nodes.nested_under("nodes"));
         };
         let Some(groups) = value_mut(cluster, "groups") else {
             return put(cluster, "nodes", nodes);

@@ -110,7 +110,7 @@ const NOMAD_SERF: serf::Config = serf::Config {
 };
 
 /// Serf as a library. The quirk `dead_config` is a defect of Serf's agent, so it is off.
-const fn embedded(mut memberlist: memberlist::Config, serf: serf::Config) -> Config {
+const fn with_serf_library(mut memberlist: memberlist::Config, serf: serf::Config) -> Config {
     memberlist.quirks.dead_config = false;
     Config { memberlist, serf: Some(serf), app: None }
 }
@@ -162,7 +162,7 @@ pub const PRESETS: &[Preset] = &[
         name: "consul-lan",
         description: "Consul's LAN pool: memberlist's LAN settings, a dead name is reclaimed after 30s; \
                       Serf keeps failed members for 72h, takes 3s to leave, coalesces nothing.",
-        config: embedded(
+        config: with_serf_library(
             memberlist::Config {
                 dead_node_reclaim_time: CONSUL_RECLAIM,
                 ..memberlist::Config::lan()
@@ -177,7 +177,7 @@ pub const PRESETS: &[Preset] = &[
         description: "Consul's WAN pool of servers: WAN settings, but 3 gossip targets (its defaults \
                       take that number from the LAN profile), a dead name is reclaimed after 30s; Serf \
                       as in its LAN pool.",
-        config: embedded(
+        config: with_serf_library(
             memberlist::Config {
                 dead_node_reclaim_time: CONSUL_RECLAIM,
                 gossip_nodes: memberlist::Config::lan().gossip_nodes,
@@ -192,7 +192,7 @@ pub const PRESETS: &[Preset] = &[
         name: "consul-dev",
         description: "Consul's development mode: gossip, probes and their time-out every 100ms, \
                       suspicion_mult 3; Serf as in its LAN pool, without a snapshot.",
-        config: embedded(
+        config: with_serf_library(
             memberlist::Config {
                 dead_node_reclaim_time: CONSUL_RECLAIM,
                 gossip_interval: 100 * MILLISECOND,
@@ -210,7 +210,7 @@ pub const PRESETS: &[Preset] = &[
         name: "nomad",
         description: "Nomad's pool of servers: memberlist's WAN settings, none of them configurable; Serf \
                       keeps failed members for 72h, coalesces nothing.",
-        config: embedded(memberlist::Config::wan(), NOMAD_SERF),
+        config: with_serf_library(memberlist::Config::wan(), NOMAD_SERF),
         announced_sizes: AnnouncedSizes::NOMAD_SERVER,
         port: 4648,
     },

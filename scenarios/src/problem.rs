@@ -17,7 +17,7 @@ const MAX_SHOWN: usize = 100;
 pub(crate) const MAX_KEPT: usize = 1000;
 
 /// Longer lines are cut around the marked place.
-const LONGEST_LINE: usize = 1000;
+const MAX_LINE_BYTES: usize = 1000;
 
 /// A stretch of one of the texts, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -121,12 +121,12 @@ pub(crate) fn floor_char_boundary(text: &str, mut at: usize) -> usize {
 /// Cuts a long line, which starts at byte `start`, around byte `at`. Returns where the rest starts,
 /// and the rest.
 fn cut_line(line: &str, start: usize, at: usize) -> (usize, &str) {
-    if line.len() <= LONGEST_LINE {
+    if line.len() <= MAX_LINE_BYTES {
         return (start, line);
     }
     let at = (at - start).min(line.len());
-    let from = floor_char_boundary(line, at.saturating_sub(LONGEST_LINE / 2));
-    let to = floor_char_boundary(line, at + LONGEST_LINE / 2);
+    let from = floor_char_boundary(line, at.saturating_sub(MAX_LINE_BYTES / 2));
+    let to = floor_char_boundary(line, at + MAX_LINE_BYTES / 2);
     (start + from, &line[from..to])
 }
 
@@ -232,7 +232,7 @@ impl Problems {
     }
 
     /// The messages alone, on one line.
-    pub fn in_short(&self) -> String {
+    pub fn one_line(&self) -> String {
         let all: Vec<&str> = self.0.iter().take(MAX_SHOWN).map(|p| p.message.as_str()).collect();
         all.join("; ")
     }

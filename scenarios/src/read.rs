@@ -38,7 +38,7 @@ pub(crate) struct ReadContext<'a> {
     pub missing_sizes: Cell<Option<AnnouncedSizes>>,
     pub problems: RefCell<Vec<Problem>>,
     pub warnings: RefCell<Vec<Problem>>,
-    errors: Cell<usize>,
+    error_count: Cell<usize>,
     /// Cluster labels in order of appearance; the first is empty.
     pub labels: RefCell<Vec<String>>,
 }
@@ -59,7 +59,7 @@ impl<'a> ReadContext<'a> {
             missing_sizes: Cell::default(),
             problems: RefCell::new(problems),
             warnings: RefCell::default(),
-            errors: Cell::default(),
+            error_count: Cell::default(),
             labels: RefCell::new(vec![String::new()]),
         }
     }
@@ -80,7 +80,7 @@ impl<'a> ReadContext<'a> {
             Layer::Serf => {
                 ("Serf's, and the preset is without Serf", "use a preset such as `serf-lan`")
             }
-            Layer::Own => (
+            Layer::UserProgram => (
                 "for a program of one's own on memberlist, and the preset is a product's",
                 "use a preset such as `memberlist-lan`",
             ),
@@ -96,8 +96,8 @@ impl<'a> ReadContext<'a> {
     }
 
     /// Number of errors that readers have reported, including those above [`MAX_KEPT`].
-    pub fn errors(&self) -> usize {
-        self.errors.get()
+    pub fn error_count(&self) -> usize {
+        self.error_count.get()
     }
 
     fn report(
@@ -110,7 +110,7 @@ impl<'a> ReadContext<'a> {
     ) {
         let kept = match severity {
             Severity::Error => {
-                self.errors.set(self.errors.get() + 1);
+                self.error_count.set(self.error_count.get() + 1);
                 &self.problems
             }
             Severity::Warning => &self.warnings,
@@ -150,7 +150,7 @@ impl<'t> Value<'t> {
 
     /// The value of one of this map's pairs.
     pub fn value_of(&self, pair: &'t Pair) -> Self {
-        Self::new(self.cx, &pair.value, &below(&self.path, &pair.key))
+        Self::new(self.cx, &pair.value, &child_path(&self.path, &pair.key))
     }
 
     /// An item of a list, under its index.
@@ -159,7 +159,7 @@ impl<'t> Value<'t> {
     }
 
     /// The same value, but messages mark another place.
-    pub fn marked(&self, span: SourceSpan) -> Self {
+    pub fn with_span(&self, span: SourceSpan) -> Self {
         Self { span, ..self.clone() }
     }
 
@@ -169,7 +169,7 @@ impl<'t> Value<'t> {
     }
 
     /// Reports an error with a line of help below the text.
-    pub fn error_with(
+    pub fn error_with_help(
         &self,
         message: impl AsRef<str>,
         label: impl AsRef<str>,
@@ -205,13 +205,13 @@ impl<'t> Value<'t> {
     }
 
     /// Reports a word that is none of the valid ones.
-    pub fn no_such<'w>(
+    pub fn unknown_word_error<'w>(
         &self,
         message: impl AsRef<str>,
         word: &str,
         valid: impl IntoIterator<Item = &'w str>,
     ) {
-        if self.cx.errors() >= MAX_KEPT {
+        if self.cx.error_count() >= MAX_KEPT {
             // Nobody will read it.
             return self.error(message, "");
         }
@@ -224,7 +224,7 @@ impl<'t> Value<'t> {
         let shown = valid.len().min(40);
         let more = if shown < valid.len() { ", ..." } else { "" };
         let help = format!("one of {}{more}", spell::list(valid[..shown].iter().copied()));
-        self.error_with(message, label, help);
+        self.error_with_help(message, label, help);
     }
 
     pub fn is_map(&self) -> bool {
@@ -258,7 +258,7 @@ impl<'t> Value<'t> {
         let found = words.into_iter().find(|(word, _)| *word == text);
         if found.is_none() {
             let message = format!("`{}` is not a valid value", spell::shorten(text));
-            self.no_such(message, text, valid);
+            self.unknown_word_error(message, text, valid);
         }
         found
     }
@@ -291,7 +291,7 @@ impl<'t> Value<'t> {
 }
 
 /// The path of a key of a map.
-fn below(path: &str, key: &str) -> String {
+fn child_path(path: &str, key: &str) -> String {
     let dot = if path.is_empty() { "" } else { "." };
     format!("{path}{dot}{}", spell::shorten(key))
 }
@@ -406,14 +406,14 @@ pub(crate) struct Fields<'t> {
     /// Whether the map was written as the value of its first key alone, as in `loss: 5%`. Messages
     /// then give that key the path of the map.
     is_short: bool,
-    asked: Vec<&'static str>,
+    known_keys: Vec<&'static str>,
     /// What was read, in canonical form.
     pub resolved: Vec<(String, ResolvedValue)>,
 }
 
 impl<'t> Fields<'t> {
     pub fn new(whole: Value<'t>, keys: Keys) -> Self {
-        Self { whole, keys, is_short: false, asked: Vec::new(), resolved: Vec::new() }
+        Self { whole, keys, is_short: false, known_keys: Vec::new(), resolved: Vec::new() }
     }
 
     /// The description of a key.
@@ -437,12 +437,12 @@ impl<'t> Fields<'t> {
     }
 
     fn path(&self, key: &str) -> String {
-        if self.is_short { self.whole.path.clone() } else { below(&self.whole.path, key) }
+        if self.is_short { self.whole.path.clone() } else { child_path(&self.whole.path, key) }
     }
 
     /// Marks keys as asked for, so that they are valid.
     pub fn allow(&mut self, keys: impl IntoIterator<Item = &'static str>) {
-        self.asked.extend(keys);
+        self.known_keys.extend(keys);
     }
 
     /// Whether a key is there; marks it as asked for.
@@ -486,7 +486,7 @@ impl<'t> Fields<'t> {
 
     /// The place of the key itself, for messages.
     pub fn at_key(&self, key: &str) -> Value<'t> {
-        self.at(key).marked(self.pair(key).map_or(self.whole.span, |pair| pair.key_span))
+        self.at(key).with_span(self.pair(key).map_or(self.whole.span, |pair| pair.key_span))
     }
 
     /// Adds a value to the resolved map.
@@ -550,12 +550,12 @@ impl<'t> Fields<'t> {
             panic!("`{}` need not be there", self.path(key));
         };
         let help = format!("add `{key}: {example}`");
-        self.whole.error_with(format!("`{key}` is missing"), "", help);
+        self.whole.error_with_help(format!("`{key}` is missing"), "", help);
     }
 
     /// Reports keys that exclude each other.
     pub fn conflict<T>(&self, at: SourceSpan, message: &str) -> Option<T> {
-        self.whole.marked(at).reject(message, "remove one of the two")
+        self.whole.with_span(at).reject(message, "remove one of the two")
     }
 
     /// The words that a key takes, which stand for themselves.
@@ -640,7 +640,7 @@ impl<'t> Fields<'t> {
         let value = self.value(key)?;
         let first = keys[0][0].name;
         let is_short = !value.is_map();
-        let long = if is_short { &value.node.clone().under(first) } else { value.node };
+        let long = if is_short { &value.node.clone().nested_under(first) } else { value.node };
         let mut inner = Fields { is_short, ..Fields::new(value.with(long), keys) };
         let read = read(&mut inner);
         if is_short {
@@ -654,18 +654,23 @@ impl<'t> Fields<'t> {
 
     /// Reports the keys that no reader asked for; returns the resolved map.
     pub fn close(self) -> ResolvedValue {
-        self.close_with(|_| None)
+        self.close_with_help(|_| None)
     }
 
     /// The same; `help` may have a special help text for an unknown key.
-    pub fn close_with(mut self, help: impl Fn(&str) -> Option<String>) -> ResolvedValue {
-        self.asked.sort_unstable();
-        self.asked.dedup();
-        for pair in self.pairs().iter().filter(|pair| !self.asked.contains(&pair.key.as_str())) {
-            let key = self.value_of(pair).marked(pair.key_span);
+    pub fn close_with_help(mut self, help: impl Fn(&str) -> Option<String>) -> ResolvedValue {
+        self.known_keys.sort_unstable();
+        self.known_keys.dedup();
+        for pair in self.pairs().iter().filter(|pair| !self.known_keys.contains(&pair.key.as_str()))
+        {
+            let key = self.value_of(pair).with_span(pair.key_span);
             match help(&pair.key) {
-                Some(help) => key.error_with("unknown key", "", help),
-                None => key.no_such("unknown key", &pair.key, self.asked.iter().copied()),
+                Some(help) => key.error_with_help("unknown key", "", help),
+                None => key.unknown_word_error(
+                    "unknown key",
+                    &pair.key,
+                    self.known_keys.iter().copied(),
+                ),
             }
         }
         ResolvedValue::Map(self.resolved)

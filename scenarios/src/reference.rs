@@ -40,7 +40,7 @@ pub fn reference_table(wanted: &str) -> Option<String> {
     if let Some(of) = wanted.strip_prefix("settings of ") {
         let layer = match of {
             "Serf" => Layer::Serf,
-            "a program" => Layer::Own,
+            "a program" => Layer::UserProgram,
             "Alertmanager" => Layer::Alertmanager,
             "a ring" => Layer::Ring,
             "a swarm" => Layer::NetworkDb,

@@ -108,13 +108,13 @@ fn block_map(pairs: &[(String, ResolvedValue)], indent: usize, out: &mut String)
 fn block_value(value: &ResolvedValue, indent: usize, used: usize, out: &mut String) {
     // Sections are always written as blocks.
     let flow = value.flow();
-    let spread = flow.len() + indent + used > WIDTH || indent == 0;
+    let as_block = flow.len() + indent + used > WIDTH || indent == 0;
     match value {
-        ResolvedValue::Map(pairs) if spread && !pairs.is_empty() => {
+        ResolvedValue::Map(pairs) if as_block && !pairs.is_empty() => {
             out.push('\n');
             block_map(pairs, indent + 2, out);
         }
-        ResolvedValue::List(items) if spread && !items.is_empty() => {
+        ResolvedValue::List(items) if as_block && !items.is_empty() => {
             out.push('\n');
             for item in items {
                 out.extend([" ".repeat(indent + 2).as_str(), "-"]);
@@ -140,11 +140,11 @@ fn quote(text: &str) -> String {
     let word = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.' | '/');
     let starts = text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
     let lower = text.to_ascii_lowercase();
-    let taken = matches!(
+    let is_reserved = matches!(
         lower.as_str(),
         "true" | "false" | "null" | "yes" | "no" | "on" | "off" | "y" | "n"
     );
-    if starts && text.chars().all(word) && !taken {
+    if starts && text.chars().all(word) && !is_reserved {
         return text.to_owned();
     }
     let mut out = String::from("\"");

@@ -12,7 +12,7 @@ use crate::{
     keys::{Key, KeyDefault, Keys, ValueType},
     lower::{
         SECTIONS,
-        config::{ENCRYPTION, LIFEGUARD, LIFEGUARD_PARTS, SPECIAL},
+        config::{ENCRYPTION, LIFEGUARD, LIFEGUARD_PARTS, NON_PLAIN_KEYS},
         network::LATENCY,
         selector::SELECTOR,
         timeline::{ENTRY, POISSON, RANGE},
@@ -141,7 +141,7 @@ fn definitions() -> Value {
         "pattern": r"^\s*(min|max|avg|mean|med|count|rate|value|p\([0-9. ]+\))\s*(<|<=|>|>=|==|!=)\s*\S+\s*$",
         "examples": ["p(99) < 20s", "count == 0"],
     });
-    let mut config = map("settings, in snake_case of their Go names", &[SPECIAL]);
+    let mut config = map("settings, in snake_case of their Go names", &[NON_PLAIN_KEYS]);
     let mut entry = map("one entry: a time and a verb", &[ENTRY]);
     for key in CONFIG_KEYS {
         config["properties"][key.name] = setting(key);

@@ -199,7 +199,7 @@ pub(crate) fn redact_range(
 ) -> String {
     let line = &text[range.clone()];
     let mut bytes = line.as_bytes().to_vec();
-    let mut strike = |hidden: Range<usize>| {
+    let mut mask = |hidden: Range<usize>| {
         bytes[hidden].iter_mut().filter(|b| !b.is_ascii_whitespace()).for_each(|b| *b = b'*');
     };
     let first = secret.partition_point(|s| s.end <= range.start);
@@ -209,17 +209,17 @@ pub(crate) fn redact_range(
         let number = |word: &str| word.len() <= 2 && word.bytes().all(|b| b.is_ascii_digit());
         let plain = |word: &str| NOT_SECRET_VALUES.contains(&word) || number(word);
         let is_separator = |c: char| c.is_whitespace() || "{}[]\"'`:=,".contains(c);
-        pieces(&line[from..to], is_separator, |word| !plain(word))
-            .for_each(|word| strike(word.start + from..word.end + from));
+        word_ranges(&line[from..to], is_separator, |word| !plain(word))
+            .for_each(|word| mask(word.start + from..word.end + from));
     }
-    credentials(line).for_each(&mut strike);
+    credentials(line).for_each(&mut mask);
     match kind {
         SourceKind::Scenario => {
-            pieces(line, |c| !(c.is_alphanumeric() || "+/=".contains(c)), looks_generated)
-                .for_each(strike);
+            word_ranges(line, |c| !(c.is_alphanumeric() || "+/=".contains(c)), looks_generated)
+                .for_each(mask);
         }
         SourceKind::Configuration => {
-            pieces(line, |c| !c.is_alphanumeric(), |word| !is_common(word)).for_each(strike);
+            word_ranges(line, |c| !c.is_alphanumeric(), |word| !is_common(word)).for_each(mask);
         }
     }
     String::from_utf8(bytes).unwrap_or_else(|_| "*".repeat(line.len()))
@@ -228,7 +228,7 @@ pub(crate) fn redact_range(
 /// Credentials in addresses: `user:password` of `scheme://user:password@host`.
 fn credentials(text: &str) -> impl Iterator<Item = Range<usize>> + '_ {
     let is_separator = |c: char| c.is_whitespace() || "\"'`".contains(c);
-    pieces(text, is_separator, |word| word.contains('@')).map(|word| {
+    word_ranges(text, is_separator, |word| word.contains('@')).map(|word| {
         let address = &text[word.clone()];
         let user = address.find("://").map_or(0, |at| at + 3);
         let host = address.rfind('@').unwrap_or_default();
@@ -237,7 +237,7 @@ fn credentials(text: &str) -> impl Iterator<Item = Range<usize>> + '_ {
 }
 
 /// The words between separators that are `wanted`.
-fn pieces<'t>(
+fn word_ranges<'t>(
     text: &'t str,
     is_separator: impl Fn(char) -> bool + 't,
     wanted: impl Fn(&str) -> bool + 't,
@@ -295,7 +295,7 @@ fn is_number(word: &str) -> bool {
 /// that line, and `shown` the same redacted.
 pub(crate) fn redact_message(message: &str, line: &str, shown: &str) -> String {
     let mut out = message.replace(char::is_control, " ");
-    let hidden = pieces(shown, |c| c != '*', |_| true).filter_map(|struck| line.get(struck));
+    let hidden = word_ranges(shown, |c| c != '*', |_| true).filter_map(|masked| line.get(masked));
     for word in hidden.filter(|word| word.chars().count() > 2 && !word.contains('*')) {
         redact_word(&mut out, word);
         // The message may repeat a part of it: a key without its prefix.

@@ -98,7 +98,7 @@ impl Node {
 
     /// A map with this value under one key.
     #[must_use]
-    pub fn under(self, key: &str) -> Self {
+    pub fn nested_under(self, key: &str) -> Self {
         let span = self.span;
         let pair = Pair { key: key.to_owned(), key_span: span, value: self };
         Self { span, kind: NodeKind::Map(vec![pair]) }
@@ -277,7 +277,7 @@ impl<'a> Builder<'a> {
                 let Some(node) = self.anchors.get(&id) else {
                     return Err(SyntaxError::new(at, "an alias inside of what it names", ""));
                 };
-                let (size, height) = measure(node);
+                let (size, height) = size_and_depth(node);
                 self.nodes += size;
                 if depth + height > MAX_DEPTH || self.nodes > MAX_TREE_NODES {
                     return Err(SyntaxError::new(at, "aliases multiply into too many values", ""));
@@ -318,7 +318,7 @@ impl<'a> Builder<'a> {
         };
         let node = Node { span, kind };
         if anchor != 0 {
-            self.nodes += measure(&node).0;
+            self.nodes += size_and_depth(&node).0;
             self.anchors.insert(anchor, node.clone());
         }
         Ok(node)
@@ -370,8 +370,8 @@ fn byte_of(text: &str, marker: &granit_parser::Marker) -> usize {
 }
 
 /// Number of nodes in a tree, and its depth.
-fn measure(node: &Node) -> (usize, usize) {
+fn size_and_depth(node: &Node) -> (usize, usize) {
     node.children()
-        .map(measure)
+        .map(size_and_depth)
         .fold((1, 1), |(size, depth), (inner, below)| (size + inner, depth.max(below + 1)))
 }

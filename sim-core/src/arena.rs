@@ -9,8 +9,8 @@
 const MIN_BLOCK_WORDS: usize = 4;
 /// Number of size classes: the largest block holds 2^15 words.
 const SIZE_CLASSES: usize = 14;
-/// Bit beside a packet's length: the packet is marked.
-const MARK: u64 = 1 << 32;
+/// Bit beside a packet's length: the packet is a duplicate that the network made.
+const DUPLICATE_BIT: u64 = 1 << 32;
 
 /// A block of words.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,14 +64,14 @@ impl Arena {
         &self.words[first + 1..=first + len]
     }
 
-    /// Marks the packet in a block.
-    pub fn mark(&mut self, block: Block) {
-        self.words[block.offset as usize * MIN_BLOCK_WORDS] |= MARK;
+    /// Marks the packet in a block as a duplicate that the network made.
+    pub fn mark_duplicate(&mut self, block: Block) {
+        self.words[block.offset as usize * MIN_BLOCK_WORDS] |= DUPLICATE_BIT;
     }
 
-    /// Whether the packet in a block is marked.
-    pub fn is_marked(&self, block: Block) -> bool {
-        self.words[block.offset as usize * MIN_BLOCK_WORDS] & MARK != 0
+    /// Whether the packet in a block is marked as a duplicate.
+    pub fn is_duplicate(&self, block: Block) -> bool {
+        self.words[block.offset as usize * MIN_BLOCK_WORDS] & DUPLICATE_BIT != 0
     }
 
     /// Hints that a block will be read soon.

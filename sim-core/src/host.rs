@@ -172,7 +172,7 @@ impl Host {
     }
 
     /// Sets or clears a reason that keeps the process from the fast path.
-    pub fn set(&mut self, reason: SlowPathReason, on: bool) {
+    pub fn set_slow_path(&mut self, reason: SlowPathReason, on: bool) {
         if self.has(reason) != on {
             self.slow_path_reasons ^= reason as u8;
             self.update_fast_path();

@@ -119,7 +119,7 @@ struct FarEvent {
 
 /// The part of the current window that holds the next event.
 #[derive(Clone, Copy)]
-enum Container {
+enum WindowPart {
     Sorted,
     Fifo,
     Heap,
@@ -261,16 +261,16 @@ impl Queue {
     pub fn pop_before(&mut self, end: Time, class: Class) -> Option<Event> {
         loop {
             let mut near = self.sorted.get(self.next).copied();
-            let mut container = Container::Sorted;
+            let mut part = WindowPart::Sorted;
             if let Some(first) = self.fifo.front()
                 && near.is_none_or(|near| *first < near)
             {
-                (near, container) = (Some(*first), Container::Fifo);
+                (near, part) = (Some(*first), WindowPart::Fifo);
             }
             if let Some(Reverse(first)) = self.heap.peek()
                 && near.is_none_or(|near| *first < near)
             {
-                (near, container) = (Some(*first), Container::Heap);
+                (near, part) = (Some(*first), WindowPart::Heap);
             }
             let Some(near) = near else {
                 if !self.advance(end + u64::from(class != Class::Script)) {
@@ -283,10 +283,10 @@ impl Queue {
             if time > end || time == end && event_class >= class {
                 return None;
             }
-            match container {
-                Container::Sorted => self.next += 1,
-                Container::Fifo => drop(self.fifo.pop_front()),
-                Container::Heap => drop(self.heap.pop()),
+            match part {
+                WindowPart::Sorted => self.next += 1,
+                WindowPart::Fifo => drop(self.fifo.pop_front()),
+                WindowPart::Heap => drop(self.heap.pop()),
             }
             self.len -= 1;
             return Some(Event { time, class: event_class, payload: near.payload });
@@ -463,12 +463,12 @@ mod tests {
                     let class =
                         [Class::Script, Class::Timer, Class::Arrival][rng.below(3) as usize];
                     let source = rng.below(4);
-                    let key = Key { time: now + rng.span(spread), class, source, seq };
+                    let key = Key { time: now + rng.below_u64(spread), class, source, seq };
                     seq += 1;
                     queue.push(key, u64::from(seq));
                     heap.push(Reverse((key, u64::from(seq))));
                 }
-                let end = now + rng.span(2_000_000_000);
+                let end = now + rng.below_u64(2_000_000_000);
                 let popped = queue.pop_before(end, Class::Script);
                 let due = heap.peek().is_some_and(|Reverse((key, _))| key.time < end);
                 let expected = if due {

@@ -21,14 +21,14 @@ pub struct Percent(u64);
 
 impl Percent {
     /// One hundred percent, in the numerator's units (billionths of a percent).
-    pub const WHOLE: u64 = 100 * Self::POINT;
+    pub const WHOLE: u64 = 100 * Self::ONE_PERCENT;
     /// One percent, in the numerator's units.
-    const POINT: u64 = 1_000_000_000;
+    const ONE_PERCENT: u64 = 1_000_000_000;
 
     /// From thousandths of a percent, at most 100 000: `Percent::thousandths(99_900)` is 99.9 %.
     pub const fn thousandths(n: u64) -> Self {
         assert!(n <= 100_000, "more than 100 percent");
-        Self(n * (Self::POINT / 1000))
+        Self(n * (Self::ONE_PERCENT / 1000))
     }
 
     /// From a decimal number such as `99.95`. Errors: not a number from 0 to 100 with at most nine
@@ -36,7 +36,7 @@ impl Percent {
     pub fn parse(text: &str) -> Result<Self, String> {
         let exact = |(value, scale, rest): (u128, u64, &str)| {
             // More decimals make a greater scale.
-            let n = value * u128::from(Self::POINT.checked_div(scale).filter(|n| *n > 0)?);
+            let n = value * u128::from(Self::ONE_PERCENT.checked_div(scale).filter(|n| *n > 0)?);
             (rest.is_empty() && n <= Self::WHOLE.into()).then_some(Self(n as u64))
         };
         units::decimal(text).and_then(exact).ok_or_else(|| {
@@ -52,10 +52,10 @@ impl Percent {
 
 impl fmt::Display for Percent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let fraction = format!("{:09}", self.0 % Self::POINT);
+        let fraction = format!("{:09}", self.0 % Self::ONE_PERCENT);
         let fraction = fraction.trim_end_matches('0');
         let dot = if fraction.is_empty() { "" } else { "." };
-        write!(f, "{}{dot}{fraction}", self.0 / Self::POINT)
+        write!(f, "{}{dot}{fraction}", self.0 / Self::ONE_PERCENT)
     }
 }
 

@@ -10,7 +10,7 @@ use wavetank_protocol::{
     serf::{
         self, coordinate::Coordinate, event::QueueName, lamport::LTime, payloads::PayloadTable,
     },
-    swim::{Event, Node, Source, StreamLoad},
+    swim::{Event, Node, Source, StreamKind},
 };
 
 use crate::{
@@ -37,7 +37,7 @@ pub struct StreamStep {
     /// `dial`, `accepted`, `refused`, `broken off`, `connected`, `request` or `reply`.
     pub what: &'static str,
     /// What the stream counts as.
-    pub load: StreamLoad,
+    pub kind: StreamKind,
     /// Payload sent with it.
     pub bytes: u64,
 }
@@ -105,7 +105,7 @@ pub enum AppStep<'a> {
         /// The Docker network that it is for; absent: all.
         network: Option<u16>,
         /// How long it is gossiped. A node that learns of it later by push/pull has it late.
-        gossiped_for: Nanos,
+        gossip_duration: Nanos,
     },
     /// A group of alerts fires or is resolved, and somebody is to be notified.
     Alerts {

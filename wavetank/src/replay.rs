@@ -14,7 +14,7 @@ use wavetank_reports::{
     Report,
     answers::headline,
     plots::PlanFacts,
-    replay::{Act, Change, Packed, Replay},
+    replay::{Change, Replay, ReplayedEntry, Varints},
 };
 use wavetank_sim_core::{
     outcome::Outcome,
@@ -30,7 +30,7 @@ pub const MAX_MEMBERS: u32 = 1000;
 /// Most changes in a recording; each takes five to eight bytes of the page.
 const MAX_CHANGES: u32 = 100_000;
 /// Most performed timeline entries in a recording.
-const MAX_ACTS: usize = 1000;
+const MAX_ENTRIES: usize = 1000;
 
 /// Runs with more effects ([`Outcome::effects`]) than this take too long to be repeated for a page.
 const MAX_EFFECTS: u64 = 2_000_000;
@@ -55,7 +55,7 @@ pub fn replay_of_worst_run(
 /// The changes so far, encoded as in [`Replay::changes`].
 #[derive(Debug, Default)]
 struct Changes {
-    packed: Packed,
+    varints: Varints,
     count: u32,
     /// Time of the last change, in microseconds.
     last: Time,
@@ -73,9 +73,9 @@ impl Changes {
         }
         self.count += 1;
         let now = now / MICROSECOND;
-        self.packed.push(now - self.last);
-        self.packed.push(u64::from(observer));
-        self.packed.push(u64::from(subject) << 4 | change as u64);
+        self.varints.push(now - self.last);
+        self.varints.push(u64::from(observer));
+        self.varints.push(u64::from(subject) << 4 | change as u64);
         self.last = now;
     }
 }
@@ -84,7 +84,7 @@ impl Changes {
 #[derive(Debug)]
 pub struct Recorder {
     changes: Changes,
-    acts: Vec<Act>,
+    entries: Vec<ReplayedEntry>,
     /// By member: the slots whose latest process has this name. It is one, or several where a
     /// process has started under another node's name.
     slots: Vec<Vec<u32>>,
@@ -96,7 +96,7 @@ impl Recorder {
     pub fn new(plan: &Plan) -> Self {
         Self {
             changes: Changes::default(),
-            acts: Vec::new(),
+            entries: Vec::new(),
             slots: Vec::new(),
             messages: Messages::new(plan),
         }
@@ -105,22 +105,22 @@ impl Recorder {
     /// The recorded run.
     pub fn replay(mut self, plan: &Plan, outcome: &Outcome) -> Replay {
         let cluster = &plan.cluster;
-        for act in self.acts.iter_mut().filter(|act| act.until_ns.is_none()) {
-            let entry = plan.timeline.iter().find(|entry| entry.id == act.entry);
+        for replayed in self.entries.iter_mut().filter(|replayed| replayed.until_ns.is_none()) {
+            let entry = plan.timeline.iter().find(|entry| entry.id == replayed.entry);
             if entry.is_some_and(|entry| entry.action.is_condition()) {
-                act.until_ns = Some(outcome.simulated);
+                replayed.until_ns = Some(outcome.simulated);
             }
         }
         Replay {
             seed: outcome.seed,
             digest: outcome.digest.clone(),
             duration_ns: outcome.simulated,
-            ends_ns: self.changes.truncated_at,
+            truncated_at_ns: self.changes.truncated_at,
             groups: cluster.groups.iter().map(|g| (g.name.clone(), g.nodes)).collect(),
             names: (0..cluster.slots()).map(|slot| cluster.name(slot)).collect(),
-            acts: self.acts,
+            entries: self.entries,
             messages: self.messages.listed,
-            changes: self.changes.packed.text(),
+            changes: self.changes.varints.text(),
         }
     }
 
@@ -179,9 +179,9 @@ impl Watch for Recorder {
     }
 
     fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
-        if let SerfStep::Event(&serf::Event::User { ltime, text, .. }) = step {
-            let name = &context.payloads.text(text).name;
-            self.messages.user_event(&mut self.changes, context, name, (ltime, text));
+        if let SerfStep::Event(&serf::Event::User { ltime, body, .. }) = step {
+            let name = &context.payloads.body(body).name;
+            self.messages.user_event(&mut self.changes, context, name, ltime, body);
         }
     }
 
@@ -204,13 +204,15 @@ impl Watch for Recorder {
 
     fn script(&mut self, now: Time, entry: &str, verb: &'static str, slots: &[u32]) {
         if verb == "end" {
-            let open = |act: &&mut Act| act.entry == entry && act.until_ns.is_none();
-            if let Some(act) = self.acts.iter_mut().find(open) {
-                act.until_ns = Some(now);
+            let open = |replayed: &&mut ReplayedEntry| {
+                replayed.entry == entry && replayed.until_ns.is_none()
+            };
+            if let Some(replayed) = self.entries.iter_mut().find(open) {
+                replayed.until_ns = Some(now);
             }
-        } else if self.acts.len() < MAX_ACTS {
+        } else if self.entries.len() < MAX_ENTRIES {
             let (entry, slots) = (entry.to_owned(), slots.to_vec());
-            self.acts.push(Act { entry, verb, at_ns: now, until_ns: None, slots });
+            self.entries.push(ReplayedEntry { entry, verb, at_ns: now, until_ns: None, slots });
         }
     }
 }

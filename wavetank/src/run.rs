@@ -65,13 +65,13 @@ impl std::fmt::Debug for Options<'_> {
 pub(crate) struct FinishedRun {
     pub outcome: Outcome,
     /// If it reached its memory limit: a sentence about that.
-    pub cut_short: Option<String>,
+    pub memory_limit_message: Option<String>,
 }
 
 impl FinishedRun {
     /// The outcome of a complete run. Errors: it reached its memory limit.
     pub fn into_outcome(self) -> Result<Outcome, String> {
-        match self.cut_short {
+        match self.memory_limit_message {
             None => Ok(self.outcome),
             Some(why) => Err(format!("{why}; take fewer nodes or let less happen at a time")),
         }
@@ -189,7 +189,7 @@ fn run_one(
         let most = before.saturating_add(i64::try_from(memory).unwrap_or(i64::MAX));
         sim.limit_memory(MemoryLimit { in_use: heap::held, max: most });
     }
-    let mut cut_short = None;
+    let mut memory_limit_message = None;
     let mut last = 0;
     for step in 1..=u128::from(PROGRESS_STEPS) {
         // The last step ends with the run.
@@ -203,7 +203,8 @@ fn run_one(
             ]
             .map(|(n, unit)| units::human(n as f64, unit));
             let why = format!("it needs more than the {most} of memory that it may take");
-            cut_short = Some(format!("the run of seed {seed} ended at {at} of {end}: {why}"));
+            memory_limit_message =
+                Some(format!("the run of seed {seed} ended at {at} of {end}: {why}"));
             sim.record_early_end(why);
             break;
         }
@@ -220,5 +221,5 @@ fn run_one(
         }
         last = at;
     }
-    Some(FinishedRun { outcome: sim.finish().0, cut_short })
+    Some(FinishedRun { outcome: sim.finish().0, memory_limit_message })
 }

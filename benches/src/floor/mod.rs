@@ -92,7 +92,7 @@ impl Floor {
         let mut start_times = keys.stream(u64::MAX);
         let mut queue = Windows::new();
         for node in 0..nodes {
-            queue.push(event(start_times.span(PROBE_INTERVAL), PROBE_TICK, node, node));
+            queue.push(event(start_times.below_u64(PROBE_INTERVAL), PROBE_TICK, node, node));
         }
         Self {
             keys,

@@ -145,7 +145,7 @@ mod tests {
             let mut create = |from: u64| {
                 created += 1;
                 // Times are rounded, so that many events are simultaneous.
-                let time = (from + rng.span(reach)) / 1000 * 1000;
+                let time = (from + rng.below_u64(reach)) / 1000 * 1000;
                 let event = Event { time, what: rng.word() << 16 | created };
                 (created < 5000).then_some(event)
             };

@@ -55,7 +55,7 @@ impl FocaCluster {
             now: 0,
         };
         for (index, (node, timers)) in all_converged(nodes, seed).into_iter().enumerate() {
-            let start = start_times.span(SECOND);
+            let start = start_times.below_u64(SECOND);
             for (timer, after) in timers {
                 cluster.queue.push(start + after, index as u32, EventKind::Timer(timer));
             }

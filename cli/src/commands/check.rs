@@ -15,7 +15,7 @@ use crate::{
     describe::{self, duration},
     exit::{Exit, Failure},
     lookup, resources,
-    screen::{Screen, pretty},
+    screen::{Screen, pretty_json},
     source::with_changes,
 };
 
@@ -60,11 +60,11 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
                 let gap = if i > 0 { "\n" } else { "" };
                 screen.print(&format!(
                     "{gap}{}",
-                    text((name, &scenario), &checked, args.memory, screen)
+                    as_text(name, &scenario, &checked, args.memory, screen)
                 ))?;
                 screen.problems(&checked.warnings);
             }
-            Ok((_, checked)) => objects.push(object(name, &checked)),
+            Ok((_, checked)) => objects.push(as_json(name, &checked)),
             Err(failure) => {
                 invalid += 1;
                 match &failure {
@@ -76,10 +76,10 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         }
     }
     if args.format == ListFormat::Json {
-        screen.print(&pretty(&Value::Array(objects)))?;
+        screen.print(&pretty_json(&Value::Array(objects)))?;
     }
     if invalid > 0 {
-        screen.say(&format!("\n{invalid} of {} invalid", args.scenarios.len()));
+        screen.print_status(&format!("\n{invalid} of {} invalid", args.scenarios.len()));
         return Ok(Exit::Invalid);
     }
     if too_large > 0 {
@@ -101,8 +101,9 @@ fn problem(p: &wavetank::Problem) -> Value {
         "column": p.column})
 }
 
-fn text(
-    (name, scenario): (&str, &Scenario),
+fn as_text(
+    name: &str,
+    scenario: &Scenario,
     checked: &wavetank::scenarios::CheckedScenario,
     limit: Option<u64>,
     screen: &Screen,
@@ -182,8 +183,8 @@ fn network(plan: &Plan) -> String {
 /// and of all, if others may join. One line for all groups that have the same.
 fn derived_values(plan: &Plan) -> Vec<String> {
     let (groups, all) = (&plan.cluster.groups, plan.cluster.slots());
-    let first: u32 = groups.iter().filter(|g| !g.stopped).map(|g| g.nodes).sum();
-    let sizes = if first == all { vec![all] } else { vec![first, all] };
+    let running_at_start: u32 = groups.iter().filter(|g| !g.stopped).map(|g| g.nodes).sum();
+    let sizes = if running_at_start == all { vec![all] } else { vec![running_at_start, all] };
     let mut lines: Vec<(String, String)> = Vec::new();
     let each = sizes.iter().flat_map(|&n| groups.iter().map(move |group| (n, group)));
     for (n, Group { name, config: index, .. }) in each {
@@ -194,7 +195,7 @@ fn derived_values(plan: &Plan) -> Vec<String> {
             0 => "no push/pull".to_owned(),
             period => format!("push/pull every {}", duration(period)),
         };
-        let size = if first == all { String::new() } else { format!("{n} running: ") };
+        let size = if running_at_start == all { String::new() } else { format!("{n} running: ") };
         let text = format!(
             "{size}{copies} copies of each message; suspicion {} to {} ({} confirmations); \
              {push_pull}",
@@ -214,7 +215,7 @@ fn derived_values(plan: &Plan) -> Vec<String> {
     lines.into_iter().map(line).collect()
 }
 
-fn object(source: &str, checked: &wavetank::scenarios::CheckedScenario) -> Value {
+fn as_json(source: &str, checked: &wavetank::scenarios::CheckedScenario) -> Value {
     let plan = &checked.plan;
     let groups: Vec<Value> =
         plan.cluster.groups.iter().map(|g| json!({"name": g.name, "nodes": g.nodes})).collect();

@@ -70,7 +70,7 @@ pub struct Args {
     #[arg(long, value_name = "SCENARIO")]
     scenario: Option<String>,
     #[command(flatten)]
-    which: ProductChoice,
+    product_choice: ProductChoice,
     /// Compare this figure instead of the usual ones, such as detection.all:p(99); repeatable
     #[arg(long, value_name = "METRIC:AGG", value_parser = Figure::parse)]
     figure: Vec<Figure>,
@@ -126,14 +126,15 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         ));
     }
     note_encryption(&sides, screen);
-    let settings = settings(&sides);
+    let settings = setting_differences(&sides);
     let seeds = side::seeds(args, &sides);
     let reports = reports(args, &sides, &seeds, screen)?;
-    let wanted = seeds.iter().map(Vec::len).max().unwrap_or(0);
-    let interrupted = stop.load(Ordering::Relaxed) && reports.iter().any(|r| r.runs.len() < wanted);
+    let wanted_runs = seeds.iter().map(Vec::len).max().unwrap_or(0);
+    let interrupted =
+        stop.load(Ordering::Relaxed) && reports.iter().any(|r| r.runs.len() < wanted_runs);
     if interrupted {
         let pairs = reports.iter().map(|r| r.runs.len()).min().unwrap_or(0);
-        screen.warning(&format!("interrupted: {pairs} of {wanted} pairs of runs"));
+        screen.warning(&format!("interrupted: {pairs} of {wanted_runs} pairs of runs"));
         if pairs == 0 {
             return Ok(Exit::Interrupted);
         }
@@ -204,7 +205,7 @@ fn note_encryption(sides: &[Side; 2], screen: &Screen) {
 }
 
 /// The settings in which the sides differ, where both are known.
-fn settings(sides: &[Side; 2]) -> Vec<SettingDifference> {
+fn setting_differences(sides: &[Side; 2]) -> Vec<SettingDifference> {
     match sides.each_ref().map(|side| &side.checked) {
         [Some(a), Some(b)] => compare::settings(a, b),
         _ => Vec::new(),
@@ -228,9 +229,9 @@ fn reports(
     let largest = to_run.iter().map(|(c, _)| &c.plan).max_by_key(|plan| estimate_memory(plan));
     let runs: usize = to_run.iter().map(|(_, seeds)| seeds.len()).sum();
     let resources = |plan| args.resources.jobs_and_memory(None, plan, runs, screen);
-    let jobs_and_memory = largest.map(resources).transpose()?.unwrap_or_default();
+    let (jobs, memory) = largest.map(resources).transpose()?.unwrap_or_default();
     let new_reports =
-        progress::with_bar(screen, jobs_and_memory, |options| compare::run(&to_run, options))?;
+        progress::with_bar(screen, jobs, memory, |options| compare::run(&to_run, options))?;
     let mut new_reports = new_reports.into_iter();
     let report = |side: &Side| side.report.as_deref().cloned().or_else(|| new_reports.next());
     Ok(sides.iter().filter_map(report).collect())

@@ -119,11 +119,11 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let pool = args.pool.or(default_target.map(|(_, pool)| pool)).unwrap_or_default();
     let inexpressible = args.inexpressible;
     // The file, if its own product is written.
-    let same = imported.as_ref().filter(|_| of_file == Some((product, pool)));
-    let form = args.form.or(same.map(|file| file.form)).unwrap_or_default();
+    let file_of_same_product = imported.as_ref().filter(|_| of_file == Some((product, pool)));
+    let form = args.form.or(file_of_same_product.map(|file| file.form)).unwrap_or_default();
     let label = checked.labels.get(usize::from(config.label.id)).map_or("", String::as_str);
     // Fails if the product has no key for a setting.
-    let defaults = same.map(|file| &file.defaults);
+    let defaults = file_of_same_product.map(|file| &file.defaults);
     let strict = ExportOptions { form, label, defaults, ..ExportOptions::default() };
     let header = header_lines(args.why.as_deref(), &shell::command_without(&[("--why", 1)]));
     let write = |remarks| {
@@ -144,7 +144,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         return Ok(Exit::Passed);
     };
     folder::write_new(out, exported.text.as_bytes())?;
-    screen.say(&format!("wrote {}", out.display()));
+    screen.print_status(&format!("wrote {}", out.display()));
     Ok(Exit::Passed)
 }
 
@@ -167,7 +167,10 @@ fn sets_nothing(text: &str) -> bool {
 fn source(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), Failure> {
     let Some(from) = &args.from else {
         let preset = args.preset.as_deref().unwrap_or_default();
-        return Ok((lookup::default(preset, lookup::usual_nodes(preset), None, None), None));
+        return Ok((
+            lookup::default_scenario(preset, lookup::usual_nodes(preset), None, None),
+            None,
+        ));
     };
     let path = PathBuf::from(from);
     let text = std::fs::read_to_string(&path).unwrap_or_default();
@@ -176,12 +179,12 @@ fn source(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), 
     if !path.exists() || is_scenario && args.from_product.is_none() {
         return Ok((lookup::scenario(from, screen)?, None));
     }
-    let which = ProductChoice { product: args.from_product, pool: args.pool };
-    let imported = product::read(&[path], None, &which)?;
+    let product_choice = ProductChoice { product: args.from_product, pool: args.pool };
+    let imported = product::read(&[path], None, &product_choice)?;
     product::warn_of_unread(&imported, screen);
     // Only the settings matter here.
-    let scenario =
-        lookup::default(imported.preset, imported.nodes, None, None).with_config(&imported);
+    let scenario = lookup::default_scenario(imported.preset, imported.nodes, None, None)
+        .with_config(&imported);
     Ok((scenario, Some(imported)))
 }
 

@@ -23,7 +23,7 @@ use crate::{
     args,
     exit::{Exit, Failure},
     lookup, product,
-    screen::{Screen, pretty},
+    screen::{Screen, pretty_json},
 };
 
 use super::check::wrap;
@@ -131,7 +131,7 @@ impl SettingsSource {
         let changes = args.set.iter().fold(String::new(), |out, (k, v)| format!("{out}, {k}={v}"));
         if let Some(imported) = imported {
             let own: Vec<String> =
-                imported.own_settings().map(|s| format!("{} {}", s.name, s.value)).collect();
+                imported.preset_overrides().map(|s| format!("{} {}", s.name, s.value)).collect();
             let with =
                 if own.is_empty() { String::new() } else { format!(", with {}", own.join(", ")) };
             let description = format!("As the preset {}{with}.", imported.preset);
@@ -197,5 +197,5 @@ fn as_json(preset: &str, nodes: u32, sections: &[Section], size_values: Vec<Valu
         object.insert(row.key.to_owned(), row.value.clone());
     }
     object.insert("sizes".to_owned(), Value::Array(size_values));
-    pretty(&Value::Object(object))
+    pretty_json(&Value::Object(object))
 }

@@ -13,7 +13,7 @@ use crate::{
     exit::{Exit, Failure},
     folder,
     product::{self, ProductChoice, note_line, pool_name},
-    screen::{Screen, pretty},
+    screen::{Screen, pretty_json},
 };
 
 /// Read a product's configuration: what its members run with, and a scenario with these settings
@@ -35,7 +35,7 @@ pub struct Args {
     #[arg(value_name = "FILE", required_unless_present = "flags")]
     files: Vec<PathBuf>,
     #[command(flatten)]
-    which: ProductChoice,
+    product_choice: ProductChoice,
     /// Flags of the product's command line, laid over the files
     #[arg(long, value_name = "FLAGS", allow_hyphen_values = true)]
     flags: Option<String>,
@@ -68,7 +68,7 @@ enum Format {
 }
 
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
-    let imported = product::read(&args.files, args.flags.as_deref(), &args.which)?;
+    let imported = product::read(&args.files, args.flags.as_deref(), &args.product_choice)?;
     let nodes = args.nodes.unwrap_or(imported.nodes);
     let scenario = imported.scenario(nodes, args.loss.as_deref(), args.latency.as_deref());
     // An invalid scenario is reported now, and not only when the file is run.
@@ -77,7 +77,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         folder::write_new(out, scenario.as_bytes())?;
     }
     match args.format {
-        Format::Text => screen.print(&text(&imported, screen))?,
+        Format::Text => screen.print(&as_text(&imported, screen))?,
         Format::Json => screen.print(&as_json(&imported))?,
         Format::Yaml => {
             imported.notes.iter().for_each(|note| screen.note(&note_line(note)));
@@ -86,7 +86,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     }
     if let Some(out) = &args.out {
         let out = out.display();
-        screen.say(&format!("\nwrote {out}; run it with: wavetank run {out}"));
+        screen.print_status(&format!("\nwrote {out}; run it with: wavetank run {out}"));
     }
     Ok(Exit::Passed)
 }
@@ -95,7 +95,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
 const WIDTH: usize = 80;
 
 /// Every setting by where its value came from, then the notes.
-fn text(imported: &Imported, screen: &Screen) -> String {
+fn as_text(imported: &Imported, screen: &Screen) -> String {
     let title = screen.style(style::BOLD, &imported.title());
     let mut out = format!("{title}, on the preset {}\n", imported.preset);
     // `handler_time` is a setting of the simulation and not of the product.
@@ -110,7 +110,7 @@ fn text(imported: &Imported, screen: &Screen) -> String {
         ("FIXED BY THE PRODUCT", with_origin(&|o| *o == Origin::Fixed)),
         ("DEFAULTS OF MEMBERLIST AND SERF", with_origin(&|o| *o == Origin::Profile)),
     ];
-    let name_width = all().map(|s| name(s).chars().count()).max().unwrap_or(0);
+    let name_width = all().map(|s| shown_name(s).chars().count()).max().unwrap_or(0);
     let value_width = all().map(|s| s.value.chars().count()).max().unwrap_or(0);
     let origin_width = WIDTH.saturating_sub(name_width + value_width + 6);
     for (title, settings) in sections.iter().filter(|(_, settings)| !settings.is_empty()) {
@@ -119,7 +119,7 @@ fn text(imported: &Imported, screen: &Screen) -> String {
             let from = screen.style(style::FAINT, &origin_text(setting, origin_width));
             let line = format!(
                 "  {:<name_width$}  {:>value_width$}  {from}",
-                name(setting),
+                shown_name(setting),
                 setting.value
             );
             let _ = writeln!(out, "{}", line.trim_end());
@@ -147,12 +147,12 @@ fn write_notes(out: &mut String, notes: &[Note], screen: &Screen) {
     for (kind, title) in kinds {
         let section =
             |kind| if kind == NoteKind::NotModelled { NoteKind::UnreadSource } else { kind };
-        let of: Vec<&Note> = notes.iter().filter(|n| section(n.kind) == kind).collect();
-        if of.is_empty() {
+        let in_section: Vec<&Note> = notes.iter().filter(|n| section(n.kind) == kind).collect();
+        if in_section.is_empty() {
             continue;
         }
         let _ = writeln!(out, "\n{}", screen.style(style::BOLD, title));
-        for note in of {
+        for note in in_section {
             paragraph(out, &note_line(note));
         }
     }
@@ -176,7 +176,7 @@ fn paragraph(out: &mut String, text: &str) {
 
 /// The product's key if it has the same name as the scenario's setting. Otherwise the name of the
 /// setting, since the value is that of the scenario.
-fn name(setting: &Setting) -> &str {
+fn shown_name(setting: &Setting) -> &str {
     let last = setting.key.rsplit(['.', ' ']).next().unwrap_or_default();
     let same = last.trim_start_matches('-').replace('-', "_") == setting.name;
     if same { &setting.key } else { setting.name }
@@ -184,7 +184,7 @@ fn name(setting: &Setting) -> &str {
 
 /// Where a value comes from and, if it differs from the shown name and fits, the product's key.
 fn origin_text(setting: &Setting, width: usize) -> String {
-    let other = if name(setting) == setting.key { "" } else { setting.key.as_str() };
+    let other = if shown_name(setting) == setting.key { "" } else { setting.key.as_str() };
     let place = match &setting.origin {
         Origin::File { .. } | Origin::Derived { .. } => setting.origin.describe(),
         Origin::Product | Origin::Profile | Origin::Fixed => String::new(),
@@ -246,7 +246,7 @@ fn as_json(imported: &Imported) -> String {
         "pool": pool_name(imported.pool),
         "preset": imported.preset, "cluster": cluster, "settings": settings, "notes": notes,
     });
-    pretty(&object)
+    pretty_json(&object)
 }
 
 fn origin(origin: &Origin) -> Value {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use wavetank::study::merge_folders;
 
-use super::sweep::{PrintOptions, exit, show_results};
+use super::sweep::{PrintOptions, exit_status, show_results};
 use crate::{
     exit::{Exit, Failure},
     screen::Screen,
@@ -41,11 +41,11 @@ pub struct Args {
 
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let merged = merge_folders(&args.folders)?;
-    for words in &merged.swept.damaged {
+    for words in &merged.sweep_runs.damaged {
         screen.warning(&format!("{words}; another folder has this run"));
     }
     let folder = merged.write(&args.out)?;
-    let study = merged.sweep.study(merged.swept.runs);
+    let study = merged.sweep.study(merged.sweep_runs.runs);
     show_results(&study, args.print_options, Some((&folder, &args.out)), args.png, screen)?;
-    Ok(exit(&study, args.strict))
+    Ok(exit_status(&study, args.strict))
 }

@@ -44,7 +44,7 @@ pub struct Args {
 
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let mut stories = stories();
-    if args.scenario.is_some() || args.source.is_given() {
+    if args.scenario.is_some() || args.source.has_any_option() {
         stories.insert(0, story(args, screen)?);
     }
     write(&args.out, &play(&base64(ENGINE), &stories))?;

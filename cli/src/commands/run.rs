@@ -87,22 +87,22 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let scenario = args.source.scenario(args.scenario.as_deref(), screen)?;
     let checked = scenario.check()?;
     screen.problems(&checked.warnings);
-    let (plan, all) = (&checked.plan, checked.plan.seeds as usize);
-    let (jobs, memory) = args.resources.jobs_and_memory(Some(&scenario), plan, all, screen)?;
+    let (plan, total_runs) = (&checked.plan, checked.plan.seeds as usize);
+    let (jobs, memory) =
+        args.resources.jobs_and_memory(Some(&scenario), plan, total_runs, screen)?;
     let claimed = args.out.as_deref().map(|out| claim(out, &checked, screen)).transpose()?;
     if screen.shows_progress() && estimate_time(plan) > ANNOUNCE_ABOVE {
         let time = resources::run_time(plan);
-        screen.note(&format!("a run takes about {time}; {all} to do, {jobs} at once"));
+        screen.note(&format!("a run takes about {time}; {total_runs} to do, {jobs} at once"));
     }
     let store = claimed.as_ref().map(|(_, store)| store);
-    let report = progress::with_bar(screen, (jobs, memory), |options| {
-        scenario.run_resumable(options, store)
-    })?;
+    let report =
+        progress::with_bar(screen, jobs, memory, |options| scenario.run_resumable(options, store))?;
 
     let finished = report.runs.len();
-    let interrupted = stop.load(Ordering::Relaxed) && finished < all;
+    let interrupted = stop.load(Ordering::Relaxed) && finished < total_runs;
     if interrupted {
-        screen.warning(&format!("interrupted: {finished} of {all} runs"));
+        screen.warning(&format!("interrupted: {finished} of {total_runs} runs"));
         if finished == 0 {
             return Ok(Exit::Interrupted);
         }

@@ -13,7 +13,7 @@ use crate::{
     args::ListFormat,
     exit::{Exit, Failure},
     folder,
-    screen::{Screen, pretty},
+    screen::{Screen, pretty_json},
 };
 
 /// The built-in scenarios: list, show, copy, or write a new one
@@ -64,7 +64,7 @@ pub fn perform(args: Args, screen: &Screen) -> Result<Exit, Failure> {
         ScenariosCommand::List { format: ListFormat::Json } => {
             let object = |b: &library::Builtin| json!({"name": b.name, "summary": b.summary()});
             let all: Vec<Value> = library::list().iter().map(object).collect();
-            screen.print(&pretty(&Value::Array(all)))?;
+            screen.print(&pretty_json(&Value::Array(all)))?;
         }
         ScenariosCommand::Show { name } => screen.print(Scenario::builtin(&name)?.text())?,
         ScenariosCommand::Copy { name, path } => {

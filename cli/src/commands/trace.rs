@@ -86,7 +86,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     };
     let write_error = Cell::new(None);
     let out = BufWriter::with_capacity(1 << 16, io::stdout().lock());
-    let writer = TraceWriter::new(out, (plan, plan.seed), filter, &write_error);
+    let writer = TraceWriter::new(out, plan, plan.seed, filter, &write_error);
     let mut sim = Simulation::new(plan, plan.seed, writer);
     let end = plan.duration.min(args.to.unwrap_or(Time::MAX).saturating_add(1));
     // Small steps, so that a closed pipe is noticed soon.

@@ -15,7 +15,7 @@ const LOSSES: [&str; 14] =
     ["0%", "0.5%", "1%", "2%", "3%", "5%", "7%", "10%", "15%", "20%", "25%", "30%", "40%", "50%"];
 const LATENCIES: &str = "latency=100us..1s";
 /// Durations of a fault in the timeline.
-const SPANS: &str = "for=1s..5m";
+const FAULT_DURATIONS: &str = "for=1s..5m";
 /// The 99th percentile of latency, as a multiple of the median.
 const P99_TO_MEDIAN: u64 = 6;
 
@@ -29,13 +29,15 @@ pub struct Control {
     /// Its meaning, in a sentence without a capital and a full stop.
     pub help: &'static str,
     /// The section of the page: `cluster`, `settings` or `timeline`.
-    pub part: &'static str,
+    #[serde(rename = "part")]
+    pub section: &'static str,
     /// Its values as in a scenario file, in ascending order.
     pub values: Vec<String>,
     /// The values for a reader, if they differ from `values`; else empty.
     pub words: Vec<String>,
     /// The index of the current value.
-    pub now: usize,
+    #[serde(rename = "now")]
+    pub current: usize,
 }
 
 /// All controls of a scenario.
@@ -46,18 +48,18 @@ pub fn of(scenario: &CheckedScenario) -> Vec<Control> {
         "Members",
         "of the cluster, all groups together",
         "cluster",
-        steps(MEMBERS),
+        range_values(MEMBERS),
         plan.cluster.slots().to_string(),
     )];
     let path = &plan.network.default;
     if let Loss::None | Loss::Independent(_) = path.loss {
-        let now = match path.loss {
+        let current = match path.loss {
             Loss::Independent(share) => format!("{}%", (share.share() * 1e4).round() / 100.0),
             _ => "0%".to_owned(),
         };
         let help = "of all datagrams, each by itself";
         let losses = LOSSES.map(str::to_owned).to_vec();
-        controls.push(control("network.loss", "Datagrams lost", help, "cluster", losses, now));
+        controls.push(control("network.loss", "Datagrams lost", help, "cluster", losses, current));
     }
     controls.extend(latency(scenario));
     controls.extend(settings(scenario));
@@ -66,14 +68,14 @@ pub fn of(scenario: &CheckedScenario) -> Vec<Control> {
             let (path, label) =
                 (format!("timeline.{}.for", entry.id), format!("{} lasts", entry.id));
             let help = "from when it happens until it is over";
-            let mut spans = steps(SPANS);
-            spans.retain(|span| parse_duration(span).is_ok_and(|span| span < plan.duration));
+            let mut durations = range_values(FAULT_DURATIONS);
+            durations.retain(|span| parse_duration(span).is_ok_and(|span| span < plan.duration));
             controls.push(control(
                 &path,
                 &label,
                 help,
                 "timeline",
-                spans,
+                durations,
                 write_duration(duration),
             ));
         }
@@ -86,13 +88,13 @@ fn control(
     path: &str,
     label: &str,
     help: &'static str,
-    part: &'static str,
+    section: &'static str,
     values: Vec<String>,
-    now: String,
+    current: String,
 ) -> Control {
-    let (values, now) = insert_current(values, now);
+    let (values, current) = insert_current(values, current);
     let (path, label) = (path.to_owned(), label.to_owned());
-    Control { path, label, help, part, words: Vec::new(), values, now }
+    Control { path, label, help, section, words: Vec::new(), values, current }
 }
 
 /// The controls for settings of gossip: the cluster's, unless all groups have their own, and those
@@ -111,14 +113,14 @@ fn settings(scenario: &CheckedScenario) -> Vec<Control> {
     for Knob { path, values } in knobs_of(product, config).unwrap_or_default() {
         let name = path.rsplit('.').next().unwrap_or_default();
         let (help, label) = (ConfigKey::named(name).help, key_words(name));
-        let own = all.iter().filter(|(key, _)| group_of(key, name).is_some()).count();
-        for (key, now) in &all {
+        let group_overrides = all.iter().filter(|(key, _)| group_of(key, name).is_some()).count();
+        for (key, current) in &all {
             let label = match group_of(key, name) {
                 Some(group) => format!("{label} of {group}"),
-                None if *key == path && own < groups => label.clone(),
+                None if *key == path && group_overrides < groups => label.clone(),
                 None => continue,
             };
-            controls.push(control(key, &label, help, "settings", values.clone(), now.clone()));
+            controls.push(control(key, &label, help, "settings", values.clone(), current.clone()));
         }
     }
     controls
@@ -136,7 +138,7 @@ fn latency(scenario: &CheckedScenario) -> Option<Control> {
     else {
         return None;
     };
-    let (words, now) = insert_current(steps(LATENCIES), write_duration(median));
+    let (words, current) = insert_current(range_values(LATENCIES), write_duration(median));
     let value = |median: &String| {
         let tail = parse_duration(median).map_or(0, |median| median * P99_TO_MEDIAN);
         format!("{{distribution: lognormal, median: {median}, p99: {}}}", write_duration(tail))
@@ -145,28 +147,28 @@ fn latency(scenario: &CheckedScenario) -> Option<Control> {
         path: "network.latency".to_owned(),
         label: "Latency".to_owned(),
         help: "one way, of half of the datagrams; one in a hundred takes six times as long",
-        part: "cluster",
+        section: "cluster",
         values: words.iter().map(value).collect(),
         words,
-        now,
+        current,
     })
 }
 
 /// The values of a range such as `latency=100us..1s`.
-fn steps(range: &str) -> Vec<String> {
+fn range_values(range: &str) -> Vec<String> {
     Knob::parse(range).map(|knob| knob.values).unwrap_or_default()
 }
 
 /// The values with the current one inserted, and its index.
-fn insert_current(mut values: Vec<String>, now: String) -> (Vec<String>, usize) {
+fn insert_current(mut values: Vec<String>, current: String) -> (Vec<String>, usize) {
     let number = |text: &str| -> f64 {
         let span = parse_duration(text).map(|span| span as f64).ok();
         span.or_else(|| text.trim_end_matches('%').parse().ok()).unwrap_or_default()
     };
     let place =
-        values.iter().position(|value| number(value) >= number(&now)).unwrap_or(values.len());
-    if values.get(place).is_none_or(|value| number(value) != number(&now)) {
-        values.insert(place, now);
+        values.iter().position(|value| number(value) >= number(&current)).unwrap_or(values.len());
+    if values.get(place).is_none_or(|value| number(value) != number(&current)) {
+        values.insert(place, current);
     }
     (values, place)
 }

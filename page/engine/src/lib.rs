@@ -130,7 +130,7 @@ fn edited(text: &str, change: TextChange) -> Result<String, String> {
             Overrides { set: vec![(full_path(&path), value)], ..Overrides::default() }
         }
     };
-    edit::change(text, &changes).map_err(|problems| problems.in_short())
+    edit::change(text, &changes).map_err(|problems| problems.one_line())
 }
 
 fn run(text: &str, seed: u64) -> Result<String, String> {

@@ -17,11 +17,11 @@ pub struct Chart {
     /// The key that switches gossip encryption on.
     encryption: Option<SourceSpan>,
     /// Whether there are values of a chart.
-    pub is_there: bool,
+    pub has_values: bool,
     /// Sections that say nothing of gossip: name and place.
     other_sections: Vec<(String, SourceSpan)>,
     /// Whether servers and clients both have JSON.
-    has_both: bool,
+    configures_servers_and_clients: bool,
 }
 
 /// The variable of which the official image makes a file.
@@ -68,7 +68,7 @@ pub fn parse(
     let is_values =
         |root: &Node| ["global", "server", "client"].iter().any(|key| root.get(key).is_some());
     let Some(tree) = documents.into_iter().find(is_values) else { return Vec::new() };
-    chart.is_there = true;
+    chart.has_values = true;
     let is_read = |e: &&Pair| {
         ["extraConfig", "gossipEncryption"].iter().any(|key| e.value.get(key).is_some())
     };
@@ -89,7 +89,8 @@ pub fn parse(
         let Some(text) = tree.get(agent).and_then(|a| a.get("extraConfig")) else { continue };
         trees.extend(extra_config(sources, index, text));
     }
-    chart.has_both |= trees.iter().filter(|t| !t.pairs().is_empty()).count() > 1;
+    chart.configures_servers_and_clients |=
+        trees.iter().filter(|t| !t.pairs().is_empty()).count() > 1;
     trees
 }
 
@@ -124,7 +125,7 @@ impl Chart {
         if let Some(at) = self.encryption {
             builder.encrypt("global.gossipEncryption", at);
         }
-        if self.has_both {
+        if self.configures_servers_and_clients {
             builder.note_rule(
                 "extraConfig",
                 "client.extraConfig is laid over server.extraConfig: where the two differ, the pool is a \

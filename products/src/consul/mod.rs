@@ -15,12 +15,12 @@ use crate::{
     File, Imported, NoteKind, Origin, Pool, Product,
     containers::containers,
     flags, hcl,
-    import_builder::{ImportBuilder, go_bool},
+    import_builder::{ImportBuilder, normalize_go_bool},
     keys::{self, JOIN, Key, KeyMeaning, UnknownKeys},
-    settings_of,
+    preset_config,
     source_files::{Node, Pair, SourceFiles, SourceSpan},
 };
-use KeyMeaning::{Encrypts, Setting};
+use KeyMeaning::{EncryptionKey, Setting};
 
 pub use write::export;
 
@@ -34,16 +34,16 @@ pub const fn preset_names(pool: Pool) -> (&'static str, &'static str) {
 
 /// See [`crate::import`].
 pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
-    let alone = files.iter().all(has_flags);
+    let only_flags = files.iter().all(has_flags);
     let flags = all_flags(files);
-    let is_on = |flag: &Pair| flag.value.text().map(go_bool) == Some("true");
+    let is_on = |flag: &Pair| flag.value.text().map(normalize_go_bool) == Some("true");
     let dev = flags.iter().rfind(|flag| flag.key == "dev").is_some_and(is_on);
     let fragments = flags.iter().filter(|flag| flag.key == "hcl");
     let fragments = fragments.filter_map(|f| Some(File { name: "-hcl", text: f.value.text()? }));
     let is_yaml = |index: &usize| helm::is_yaml(&files[*index]);
     let embedded = (0..files.len()).filter(is_yaml).flat_map(|i| helm::embedded_files(files, i));
     let embedded: Vec<(String, String)> = embedded.collect();
-    let alone = alone && embedded.is_empty();
+    let only_flags = only_flags && embedded.is_empty();
     let embedded = embedded.iter().map(|(name, text)| File { name, text });
     // The agent reads pieces among its flags as further files, after all others.
     let files = &[files, &embedded.chain(fragments).collect::<Vec<_>>()].concat();
@@ -57,8 +57,8 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
             trees.extend(hcl::parse_or_json(&mut sources, index));
         }
     }
-    let is_silent = trees.is_empty() && flags.is_empty() && !chart.is_there;
-    if is_silent && files.iter().any(helm::is_yaml) && !sources.has_problems() {
+    let configures_nothing = trees.is_empty() && flags.is_empty() && !chart.has_values;
+    if configures_nothing && files.iter().any(helm::is_yaml) && !sources.has_problems() {
         let help = "give the agent's own HCL or JSON, values of the chart, or the manifest that holds them";
         let message = "nothing here configures an agent of Consul";
         sources.problem(SourceSpan::default(), message, "", Some(help));
@@ -67,11 +67,11 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
         (Pool::Lan, (_, profile)) if dev => ("consul-dev", profile),
         (_, names) => names,
     };
-    let table = table::top(pool);
+    let table = table::top_level_keys(pool);
     let key = |name: &str| keys::key_of(&table, name);
     let mut builder = ImportBuilder::new(sources, Product::Consul, pool, preset, profile, key);
     for name in DEV_SETTINGS.into_iter().filter(|_| dev) {
-        if let Some(value) = ConfigKey::named(name).get(settings_of("consul-dev")) {
+        if let Some(value) = ConfigKey::named(name).get(preset_config("consul-dev")) {
             let origin = if key(name).is_some() { Origin::Product } else { Origin::Fixed };
             builder.set(name, &key(name).unwrap_or_default(), value, origin, None);
         }
@@ -89,7 +89,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
         keys::read(&mut builder, tree.pairs(), "", &table, UnknownKeys::Noted, custom);
     }
     for (index, _) in files.iter().enumerate().filter(|(_, file)| has_flags(file)) {
-        read_flags(&mut builder, index, alone);
+        read_flags(&mut builder, index, only_flags);
     }
     chart.apply(&mut builder);
     note_rules(&mut builder, pool, dev);
@@ -102,7 +102,7 @@ const DEV_SETTINGS: [&str; 5] =
 
 /// Flags of the agent with a say in gossip.
 const FLAGS: &[Key] = &[
-    ("encrypt", Encrypts),
+    ("encrypt", EncryptionKey),
     ("rejoin", Setting("rejoin_after_leave")),
     (
         "join join-wan retry-join retry-join-wan retry-interval retry-interval-wan retry-max \
@@ -133,11 +133,13 @@ fn takes_value(flag: &str) -> Option<bool> {
 }
 
 /// Reads the flags of an agent; `alone` if no configuration file is imported with them.
-fn read_flags(builder: &mut ImportBuilder<'_>, file: usize, alone: bool) {
+fn read_flags(builder: &mut ImportBuilder<'_>, file: usize, only_flags: bool) {
     for flag in flags::read(builder, file, &takes_value).unwrap_or_default() {
         let key = format!("-{}", flag.key);
         match flag.key.as_str() {
-            "config-file" | "config-dir" if alone => builder.note_unread_file(&key, &flag.value),
+            "config-file" | "config-dir" if only_flags => {
+                builder.note_unread_file(&key, &flag.value)
+            }
             "config-file" | "config-dir" | "dev" | "hcl" => {}
             name if keys::each_key(FLAGS).any(|(known, _)| known == name) => {
                 let custom = &mut |_: &mut ImportBuilder<'_>, _: &str, _, _: &Pair| false;
@@ -166,7 +168,7 @@ fn read_reconnect_timeout(
         builder.note(NoteKind::Quirk, key, value.span, format!("{ZERO_IS_ABSENT}: {default}"));
         return true;
     }
-    if span.is_some_and(|span| span < MIN_RECONNECT) {
+    if span.is_some_and(|span| span < MIN_RECONNECT_TIMEOUT) {
         builder.note(NoteKind::Quirk, key, value.span, SHORT_RECONNECT_WARNING);
     }
     false
@@ -175,7 +177,7 @@ fn read_reconnect_timeout(
 /// `agent/agent.go: newConsulConfig`.
 const ZERO_IS_ABSENT: &str = "zero is the same as absent, so the default holds";
 /// Documented least `reconnect_timeout`.
-const MIN_RECONNECT: u64 = 8 * 3600 * 1_000_000_000;
+const MIN_RECONNECT_TIMEOUT: u64 = 8 * 3600 * 1_000_000_000;
 const SHORT_RECONNECT_WARNING: &str =
     "the documented least value is 8h: members that fail over night are forgotten";
 

@@ -6,30 +6,30 @@ use crate::{
 };
 
 use KeyMeaning::{
-    Block, Encrypts, Irrelevant, NotModelled, NotModelledUnless, Secret, Setting, Strict,
+    Block, EncryptionKey, Irrelevant, NotModelled, NotModelledUnless, Secret, Setting, StrictBlock,
 };
 
 /// The keys at the top level of a file, for agents of a pool. Keys of the other pool are valid, but
 /// not used.
-pub fn top(pool: Pool) -> Vec<Key> {
+pub fn top_level_keys(pool: Pool) -> Vec<Key> {
     let (lan, wan) = (["gossip_lan", "reconnect_timeout"], ["gossip_wan", "reconnect_timeout_wan"]);
     let (own, other) = if pool == Pool::Lan { (lan, wan) } else { (wan, lan) };
     let of_pools = [
-        (own[0], Strict(POOL)),
+        (own[0], StrictBlock(POOL)),
         (own[1], Setting("reconnect_timeout")),
-        (other[0], Strict(OTHER_POOL)),
-        (other[1], OTHER),
+        (other[0], StrictBlock(OTHER_POOL)),
+        (other[1], OF_OTHER_POOL),
     ];
     [&of_pools[..], SHARED].concat()
 }
 
 const POOL_KEYS: &str =
     "gossip_interval gossip_nodes probe_interval probe_timeout retransmit_mult suspicion_mult";
-const OTHER: KeyMeaning = NotModelled("of the other pool; not used here");
+const OF_OTHER_POOL: KeyMeaning = NotModelled("of the other pool; not used here");
 
 /// The keys of a pool's block.
 const POOL: &[Key] = &[(POOL_KEYS, SAME_NAME)];
-const OTHER_POOL: &[Key] = &[(POOL_KEYS, OTHER)];
+const OTHER_POOL: &[Key] = &[(POOL_KEYS, OF_OTHER_POOL)];
 
 const PERFORMANCE: &[Key] = &[
     ("leave_drain_time", NotModelled("runs after gossip is left; it does not change gossip")),
@@ -41,16 +41,16 @@ pub const SEGMENT: KeyMeaning =
     NotModelled("a pool of its own: import each segment's agents as a cluster");
 
 /// What `disable_coordinates` does (`agent/agent.go: Start`).
-pub const COORDINATES: &str =
+pub const COORDINATES_NOTE: &str =
     "it only keeps coordinates from the servers' catalogue: acks carry them all the same";
 
 /// Keys that mean the same for both pools.
 const SHARED: &[Key] = &[
     ("rejoin_after_leave", SAME_NAME),
-    ("disable_coordinates", NotModelledUnless("false", COORDINATES)),
+    ("disable_coordinates", NotModelledUnless("false", COORDINATES_NOTE)),
     ("encrypt_verify_incoming", Setting("gossip_verify_incoming")),
     ("encrypt_verify_outgoing", Setting("gossip_verify_outgoing")),
-    ("encrypt", Encrypts),
+    ("encrypt", EncryptionKey),
     ("performance", Block(PERFORMANCE)),
     (
         "retry_join retry_join_wan retry_interval retry_interval_wan retry_max retry_max_wan \

@@ -3,10 +3,10 @@
 use wavetank_protocol::Config;
 use wavetank_scenarios::ConfigValue;
 
-use super::{MIN_RECONNECT, SHORT_RECONNECT_WARNING, ZERO_IS_ABSENT, preset_names, table};
+use super::{MIN_RECONNECT_TIMEOUT, SHORT_RECONNECT_WARNING, ZERO_IS_ABSENT, preset_names, table};
 use crate::{
     ExportOptions, Exported, Inexpressible, Pool, export::export_settings, keys::key_of,
-    settings_of, writers::hcl_or_json,
+    preset_config, writers::hcl_or_json,
 };
 
 /// See [`crate::export`].
@@ -16,19 +16,20 @@ pub fn export(
     options: ExportOptions<'_>,
 ) -> Result<Exported, Vec<Inexpressible>> {
     let (preset, _) = preset_names(pool);
-    let default = options.defaults.unwrap_or(settings_of(preset));
-    // Clients vote about names and servers do not: that is no matter of a key for gossip.
+    let default = options.defaults.unwrap_or(preset_config(preset));
+    // Clients resolve name conflicts and servers do not; no gossip key changes that.
     let votes = config.serf.map(|serf| serf.enable_name_conflict_resolution);
     let default = &default.clone().with(|default| {
         if let (Some(serf), Some(votes)) = (&mut default.serf, votes) {
             serf.enable_name_conflict_resolution = votes;
         }
     });
-    let table = table::top(pool);
+    let table = table::top_level_keys(pool);
     // Consul takes a timeout of zero for none, so zero cannot be written.
     let is_zero = config.serf.is_some_and(|serf| serf.reconnect_timeout == 0);
     let key = |name: &str| key_of(&table, name).filter(|_| !is_zero || name != "reconnect_timeout");
-    let mut settings = export_settings(config, default, key, why, options.always_written);
+    let mut settings =
+        export_settings(config, default, key, why_inexpressible, options.always_written);
     settings.check_label(config);
     let mut comments = settings.comments(options)?;
     if config.encryption.is_some() {
@@ -39,14 +40,14 @@ pub fn export(
     let mut exported = hcl_or_json(&settings, comments, options);
     let short = settings.keys.iter().find(|(_, d)| {
         d.setting.name == "reconnect_timeout"
-            && matches!(d.wanted, ConfigValue::Duration(span) if span < MIN_RECONNECT)
+            && matches!(d.wanted, ConfigValue::Duration(span) if span < MIN_RECONNECT_TIMEOUT)
     });
     exported.notes.extend(short.map(|(key, _)| format!("{key}: {SHORT_RECONNECT_WARNING}")));
     Ok(exported)
 }
 
 /// Why there is no key for a setting.
-fn why(name: &str) -> String {
+fn why_inexpressible(name: &str) -> String {
     match name {
         "tombstone_timeout" => "Consul keeps members that left as long as Serf does",
         "leave_propagate_delay"
@@ -62,7 +63,7 @@ fn why(name: &str) -> String {
         | "udp_buffer_size"
         | "tcp_timeout" => "Consul takes it from memberlist's profile",
         "reconnect_timeout" => ZERO_IS_ABSENT,
-        "disable_coordinates" => table::COORDINATES,
+        "disable_coordinates" => table::COORDINATES_NOTE,
         "snapshot" => "only development mode (`consul agent -dev`) runs without one",
         _ => "Consul has no key for it",
     }

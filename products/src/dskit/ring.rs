@@ -7,7 +7,7 @@ use wavetank_scenarios::ConfigValue::{self, Duration, Flag, Number};
 
 use super::chart::{ends_with, walk};
 use crate::{
-    import_builder::{ImportBuilder, go_bool},
+    import_builder::{ImportBuilder, normalize_go_bool},
     keys::{self, Key, KeyMeaning, SAME_NAME, UnknownKeys},
     source_files::{Node, Pair, SourceSpan},
 };
@@ -118,9 +118,9 @@ pub struct Ring {
     auto_forget: Option<(String, SourceSpan)>,
     program: Program,
     /// Loki's `common` block configures all rings, and has a heartbeat of its own.
-    has_common: bool,
+    has_common_ring: bool,
     /// There are settings of `blocks_storage`, which Mimir and Cortex have.
-    has_blocks: bool,
+    has_blocks_storage: bool,
 }
 
 impl Ring {
@@ -139,15 +139,15 @@ impl Ring {
             let key = entry.key.as_str();
             self.program = self.program.max(chart.unwrap_or_else(|| Program::of_key(path, key)));
             let common = ["ring", "instance_addr", "instance_interface_names"];
-            self.has_common |= ends_with(path, "common") && common.contains(&key);
-            self.has_blocks |= key == "blocks_storage";
-            let of_all = ends_with(path, "common.ring") && key.starts_with("heartbeat_");
-            let is_there = match keys::each_key(KEYS).find(|(name, _)| *name == entry.key) {
+            self.has_common_ring |= ends_with(path, "common") && common.contains(&key);
+            self.has_blocks_storage |= key == "blocks_storage";
+            let in_common_ring = ends_with(path, "common.ring") && key.starts_with("heartbeat_");
+            let is_ring_setting = match keys::each_key(KEYS).find(|(name, _)| *name == entry.key) {
                 Some((_, Custom)) => ends_with(path, "ingester"),
-                Some(_) => of_all || places.iter().any(|place| ends_with(path, place)),
+                Some(_) => in_common_ring || places.iter().any(|place| ends_with(path, place)),
                 None => false,
             };
-            if is_there {
+            if is_ring_setting {
                 found.push((path.to_owned(), entry));
             }
         };
@@ -163,14 +163,14 @@ impl Ring {
     }
 
     /// Learns from a flag which program it is.
-    pub fn notice_flag(&mut self, name: &str) {
+    pub fn infer_program_from_flag(&mut self, name: &str) {
         let program = match name.split_once('.') {
             Some(("memberlist", "host-port")) => Program::Tempo,
             Some(("self-profiling", _)) => Program::Loki,
             _ => Program::Mimir,
         };
         self.program = self.program.max(program);
-        self.has_blocks |= name.starts_with("blocks-storage.");
+        self.has_blocks_storage |= name.starts_with("blocks-storage.");
     }
 
     /// Reads a key or a flag of a table.
@@ -194,7 +194,7 @@ impl Ring {
             &mut |_, key, meaning, entry| {
                 let is_custom = matches!(meaning, Custom);
                 if is_custom {
-                    let is_on = entry.value.text().map(go_bool) == Some("true");
+                    let is_on = entry.value.text().map(normalize_go_bool) == Some("true");
                     self.auto_forget = is_on.then(|| (key.to_owned(), entry.value.span));
                 }
                 is_custom
@@ -205,9 +205,9 @@ impl Ring {
     /// Sets the defaults of the program, once all is read.
     pub fn finish(self, builder: &mut ImportBuilder<'_>) {
         let program = match self.program {
-            Program::Loki if self.has_blocks => Program::Cortex,
+            Program::Loki if self.has_blocks_storage => Program::Cortex,
             // The heartbeat of Loki's common ring is Mimir's.
-            Program::Loki if self.has_common => Program::Mimir,
+            Program::Loki if self.has_common_ring => Program::Mimir,
             program => program,
         };
         for (name, value) in program.defaults() {

@@ -17,7 +17,9 @@ use crate::{
     writers::quoted,
 };
 
-use KeyMeaning::{Custom, Encrypts, Irrelevant, NoEffect, NotModelled, Secret, Setting, Strict};
+use KeyMeaning::{
+    Custom, EncryptionKey, Irrelevant, NoEffect, NotModelled, Secret, Setting, StrictBlock,
+};
 
 pub use write::export;
 
@@ -41,13 +43,13 @@ pub const KEYS: &[Key] = &[
     ("protocol", Setting("serf_protocol_version")),
     ("profile tags role enable_compression", Custom),
     ("validate_node_names", NoEffect(IGNORED_KEY)),
-    ("encrypt_key keyring_file", Encrypts),
+    ("encrypt_key keyring_file", EncryptionKey),
     ("rpc_auth", Secret),
     ("start_join retry_join retry_interval retry_max_attempts discover", JOIN),
     ("leave_on_terminate skip_leave_on_interrupt", LEAVE),
     ("tags_file", NotModelled("its tags are not read; give them as `cluster.tags`")),
     ("event_handlers", NotModelled("the time that handlers take is `handler_time` of a scenario")),
-    ("mdns", Strict(&[("interface disable_ipv4 disable_ipv6", Irrelevant)])),
+    ("mdns", StrictBlock(&[("interface disable_ipv4 disable_ipv6", Irrelevant)])),
     (
         "node_name bind advertise log_level rpc_addr interface enable_syslog syslog_facility \
          statsite_addr statsd_addr",
@@ -131,12 +133,14 @@ fn read_custom(
             builder.note(NoteKind::Quirk, key, entry.key_span, text);
         }
         ("tags", _) => match &value.kind {
-            NodeKind::Map(entries) => entries.iter().for_each(|e| tag(builder, e, &e.key, tags)),
+            NodeKind::Map(entries) => {
+                entries.iter().for_each(|e| add_tag(builder, e, &e.key, tags))
+            }
             _ => builder.wrong_type(key, value, "a map of strings"),
         },
         // The agent's older way to say `tags: {role: ...}`.
         ("role", _) if value.text() == Some("") => {}
-        ("role", _) => tag(builder, entry, "role", tags),
+        ("role", _) => add_tag(builder, entry, "role", tags),
         (_, Setting(name)) => read_setting(builder, name, key, value),
         _ => return false,
     }
@@ -175,7 +179,7 @@ fn read_setting(builder: &mut ImportBuilder<'_>, name: &'static str, key: &str, 
 }
 
 /// Adds a tag; it replaces an earlier one of the same name.
-fn tag(
+fn add_tag(
     builder: &mut ImportBuilder<'_>,
     entry: &Pair,
     name: &str,

@@ -9,7 +9,7 @@ use crate::{
     ExportOptions, Exported, Inexpressible, Pool,
     export::{Difference, ExportSettings, export_settings},
     keys::key_of,
-    settings_of,
+    preset_config,
     writers::{json, literal},
 };
 
@@ -64,7 +64,7 @@ const SNAPSHOT: &str = "/var/lib/serf/snapshot";
 /// The settings to write if the agent's profile has the given preset.
 fn settings_over(config: &Config, preset: &str, always_written: &[&str]) -> ExportSettings {
     let key = |name: &str| key_of(KEYS, name);
-    let mut settings = export_settings(config, settings_of(preset), key, why, always_written);
+    let mut settings = export_settings(config, preset_config(preset), key, why, always_written);
     let is_kept = |d: &Difference| d.wanted == d.default || ignored_value(d, config).is_none();
     let (kept, ignored): (Vec<_>, Vec<_>) =
         settings.keys.into_iter().partition(|(_, d)| is_kept(d));

@@ -2,7 +2,7 @@
 
 use super::{
     App, AppOutbox, Entry, Event as AppEvent, Kind, Shared, StateLen,
-    alertmanager::{SILENCES, log_dropped_until},
+    alertmanager::{SILENCES, log_gc_cutoff},
     shared, transport,
 };
 use crate::{
@@ -69,7 +69,7 @@ impl<O: AppOutbox> Outbox for AppDelegate<'_, O> {
     }
 
     #[inline]
-    fn begins_gossip(&mut self) -> bool {
+    fn try_begin_gossip(&mut self) -> bool {
         self.config.kind != Kind::Ring || self.app.ring.writers.begin_round(self.now)
     }
 
@@ -78,7 +78,7 @@ impl<O: AppOutbox> Outbox for AppDelegate<'_, O> {
         !self.routes_by_zone || shared_ref(shared).zones.may_select(self.app.me, member)
     }
 
-    fn preferred(&self, shared: &O::SharedData, out: &mut Vec<MemberId>) {
+    fn preferred_members(&self, shared: &O::SharedData, out: &mut Vec<MemberId>) {
         if self.routes_by_zone && self.config.bridge {
             out.extend(shared_ref(shared).zones.bridges_elsewhere(self.app.me));
         }
@@ -148,15 +148,15 @@ impl<O: AppOutbox> Outbox for AppDelegate<'_, O> {
             let id = shared(&mut world.delegates).states.add(self.app.networkdb.attachments());
             let len = shared(&mut world.delegates).states.entries(id).iter().map(|e| e.len).sum();
             let len = StateLen { len, is_random: false };
-            return Some(<O::SharedData as Includes<Shared>>::include_state(UserState { id, len }));
+            return Some(<O::SharedData as Includes<Shared>>::wrap_state(UserState { id, len }));
         }
         let Shared { keys, states, .. } = shared(&mut world.delegates);
-        let dropped_until = match self.config.kind {
-            Kind::Alertmanager => log_dropped_until(self.config, self.app.started, self.now),
+        let gc_cutoff = match self.config.kind {
+            Kind::Alertmanager => log_gc_cutoff(self.config, self.app.started, self.now),
             _ => 0,
         };
         let is_kept = |entry: &&Entry| {
-            entry.version > dropped_until
+            entry.version > gc_cutoff
                 || entry.version > 0 && keys[entry.key as usize].channel == SILENCES
         };
         let entries = self.app.store.iter().filter(is_kept);
@@ -170,6 +170,6 @@ impl<O: AppOutbox> Outbox for AppDelegate<'_, O> {
             }
         };
         let id = states.add(entries.copied());
-        Some(<O::SharedData as Includes<Shared>>::include_state(UserState { id, len }))
+        Some(<O::SharedData as Includes<Shared>>::wrap_state(UserState { id, len }))
     }
 }

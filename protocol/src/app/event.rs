@@ -24,9 +24,9 @@ pub enum Event {
         via: ReceivedVia,
     },
     /// A message was dropped because too many waited before it.
-    Dropped,
+    MessageDropped,
     /// A message to one member could not be sent: its stream failed.
-    Unsent,
+    SendFailed,
     /// This number of queued broadcasts was dropped because a queue was too long.
     Pruned(u32),
     /// A queued broadcast was silently replaced by another of its length (memberlist B1).
@@ -48,34 +48,34 @@ pub enum Event {
         /// The instance, by its key.
         instance: u32,
         /// For how long the last heartbeat before had been too old.
-        unhealthy: Nanos,
+        duration: Nanos,
     },
     /// The node's DNS begins or ceases to return an endpoint.
-    Endpoint {
+    DnsChanged {
         /// Which, by its key.
         endpoint: u32,
         /// Whether it returns the endpoint from now on.
-        given: bool,
+        in_dns: bool,
     },
     /// The container behind an endpoint of the node is gone.
     ContainerGone {
         /// The endpoint, by its key.
         endpoint: u32,
     },
-    /// The node has joined a network, or left it.
-    Attached {
+    /// The node has joined a Docker network, or left it.
+    NetworkMembership {
         /// Which, by its number.
         network: u16,
         /// Whether it has left the network; else it has joined it.
         left: bool,
     },
     /// A bulk sync was sent.
-    Synced {
+    BulkSyncSent {
         /// Its length.
         bytes: u32,
     },
     /// A process that is gone still has its instance in the node's ring, at the end of the run.
-    HeldThoughGone {
+    StaleInstance {
         /// The instance, by its key.
         instance: u32,
     },
@@ -83,7 +83,7 @@ pub enum Event {
     PacketDropped,
     /// A peer has given up a notification at its deadline: the receiver failed or took too long, or
     /// the peer was not ready in time.
-    NotNotified {
+    NotificationTimedOut {
         /// The group of alerts, by its key.
         group: u32,
     },

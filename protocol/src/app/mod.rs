@@ -71,7 +71,7 @@ pub struct Shared {
     /// dskit: the zones of all members.
     zones: Zones,
     /// Alertmanager: the key of the silence that mutes a group of alerts, by the group's key.
-    pub silenced: BTreeMap<u32, u32>,
+    pub silence_of_group: BTreeMap<u32, u32>,
     /// Where Alertmanagers send their notifications.
     pub receiver: alertmanager::Receiver,
 }
@@ -85,13 +85,13 @@ struct KeyInfo {
     /// Whether observers are told which nodes learn of it.
     watched: bool,
     /// The network and node of its endpoint, if it is a key of NetworkDB's.
-    place: Option<networkdb::Place>,
+    location: Option<networkdb::Location>,
 }
 
 impl Shared {
     /// Adds a key, which is not watched, and returns its number.
     pub fn add_key(&mut self, channel: u8) -> u32 {
-        self.keys.push(KeyInfo { channel, watched: false, place: None });
+        self.keys.push(KeyInfo { channel, watched: false, location: None });
         self.keys.len() as u32 - 1
     }
 
@@ -201,10 +201,10 @@ fn tick_after(now: Time, at: Time, period: Nanos) -> Time {
 const RNG_PURPOSE: u64 = 32;
 
 /// The queue for a node's own messages, in [`App`] and in each network of NetworkDB; also for those
-/// that it passes on, unless the application has [`PASSED_ON_QUEUE`] for them.
+/// that it passes on, unless the application has [`REBROADCAST_QUEUE`] for them.
 const OWN_QUEUE: usize = 0;
 /// The queue for messages that it passes on.
-const PASSED_ON_QUEUE: usize = 1;
+const REBROADCAST_QUEUE: usize = 1;
 
 /// The state of a node's application, beside that of its memberlist node.
 #[derive(Debug)]
@@ -216,8 +216,8 @@ pub struct App {
     frozen: bool,
     /// Members that the node holds alive or suspect, itself included.
     members: u32,
-    /// The application's broadcast queues, [`OWN_QUEUE`] and [`PASSED_ON_QUEUE`]; only dskit's ring
-    /// uses the second.
+    /// The application's broadcast queues, [`OWN_QUEUE`] and [`REBROADCAST_QUEUE`]; only dskit's
+    /// ring uses the second.
     queues: [BroadcastQueue; 2],
     /// When the queues' length is looked at next; never while there is nothing to find.
     check_at: Time,
@@ -316,7 +316,7 @@ impl App {
 
     /// Stores the entries that all members of a converged cluster have from the start. Observers
     /// are not told.
-    pub fn learn(&mut self, entries: impl Iterator<Item = Entry>) {
+    pub fn preload(&mut self, entries: impl Iterator<Item = Entry>) {
         for entry in entries {
             self.store_if_newer(entry);
         }
@@ -353,7 +353,7 @@ impl App {
     /// Numbers of the messages that it still needs, for [`Messages::sweep`].
     pub fn messages(&self) -> impl Iterator<Item = u32> + '_ {
         let queued = self.queues.iter().flat_map(BroadcastQueue::items);
-        let queued = queued.map(|(_, item)| item.message.belief().0);
+        let queued = queued.map(|(_, item)| item.message.user_message_id());
         let queued = queued.chain(self.networkdb.messages());
         queued.chain(self.inbox.iter().copied()).chain(self.streams.messages())
     }
@@ -380,7 +380,7 @@ impl App {
 
     fn rng(&self, keys: RngKeys) -> CounterRng {
         let number = u64::from(self.rng_stream) << 8 | RNG_PURPOSE;
-        keys.stream(number).from_draw(u64::from(self.draws))
+        keys.stream(number).with_counter(u64::from(self.draws))
     }
 
     fn store_rng(&mut self, rng: &CounterRng) {
@@ -449,7 +449,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         };
         let result = act(self.swim, &mut env);
         if !self.app.received.is_empty() || !self.app.swim_events.is_empty() {
-            self.handle_news();
+            self.process_swim_events();
         }
         result
     }
@@ -474,13 +474,15 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     }
 
     /// Handles the events that the memberlist node emitted last, then received messages.
-    fn handle_news(&mut self) {
+    fn process_swim_events(&mut self) {
         self.app.timers_dirty = true;
         let mut events = std::mem::take(&mut self.app.swim_events);
         for event in events.drain(..) {
             match event {
                 swim::Event::Merged { user_state, .. } => {
-                    self.merge_state(<O::SharedData as Includes<Shared>>::part_state(user_state));
+                    self.merge_state(<O::SharedData as Includes<Shared>>::unwrap_state_id(
+                        user_state,
+                    ));
                 }
                 event => match self.config.kind {
                     Kind::UserProgram => {}
@@ -503,7 +505,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         if self.config.handling_time == 0 {
             self.merge_message(message_id);
         } else if self.app.inbox.len() > self.config.handling_queue as usize {
-            self.env.out.emit_app(Event::Dropped);
+            self.env.out.emit_app(Event::MessageDropped);
         } else {
             if self.app.inbox.is_empty() {
                 self.app.handled_at = self.env.now + self.config.handling_time;
@@ -537,22 +539,22 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         if !self.app.store_if_newer(entry) {
             return;
         }
-        self.tell_learned(entry, via);
-        if self.config.pass_on && self.is_gossiped_on(message_id) {
+        self.emit_learned(entry, via);
+        if self.config.pass_on && self.fits_in_gossip(message_id) {
             self.broadcast(message_id);
         }
     }
 
     /// Whether a received message is short enough for gossip. A longer one was sent to all members
     /// by stream, so nobody needs to pass it on.
-    fn is_gossiped_on(&mut self, message_id: u32) -> bool {
+    fn fits_in_gossip(&mut self, message_id: u32) -> bool {
         let entries = shared(&mut self.env.world.delegates).messages.entries(message_id);
         let bytes = entries.iter().map(|entry| entry.len).sum::<u32>();
         self.config.stream_above == 0 || bytes <= self.config.stream_above
     }
 
     /// Tells observers that the node has a new version of a key, if the key is watched.
-    fn tell_learned(&mut self, entry: Entry, via: ReceivedVia) {
+    fn emit_learned(&mut self, entry: Entry, via: ReceivedVia) {
         if shared(&mut self.env.world.delegates).keys[entry.key as usize].watched {
             self.env.out.emit_app(Event::Learned { entry, via });
         }
@@ -574,19 +576,19 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
         for entry in entries {
             if self.app.store_if_newer(entry) {
-                self.tell_learned(entry, ReceivedVia::PushPull);
+                self.emit_learned(entry, ReceivedVia::PushPull);
             }
         }
     }
 
     /// The application writes a new version of a key and broadcasts it.
     pub fn publish(&mut self, entry: Entry) {
-        self.spread(entry);
+        self.store_and_broadcast(entry);
         self.end_application_call();
     }
 
     /// The same within another call: stores an entry and broadcasts it.
-    fn spread(&mut self, entry: Entry) {
+    fn store_and_broadcast(&mut self, entry: Entry) {
         self.app.store_if_newer(entry);
         let message_id = self.add_message(smallvec![entry]);
         self.broadcast(message_id);
@@ -692,7 +694,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         if self.app.has_broadcasts() {
             self.with_swim(|node, env| node.rearm_gossip(env, by_application));
         }
-        let is_sent_out = self.is_sent_out();
+        let is_flushed = self.is_flushed();
         let app = &mut *self.app;
         let is_long = app.queues.iter().any(|queue| queue.len() > self.config.max_broadcasts);
         let period = self.config.broadcast_check_interval;
@@ -702,16 +704,16 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             NEVER
         };
         let wake = app.handled_at.min(app.check_at).min(app.streams.deadline());
-        let of_kind = match self.config.kind {
+        let kind_deadline = match self.config.kind {
             Kind::UserProgram => NEVER,
             Kind::Alertmanager => app.alertmanager.deadline(),
-            Kind::Ring => app.ring.deadline(self.env.now, is_sent_out),
+            Kind::Ring => app.ring.deadline(self.env.now, is_flushed),
             Kind::NetworkDb => {
                 let gossip = self.env.config.gossip_interval;
                 app.networkdb.schedule_tasks(self.env.now, self.config, gossip)
             }
         };
-        let wake = wake.min(of_kind).max(self.env.now);
+        let wake = wake.min(kind_deadline).max(self.env.now);
         app.wake = if app.frozen { NEVER } else { wake };
     }
 }

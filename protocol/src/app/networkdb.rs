@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use smallvec::{SmallVec, smallvec};
 
 use super::{
-    AppNode, AppOutbox, Config, Entries, Entry, OWN_QUEUE, PASSED_ON_QUEUE, Shared, event::Event,
+    AppNode, AppOutbox, Config, Entries, Entry, OWN_QUEUE, REBROADCAST_QUEUE, Shared, event::Event,
     shared,
 };
 use crate::{
@@ -38,7 +38,7 @@ pub const INGRESS: u16 = 0;
 
 /// Where an endpoint is.
 #[derive(Clone, Copy, Debug)]
-pub struct Place {
+pub struct Location {
     /// Its network, by number.
     pub network: u16,
     /// The node that its container runs on.
@@ -83,13 +83,13 @@ struct Attachment {
 
 /// Whether a node is in a network.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Presence {
+enum JoinState {
     #[default]
-    Out,
+    NotJoined,
     /// It stores the endpoints that it hears of, and asks all members for theirs.
     Joining,
     /// It also passes on what is new.
-    In,
+    Joined,
 }
 
 /// A network as a node knows it.
@@ -97,7 +97,7 @@ enum Presence {
 struct Network {
     /// By member, the node itself included.
     attachments: Vec<Attachment>,
-    presence: Presence,
+    join_state: JoinState,
     /// Own events, and those passed on, which get the room that is left.
     queues: [BroadcastQueue; 2],
     /// Endpoints whose containers wait for the node to have joined.
@@ -161,7 +161,7 @@ impl NetworkDb {
     pub(super) fn new(now: Time, converged: bool, rng: &mut CounterRng) -> Self {
         Self {
             version: 1,
-            ticks: [MINUTE; 4].map(|period| (NEVER, rng.span(period))),
+            ticks: [MINUTE; 4].map(|period| (NEVER, rng.below_u64(period))),
             join_ingress_at: if converged { NEVER } else { now + INGRESS_DELAY },
             ..Self::default()
         }
@@ -175,7 +175,7 @@ impl NetworkDb {
     /// The messages in these queues.
     pub(super) fn messages(&self) -> impl Iterator<Item = u32> + '_ {
         let queues = self.networks.iter().flat_map(|network| &network.queues);
-        queues.flat_map(BroadcastQueue::items).map(|(_, item)| item.message.belief().0)
+        queues.flat_map(BroadcastQueue::items).map(|(_, item)| item.message.user_message_id())
     }
 
     /// The node's state for a push/pull: all attachments that it knows.
@@ -229,11 +229,11 @@ impl Shared {
 
     /// Adds an endpoint and returns the key of its entry in the first table, which is watched; the
     /// key after that is the one in the second, which is not.
-    pub fn add_endpoint(&mut self, place: Place) -> u32 {
+    pub fn add_endpoint(&mut self, location: Location) -> u32 {
         let endpoint = self.add_key(0);
         self.watch(endpoint);
         self.add_key(0);
-        self.keys[endpoint as usize..].iter_mut().for_each(|key| key.place = Some(place));
+        self.keys[endpoint as usize..].iter_mut().for_each(|key| key.location = Some(location));
         endpoint
     }
 }
@@ -251,7 +251,7 @@ fn attachment(network: u16, of: Attachment, len: u32) -> Entry {
 }
 
 /// Whether a node with this entry in its store has the endpoint in its DNS.
-fn is_given(entry: &Entry) -> bool {
+fn is_serving(entry: &Entry) -> bool {
     entry.version > 0 && entry.value == SERVING
 }
 
@@ -265,24 +265,24 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             failed: false,
         });
         let ingress = self.app.networkdb.network(INGRESS);
-        (ingress.presence, ingress.attachments) = (Presence::In, all.collect());
-        self.env.out.emit_app(Event::Attached { network: INGRESS, left: false });
+        (ingress.join_state, ingress.attachments) = (JoinState::Joined, all.collect());
+        self.env.out.emit_app(Event::NetworkMembership { network: INGRESS, left: false });
     }
 
     /// A container starts on the node, and stops after a time unless that is 0. If need be the node
     /// joins its network first.
-    pub fn start_container(&mut self, endpoint: u32, lasts: Nanos) {
-        let Place { network, .. } = self.place(endpoint);
-        if lasts > 0 {
-            self.app.networkdb.stops.insert((self.env.now + lasts, endpoint));
+    pub fn start_container(&mut self, endpoint: u32, lifetime: Nanos) {
+        let Location { network, .. } = self.location(endpoint);
+        if lifetime > 0 {
+            self.app.networkdb.stops.insert((self.env.now + lifetime, endpoint));
         }
         self.join_network(network);
-        if self.app.networkdb.network(network).presence == Presence::In {
+        if self.app.networkdb.network(network).join_state == JoinState::Joined {
             self.write_endpoint(endpoint, SERVING);
         } else {
             self.app.networkdb.network(network).starting.push(endpoint);
         }
-        self.networkdb_called();
+        self.end_networkdb_call();
     }
 
     /// Stops the node's oldest container in a network. If that is `planned` its endpoint is taken
@@ -290,35 +290,35 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// join the network does not start any more.
     pub fn stop_container(&mut self, network: u16, planned: bool) {
         let own = self.own_containers(network);
-        let given = own.into_iter().find(|&key| is_given(&self.app.store[key as usize]));
+        let serving = own.into_iter().find(|&key| is_serving(&self.app.store[key as usize]));
         let db = &mut self.app.networkdb;
         let starting = db.network(network).starting.first().copied();
-        let Some(endpoint) = given.or(starting) else { return };
+        let Some(endpoint) = serving.or(starting) else { return };
         db.stops.retain(|stop| stop.1 != endpoint);
-        if planned || given.is_none() {
+        if planned || serving.is_none() {
             self.stop_endpoint(endpoint);
         } else {
             self.write_endpoint(endpoint, TOMBSTONE);
         }
-        self.networkdb_called();
+        self.end_networkdb_call();
     }
 
     /// The node joins a network, if it is not in it.
     pub fn join_network(&mut self, network: u16) {
-        if self.app.networkdb.network(network).presence == Presence::Out {
-            self.app.networkdb.network(network).presence = Presence::Joining;
+        if self.app.networkdb.network(network).join_state == JoinState::NotJoined {
+            self.app.networkdb.network(network).join_state = JoinState::Joining;
             self.announce_attachment(network);
             self.sync_with_all(network);
-            self.networkdb_called();
+            self.end_networkdb_call();
         }
     }
 
     /// The node leaves a network, and its containers there stop.
     pub fn leave_network(&mut self, network: u16) {
-        if self.app.networkdb.network(network).presence == Presence::Out {
+        if self.app.networkdb.network(network).join_state == JoinState::NotJoined {
             return;
         }
-        self.app.networkdb.network(network).presence = Presence::Out;
+        self.app.networkdb.network(network).join_state = JoinState::NotJoined;
         self.announce_attachment(network);
         for endpoint in std::mem::take(&mut self.app.networkdb.network(network).starting) {
             self.env.out.emit_app(Event::ContainerGone { endpoint });
@@ -327,8 +327,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             self.write_endpoint(endpoint, TOMBSTONE);
         }
         let me = self.app.me;
-        self.forget_endpoints(|place| place.network == network && place.node != me);
-        self.networkdb_called();
+        self.forget_endpoints(|location| location.network == network && location.node != me);
+        self.end_networkdb_call();
     }
 
     /// The process leaves all networks, then memberlist.
@@ -340,7 +340,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     }
 
     /// Ends a call of the application.
-    fn networkdb_called(&mut self) {
+    fn end_networkdb_call(&mut self) {
         self.app.timers_dirty = true;
         self.end_application_call();
     }
@@ -348,7 +348,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// Tells all nodes whether this one is in a network.
     fn announce_attachment(&mut self, network: u16) {
         let (member, db) = (self.app.me, &mut self.app.networkdb);
-        let left = db.network(network).presence == Presence::Out;
+        let left = db.network(network).join_state == JoinState::NotJoined;
         db.version += 1;
         let own = Attachment { member, version: db.version, left, failed: false };
         let attachments = &mut db.network(network).attachments;
@@ -358,7 +358,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
         let message_id = self.add_message(smallvec![attachment(network, own, ATTACHMENT_LEN)]);
         self.queue_attachment(message_id);
-        self.env.out.emit_app(Event::Attached { network, left });
+        self.env.out.emit_app(Event::NetworkMembership { network, left });
     }
 
     /// Queues a message with an attachment for memberlist's gossip. It replaces an older one about
@@ -377,24 +377,24 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     }
 
     /// The network and the node of an endpoint.
-    fn place(&mut self, endpoint: u32) -> Place {
-        let place = shared(&mut self.env.world.delegates).keys[endpoint as usize].place;
-        place.unwrap_or(Place { network: INGRESS, node: self.app.me })
+    fn location(&mut self, endpoint: u32) -> Location {
+        let location = shared(&mut self.env.world.delegates).keys[endpoint as usize].location;
+        location.unwrap_or(Location { network: INGRESS, node: self.app.me })
     }
 
-    /// The keys in the store whose endpoints are at the places that `of` accepts.
-    fn endpoints(&mut self, of: impl Fn(Place) -> bool) -> Vec<u32> {
+    /// The keys in the store whose endpoints are at the locations that `filter` accepts.
+    fn endpoints(&mut self, filter: impl Fn(Location) -> bool) -> Vec<u32> {
         let keys = &shared(&mut self.env.world.delegates).keys;
         let held = self.app.store.iter().filter(|entry| entry.version > 0);
         held.map(|entry| entry.key)
-            .filter(|&key| keys[key as usize].place.is_some_and(&of))
+            .filter(|&key| keys[key as usize].location.is_some_and(&filter))
             .collect()
     }
 
     /// The node's own endpoints in a network whose containers still run.
     fn own_containers(&mut self, network: u16) -> Vec<u32> {
         let me = self.app.me;
-        let mut own = self.endpoints(|place| (place.network, place.node) == (network, me));
+        let mut own = self.endpoints(|location| (location.network, location.node) == (network, me));
         let keys = &shared(&mut self.env.world.delegates).keys;
         // Of the two keys of an endpoint only the first is watched.
         let is_there = |key: usize| keys[key].watched && self.app.store[key].value & TOMBSTONE == 0;
@@ -402,19 +402,19 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         own
     }
 
-    fn forget_endpoints(&mut self, of: impl Fn(Place) -> bool) {
-        for key in self.endpoints(of) {
+    fn forget_endpoints(&mut self, filter: impl Fn(Location) -> bool) {
+        for key in self.endpoints(filter) {
             self.set_entry(key, Entry::default());
         }
     }
 
     /// Deletes endpoints whose node has left the network. Up to Docker 28 each becomes a tombstone
     /// of its present version, which then hides it even if the node is in the network again.
-    fn delete_endpoints(&mut self, of: impl Fn(Place) -> bool) {
+    fn delete_endpoints(&mut self, filter: impl Fn(Location) -> bool) {
         if !self.config.before_29 {
-            return self.forget_endpoints(of);
+            return self.forget_endpoints(filter);
         }
-        for key in self.endpoints(of) {
+        for key in self.endpoints(filter) {
             let held = self.app.store[key as usize];
             if held.value & TOMBSTONE == 0 {
                 let value = TOMBSTONE | REAP_ENTRY_INTERVAL;
@@ -427,15 +427,15 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// gossips that.
     fn write_endpoint(&mut self, endpoint: u32, value: u32) {
         let tables = if value == DISABLED { 1 } else { 2 };
-        let Place { network, .. } = self.place(endpoint);
+        let Location { network, .. } = self.location(endpoint);
         for (key, len) in (endpoint..).zip(TABLE_ENTRY_LENS).take(tables) {
             self.app.networkdb.version += 1;
             let version = self.app.networkdb.version.into();
-            let lasts = if value == TOMBSTONE { REAP_ENTRY_INTERVAL } else { 0 };
-            let entry = Entry { key, version, value: value | lasts, len };
+            let lifetime = if value == TOMBSTONE { REAP_ENTRY_INTERVAL } else { 0 };
+            let entry = Entry { key, version, value: value | lifetime, len };
             self.set_entry(key, self.to_stored(entry));
             // Once the node has left a network, others delete its endpoints there by themselves.
-            if self.app.networkdb.network(network).presence != Presence::Out {
+            if self.app.networkdb.network(network).join_state != JoinState::NotJoined {
                 self.queue_endpoint(network, entry, OWN_QUEUE);
             }
         }
@@ -466,13 +466,14 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             store.resize(key as usize + 1, Entry::default());
         }
         let before = std::mem::replace(&mut store[key as usize], entry);
-        let given = is_given(&entry);
+        let in_dns = is_serving(&entry);
         let about = shared(&mut self.env.world.delegates).keys[key as usize];
-        let is_hidden = |place: Place| {
-            self.app.networkdb.failed.iter().any(|failed| failed.member == place.node)
+        let is_hidden = |location: Location| {
+            self.app.networkdb.failed.iter().any(|failed| failed.member == location.node)
         };
-        if given != is_given(&before) && about.watched && !about.place.is_some_and(is_hidden) {
-            self.env.out.emit_app(Event::Endpoint { endpoint: key, given });
+        if in_dns != is_serving(&before) && about.watched && !about.location.is_some_and(is_hidden)
+        {
+            self.env.out.emit_app(Event::DnsChanged { endpoint: key, in_dns });
         }
     }
 
@@ -518,7 +519,9 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             Err(i) => attachments.insert(i, news),
         }
         if left {
-            self.delete_endpoints(|place| (place.network, place.node) == (network, member));
+            self.delete_endpoints(|location| {
+                (location.network, location.node) == (network, member)
+            });
         }
         true
     }
@@ -526,14 +529,14 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// Merges the endpoint of another node, which came by gossip or `by_sync`, and passes it on if
     /// it was new. It is ignored unless both nodes are in its network as far as this one knows.
     fn merge_endpoint(&mut self, entry: Entry, by_sync: bool) {
-        let Place { network: number, node } = self.place(entry.key);
+        let Location { network: number, node } = self.location(entry.key);
         let held = self.app.entry(entry.key);
         let held =
             held.filter(|held| held.value & TOMBSTONE == 0 || self.remaining_seconds(held) > 0);
         let is_dropped = self.has_dropped_endpoints(node);
         let network = self.app.networkdb.network(number);
         if node == self.app.me
-            || network.presence == Presence::Out
+            || network.join_state == JoinState::NotJoined
             || !network.has(node)
             || is_dropped
             || held.is_some_and(|held| held.version >= entry.version)
@@ -541,8 +544,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             return;
         }
         // Up to Docker 28 events that are passed on wait in the same queue as the node's own.
-        let queue = if self.config.before_29 { OWN_QUEUE } else { PASSED_ON_QUEUE };
-        let is_crowded = by_sync && network.queues[queue].len() > sync::CROWDED;
+        let queue = if self.config.before_29 { OWN_QUEUE } else { REBROADCAST_QUEUE };
+        let is_backlogged = by_sync && network.queues[queue].len() > sync::MAX_QUEUE_LEN_ON_SYNC;
         // The deletion of an endpoint that the node does not know is kept but not passed on, unless
         // it came by bulk sync and has more than 5 of its 30 minutes left. Up to Docker 28 one that
         // came by gossip is not kept either.
@@ -551,7 +554,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             return;
         }
         let is_old = entry.value & !TOMBSTONE <= REAP_ENTRY_INTERVAL / 6;
-        let is_passed_on = network.presence == Presence::In && !is_crowded;
+        let is_passed_on = network.join_state == JoinState::Joined && !is_backlogged;
         self.set_entry(entry.key, self.to_stored(entry));
         if is_passed_on && !(is_unknown_deletion && (is_old || !by_sync)) {
             self.queue_endpoint(number, entry, queue);
@@ -560,7 +563,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
 
     /// Some other members of a network, at random. Docker up to 28 draws each among all members,
     /// the node itself and those found before too, and gives up after some draws.
-    fn some_members(&mut self, network: u16, count: usize) -> SmallVec<[MemberId; 4]> {
+    fn random_members(&mut self, network: u16, count: usize) -> SmallVec<[MemberId; 4]> {
         let me = self.app.me;
         let mut members: Vec<_> =
             self.app.networkdb.network(network).members().filter(|&m| m != me).collect();
@@ -601,14 +604,14 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                 let limit = config.udp_buffer_size - PACKET_FRAMING - used;
                 let budget = Budget { overhead: FRAMING, limit, transmit_limit };
                 used += queue.fill(budget, config.quirks.queue_id_reset, |message| {
-                    events.extend_from_slice(messages.entries(message.belief().0));
+                    events.extend_from_slice(messages.entries(message.user_message_id()));
                 });
             }
             if events.is_empty() {
                 continue;
             }
             let message_id = self.add_message(events);
-            for member in self.some_members(number, config.gossip_nodes as usize) {
+            for member in self.random_members(number, config.gossip_nodes as usize) {
                 if let Some(to) = self.env.view.address(&self.env.world.interner, member) {
                     self.with_swim(|node, env| node.send_best_effort(env, to, message_id));
                 }
@@ -646,7 +649,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// Takes the next step in stopping a container: first its endpoint is taken out of DNS, and
     /// after `stop_delay` the container is gone.
     fn stop_endpoint(&mut self, endpoint: u32) {
-        let Place { network, .. } = self.place(endpoint);
+        let Location { network, .. } = self.location(endpoint);
         let starting = &mut self.app.networkdb.network(network).starting;
         if let Some(i) = starting.iter().position(|&other| other == endpoint) {
             starting.remove(i);

@@ -12,7 +12,7 @@
 use smallvec::SmallVec;
 
 use super::{
-    App, AppNode, AppOutbox, Config, Entries, Entry, OWN_QUEUE, PASSED_ON_QUEUE, event::Event,
+    App, AppNode, AppOutbox, Config, Entries, Entry, OWN_QUEUE, REBROADCAST_QUEUE, event::Event,
     shared, tick_after, transport::Writers,
 };
 use crate::{
@@ -37,9 +37,9 @@ const MULTI_INSTANCE: u32 = 1 << 30;
 /// When [`Ring::multi_instance`] is longer than this, messages that are no longer queued are
 /// removed.
 const MAX_MULTI_INSTANCE: usize = 32;
-/// How long a process that leaves waits until its own messages are out, and how often it looks.
-const SENT_OUT_TIMEOUT: Nanos = 10 * SECOND;
-const SENT_OUT_CHECK: Nanos = 250 * MILLISECOND;
+/// How long a process that leaves waits until its own messages are out, and how often it polls.
+const LEAVE_FLUSH_TIMEOUT: Nanos = 10 * SECOND;
+const LEAVE_POLL_INTERVAL: Nanos = 250 * MILLISECOND;
 
 /// Bytes of an entry of the HA tracker: its key, the elected replica, times.
 const HA_ENTRY_LEN: u32 = 100;
@@ -109,7 +109,7 @@ pub struct Ring {
     /// The next heartbeat; never while a process that has just started waits for the ring.
     heartbeat_at: Time,
     /// The addresses of a join that may be tried again; none if DNS gives them.
-    via: Vec<AddressId>,
+    retry_addresses: Vec<AddressId>,
     /// The next join goes to addresses that DNS gave.
     uses_dns: bool,
     /// How many joins in a row have reached nobody, and when the next one follows.
@@ -139,7 +139,7 @@ impl Ring {
         converged: bool,
         rng: &mut CounterRng,
     ) -> Self {
-        let phase = if converged { rng.span(config.heartbeat_period.max(1)) } else { 0 };
+        let phase = if converged { rng.below_u64(config.heartbeat_period.max(1)) } else { 0 };
         Self {
             key,
             state: InstanceState::Active,
@@ -147,7 +147,7 @@ impl Ring {
             rejoin_at: if config.rejoin_all_interval == 0 {
                 NEVER
             } else {
-                now + 1 + rng.span(config.rejoin_all_interval)
+                now + 1 + rng.below_u64(config.rejoin_all_interval)
             },
             ha_update_at: if config.ha_pairs == 0 { NEVER } else { now },
             join_at: NEVER,
@@ -161,10 +161,12 @@ impl Ring {
     }
 
     /// The earliest deadline from `now` on. A process leaves when it finds its own messages
-    /// `sent_out`.
-    pub(super) fn deadline(&self, now: Time, sent_out: bool) -> Time {
-        let next_look = |at: Time| at - at.saturating_sub(now) / SENT_OUT_CHECK * SENT_OUT_CHECK;
-        let leave_at = self.leave_at.map_or(NEVER, |at| if sent_out { next_look(at) } else { at });
+    /// sent out (`is_flushed`).
+    pub(super) fn deadline(&self, now: Time, is_flushed: bool) -> Time {
+        let next_poll =
+            |at: Time| at - at.saturating_sub(now) / LEAVE_POLL_INTERVAL * LEAVE_POLL_INTERVAL;
+        let leave_at =
+            self.leave_at.map_or(NEVER, |at| if is_flushed { next_poll(at) } else { at });
         let others = self.rejoin_at.min(self.join_at).min(self.ha_update_at);
         self.heartbeat_at.min(self.retry_at).min(others).min(leave_at)
     }
@@ -193,7 +195,8 @@ impl super::Shared {
         &self,
         held: Entry,
         heartbeat_timeout: Nanos,
-        (now, wall_time): (Time, Time),
+        now: Time,
+        wall_time: Time,
     ) -> Option<Nanos> {
         let overdue = wall_time.checked_sub(write_time(held.version) + heartbeat_timeout)?;
         let since = self.running_since.get(&held.key).copied().unwrap_or(0);
@@ -256,10 +259,10 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     fn end_unhealthy(&mut self, held: Option<Entry>, wall_time: Time) {
         let leaves = self.app.ring.is_leaving() || self.swim.has_left();
         let Some(held) = held.filter(|_| !leaves) else { return };
-        let (clocks, timeout) = ((self.env.now, wall_time), self.config.heartbeat_timeout);
+        let timeout = self.config.heartbeat_timeout;
         let shared = shared(&mut self.env.world.delegates);
-        if let Some(unhealthy) = shared.unhealthy_for(held, timeout, clocks) {
-            self.env.out.emit_app(Event::Unhealthy { instance: held.key, unhealthy });
+        if let Some(duration) = shared.unhealthy_for(held, timeout, self.env.now, wall_time) {
+            self.env.out.emit_app(Event::Unhealthy { instance: held.key, duration });
         }
     }
 
@@ -298,12 +301,12 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let pair = rng.below(config.ha_pairs) as usize;
         let mean =
             config.ha_update_timeout * u64::from(self.app.members) / u64::from(config.ha_pairs);
-        let mut wait = rng.span(2 * mean.max(1));
+        let mut wait = rng.below_u64(2 * mean.max(1));
         // Only now the number of members is known. The process starts in the midst of such a wait:
         // what is left of it is distributed as the lesser of two.
         let begins = self.app.ring.ha_update_at == self.app.started;
         if begins {
-            wait = wait.min(rng.span(2 * mean.max(1)));
+            wait = wait.min(rng.below_u64(2 * mean.max(1)));
         }
         self.app.ring.ha_update_at = now + 1 + wait;
         self.app.store_rng(&rng);
@@ -339,7 +342,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             (&mut ring.ha_update_at, ha_update_interval),
         ] {
             if (*at == NEVER) != (interval == 0) {
-                *at = if interval == 0 { NEVER } else { now + 1 + rng.span(interval) };
+                *at = if interval == 0 { NEVER } else { now + 1 + rng.below_u64(interval) };
                 *timers_dirty = true;
             }
         }
@@ -370,7 +373,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             ring.heartbeat_at = NEVER;
         }
         let uses_dns = std::mem::take(&mut ring.uses_dns);
-        ring.via = if uses_dns { Vec::new() } else { addresses.to_vec() };
+        ring.retry_addresses = if uses_dns { Vec::new() } else { addresses.to_vec() };
         (ring.failed_joins, ring.join_at) = (0, NEVER);
         self.call(|node, env| node.join(env, addresses, JoinInitiator::Application));
     }
@@ -400,7 +403,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
         let (least, most) = join_backoff(self.config, failed);
         let mut rng = self.app.rng(self.env.world.rng_keys);
-        self.app.ring.join_at = self.env.now + least + rng.span((most - least).max(1));
+        self.app.ring.join_at = self.env.now + least + rng.below_u64((most - least).max(1));
         self.app.store_rng(&rng);
     }
 
@@ -426,7 +429,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             }
             // Entries of push/pulls are reported like those of messages: no metric of rings tells
             // them apart.
-            self.tell_learned(entry, super::ReceivedVia::Message);
+            self.emit_learned(entry, super::ReceivedVia::Message);
             changed.push(entry);
         }
         if changed.is_empty() {
@@ -436,7 +439,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             Some(id) if changed.len() == entries.len() => id,
             _ => self.add_message(changed),
         };
-        self.queue_instances(message_id, PASSED_ON_QUEUE);
+        self.queue_instances(message_id, REBROADCAST_QUEUE);
     }
 
     /// Whether an entry is a tombstone older than `left_ingesters_timeout`, which nodes drop.
@@ -474,7 +477,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             ring.multi_instance.push(message_id);
             if ring.multi_instance.len() > MAX_MULTI_INSTANCE {
                 let queued = |id: &u32| {
-                    app.queues[queue].items().any(|(_, item)| item.message.belief().0 == *id)
+                    app.queues[queue].items().any(|(_, item)| item.message.user_message_id() == *id)
                 };
                 ring.multi_instance.retain(queued);
             }
@@ -495,14 +498,14 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let ring = &mut self.app.ring;
         (ring.heartbeat_at, ring.join_at) = (NEVER, NEVER);
         (ring.rejoin_at, ring.ha_update_at) = (NEVER, NEVER);
-        ring.leave_at = Some(self.env.now + SENT_OUT_TIMEOUT);
+        ring.leave_at = Some(self.env.now + LEAVE_FLUSH_TIMEOUT);
         ring.leave_timeout = timeout;
         self.app.timers_dirty = true;
         self.end_application_call();
     }
 
     /// Whether the node has written and sent out its own messages, or has nobody to send them to.
-    pub(super) fn is_sent_out(&self) -> bool {
+    pub(super) fn is_flushed(&self) -> bool {
         let is_written = self.app.ring.retry_at == NEVER;
         is_written && self.app.queues[OWN_QUEUE].is_empty() || self.swim.alive_or_suspect() <= 1
     }
@@ -522,7 +525,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             self.update_ha_entry();
         } else if ring.join_at <= now {
             ring.join_at = NEVER;
-            let mut addresses = ring.via.clone();
+            let mut addresses = ring.retry_addresses.clone();
             if addresses.is_empty() {
                 self.env.out.resolve_running(&mut addresses);
             }
@@ -533,9 +536,9 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             self.env.out.resolve_running(&mut found);
             self.with_swim(|node, env| node.join(env, &found, JoinInitiator::Rejoin));
         }
-        let is_sent_out = self.is_sent_out();
-        let looks = |at: Time| (at - now).is_multiple_of(SENT_OUT_CHECK);
-        let leaves = |at: &mut Time| *at <= now || is_sent_out && looks(*at);
+        let is_flushed = self.is_flushed();
+        let is_poll_time = |at: Time| (at - now).is_multiple_of(LEAVE_POLL_INTERVAL);
+        let leaves = |at: &mut Time| *at <= now || is_flushed && is_poll_time(*at);
         if self.app.ring.leave_at.take_if(leaves).is_some() {
             let timeout = self.app.ring.leave_timeout;
             self.with_swim(|node, env| node.leave(env, timeout));

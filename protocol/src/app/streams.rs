@@ -9,20 +9,20 @@ use std::collections::VecDeque;
 use super::{AppNode, AppOutbox, Kind, event::Event};
 use crate::{
     belief::AddressId,
-    swim::{StreamAction, StreamEvent, StreamLoad, StreamMessage},
+    swim::{StreamAction, StreamEvent, StreamKind, StreamMessage},
     time::{NEVER, Time},
     view::View,
 };
 
 /// Tokens of the application's streams have this bit, those of its node have not.
-const OWN: u32 = 1 << 31;
+const APP_TOKEN_BIT: u32 = 1 << 31;
 
 /// Number of channels, each with a queue and a worker of its own.
 pub const CHANNELS: usize = 2;
 
 /// A stream whose dial is not answered yet.
 #[derive(Clone, Copy, Debug)]
-struct Dialled {
+struct PendingDial {
     token: u32,
     message_id: u32,
     deadline: Time,
@@ -43,20 +43,20 @@ struct Channel {
 #[derive(Clone, Debug, Default)]
 pub struct Streams {
     last_token: u32,
-    dialled: Vec<Dialled>,
+    pending_dials: Vec<PendingDial>,
     channels: [Channel; CHANNELS],
 }
 
 impl Streams {
     /// The earliest time-out.
     pub fn deadline(&self) -> Time {
-        self.dialled.iter().map(|d| d.deadline).min().unwrap_or(NEVER)
+        self.pending_dials.iter().map(|d| d.deadline).min().unwrap_or(NEVER)
     }
 
     /// The messages that are still to be sent.
     pub fn messages(&self) -> impl Iterator<Item = u32> + '_ {
-        let dialled = self.dialled.iter().map(|d| d.message_id);
-        dialled.chain(self.channels.iter().flat_map(|c| c.waiting.iter().copied()))
+        let pending_dials = self.pending_dials.iter().map(|d| d.message_id);
+        pending_dials.chain(self.channels.iter().flat_map(|c| c.waiting.iter().copied()))
     }
 }
 
@@ -64,11 +64,11 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// Sends a message to one address by stream.
     pub(super) fn send_by_stream(&mut self, to: AddressId, message_id: u32, channel: Option<u8>) {
         let streams = &mut self.app.streams;
-        streams.last_token = streams.last_token.wrapping_add(1) & !OWN;
-        let token = streams.last_token | OWN;
+        streams.last_token = streams.last_token.wrapping_add(1) & !APP_TOKEN_BIT;
+        let token = streams.last_token | APP_TOKEN_BIT;
         let deadline = self.env.now + self.env.config.tcp_timeout;
-        streams.dialled.push(Dialled { token, message_id, deadline, channel });
-        self.env.out.stream_action(StreamAction::Dial { token, to, load: StreamLoad::Message });
+        streams.pending_dials.push(PendingDial { token, message_id, deadline, channel });
+        self.env.out.stream_action(StreamAction::Dial { token, to, kind: StreamKind::Message });
         self.app.timers_dirty = true;
     }
 
@@ -77,7 +77,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     pub(super) fn broadcast_by_stream(&mut self, message_id: u32, channel: u8) {
         let Channel { waiting, open } = &mut self.app.streams.channels[usize::from(channel)];
         if *open > 0 && waiting.len() >= self.config.stream_queue as usize {
-            self.env.out.emit_app(Event::Dropped);
+            self.env.out.emit_app(Event::MessageDropped);
             return;
         }
         waiting.push_back(message_id);
@@ -104,12 +104,12 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             StreamEvent::Failed { token, .. } | StreamEvent::Reply { token, .. } => (token, false),
             StreamEvent::Request { .. } => return false,
         };
-        if token & OWN == 0 {
+        if token & APP_TOKEN_BIT == 0 {
             return false;
         }
-        let dialled = &mut self.app.streams.dialled;
-        if let Some(i) = dialled.iter().position(|d| d.token == token) {
-            let stream = dialled.remove(i);
+        let pending_dials = &mut self.app.streams.pending_dials;
+        if let Some(i) = pending_dials.iter().position(|d| d.token == token) {
+            let stream = pending_dials.remove(i);
             if connected {
                 let message_id = stream.message_id;
                 let len = self.env.world.interner.user_message_len(message_id);
@@ -129,8 +129,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// Closes the streams whose dials were not answered in time.
     pub(super) fn expire_dials(&mut self) {
         let now = self.env.now;
-        while let Some(i) = self.app.streams.dialled.iter().position(|d| d.deadline <= now) {
-            let stream = self.app.streams.dialled.remove(i);
+        while let Some(i) = self.app.streams.pending_dials.iter().position(|d| d.deadline <= now) {
+            let stream = self.app.streams.pending_dials.remove(i);
             self.env.out.stream_action(StreamAction::Close { token: stream.token });
             self.stream_ended(stream, false);
         }
@@ -138,10 +138,10 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
 
     /// Ends the stream of a message, which was `sent` or not, and goes on with the next broadcast
     /// of its channel.
-    fn stream_ended(&mut self, stream: Dialled, sent: bool) {
+    fn stream_ended(&mut self, stream: PendingDial, sent: bool) {
         self.app.timers_dirty = true;
         if !sent {
-            self.env.out.emit_app(Event::Unsent);
+            self.env.out.emit_app(Event::SendFailed);
             self.sync_failed(stream.message_id);
         }
         if let Some(channel) = stream.channel {

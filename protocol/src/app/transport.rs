@@ -31,7 +31,7 @@ pub struct Writers {
     /// When the last round of gossip begins.
     round_at: Time,
     /// When the gossip loop goes on.
-    loop_at: Time,
+    loop_free_at: Time,
 }
 
 impl Writers {
@@ -40,7 +40,7 @@ impl Writers {
     pub fn begin_round(&mut self, now: Time) -> bool {
         let is_free = self.round_at <= now;
         if is_free {
-            self.round_at = now.max(self.loop_at);
+            self.round_at = now.max(self.loop_free_at);
         }
         is_free
     }
@@ -48,19 +48,19 @@ impl Writers {
     /// Takes a writer for a packet of the round. Returns in how long it has one, or none if it is
     /// dropped because it would wait too long. The caller then calls [`Self::occupy`].
     pub fn acquire(&mut self, now: Time, config: &Config) -> Option<Nanos> {
-        let sent = now.max(self.loop_at);
+        let sent = now.max(self.loop_free_at);
         self.busy.retain(|until| *until > sent);
         let mut free = sent;
         if self.busy.len() >= config.max_concurrent_writes.max(1) as usize {
             let (first, &until) = self.busy.iter().enumerate().min_by_key(|writer| writer.1)?;
             if until - sent > ACQUIRE_TIMEOUT {
-                self.loop_at = sent + ACQUIRE_TIMEOUT;
+                self.loop_free_at = sent + ACQUIRE_TIMEOUT;
                 return None;
             }
             self.busy.swap_remove(first);
             free = until;
         }
-        self.loop_at = free;
+        self.loop_free_at = free;
         Some(free - now)
     }
 

@@ -19,7 +19,7 @@ use smallvec::{SmallVec, smallvec};
 use super::{
     event::{HandlerEvent, MemberEvent},
     lamport::LTime,
-    payloads::MessageTextId,
+    payloads::MessageBodyId,
 };
 use crate::{
     belief::MemberId,
@@ -146,15 +146,15 @@ impl MemberCoalescer {
 pub struct UserCoalescer {
     window: Window,
     /// The newest events of each name, in the order in which the names came in this window.
-    newest: Vec<Newest>,
+    latest: Vec<LatestUserEvents>,
 }
 
 /// The events of a name with the highest Lamport time.
 #[derive(Clone, Debug)]
-struct Newest {
+struct LatestUserEvents {
     ltime: LTime,
     /// In the order in which they came; nearly always one.
-    texts: SmallVec<[MessageTextId; 1]>,
+    bodies: SmallVec<[MessageBodyId; 1]>,
 }
 
 impl UserCoalescer {
@@ -164,15 +164,16 @@ impl UserCoalescer {
         &mut self,
         now: Time,
         periods: Periods,
-        (ltime, text): (LTime, MessageTextId),
-        has_same_name: impl Fn(MessageTextId) -> bool,
+        ltime: LTime,
+        body: MessageBodyId,
+        has_same_name: impl Fn(MessageBodyId) -> bool,
     ) {
         self.window.extend(now, periods);
-        let event = Newest { ltime, texts: smallvec![text] };
-        match self.newest.iter_mut().find(|newest| has_same_name(newest.texts[0])) {
-            None => self.newest.push(event),
-            Some(newest) if newest.ltime < ltime => *newest = event,
-            Some(newest) if newest.ltime == ltime => newest.texts.push(text),
+        let event = LatestUserEvents { ltime, bodies: smallvec![body] };
+        match self.latest.iter_mut().find(|latest| has_same_name(latest.bodies[0])) {
+            None => self.latest.push(event),
+            Some(latest) if latest.ltime < ltime => *latest = event,
+            Some(latest) if latest.ltime == ltime => latest.bodies.push(body),
             Some(_) => {}
         }
     }
@@ -185,9 +186,9 @@ impl UserCoalescer {
     /// Closes the window, delivers the newest events and forgets them.
     pub fn flush(&mut self, mut deliver: impl FnMut(HandlerEvent)) {
         self.window = Window::default();
-        for Newest { ltime, texts } in self.newest.drain(..) {
-            for text in texts {
-                deliver(HandlerEvent::User(ltime, text));
+        for LatestUserEvents { ltime, bodies } in self.latest.drain(..) {
+            for body in bodies {
+                deliver(HandlerEvent::User(ltime, body));
             }
         }
     }
@@ -201,9 +202,9 @@ mod tests {
 
     const AGENT: Periods = Periods { coalesce: 3 * SECOND, quiescent: SECOND };
 
-    /// Handles a user event; texts with the same tens digit have the same name.
-    fn handle(users: &mut UserCoalescer, now: Time, ltime: LTime, text: u32) {
-        users.handle(now, AGENT, (ltime, MessageTextId(text)), |other| other.0 / 10 == text / 10);
+    /// Handles a user event; bodies with the same tens digit have the same name.
+    fn handle(users: &mut UserCoalescer, now: Time, ltime: LTime, body: u32) {
+        users.handle(now, AGENT, ltime, MessageBodyId(body), |other| other.0 / 10 == body / 10);
     }
 
     /// One window of member events, flushed at its end.
@@ -226,7 +227,7 @@ mod tests {
     fn flushed(users: &mut UserCoalescer) -> Vec<(LTime, u32)> {
         let mut out = Vec::new();
         users.flush(|delivery| match delivery {
-            HandlerEvent::User(ltime, text) => out.push((ltime, text.0)),
+            HandlerEvent::User(ltime, body) => out.push((ltime, body.0)),
             other => panic!("{other:?}"),
         });
         out
@@ -357,7 +358,7 @@ mod tests {
 
     #[test]
     fn a_name_keeps_all_events_of_its_highest_ltime() {
-        // Lamport time, text; what comes out.
+        // Lamport time, body; what comes out.
         type Case<'a> = (&'a [(LTime, u32)], &'a [(LTime, u32)]);
         let cases: [Case; 5] = [
             (&[(1, 10), (2, 11)], &[(2, 11)]),
@@ -368,8 +369,8 @@ mod tests {
         ];
         for (events, out) in cases {
             let mut users = UserCoalescer::default();
-            for &(ltime, text) in events {
-                handle(&mut users, 0, ltime, text);
+            for &(ltime, body) in events {
+                handle(&mut users, 0, ltime, body);
             }
             assert_eq!(flushed(&mut users), out, "{events:?}");
             assert_eq!(flushed(&mut users), [], "forgotten");

@@ -36,7 +36,7 @@ impl<O: SerfOutbox> SerfDelegate<'_, O> {
     #[inline]
     fn notify_ping_complete(&mut self, member: MemberId, rtt: Nanos, payload: AckPayload) {
         let own = self.inner.coordinate();
-        match own.store.update(own.now, own.slot, (payload, member, rtt)) {
+        match own.store.update(own.now, own.slot, payload, member, rtt) {
             Ok(None) => {}
             Ok(Some(estimate)) => {
                 self.inner.emit_serf(super::Event::Coordinate { member, rtt, estimate });
@@ -125,12 +125,9 @@ impl<O: SerfOutbox> Outbox for SerfDelegate<'_, O> {
     ) -> Option<UserState<O::SharedData>> {
         // An empty order: members are sent ascending. The original's table is a map, without order.
         let members = self.inner.members().copy_for_push_pull(&MemberOrder::default());
-        let shared = (&world.interner, world.delegates.part_mut());
-        Some(O::SharedData::include_state(self.serf.local_state(
-            self.event_buffer,
-            members,
-            shared,
-        )))
+        let shared = world.delegates.part_mut();
+        let state = self.serf.local_state(self.event_buffer, members, &world.interner, shared);
+        Some(O::SharedData::wrap_state(state))
     }
 
     #[inline]

@@ -3,7 +3,7 @@
 
 use super::{
     lamport::LTime,
-    payloads::{InternalQuery, MessageTextId, QueryParamId},
+    payloads::{InternalQuery, MessageBodyId, QueryParamId},
     status::Status,
 };
 use crate::{
@@ -121,7 +121,7 @@ pub enum ReceivedMessage {
     /// A join intent about this member.
     Join(MemberId),
     /// A user event.
-    User(MessageTextId),
+    User(MessageBodyId),
     /// A query.
     Query(QueryParamId),
 }
@@ -132,7 +132,7 @@ pub enum HandlerEvent {
     /// A member event about one member.
     Member(MemberEvent, MemberId),
     /// A user event.
-    User(LTime, MessageTextId),
+    User(LTime, MessageBodyId),
     /// A query.
     Query(LTime, QueryParamId),
 }
@@ -198,7 +198,7 @@ pub enum Event {
         /// Its Lamport time.
         ltime: LTime,
         /// Name and payload.
-        text: MessageTextId,
+        body: MessageBodyId,
         /// How it came.
         via: Via,
     },
@@ -211,7 +211,7 @@ pub enum Event {
         /// Time of the node's own clock.
         current: LTime,
         /// Name and payload.
-        text: MessageTextId,
+        body: MessageBodyId,
     },
     /// A user event that came in a packet was ignored because its Lamport time is below
     /// `eventMinTime`.
@@ -219,7 +219,7 @@ pub enum Event {
         /// Its Lamport time.
         ltime: LTime,
         /// Name and payload.
-        text: MessageTextId,
+        body: MessageBodyId,
     },
     /// The node received a new query.
     Query {
@@ -439,8 +439,8 @@ pub enum Event {
     CoordinateRejected,
     /// A user event, query, response or relay message was not sent because it is too long.
     TooLarge {
-        /// Encoded length; of a user event whose name and payload alone exceed the limit, the length
-        /// of these two.
+        /// Encoded length; of a user event whose name and payload alone exceed the limit, the
+        /// length of these two.
         len: u32,
         /// The limit.
         limit: u32,

@@ -115,7 +115,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             self.serf.members.failed.take(member);
             self.serf.members.left.take(member);
         }
-        self.emit_member_event(MemberEvent::Join, (member, attributes), Forced::No);
+        self.emit_member_event(MemberEvent::Join, member, attributes, Forced::No);
     }
 
     /// Memberlist reports a member as dead or left. Its status becomes left if it was leaving, and
@@ -129,13 +129,13 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
                 self.set_record(member, Record { status: Status::Failed, ..old });
                 self.serf.members.failed.push(entry);
                 self.schedule_reap(|c| c.reconnect_timeout, self.env.now);
-                self.emit_member_event(MemberEvent::Failed, (member, old.attributes), Forced::No);
+                self.emit_member_event(MemberEvent::Failed, member, old.attributes, Forced::No);
             }
             Status::Leaving => {
                 self.set_record(member, Record { status: Status::Left, ..old });
                 self.serf.members.left.push(entry);
                 self.schedule_reap(|c| c.tombstone_timeout, self.env.now);
-                self.emit_member_event(MemberEvent::Leave, (member, old.attributes), Forced::No);
+                self.emit_member_event(MemberEvent::Leave, member, old.attributes, Forced::No);
             }
             Status::None => {}
             status @ (Status::Left | Status::Failed) => {
@@ -149,7 +149,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         let old = member_record(&mut self.env, member);
         if old.status != Status::None {
             self.set_record(member, Record { attributes, ..old });
-            self.emit_member_event(MemberEvent::Update, (member, attributes), Forced::No);
+            self.emit_member_event(MemberEvent::Update, member, attributes, Forced::No);
         }
     }
 
@@ -157,12 +157,13 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     fn emit_member_event(
         &mut self,
         kind: MemberEvent,
-        (member, attributes): (MemberId, AttributesId),
+        member: MemberId,
+        attributes: AttributesId,
         forced: Forced,
     ) {
         let forced = forced == Forced::Yes;
         self.env.out.emit_serf(Event::Member { kind, member, attributes, forced });
-        self.snapshot_member_event(kind, (member, attributes));
+        self.snapshot_member_event(kind, member, attributes);
         self.dispatch_member_event(kind, member);
     }
 
@@ -170,7 +171,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     fn snapshot_member_event(
         &mut self,
         kind: MemberEvent,
-        (member, attributes): (MemberId, AttributesId),
+        member: MemberId,
+        attributes: AttributesId,
     ) {
         let clock = self.serf.clocks.member.time();
         if let Some(snapshotter) = &mut self.serf.snapshotter {
@@ -257,7 +259,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
                     self.serf.members.left.push(entry);
                     self.schedule_reap(|c| c.tombstone_timeout, entry.since);
                 }
-                self.emit_member_event(MemberEvent::Leave, (member, old.attributes), Forced::Yes);
+                self.emit_member_event(MemberEvent::Leave, member, old.attributes, Forced::Yes);
             }
             Status::Leaving | Status::Left | Status::None => {
                 self.set_record(member, Record { ltime, ..old });
@@ -300,6 +302,6 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             let own = self.env.out.coordinate();
             own.store.forget(own.slot, member);
         }
-        self.emit_member_event(MemberEvent::Reap, (member, attributes), forced);
+        self.emit_member_event(MemberEvent::Reap, member, attributes, forced);
     }
 }

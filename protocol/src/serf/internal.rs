@@ -4,7 +4,7 @@
 use super::{
     Agent, Event, SerfOutbox,
     event::KeyringError,
-    payloads::{InternalQuery, MessageText, QueryParam, Response},
+    payloads::{InternalQuery, MessageBody, QueryParam, Response},
     queries::{OpenQuery, QueryPurpose, ReceivedQuery},
 };
 use crate::{
@@ -54,10 +54,10 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             | InternalQuery::RemoveKey(_)
             | InternalQuery::ListKeys => {
                 let changed = change_own_keyring(&mut self.env, internal);
-                let (error, done) = (changed.err(), changed.is_ok());
+                let (error, success) = (changed.err(), changed.is_ok());
                 self.env.out.emit_serf(Event::KeyQuery { operation: internal, error });
-                let list = internal == InternalQuery::ListKeys;
-                self.send_response(query, Response::Key { done, list });
+                let lists_keys = internal == InternalQuery::ListKeys;
+                self.send_response(query, Response::Key { success, lists_keys });
             }
         }
     }
@@ -110,10 +110,10 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         purpose: QueryPurpose,
     ) {
         let payloads = &mut self.env.world.delegates.part_mut().payloads;
-        let text =
-            payloads.intern_text(MessageText { name: internal.name().to_owned(), payload: None });
+        let body =
+            payloads.intern_body(MessageBody { name: internal.name().to_owned(), payload: None });
         let params = payloads.add_query_param(QueryParam {
-            text,
+            body,
             filters: Vec::new(),
             ack: false,
             relay_factor,
@@ -130,8 +130,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         let query = &mut self.serf.open_queries[i];
         match (query.purpose, response) {
             (QueryPurpose::Keys(_), response) => {
-                let done = matches!(response, Response::Key { done: true, .. });
-                query.errors_or_votes += u32::from(!done);
+                let success = matches!(response, Response::Key { success: true, .. });
+                query.errors_or_votes += u32::from(!success);
                 if query.response_count() == query.members {
                     // `KeyManager` goes on. The query stays open until its time is over, so that
                     // copies by relays are known as such.

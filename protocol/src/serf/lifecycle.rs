@@ -162,7 +162,8 @@ impl Serf {
         config: &Config,
         identity: Identity,
         start: ConvergedStart,
-        (members, ticker_age): (&MemberSummary, Nanos),
+        members: &MemberSummary,
+        ticker_age: Nanos,
     ) -> (Node, Self) {
         let mut serf = Self::uncreated(&mut env, config, identity, ticker_age);
         let count = members.len();

@@ -227,7 +227,7 @@ impl MemberSummary {
     }
 
     /// A member drawn uniformly from all records, whatever their status.
-    pub(super) fn draw<V, O: SerfOutbox>(
+    pub(super) fn random_member<V, O: SerfOutbox>(
         &self,
         env: &mut Env<'_, V, O>,
         rng: &mut impl Rng,

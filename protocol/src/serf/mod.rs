@@ -68,13 +68,13 @@ use internal::KeyringChange;
 use lamport::{Clock, LTime};
 pub use lifecycle::{SavedSnapshot, SerfState};
 use members::{MemberSummary, RecordInterner};
-use payloads::{MessageTextId, PayloadTable, SerfMessage};
+use payloads::{MessageBodyId, PayloadTable, SerfMessage};
 use pipeline::Pipeline;
 use prune::{BlockedWork, BlockingPrune};
 use push_pull::LocalStates;
 use queries::OpenQuery;
 use queues::Queues;
-use ring::Ring;
+use ring::RingBuffer;
 use snapshot::Snapshotter;
 pub use status::Status;
 
@@ -191,13 +191,13 @@ pub struct Serf {
     waiters: Vec<BroadcastWaiter>,
     last_waiter_id: u32,
     /// `eventBuffer`.
-    events: Ring<MessageTextId>,
+    events: RingBuffer<MessageBodyId>,
     /// `eventMinTime`: older user events are ignored.
     event_min_time: LTime,
     /// `eventJoinIgnore`: a join that ignores old user events is under way.
     event_join_ignore: bool,
     /// `queryBuffer`: the ids of queries, which are random numbers.
-    queries: Ring<u32>,
+    queries: RingBuffer<u32>,
     /// `queryMinTime`: older queries are ignored.
     query_min_time: LTime,
     open_queries: Vec<OpenQuery>,
@@ -301,7 +301,7 @@ impl Serf {
     /// The node's random stream for a purpose, at its current position.
     fn rng(&self, rng_keys: RngKeys, purpose: RngPurpose) -> CounterRng {
         let number = u64::from(self.rng_stream) << 8 | purpose as u64;
-        rng_keys.stream(number).from_draw(u64::from(self.draws[purpose as usize - 16]))
+        rng_keys.stream(number).with_counter(u64::from(self.draws[purpose as usize - 16]))
     }
 
     /// Stores the position of a stream that was drawn from.
@@ -404,7 +404,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             }
             swim::Event::UserMessage { message_id } => self.handle_user_message(message_id),
             swim::Event::Merged { join, user_state } => {
-                self.merge_remote_state(O::SharedData::part_state(user_state), join);
+                self.merge_remote_state(O::SharedData::unwrap_state_id(user_state), join);
             }
             swim::Event::Joined { successes, by } => self.join_finished(successes, by),
             swim::Event::LeaveReturned { in_time } => self.memberlist_leave_returned(in_time),
@@ -438,9 +438,9 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
                     self.env.out.emit_serf(Event::MessageReceived(ReceivedMessage::Join(member)));
                     (QueueName::Intent, self.handle_join_intent(ltime, member, via))
                 }
-                SerfMessage::Event { ltime, text, coalesce } => {
-                    self.env.out.emit_serf(Event::MessageReceived(ReceivedMessage::User(text)));
-                    (QueueName::Event, self.handle_user_event((ltime, text, coalesce), via))
+                SerfMessage::Event { ltime, body, coalesce } => {
+                    self.env.out.emit_serf(Event::MessageReceived(ReceivedMessage::User(body)));
+                    (QueueName::Event, self.handle_user_event(ltime, body, coalesce, via))
                 }
                 message @ SerfMessage::Query { params, .. } => {
                     self.env.out.emit_serf(Event::MessageReceived(ReceivedMessage::Query(params)));
@@ -463,7 +463,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     fn queue_broadcast(&mut self, queue: QueueName, message_id: u32, notify: Notify) {
         let len = self.env.world.interner.user_message_len(message_id);
         let id_reset = self.env.config.quirks.queue_id_reset;
-        self.serf.queues.push(queue, (message_id, len), notify, id_reset);
+        self.serf.queues.push(queue, message_id, len, notify, id_reset);
         self.serf.timers_dirty = true;
     }
 
@@ -551,18 +551,13 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         let (config, members) = (self.config, self.serf.members.len());
         let id_reset = self.env.config.quirks.queue_id_reset;
         let out = &mut *self.env.out;
-        self.serf.queues.check(
-            self.env.now,
-            (config, members),
-            id_reset,
-            |queue, depth, pruned| {
-                if depth >= config.queue_depth_warning {
-                    out.emit_serf(Event::QueueDepth { queue, depth });
-                }
-                if let Some((limit, dropped)) = pruned {
-                    out.emit_serf(Event::Pruned { queue, depth, dropped, limit });
-                }
-            },
-        );
+        self.serf.queues.check(self.env.now, config, members, id_reset, |queue, depth, pruned| {
+            if depth >= config.queue_depth_warning {
+                out.emit_serf(Event::QueueDepth { queue, depth });
+            }
+            if let Some((limit, dropped)) = pruned {
+                out.emit_serf(Event::Pruned { queue, depth, dropped, limit });
+            }
+        });
     }
 }

@@ -13,9 +13,9 @@ use crate::{
     time::Nanos,
 };
 
-/// Id of a [`MessageText`]. It and a Lamport time identify a user event.
+/// Id of a [`MessageBody`]. It and a Lamport time identify a user event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct MessageTextId(pub u32);
+pub struct MessageBodyId(pub u32);
 
 /// Id of a [`QueryParam`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -23,7 +23,7 @@ pub struct QueryParamId(pub u32);
 
 /// The name and payload of a user event or query.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct MessageText {
+pub struct MessageBody {
     /// Its name.
     pub name: String,
     /// Its payload; absent: nil on the wire.
@@ -34,7 +34,7 @@ pub struct MessageText {
 #[derive(Clone, Debug)]
 pub struct QueryParam {
     /// Name and payload.
-    pub text: MessageTextId,
+    pub body: MessageBodyId,
     /// The filters, all of which must accept a member; that of names is the first.
     pub filters: Vec<Filter>,
     /// `RequestAck`.
@@ -89,9 +89,9 @@ pub enum Response {
     /// The result of a key operation.
     Key {
         /// Whether it succeeded (`Result`).
-        done: bool,
+        success: bool,
         /// Whether the response lists keys.
-        list: bool,
+        lists_keys: bool,
     },
     /// A vote about a name: the voter's record of it, if it has one.
     Conflict(Option<KnownMember>),
@@ -132,7 +132,7 @@ pub enum SerfMessage {
         /// Lamport time.
         ltime: LTime,
         /// Name and payload.
-        text: MessageTextId,
+        body: MessageBodyId,
         /// Whether receivers may coalesce it (`CC`).
         coalesce: bool,
     },
@@ -177,8 +177,8 @@ pub enum SerfMessage {
 #[derive(Debug, Default)]
 pub struct PayloadTable {
     contents: Vec<SerfMessage>,
-    texts: Vec<MessageText>,
-    text_index: FxHashMap<MessageText, MessageTextId>,
+    bodies: Vec<MessageBody>,
+    body_index: FxHashMap<MessageBody, MessageBodyId>,
     query_params: Vec<QueryParam>,
     /// Tags by the id of their encoded form, which is metadata.
     tags: FxHashMap<u32, Tags>,
@@ -207,23 +207,23 @@ impl PayloadTable {
     }
 
     /// The id of a name with its payload.
-    pub fn intern_text(&mut self, text: MessageText) -> MessageTextId {
-        let next = MessageTextId(self.texts.len() as u32);
-        let id = *self.text_index.entry(text.clone()).or_insert(next);
+    pub fn intern_body(&mut self, body: MessageBody) -> MessageBodyId {
+        let next = MessageBodyId(self.bodies.len() as u32);
+        let id = *self.body_index.entry(body.clone()).or_insert(next);
         if id == next {
-            self.texts.push(text);
+            self.bodies.push(body);
         }
         id
     }
 
     /// Number of different names with payloads.
-    pub fn text_count(&self) -> u32 {
-        self.texts.len() as u32
+    pub fn body_count(&self) -> u32 {
+        self.bodies.len() as u32
     }
 
     /// The name and payload of an id.
-    pub fn text(&self, id: MessageTextId) -> &MessageText {
-        &self.texts[id.0 as usize]
+    pub fn body(&self, id: MessageBodyId) -> &MessageBody {
+        &self.bodies[id.0 as usize]
     }
 
     /// Adds the parameters of a query and returns their id.
@@ -268,10 +268,10 @@ impl PayloadTable {
     }
 
     /// Makes metadata of a length, with one tag whose value is new, and returns their id.
-    pub fn new_padding(&mut self, interner: &mut Interner, len: u16) -> u32 {
+    pub fn new_filler_meta(&mut self, interner: &mut Interner, len: u16) -> u32 {
         let meta = interner.new_meta(len);
         if len > 0 {
-            let tags = super::tags::padded(len.into(), &meta.to_string());
+            let tags = super::tags::filler(len.into(), &meta.to_string());
             self.tags.insert(meta, tags.clone());
             self.metas.insert((tags, 0), (meta, len));
         }

@@ -15,7 +15,7 @@ use super::{
     coalesce::{MemberCoalescer, Periods, UserCoalescer},
     event::{HandlerEvent, MemberEvent},
     lamport::LTime,
-    payloads::MessageTextId,
+    payloads::MessageBodyId,
     queries::ReceivedQuery,
 };
 use crate::{
@@ -101,7 +101,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         if periods.is_on() {
             self.serf.pipeline.member_coalescer.handle(self.env.now, periods, kind, member);
         } else {
-            self.submit(&[HandlerEvent::Member(kind, member)], None);
+            self.submit_to_handlers(&[HandlerEvent::Member(kind, member)], None);
         }
     }
 
@@ -109,26 +109,31 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     /// the handlers.
     pub(super) fn dispatch_user_event(
         &mut self,
-        (ltime, text): (LTime, MessageTextId),
+        ltime: LTime,
+        body: MessageBodyId,
         coalesce: bool,
     ) {
         let config = self.config;
         let periods = user_periods(config);
         if coalesce && periods.is_on() {
             let payloads = &self.env.world.delegates.part().payloads;
-            let name = |text| &payloads.text(text).name;
-            let has_same_name = |other| name(other) == name(text);
+            let name = |body| &payloads.body(body).name;
+            let has_same_name = |other| name(other) == name(body);
             let coalescer = &mut self.serf.pipeline.user_coalescer;
-            coalescer.handle(self.env.now, periods, (ltime, text), has_same_name);
+            coalescer.handle(self.env.now, periods, ltime, body, has_same_name);
         } else {
             // It overtakes the events that the coalescer holds (serf S10).
-            self.submit(&[HandlerEvent::User(ltime, text)], None);
+            self.submit_to_handlers(&[HandlerEvent::User(ltime, body)], None);
         }
     }
 
     /// Passes an event to the handlers, which begin at once or after those that wait. `events` has
     /// one entry, or one for each member if it is a member event about several.
-    pub(super) fn submit(&mut self, events: &[HandlerEvent], respond_to: Option<ReceivedQuery>) {
+    pub(super) fn submit_to_handlers(
+        &mut self,
+        events: &[HandlerEvent],
+        respond_to: Option<ReceivedQuery>,
+    ) {
         let config = self.config;
         let answer_time = respond_to.map_or(0, |query| self.answer_time(query.params));
         let duration = config.handler_time + answer_time;
@@ -184,7 +189,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             HandlerEvent::User(..) | HandlerEvent::Query(..) => None,
         };
         for events in delivered.chunk_by(|a, b| kind(a).is_some() && kind(a) == kind(b)) {
-            self.submit(events, None);
+            self.submit_to_handlers(events, None);
         }
         if self.serf.pipeline.done_at > now {
             return;

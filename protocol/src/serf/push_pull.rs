@@ -6,8 +6,8 @@ use super::{
     intents::LeaveIntent,
     lamport::LTime,
     members::NO_RECORD,
-    payloads::MessageTextId,
-    ring::Ring,
+    payloads::MessageBodyId,
+    ring::RingBuffer,
     sizes,
     wire::{StateLen, len},
 };
@@ -26,7 +26,7 @@ pub(super) struct LocalState {
     /// A copy of the sender's member table, until it is released.
     members: Option<PushPullStateId>,
     left: Vec<MemberId>,
-    events: Ring<MessageTextId>,
+    events: RingBuffer<MessageBodyId>,
 }
 
 /// The states that are being sent. The state with the id `i` is entry `i - 1`; 0 is no state.
@@ -70,7 +70,8 @@ impl Serf {
         &self,
         event_buffer: u32,
         members: PushPullStateId,
-        (interner, shared): (&Interner, &mut Shared),
+        interner: &Interner,
+        shared: &mut Shared,
     ) -> UserState<Shared> {
         let (id, state) = shared.states.reserve();
         state.clocks = self.clocks();
@@ -91,7 +92,7 @@ impl Serf {
             member_bytes: self.members.encoded_len(),
             left: state.left.len() as u32,
             left_bytes: state.left.iter().map(left_bytes).sum(),
-            ring: event_buffer,
+            event_buffer,
             slots,
             slot_bytes,
             clock,
@@ -113,14 +114,14 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         let states = &mut self.env.world.delegates.part_mut().states;
         let theirs = std::mem::replace(&mut states.entries[id as usize - 1], states.empty.clone());
         let [clock, event_clock, query_clock] = theirs.clocks;
-        for (own, shown) in [
+        for (own, remote) in [
             (&mut self.serf.clocks.member, clock),
             (&mut self.serf.clocks.event, event_clock),
             (&mut self.serf.clocks.query, query_clock),
         ] {
             // A clock shows the next time that its owner will use.
-            if shown > 0 {
-                own.witness(shown - 1);
+            if remote > 0 {
+                own.witness(remote - 1);
             }
         }
         // The sender's records that differ from this node's, and those of all members that left.
@@ -149,7 +150,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         if !theirs.events.shares_entries(&self.serf.events) {
             for entry in theirs.events.entries() {
                 // The buffer does not keep whether an event may be coalesced, so these are not.
-                self.handle_user_event((entry.ltime, entry.item, false), Via::PushPull);
+                self.handle_user_event(entry.ltime, entry.item, false, Via::PushPull);
             }
         }
         self.env.world.delegates.part_mut().states.entries[id as usize - 1] = theirs;

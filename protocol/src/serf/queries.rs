@@ -175,7 +175,10 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         if let Some(internal) = internal {
             self.answer_internal_query(&query, internal);
         } else {
-            self.submit(&[HandlerEvent::Query(ltime, params)], has_answer.then_some(query));
+            self.submit_to_handlers(
+                &[HandlerEvent::Query(ltime, params)],
+                has_answer.then_some(query),
+            );
         }
         true
     }
@@ -189,7 +192,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             return least;
         }
         let mut rng = self.serf.rng(self.env.world.rng_keys, RngPurpose::AnswerTime);
-        let time = least + rng.span(most - least + 1);
+        let time = least + rng.below_u64(most - least + 1);
         self.serf.store_rng(RngPurpose::AnswerTime, &rng);
         time
     }
@@ -217,7 +220,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         let message_id = self.add_message(message);
         self.with_swim(None, |node, env| node.send_to(env, to.address, message_id));
         let factor = self.env.world.delegates.part().payloads.query_param(to.params).relay_factor;
-        self.relay_response(factor, (to.address, to.source), message_id);
+        self.relay_response(factor, to.address, to.source, message_id);
         true
     }
 

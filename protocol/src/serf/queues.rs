@@ -61,7 +61,8 @@ impl Queues {
     pub fn push(
         &mut self,
         queue: QueueName,
-        (message_id, len): (u32, u32),
+        message_id: u32,
+        len: u32,
         notify: Notify,
         id_reset: bool,
     ) {
@@ -136,7 +137,8 @@ impl Queues {
     pub fn check(
         &mut self,
         now: Time,
-        (config, members): (&Config, u32),
+        config: &Config,
+        members: u32,
         id_reset: bool,
         mut warn: impl FnMut(QueueName, u32, Option<(u32, u32)>),
     ) {
@@ -171,7 +173,7 @@ mod tests {
     fn packets_are_filled_as_by_the_original() {
         let mut queues = Queues::new(0);
         for len in [600, 400, 900, 1396] {
-            queues.push(QueueName::Event, (len, len), Notify::Call(len), true);
+            queues.push(QueueName::Event, len, len, Notify::Call(len), true);
         }
         let expected: [&[u32]; 9] = [
             &[900, 400],
@@ -201,7 +203,7 @@ mod tests {
         for (name, message_id) in
             [(QueueName::Event, 1), (QueueName::Query, 2), (QueueName::Intent, 3)]
         {
-            queues.push(name, (message_id, 40), Notify::None, true);
+            queues.push(name, message_id, 40, Notify::None, true);
         }
         assert_eq!(fill(&mut queues, 100, 4), [3, 2]);
     }
@@ -217,9 +219,9 @@ mod tests {
                 let room = DelegateBudget { overhead: 3, limit };
                 queues.fill(&room, 8, id_reset, &mut out);
             };
-            queues.push(QueueName::Intent, (1, 30), Notify::Call(1), id_reset);
+            queues.push(QueueName::Intent, 1, 30, Notify::Call(1), id_reset);
             fill(&mut queues, 50);
-            queues.push(QueueName::Intent, (2, 30), Notify::None, id_reset);
+            queues.push(QueueName::Intent, 2, 30, Notify::None, id_reset);
             fill(&mut queues, 50);
             assert_eq!(queues.depth(QueueName::Intent), left);
             assert_eq!(
@@ -237,19 +239,18 @@ mod tests {
         let config = Config { max_queue_depth: 130, ..Config::agent() };
         let mut queues = Queues::new(30);
         for message_id in 0..127 {
-            queues.push(QueueName::Intent, (message_id, 20), Notify::Call(message_id), true);
+            queues.push(QueueName::Intent, message_id, 20, Notify::Call(message_id), true);
         }
         queues.arm(1, &config);
         assert_eq!(queues.deadline(), NEVER, "nothing to find");
         for message_id in 127..200 {
-            let message = (message_id, 20 + message_id);
-            queues.push(QueueName::Intent, message, Notify::Call(message_id), true);
+            let len = 20 + message_id;
+            queues.push(QueueName::Intent, message_id, len, Notify::Call(message_id), true);
         }
         queues.arm(1, &config);
         assert_eq!(queues.deadline(), 30);
         let mut found = Vec::new();
-        queues
-            .check(30, (&config, 3), true, |name, depth, pruned| found.push((name, depth, pruned)));
+        queues.check(30, &config, 3, true, |name, depth, pruned| found.push((name, depth, pruned)));
         let pruned = Some((130, 70));
         assert_eq!(found, [(QueueName::Intent, 200, pruned)]);
         let mut released = Vec::new();
@@ -260,7 +261,7 @@ mod tests {
         assert_eq!(released, (0..70).collect::<Vec<_>>(), "shortest and oldest first");
         // With `min_queue_depth` the limit follows the number of members.
         let config = Config { min_queue_depth: 10, ..config };
-        queues.check(60, (&config, 50), true, |name, depth, pruned| {
+        queues.check(60, &config, 50, true, |name, depth, pruned| {
             found.push((name, depth, pruned));
         });
         assert_eq!(found[1].2, Some((100, 30)));

@@ -15,7 +15,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     pub(super) fn relay_response(
         &mut self,
         factor: u8,
-        (to, member): (AddressId, MemberId),
+        to: AddressId,
+        member: MemberId,
         inner: u32,
     ) {
         let members = self.serf.members.len();
@@ -37,7 +38,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             if relays.len() >= usize::from(factor) {
                 break;
             }
-            let (relay, record) = self.serf.members.draw(&mut self.env, &mut rng);
+            let (relay, record) = self.serf.members.random_member(&mut self.env, &mut rng);
             let eligible =
                 record.status == Status::Alive && relay != self.serf.me && !relays.contains(&relay);
             if eligible {

@@ -20,7 +20,7 @@ pub struct RingEntry<T> {
     pub item: T,
 }
 
-/// The result of [`Ring::insert`].
+/// The result of [`RingBuffer::insert`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RingInsertion {
     /// The item is new and was inserted.
@@ -33,17 +33,17 @@ pub enum RingInsertion {
 
 /// A ring buffer. Clones share their entries until one of them changes.
 #[derive(Clone, Debug)]
-pub struct Ring<T> {
+pub struct RingBuffer<T> {
     entries: Arc<Vec<RingEntry<T>>>,
 }
 
-impl<T> Default for Ring<T> {
+impl<T> Default for RingBuffer<T> {
     fn default() -> Self {
         Self { entries: Arc::new(Vec::new()) }
     }
 }
 
-impl<T: Clone + Copy + PartialEq> Ring<T> {
+impl<T: Clone + Copy + PartialEq> RingBuffer<T> {
     /// Inserts an item of the Lamport time `ltime`, unless it is a duplicate or too old. `size` is
     /// the number of slots, `clock` the node's Lamport clock after it has witnessed `ltime`.
     pub fn insert(&mut self, size: u32, clock: LTime, ltime: LTime, item: T) -> RingInsertion {
@@ -95,7 +95,7 @@ mod tests {
     /// The window has exactly `B` times (serf 4.2).
     #[test]
     fn a_ring_accepts_as_many_times_as_it_has_slots() {
-        let mut ring = Ring::default();
+        let mut ring = RingBuffer::default();
         let mut insert = |clock, ltime, item| ring.insert(512, clock, ltime, item);
         assert_eq!(insert(6, 5, 'a'), RingInsertion::New);
         assert_eq!(insert(6, 5, 'a'), RingInsertion::Duplicate);
@@ -108,7 +108,7 @@ mod tests {
 
     #[test]
     fn a_newer_time_takes_over_its_slot() {
-        let mut ring = Ring::default();
+        let mut ring = RingBuffer::default();
         for (clock, ltime, item) in [(2, 1, 'a'), (2, 1, 'b'), (10, 9, 'c'), (10, 2, 'd')] {
             ring.insert(8, clock, ltime, item);
         }

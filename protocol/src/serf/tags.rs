@@ -21,7 +21,7 @@ pub fn encoded_len(tags: &Tags) -> u32 {
 /// The tag that stands for metadata of a given length: its encoding takes `meta_bytes`, and its
 /// value ends in `end` if there is room for that. The header of a text grows by two bytes at a
 /// length of 32, so two lengths can only be reached with a longer name.
-pub fn padded(meta_bytes: u64, end: &str) -> Tags {
+pub fn filler(meta_bytes: u64, end: &str) -> Tags {
     let mut name = "meta".to_owned();
     loop {
         let one_tag = |len: usize| {

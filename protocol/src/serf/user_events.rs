@@ -5,7 +5,7 @@ use super::{
     Agent, Config, Event, SerfOutbox,
     event::QueueName,
     lamport::LTime,
-    payloads::{MessageTextId, SerfMessage},
+    payloads::{MessageBodyId, SerfMessage},
     ring::RingInsertion,
     sizes,
 };
@@ -17,14 +17,14 @@ use crate::{
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     /// Sends a user event (`UserEvent`) and returns its Lamport time, or nothing if it is too long.
-    /// `text` is its name and payload; with `coalesce` receivers may coalesce it with others of its
+    /// `body` is its name and payload; with `coalesce` receivers may coalesce it with others of its
     /// name. A node may send it in any state.
-    pub fn user_event(&mut self, text: MessageTextId, coalesce: bool) -> Option<LTime> {
+    pub fn user_event(&mut self, body: MessageBodyId, coalesce: bool) -> Option<LTime> {
         let limit = self.config.user_event_size_limit;
         let limit = limit.min(Config::MAX_USER_EVENT_SIZE);
-        let (name, payload) = sizes::text_len(&self.env.world.delegates.part().payloads, text);
+        let (name, payload) = sizes::body_lens(&self.env.world.delegates.part().payloads, body);
         let ltime = self.serf.clocks.event.time();
-        let encoded = self.message_len(SerfMessage::Event { ltime, text, coalesce });
+        let encoded = self.message_len(SerfMessage::Event { ltime, body, coalesce });
         // The original checks name and payload before the encoded message, which is always longer.
         let len = Some(name + payload.unwrap_or(0)).filter(|&sum| sum > limit).unwrap_or(encoded);
         if len > limit {
@@ -32,8 +32,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             return None;
         }
         self.serf.clocks.event.increment();
-        self.handle_user_event((ltime, text, coalesce), Via::Own);
-        let message_id = self.add_message(SerfMessage::Event { ltime, text, coalesce });
+        self.handle_user_event(ltime, body, coalesce, Via::Own);
+        let message_id = self.add_message(SerfMessage::Event { ltime, body, coalesce });
         self.queue_broadcast(QueueName::Event, message_id, Notify::None);
         self.end_application_call();
         Some(ltime)
@@ -43,7 +43,9 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     /// serf 4.2).
     pub(super) fn handle_user_event(
         &mut self,
-        (ltime, text, coalesce): (LTime, MessageTextId, bool),
+        ltime: LTime,
+        body: MessageBodyId,
+        coalesce: bool,
         via: Via,
     ) -> bool {
         let size = self.config.event_buffer;
@@ -51,24 +53,24 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         serf.clocks.event.witness(ltime);
         if ltime < serf.event_min_time {
             if via == Via::Packet {
-                self.env.out.emit_serf(Event::IgnoredEvent { ltime, text });
+                self.env.out.emit_serf(Event::IgnoredEvent { ltime, body });
             }
             return false;
         }
         let current = serf.clocks.event.time();
-        match serf.events.insert(size, current, ltime, text) {
+        match serf.events.insert(size, current, ltime, body) {
             RingInsertion::Duplicate => return false,
             RingInsertion::TooOld => {
-                self.env.out.emit_serf(Event::OldEvent { ltime, current, text });
+                self.env.out.emit_serf(Event::OldEvent { ltime, current, body });
                 return false;
             }
             RingInsertion::New => {}
         }
-        self.env.out.emit_serf(Event::User { ltime, text, via });
+        self.env.out.emit_serf(Event::User { ltime, body, via });
         if let Some(snapshotter) = &mut self.serf.snapshotter {
             snapshotter.process_user_event(self.env.now, ltime);
         }
-        self.dispatch_user_event((ltime, text), coalesce);
+        self.dispatch_user_event(ltime, body, coalesce);
         true
     }
 }

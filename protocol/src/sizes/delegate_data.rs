@@ -50,16 +50,17 @@ pub trait MessageData: Debug + Default + 'static {
 
     /// The class of a message that is alone in its packet. Messages of equal class and length are
     /// taken to be compressed alike. None if there is no class for it.
-    fn single_class(&self, _message_id: u32) -> Option<u8> {
+    fn standalone_class(&self, _message_id: u32) -> Option<u8> {
         None
     }
 
     /// Appends a typical message of a class that `from` sends to `to`, with `len` bytes if their
     /// names are short enough.
-    fn make_single(
+    fn make_standalone(
         _class: u8,
         _len: u32,
-        (_from, _to): (NodeInfo<'_>, NodeInfo<'_>),
+        _from: NodeInfo<'_>,
+        _to: NodeInfo<'_>,
         _rng: &mut CounterRng,
         _out: &mut Vec<u8>,
     ) {
@@ -92,7 +93,8 @@ pub trait MessageData: Debug + Default + 'static {
     fn make_messages(
         _contents: Contents<'_, Self>,
         _shape: &Self::Shape,
-        (_named, _drawn): (&[MemberId], &[MemberId]),
+        _named: &[MemberId],
+        _drawn: &[MemberId],
         _rng: &mut CounterRng,
         _parts: &mut Vec<Vec<u8>>,
     ) {

@@ -31,7 +31,7 @@ use content::NodeInfo;
 pub use delegate_data::{Contents, MessageData, ShapeCounts, SharedDelegateData};
 pub use measured::MeasuredLengths;
 use packets::Packets;
-use states::States;
+use states::GrowthCurves;
 
 /// Of a longer user message on a stream, only the first bytes are compressed; the rest is taken to
 /// shrink or grow as much.
@@ -47,7 +47,7 @@ pub struct Sizes<D: SharedDelegateData = ()> {
     /// A cache of packets with a single message: the message, whether it was compressed, its
     /// length.
     single_messages: Vec<(u64, bool, u32)>,
-    states: States,
+    states: GrowthCurves,
     user_states: D::MeasuredStates,
     /// Compressed lengths of user messages on streams, with their header, by uncompressed length.
     user_stream_lens: FxHashMap<u32, u32>,

@@ -173,7 +173,7 @@ impl<D: MessageData> Packets<D> {
         }
         if let (Primary::None, &[message]) = (primary, messages)
             && message.kind() == MessageKind::User
-            && let Some(class) = contents.delegates.single_class(message.belief().0)
+            && let Some(class) = contents.delegates.standalone_class(message.belief().0)
         {
             return self.single_user_len(contents, class, raw);
         }
@@ -224,9 +224,9 @@ impl<D: MessageData> Packets<D> {
         let (mut compressed, mut uncompressed) = (0, 0);
         for _ in 0..2 * SAMPLES {
             let mut member = || contents.node_info(MemberId(rng.below(members)));
-            let from_and_to = (member(), member());
+            let (from, to) = (member(), member());
             let mut packet = vec![MessageType::User as u8];
-            D::make_single(class, raw - 1, from_and_to, &mut rng, &mut packet);
+            D::make_standalone(class, raw - 1, from, to, &mut rng, &mut packet);
             compressed += len::compress_len(self.encoder.encoded_len(&packet));
             uncompressed += packet.len() as u32;
         }
@@ -507,8 +507,15 @@ impl<D: MessageData> PacketGenerator<'_, D> {
         self.used =
             if primary_names + claims == 0 { 0 } else { others.start + accusers.min(others.len()) };
         if of_user.messages > 0 {
-            let names = self.drawn.split_at(names);
-            D::make_messages(self.contents, &user_shape, names, &mut self.rng, &mut self.parts);
+            let (named, drawn) = self.drawn.split_at(names);
+            D::make_messages(
+                self.contents,
+                &user_shape,
+                named,
+                drawn,
+                &mut self.rng,
+                &mut self.parts,
+            );
         }
         let bytes = bucket_middle(shape.user);
         for i in 0..u32::from(user) {

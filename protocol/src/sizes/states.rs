@@ -65,7 +65,7 @@ impl MetaMix {
 
 /// The curves that were measured so far.
 #[derive(Debug, Default)]
-pub struct States {
+pub struct GrowthCurves {
     /// Where curves are shared.
     pub(super) shared: Arc<MeasuredLengths>,
     /// Number of members when the present curves were begun.
@@ -76,7 +76,7 @@ pub struct States {
     order: Vec<MemberId>,
     /// Uncompressed length of the first records without metadata, summed over the orders, by number
     /// of records.
-    bare: Vec<u32>,
+    lens_without_meta: Vec<u32>,
     /// Compressed length of the first records, summed over the orders, by number of records.
     curves: FxHashMap<MetaMix, Arc<[u32]>>,
     /// The lengths of metadata in the interner.
@@ -85,7 +85,7 @@ pub struct States {
     attributes: u32,
 }
 
-impl States {
+impl GrowthCurves {
     /// Compressed length of a list with `n` records of `records_len` bytes in all.
     pub fn lzw_len(
         &mut self,
@@ -140,7 +140,7 @@ impl States {
             RngKeys::new(SEED).stream(0).shuffle(&mut self.order);
             self.order.truncate(MAX_MEASURED);
             self.order.shrink_to_fit();
-            self.bare = bare(interner, &self.order);
+            self.lens_without_meta = lens_without_meta(interner, &self.order);
             self.curves.clear();
         }
         for id in self.attributes..interner.attributes_count() {
@@ -180,7 +180,7 @@ impl States {
 
     /// Uncompressed length of `n` records with metadata of this length.
     fn uncompressed_len(&self, n: u32, meta: u16) -> u64 {
-        curve_at(&self.bare, n) / ORDERS as u64
+        curve_at(&self.lens_without_meta, n) / ORDERS as u64
             + u64::from(n) * u64::from(len::raw_len(meta.into()))
     }
 }
@@ -202,8 +202,8 @@ fn starts(len: usize) -> impl Iterator<Item = usize> {
     (0..ORDERS).map(move |i| i * len / ORDERS)
 }
 
-/// Measures [`States::bare`].
-fn bare(interner: &Interner, order: &[MemberId]) -> Vec<u32> {
+/// Measures [`GrowthCurves::lens_without_meta`].
+fn lens_without_meta(interner: &Interner, order: &[MemberId]) -> Vec<u32> {
     let mut sums = vec![0; order.len() + 1];
     for start in starts(order.len()) {
         let mut sum = 0;

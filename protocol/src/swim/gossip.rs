@@ -121,7 +121,7 @@ impl Node {
     pub(super) fn gossip_tick<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         self.next_gossip_tick = NEVER;
         let is_blocked = self.has_unfinished_work && self.gossip.blocked_since.is_some();
-        if is_blocked || self.nothing_to_gossip(env) || !env.out.begins_gossip() {
+        if is_blocked || self.nothing_to_gossip(env) || !env.out.try_begin_gossip() {
             return;
         }
         self.queue.prefetch_packet();

@@ -141,9 +141,9 @@ pub enum Source {
     Stream(u32),
 }
 
-/// What a stream counts as.
+/// What a stream carries, which decides the kind of traffic that it counts as.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum StreamLoad {
+pub enum StreamKind {
     /// The fallback ping of a probe.
     Ping,
     /// An exchange of state.
@@ -163,7 +163,7 @@ pub enum StreamAction<M = StreamMessage> {
         /// The address to dial.
         to: AddressId,
         /// What the stream counts as.
-        load: StreamLoad,
+        kind: StreamKind,
     },
     /// Send a message on a dialled stream.
     Send {
@@ -194,7 +194,7 @@ impl<M> StreamAction<M> {
     /// The same action with its message converted by `map`.
     pub fn map<N>(self, map: impl FnOnce(M) -> N) -> StreamAction<N> {
         match self {
-            Self::Dial { token, to, load } => StreamAction::Dial { token, to, load },
+            Self::Dial { token, to, kind } => StreamAction::Dial { token, to, kind },
             Self::Send { token, message, len } => {
                 StreamAction::Send { token, message: map(message), len }
             }
@@ -387,7 +387,7 @@ pub enum Event {
         token: u32,
     },
     /// A push/pull failed, the periodic one or that of a join.
-    ExchangeFailed {
+    PushPullFailed {
         /// The token of the dial.
         token: u32,
         /// Why.
@@ -450,7 +450,7 @@ pub trait Outbox {
     /// Whether a gossip tick has an effect. It has none while a packet of an earlier one waits for
     /// the transport.
     #[inline]
-    fn begins_gossip(&mut self) -> bool {
+    fn try_begin_gossip(&mut self) -> bool {
         true
     }
 
@@ -478,7 +478,7 @@ pub trait Outbox {
 
     /// Appends preferred members. One of them is drawn first, whatever [`Self::may_select`] says.
     #[inline]
-    fn preferred(&self, _: &Self::SharedData, _: &mut Vec<MemberId>) {}
+    fn preferred_members(&self, _: &Self::SharedData, _: &mut Vec<MemberId>) {}
 
     /// With how many members the node exchanges state in each round (`PushPullNodes` in that fork).
     #[inline]
@@ -519,10 +519,10 @@ pub trait Includes<D: SharedDelegateData>: SharedDelegateData {
     /// The data of this kind of delegate, to be changed.
     fn part_mut(&mut self) -> &mut D;
     /// Converts a state of this kind of delegate.
-    fn include_state(state: UserState<D>) -> UserState<Self>;
+    fn wrap_state(state: UserState<D>) -> UserState<Self>;
     /// The number that this kind of delegate gave to the state `id`; 0 if there is no state, or it
     /// is another delegate's.
-    fn part_state(id: u32) -> u32;
+    fn unwrap_state_id(id: u32) -> u32;
 }
 
 impl<D: SharedDelegateData> Includes<D> for D {
@@ -536,11 +536,11 @@ impl<D: SharedDelegateData> Includes<D> for D {
         self
     }
 
-    fn include_state(state: UserState<D>) -> UserState<D> {
+    fn wrap_state(state: UserState<D>) -> UserState<D> {
         state
     }
 
-    fn part_state(id: u32) -> u32 {
+    fn unwrap_state_id(id: u32) -> u32 {
         id
     }
 }

@@ -134,7 +134,7 @@ impl Node {
         let mut phase = self.rng(env, RngPurpose::Phase);
         // The first number is that of `start_push_pull`.
         phase.word();
-        let mut first_tick = |period: Nanos| now + 1 + phase.span(period);
+        let mut first_tick = |period: Nanos| now + 1 + phase.below_u64(period);
         if config.probe_interval == 0 {
             self.next_probe_tick = NEVER;
         } else if self.next_probe_tick == NEVER {
@@ -237,7 +237,7 @@ impl Node {
             let until = if timeout == 0 { NEVER } else { env.now + timeout };
             self.pending_calls.0[call as usize] = Some(until);
         } else {
-            env.out.emit(returned(call, true));
+            env.out.emit(return_event(call, true));
         }
     }
 
@@ -247,13 +247,13 @@ impl Node {
         for (call, finished) in (0..).zip(self.take_finished()) {
             let pending = &mut self.pending_calls.0[call as usize];
             if pending.take_if(|until| finished || *until <= env.now).is_some() {
-                env.out.emit(returned(call, finished));
+                env.out.emit(return_event(call, finished));
             }
         }
     }
 }
 
 /// The event of a call that returns.
-fn returned(call: u32, in_time: bool) -> Event {
+fn return_event(call: u32, in_time: bool) -> Event {
     if call == LEAVE { Event::LeaveReturned { in_time } } else { Event::UpdateReturned { in_time } }
 }

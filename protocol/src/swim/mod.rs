@@ -40,7 +40,7 @@ pub use handlers::is_redundant;
 pub use idle_probe::IdleProbe;
 pub use interface::{
     DelegateBudget, DialPurpose, Event, Includes, Input, JoinInitiator, Outbox, Source,
-    StreamAction, StreamError, StreamEvent, StreamLoad, StreamMessage, UserState, Via,
+    StreamAction, StreamError, StreamEvent, StreamKind, StreamMessage, UserState, Via,
 };
 use lifecycle::PendingCalls;
 pub use lifecycle::{ConvergedStart, ProcessStart};
@@ -534,7 +534,7 @@ impl Node {
             RngPurpose::Race => self.sequence,
         };
         let stream = u64::from(self.identity.rng_stream) << 8 | purpose as u64;
-        env.world.rng_keys.stream(stream).from_draw(u64::from(drawn))
+        env.world.rng_keys.stream(stream).with_counter(u64::from(drawn))
     }
 
     fn me(&self) -> MemberId {

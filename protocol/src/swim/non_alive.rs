@@ -439,7 +439,7 @@ mod tests {
             let mut plain: Vec<(MemberId, Time, Vec<MemberId>)> = Vec::new();
             let mut now = 0;
             for _ in 0..6000 {
-                now += rng.span(2_000_000_000);
+                now += rng.below_u64(2_000_000_000);
                 let next = |plain: &[(MemberId, Time, Vec<MemberId>)]| {
                     plain.iter().map(|p| (p.1, p.0)).min().filter(|p| p.0 != NEVER)
                 };

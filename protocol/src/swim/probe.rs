@@ -12,7 +12,7 @@
 
 use super::{
     DialPurpose, Env, Event, Node, Outbox, RngPurpose, Source, StreamAction, StreamError,
-    StreamEvent, StreamLoad, StreamMessage, Via, non_alive::NonAliveMember,
+    StreamEvent, StreamKind, StreamMessage, Via, non_alive::NonAliveMember,
 };
 use crate::{
     belief::{AddressId, BeliefId, MemberId, Status},
@@ -300,7 +300,7 @@ impl Node {
         if !env.config.disable_tcp_pings && env.now < self.probe.deadline {
             let (token, to) = (self.next_token(), self.probe.address);
             self.probe.stream_token = token;
-            env.out.stream_action(StreamAction::Dial { token, to, load: StreamLoad::Ping });
+            env.out.stream_action(StreamAction::Dial { token, to, kind: StreamKind::Ping });
             env.out.emit(Event::Dialled {
                 token,
                 to,
@@ -515,7 +515,7 @@ impl Node {
         let first = selected.len();
         let for_probe = matches!(candidates, Candidates::Relays { .. });
         if !for_probe {
-            env.out.preferred(&env.world.delegates, selected);
+            env.out.preferred_members(&env.world.delegates, selected);
         }
         let mut k = k;
         if selected.len() > first {

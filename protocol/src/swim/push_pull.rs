@@ -3,7 +3,7 @@
 
 use super::{
     DialPurpose, Env, Event, JoinInitiator, Node, Outbox, RngPurpose, Source, StreamAction,
-    StreamError, StreamEvent, StreamLoad, StreamMessage, Via, handlers::Origin, probe::Candidates,
+    StreamError, StreamEvent, StreamKind, StreamMessage, Via, handlers::Origin, probe::Candidates,
 };
 use crate::{
     belief::{AddressId, MemberId, Status},
@@ -83,7 +83,7 @@ impl Join {
 /// Closes a push/pull whose time-out has passed.
 fn abandon_exchange<V, O: Outbox>(env: &mut Env<'_, V, O>, token: u32) {
     env.out.stream_action(StreamAction::Close { token });
-    env.out.emit(Event::ExchangeFailed { token, why: StreamError::TimedOut });
+    env.out.emit(Event::PushPullFailed { token, why: StreamError::TimedOut });
 }
 
 impl Node {
@@ -92,7 +92,8 @@ impl Node {
     pub(super) fn start_push_pull<V, O: Outbox>(&mut self, env: &Env<'_, V, O>) {
         let interval = env.config.push_pull_interval;
         if interval > 0 {
-            self.push_pull.next_tick = env.now + self.rng(env, RngPurpose::Phase).span(interval);
+            self.push_pull.next_tick =
+                env.now + self.rng(env, RngPurpose::Phase).below_u64(interval);
             self.push_pull.is_staggered = true;
         }
     }
@@ -113,8 +114,8 @@ impl Node {
             let mut phase = self.rng(env, RngPurpose::Phase);
             self.push_pull.next_tick = env.now
                 + match cluster_age {
-                    None => phase.span(period),
-                    Some(age) => (phase.span(interval) + period - age % period) % period,
+                    None => phase.below_u64(period),
+                    Some(age) => (phase.below_u64(interval) + period - age % period) % period,
                 };
         }
     }
@@ -193,7 +194,7 @@ impl Node {
         purpose: DialPurpose,
     ) -> Exchange {
         let token = self.next_token();
-        env.out.stream_action(StreamAction::Dial { token, to, load: StreamLoad::State });
+        env.out.stream_action(StreamAction::Dial { token, to, kind: StreamKind::State });
         env.out.emit(Event::Dialled { token, to, purpose });
         Exchange { token, deadline: env.now + env.config.tcp_timeout }
     }
@@ -333,7 +334,7 @@ impl Node {
         why: StreamError,
     ) {
         if self.is_exchange(token) {
-            env.out.emit(Event::ExchangeFailed { token, why });
+            env.out.emit(Event::PushPullFailed { token, why });
             self.next_exchange(env, self.join_of(token));
         }
     }
@@ -413,7 +414,7 @@ impl Node {
         message_id: u32,
     ) {
         let token = self.next_token();
-        env.out.stream_action(StreamAction::Dial { token, to, load: StreamLoad::Message });
+        env.out.stream_action(StreamAction::Dial { token, to, kind: StreamKind::Message });
         let len = env.world.interner.user_message_len(message_id);
         let len = env.world.sizes.stream_user(env.config, len);
         let message = StreamMessage::User { message_id };

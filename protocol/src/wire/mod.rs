@@ -40,7 +40,7 @@ pub use message::{
 };
 
 /// Defines an enum of message types, each with its first byte, and `from_byte`.
-macro_rules! first_bytes {
+macro_rules! message_types {
     ($(#[$about:meta])* pub enum $name:ident { $($(#[$doc:meta])* $kind:ident = $byte:literal,)* }) => {
         $(#[$about])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -60,9 +60,9 @@ macro_rules! first_bytes {
         }
     };
 }
-pub(crate) use first_bytes;
+pub(crate) use message_types;
 
-first_bytes! {
+message_types! {
     /// The first byte of every message (`net.go: messageType`).
     pub enum MessageType {
         /// A ping.

@@ -108,7 +108,7 @@ impl<'o> Writer<'o> {
     }
 
     /// The header of a map with any number of entries.
-    pub fn pairs(&mut self, entries: usize) {
+    pub fn map_header(&mut self, entries: usize) {
         self.container(0x80, 0xde, entries);
     }
 
@@ -253,7 +253,7 @@ impl<'a> Reader<'a> {
     }
 
     /// A map with any keys, in its order; nil is empty.
-    pub fn pairs<V: Value<'a>>(&mut self) -> Result<Vec<(Text<'a>, V)>, Malformed> {
+    pub fn map_entries<V: Value<'a>>(&mut self) -> Result<Vec<(Text<'a>, V)>, Malformed> {
         let entries = self.items(0x80, 0xde)?;
         (0..entries).map(|_| Ok((Text::read(self)?, V::read(self)?))).collect()
     }
@@ -370,11 +370,11 @@ impl<'a, V: Value<'a>> Value<'a> for Vec<V> {
 
 impl<'a, V: Value<'a>> Value<'a> for Vec<(Text<'a>, V)> {
     fn read(reader: &mut Reader<'a>) -> Result<Self, Malformed> {
-        reader.pairs()
+        reader.map_entries()
     }
 
     fn write(&self, writer: &mut Writer<'_>) {
-        writer.pairs(self.len());
+        writer.map_header(self.len());
         for (key, value) in self {
             writer.text(key);
             value.write(writer);

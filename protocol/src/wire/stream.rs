@@ -44,8 +44,8 @@ impl<'a> PushPull<'a> {
     pub fn decode(body: &'a [u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(body);
         let header: PushPullHeader = reader.record()?;
-        let count = limited(header.nodes, MAX_NODES)?;
-        let user_state_len = limited(header.user_state_len, MAX_BYTES)?;
+        let count = checked_len(header.nodes, MAX_NODES)?;
+        let user_state_len = checked_len(header.user_state_len, MAX_BYTES)?;
         // Grown as it is read: the count comes from an untrusted sender.
         let mut nodes = Vec::new();
         for _ in 0..count {
@@ -96,7 +96,7 @@ impl<'a> StreamMessage<'a> {
             Some(MessageType::User) => {
                 let mut reader = Reader::new(body);
                 let header: UserHeader = reader.record()?;
-                let len = limited(header.user_message_len, MAX_BYTES)?;
+                let len = checked_len(header.user_message_len, MAX_BYTES)?;
                 Ok(Self::User(Cow::Borrowed(reader.take(len)?)))
             }
             Some(MessageType::Ping | MessageType::Ack | MessageType::Err) => {
@@ -172,7 +172,7 @@ fn associated(frame: [u8; 5], label: &[u8]) -> Vec<u8> {
 }
 
 /// A length or count that was read, if it is within its limit.
-fn limited(len: i64, limit: u32) -> Result<usize, Malformed> {
+fn checked_len(len: i64, limit: u32) -> Result<usize, Malformed> {
     match u32::try_from(len) {
         Ok(len) if len <= limit => Ok(len as usize),
         Ok(_) => Err(Malformed::TooLarge { limit }),

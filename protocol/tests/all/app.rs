@@ -6,8 +6,8 @@ use wavetank_protocol::{
     NEVER, Nanos, Time,
     app::{
         App, AppNode, AppOutbox, Config, Entry, Event, Shared, StateLen,
-        alertmanager::{NOTIFICATIONS, SILENCES},
-        networkdb::{INGRESS, Place},
+        alertmanager::{GroupSize, NOTIFICATIONS, SILENCES},
+        networkdb::{INGRESS, Location},
         ring::InstanceState,
     },
     belief::{AddressId, Attributes, Belief, Interner, MemberId, Status},
@@ -245,7 +245,7 @@ fn slow_handling_lets_messages_wait_and_then_drops_them() {
         });
     }
     cluster.run(SECOND / 2);
-    assert_eq!(cluster.events, [(1, Event::Dropped); 2]);
+    assert_eq!(cluster.events, [(1, Event::MessageDropped); 2]);
     cluster.run(2 * SECOND);
     assert_eq!(cluster.events.len(), 4);
     cluster.run(2 * SECOND);
@@ -271,8 +271,7 @@ fn alertmanagers_share_silences_and_notify_once() {
         };
         events.drain(..).filter_map(notified).collect()
     };
-    // One alert, and the length of the group's entry in the notification log.
-    let size = (1, 86);
+    let size = GroupSize { alerts: 1, one_alert_len: 86 };
     (0..3).for_each(|i| cluster.call(i, |node| node.alert(group, size, true)));
     cluster.run(4 * MINUTE);
     assert_eq!(notified(&mut cluster.events), [(0, true, now + 30 * SECOND)]);
@@ -281,7 +280,7 @@ fn alertmanagers_share_silences_and_notify_once() {
     assert_eq!(notified(&mut cluster.events), [(0, false, now + 330 * SECOND)]);
     // A receiver slower than the peer-timeout gets each notification twice.
     cluster.app_configs.iter_mut().for_each(|config| config.peer_timeout = SECOND);
-    cluster.world.delegates.receiver.takes = 8 * SECOND / 5;
+    cluster.world.delegates.receiver.latency = 8 * SECOND / 5;
     let group = cluster.add_key(NOTIFICATIONS);
     let now = cluster.now;
     (0..3).for_each(|i| cluster.call(i, |node| node.alert(group, size, true)));
@@ -300,7 +299,7 @@ fn alertmanagers_forget_old_entries_of_the_notification_log_but_no_silences() {
     let written = [49, 49, 51].map(|minutes| minutes * MINUTE);
     let entries = keys.into_iter().zip(written);
     let entries = entries.map(|(key, version)| Entry { key, version, value: 0, len: 50 });
-    cluster.nodes[0].2.learn(entries);
+    cluster.nodes[0].2.preload(entries);
     cluster.run(2 * MINUTE);
     assert_eq!(keys.map(|key| cluster.holders(key)), [2, 1, 2]);
 }
@@ -334,8 +333,8 @@ fn take_endpoint_events(cluster: &mut Cluster, endpoint: u32) -> [usize; 3] {
     let events = std::mem::take(&mut cluster.events);
     let count = |event| events.iter().filter(|(_, other)| *other == event).count();
     [
-        count(Event::Endpoint { endpoint, given: true }),
-        count(Event::Endpoint { endpoint, given: false }),
+        count(Event::DnsChanged { endpoint, in_dns: true }),
+        count(Event::DnsChanged { endpoint, in_dns: false }),
         count(Event::ContainerGone { endpoint }),
     ]
 }
@@ -347,8 +346,8 @@ fn a_swarm_knows_containers_until_they_stop() {
     for i in 0..6 {
         cluster.call(i, |node| node.converge_ingress(&members));
     }
-    let place = Place { network: INGRESS, node: MemberId(0) };
-    let endpoint = cluster.world.delegates.add_endpoint(place);
+    let location = Location { network: INGRESS, node: MemberId(0) };
+    let endpoint = cluster.world.delegates.add_endpoint(location);
     cluster.call(0, |node| node.start_container(endpoint, 10 * SECOND));
     cluster.run(2 * SECOND);
     assert_eq!(take_endpoint_events(&mut cluster, endpoint), [6, 0, 0]);
@@ -364,7 +363,8 @@ fn who_joins_a_network_gets_what_is_there() {
     let mut cluster = Cluster::new(4, Config::networkdb());
     let members: Vec<_> = (0..4).map(MemberId).collect();
     let web = cluster.world.delegates.network("web");
-    let endpoint = cluster.world.delegates.add_endpoint(Place { network: web, node: MemberId(0) });
+    let endpoint =
+        cluster.world.delegates.add_endpoint(Location { network: web, node: MemberId(0) });
     for i in 0..4 {
         cluster.call(i, |node| node.converge_ingress(&members));
     }
@@ -404,8 +404,8 @@ fn up_to_docker_28_who_hears_of_an_end_first_forgets_it() {
         for i in 0..4 {
             cluster.call(i, |node| node.converge_ingress(&members));
         }
-        let place = Place { network: INGRESS, node: MemberId(0) };
-        let endpoint = cluster.world.delegates.add_endpoint(place);
+        let location = Location { network: INGRESS, node: MemberId(0) };
+        let endpoint = cluster.world.delegates.add_endpoint(location);
         cluster.call(0, |node| node.start_container(endpoint, 0));
         let planned = false;
         cluster.call(0, |node| node.stop_container(INGRESS, planned));

@@ -527,7 +527,7 @@ fn histories_reach_every_corner() {
         "LeaveReturned",
         "UpdateReturned",
         "Merged",
-        "ExchangeFailed",
+        "PushPullFailed",
     ] {
         assert!(seen.contains_key(wanted), "no history saw {wanted}: {seen:#?}");
     }

@@ -9,7 +9,7 @@ use wavetank_protocol::{
     message::Primary,
     swim::{
         ConvergedStart, Event, Identity, Input, Node, ProbeEnd, StreamAction, StreamError,
-        StreamEvent, StreamLoad, StreamMessage,
+        StreamEvent, StreamKind, StreamMessage,
     },
     time::{MILLISECOND, SECOND},
 };
@@ -223,7 +223,7 @@ fn s4_a_stream_ping_saves_the_target_at_the_deadline() {
     lone.run_until(1500 * MILLISECOND);
     let Some((
         _,
-        wavetank_protocol::swim::StreamAction::Dial { token, load: StreamLoad::Ping, .. },
+        wavetank_protocol::swim::StreamAction::Dial { token, kind: StreamKind::Ping, .. },
     )) = lone.out.actions.last().copied()
     else {
         panic!("no stream ping")
@@ -241,7 +241,7 @@ fn a_refused_stream_ping_fails_once() {
     let config = Config { disable_tcp_pings: false, ..config() };
     let mut lone = with_score(config, 1);
     lone.run_until(1500 * MILLISECOND);
-    let Some((_, StreamAction::Dial { token, load: StreamLoad::Ping, .. })) =
+    let Some((_, StreamAction::Dial { token, kind: StreamKind::Ping, .. })) =
         lone.out.actions.last().copied()
     else {
         panic!("no stream ping")

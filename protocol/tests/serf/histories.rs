@@ -15,7 +15,7 @@ use wavetank_protocol::{
     serf::{
         self, Event, SerfState, Status,
         event::{HandlerEvent, MemberEvent, QueueName},
-        payloads::{InternalQuery, MessageTextId, Response, SerfMessage},
+        payloads::{InternalQuery, MessageBodyId, Response, SerfMessage},
         queues::Queues,
     },
     swim::{DelegateBudget, Input},
@@ -36,7 +36,7 @@ const TEXTS: u32 = 3;
 enum Incoming {
     Leave { member: u32, ltime: u64, prune: bool },
     Join { member: u32, ltime: u64 },
-    Event { text: u32, ltime: u64, coalesce: bool },
+    Event { body: u32, ltime: u64, coalesce: bool },
     Query { ltime: u64, id: u32, relay_factor: u32 },
     Response { ltime: u64, id: u32, from: u32, ack: bool },
     Relay { to: u32 },
@@ -89,7 +89,7 @@ fn any_message() -> impl Strategy<Value = Incoming> {
             .prop_map(|(member, ltime, prune)| Incoming::Leave { member, ltime, prune }),
         4 => (member.clone(), ltime()).prop_map(|(member, ltime)| Incoming::Join { member, ltime }),
         4 => (0..TEXTS, ltime(), any::<bool>())
-            .prop_map(|(text, ltime, coalesce)| Incoming::Event { text, ltime, coalesce }),
+            .prop_map(|(body, ltime, coalesce)| Incoming::Event { body, ltime, coalesce }),
         2 => (ltime(), 0u32..3, 0u32..4)
             .prop_map(|(ltime, id, relay_factor)| Incoming::Query { ltime, id, relay_factor }),
         1 => (ltime(), 0u32..3, member.clone(), any::<bool>())
@@ -141,7 +141,7 @@ fn step() -> impl Strategy<Value = Op> {
         1 => prop::collection::vec(0..NAMES, 0..3).prop_map(Op::Join),
         1 => span().prop_map(Op::Leave),
         2 => (0..NAMES, any::<bool>()).prop_map(|(m, prune)| Op::ForceLeave(m, prune)),
-        3 => (0..TEXTS, any::<bool>()).prop_map(|(text, coalesce)| Op::Fire(text, coalesce)),
+        3 => (0..TEXTS, any::<bool>()).prop_map(|(body, coalesce)| Op::Fire(body, coalesce)),
         2 => (0u8..4, prop::option::of(span())).prop_map(|(relays, after)| Op::Ask(relays, after)),
         1 => Just(Op::ChangeKeyrings),
         1 => (0u32..4).prop_map(Op::SetTags),
@@ -190,10 +190,10 @@ struct Model {
     /// The least Lamport time of an event that the node accepts.
     event_min: u64,
     statuses: BTreeMap<MemberId, Status>,
-    /// User events that the node accepted, by Lamport time and text.
-    events: BTreeSet<(u64, MessageTextId)>,
+    /// User events that the node accepted, by Lamport time and body.
+    events: BTreeSet<(u64, MessageBodyId)>,
     /// User events that an event handler has finished.
-    handled: BTreeSet<(u64, MessageTextId)>,
+    handled: BTreeSet<(u64, MessageBodyId)>,
     /// Queries that the node accepted, by Lamport time and id.
     queries: BTreeSet<(u64, u32)>,
     /// Whether the node has shut down.
@@ -227,8 +227,8 @@ impl History {
         Self { pool, config, seen, asked: None }
     }
 
-    fn text(&mut self, text: u32) -> MessageTextId {
-        self.pool.text(["a", "b", "c"][text as usize])
+    fn body(&mut self, body: u32) -> MessageBodyId {
+        self.pool.body(["a", "b", "c"][body as usize])
     }
 
     fn message(&mut self, incoming: &Incoming) -> Message {
@@ -250,8 +250,8 @@ impl History {
                 SerfMessage::Leave { ltime, member: id(member), prune }
             }
             Incoming::Join { member, ltime } => SerfMessage::Join { ltime, member: id(member) },
-            Incoming::Event { text, ltime, coalesce } => {
-                SerfMessage::Event { ltime, text: self.text(text), coalesce }
+            Incoming::Event { body, ltime, coalesce } => {
+                SerfMessage::Event { ltime, body: self.body(body), coalesce }
             }
             Incoming::Query { ltime, id: number, relay_factor } => {
                 let answer_after = Some(u64::from(relay_factor) * SECOND);
@@ -322,9 +322,9 @@ impl History {
             Op::ForceLeave(member, prune) => {
                 pool.call(0, |agent| agent.force_leave(MemberId(*member), *prune));
             }
-            Op::Fire(text, coalesce) => {
-                let text = self.text(*text);
-                let _ = self.pool.call(0, |agent| agent.user_event(text, *coalesce));
+            Op::Fire(body, coalesce) => {
+                let body = self.body(*body);
+                let _ = self.pool.call(0, |agent| agent.user_event(body, *coalesce));
             }
             Op::Ask(relay_factor, answer_after) => {
                 let params = pool.query_params(*relay_factor, *answer_after);
@@ -366,13 +366,13 @@ impl History {
                         return Err(format!("{kind:?} of {member:?}, who is {status:?}"));
                     }
                 }
-                Event::User { ltime, text, .. } if !seen.events.insert((ltime, text)) => {
-                    return Err(format!("{text:?} of {ltime} was heard twice"));
+                Event::User { ltime, body, .. } if !seen.events.insert((ltime, body)) => {
+                    return Err(format!("{body:?} of {ltime} was heard twice"));
                 }
-                Event::HandlerFinished(HandlerEvent::User(ltime, text))
-                    if !seen.handled.insert((ltime, text)) =>
+                Event::HandlerFinished(HandlerEvent::User(ltime, body))
+                    if !seen.handled.insert((ltime, body)) =>
                 {
-                    return Err(format!("{text:?} of {ltime} was handled twice"));
+                    return Err(format!("{body:?} of {ltime} was handled twice"));
                 }
                 Event::Query { ltime, id, .. } if !seen.queries.insert((ltime, id)) => {
                     return Err(format!("query {id} of {ltime} was heard twice"));
@@ -569,11 +569,11 @@ proptest! {
             match kind {
                 0..=5 => {
                     let user = sent.len() as u32;
-                    queues.push(queue, (user, size * 10), Notify::Call(user), id_reset);
+                    queues.push(queue, user, size * 10, Notify::Call(user), id_reset);
                     sent.push((queue, 0));
                 }
                 6..=8 => drop(fill(&mut queues, size * 25, &mut sent)),
-                _ if prunes => queues.check(0, (&config, members), id_reset, |_, _, pruned| {
+                _ if prunes => queues.check(0, &config, members, id_reset, |_, _, pruned| {
                     dropped += pruned.map_or(0, |(_, dropped)| dropped);
                 }),
                 _ => {}

@@ -79,8 +79,8 @@ fn surprise_02_a_clock_jumps_and_the_others_are_late() {
     let (asked, _) = pool.ask(1, params);
     pool.run_for(2 * SECOND);
     let news = pool.take_events(0);
-    let text = pool.text("deploy");
-    let old = Event::OldEvent { ltime: late, current: 1_000_001, text };
+    let body = pool.body("deploy");
+    let old = Event::OldEvent { ltime: late, current: 1_000_001, body };
     assert!(news.contains(&old), "{news:?}");
     let old = Event::OldQuery { ltime: asked, current: 5001, params };
     assert!(news.contains(&old), "{news:?}");

@@ -35,9 +35,9 @@ fn surprise_06_events_of_a_push_pull() {
     // Serf's own agent coalesces events.
     let config = quiet().with(|c| c.serf = Some(serf::Config::agent()));
     let mut pool = Pool::converged(&config, 2, 2, 0);
-    let text = pool.text("deploy");
+    let body = pool.body("deploy");
     for ltime in [500, 511, 512, 600] {
-        pool.receive(0, SerfMessage::Event { ltime, text, coalesce: true });
+        pool.receive(0, SerfMessage::Event { ltime, body, coalesce: true });
     }
     pool.merge_from(1, 0);
     let news = pool.take_events(1);
@@ -90,8 +90,8 @@ fn surprise_08_equal_events_of_two_nodes_are_one() {
     for (names, events) in [(["deploy", "deploy"], 1), (["deploy", "restart"], 2)] {
         let mut pool = Pool::converged(&quiet(), 3, 3, 0);
         for m in [0, 1] {
-            let (text, coalesce) = (pool.text(names[m as usize]), m == 0);
-            assert_eq!(pool.call(m, |agent| agent.user_event(text, coalesce)), Some(1));
+            let (body, coalesce) = (pool.body(names[m as usize]), m == 0);
+            assert_eq!(pool.call(m, |agent| agent.user_event(body, coalesce)), Some(1));
         }
         pool.run_for(3 * SECOND);
         for m in 0..3 {
@@ -404,8 +404,8 @@ fn surprise_22_what_does_not_fit_is_never_gossiped() {
                 c.gossip_verify_incoming = verify;
             });
             let mut pool = Pool::converged(&config, 2, 2, 0);
-            let text = pool.text("big");
-            let content = SerfMessage::Event { ltime: 3, text, coalesce: false };
+            let body = pool.body("big");
+            let content = SerfMessage::Event { ltime: 3, body, coalesce: false };
             let user = pool.message_of(content, len);
             pool.receive_packet(0, &[Message::user(user)]);
             pool.holds_sent = true;
@@ -498,7 +498,7 @@ fn surprise_31_coordinates_begin_anew_and_slowly() {
     coordinates.open(0, 0, 0);
     coordinates.open(0, 1, 1);
     let said = coordinates.ack_payload(1).unwrap();
-    coordinates.update(0, 0, (said, MemberId(1), 50 * MILLISECOND)).unwrap();
+    coordinates.update(0, 0, said, MemberId(1), 50 * MILLISECOND).unwrap();
     let first = coordinates.coordinate(0).adjustment;
     // There is one sample, and it is divided by 40.
     assert!(first.abs() <= 0.05 / 40.0 && first != 0.0, "{first}");

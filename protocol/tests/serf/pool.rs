@@ -14,7 +14,7 @@ use wavetank_protocol::{
         coordinate::{Coordinate, CoordinateRef, CoordinateStore},
         event::QueueName,
         members::{MemberSummary, NO_RECORD, Record},
-        payloads::{Answer, MessageText, MessageTextId, QueryParam, QueryParamId, SerfMessage},
+        payloads::{Answer, MessageBody, MessageBodyId, QueryParam, QueryParamId, SerfMessage},
     },
     swim::{
         self, ConvergedStart, Env, Identity, Input, Node, Outbox, ProcessStart, StreamAction,
@@ -183,7 +183,7 @@ impl Pool {
         for m in 0..running {
             let tables = [beliefs.clone(), record_ids.clone()].map(PlainTable::of);
             pool.add(m, config, tables, |env, identity| {
-                Serf::converged(env, &serf_of(config), identity, start, (&summary, ticker_age))
+                Serf::converged(env, &serf_of(config), identity, start, &summary, ticker_age)
             });
         }
         pool
@@ -338,30 +338,30 @@ impl Pool {
         self.receive(m, SerfMessage::Leave { ltime, member: MemberId(about), prune: true })
     }
 
-    pub fn text(&mut self, name: &str) -> MessageTextId {
+    pub fn body(&mut self, name: &str) -> MessageBodyId {
         self.world
             .delegates
             .payloads
-            .intern_text(MessageText { name: name.to_owned(), payload: None })
+            .intern_body(MessageBody { name: name.to_owned(), payload: None })
     }
 
     pub fn receive_event(&mut self, m: u32, name: &str, ltime: u64) -> u32 {
-        let text = self.text(name);
-        self.receive(m, SerfMessage::Event { ltime, text, coalesce: false })
+        let body = self.body(name);
+        self.receive(m, SerfMessage::Event { ltime, body, coalesce: false })
     }
 
     /// Fires a user event that is never coalesced, and returns its Lamport time.
     pub fn fire_event(&mut self, m: u32, name: &str) -> u64 {
-        let (text, coalesce) = (self.text(name), false);
-        self.call(m, |agent| agent.user_event(text, coalesce)).expect("it is short")
+        let (body, coalesce) = (self.body(name), false);
+        self.call(m, |agent| agent.user_event(body, coalesce)).expect("it is short")
     }
 
     /// A query that wants acks. With `answer_after`, each node answers it after that time.
     pub fn query_params(&mut self, relay_factor: u8, answer_after: Option<Nanos>) -> QueryParamId {
-        let text = self.text("load");
+        let body = self.body("load");
         let answer = answer_after.map(|t| Answer { payload: vec![7; 4], after: (t, t) });
         self.world.delegates.payloads.add_query_param(QueryParam {
-            text,
+            body,
             filters: Vec::new(),
             ack: true,
             relay_factor,

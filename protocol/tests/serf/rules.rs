@@ -9,7 +9,7 @@ use wavetank_protocol::{
         event::{HandlerEvent, MemberEvent, QueueName, Receipt},
         filter::Filter,
         payloads::{
-            InternalQuery, KnownMember, MessageText, QueryParam, QueryParamId, Response,
+            InternalQuery, KnownMember, MessageBody, QueryParam, QueryParamId, Response,
             SerfMessage,
         },
         snapshot::SnapshotFile,
@@ -123,8 +123,8 @@ fn the_window_of_user_events() {
         ("deploy", 900, false, 901),
     ] {
         let user = pool.receive_event(0, name, ltime);
-        let text = pool.text(name);
-        let told = Event::User { ltime, text, via: Via::Packet };
+        let body = pool.body(name);
+        let told = Event::User { ltime, body, via: Via::Packet };
         assert_eq!(pool.take_events(0).contains(&told), news, "{name} {ltime}");
         assert_eq!(pool.queued(0, QueueName::Event).contains(&user), news, "{name} {ltime}");
         assert_eq!(pool.serf(0).clocks()[1], clock);
@@ -171,10 +171,10 @@ fn a_user_event_of_about_480_bytes_fits() {
     ] {
         let config = quiet_with(|serf| serf.user_event_size_limit = limit);
         let mut pool = Pool::converged(&config, 1, 2, 0);
-        let text = MessageText { name: "n".repeat(name), payload: Some(vec![1; payload]) };
-        let text = pool.world.delegates.payloads.intern_text(text);
+        let body = MessageBody { name: "n".repeat(name), payload: Some(vec![1; payload]) };
+        let body = pool.world.delegates.payloads.intern_body(body);
         let coalesce = false;
-        let sent = pool.call(0, |agent| agent.user_event(text, coalesce));
+        let sent = pool.call(0, |agent| agent.user_event(body, coalesce));
         assert_eq!(sent.is_some(), fits, "{limit}: {name} + {payload}");
         assert_eq!(pool.serf(0).clocks()[1], if fits { 2 } else { 1 }, "a refusal moves nothing");
         assert_eq!(pool.serf(0).depth(QueueName::Event), u32::from(fits));
@@ -182,9 +182,9 @@ fn a_user_event_of_about_480_bytes_fits() {
 }
 
 fn query_params(pool: &mut Pool, name: &str, change: impl FnOnce(&mut QueryParam)) -> QueryParamId {
-    let text = pool.text(name);
+    let body = pool.body(name);
     let mut params = QueryParam {
-        text,
+        body,
         filters: Vec::new(),
         ack: false,
         relay_factor: 0,
@@ -276,9 +276,9 @@ fn answers_have_limits() {
     }
     for (payload, fits) in [(780, true), (1000, false)] {
         let mut pool = Pool::converged(&quiet(), 1, 2, 0);
-        let text = MessageText { name: "load".to_owned(), payload: Some(vec![1; payload]) };
-        let text = pool.world.delegates.payloads.intern_text(text);
-        let params = query_params(&mut pool, "load", |q| q.text = text);
+        let body = MessageBody { name: "load".to_owned(), payload: Some(vec![1; payload]) };
+        let body = pool.world.delegates.payloads.intern_body(body);
+        let params = query_params(&mut pool, "load", |q| q.body = body);
         let asked = pool.call(0, |agent| agent.query(params));
         assert_eq!(asked.is_some(), fits);
         assert_eq!(pool.serf(0).depth(QueueName::Query), u32::from(fits));
@@ -464,7 +464,7 @@ fn key_operations() {
         };
         let content = pool.world.delegates.payloads.message(messages[0].belief().0);
         let list = operation == InternalQuery::ListKeys;
-        let response = Response::Key { done, list };
+        let response = Response::Key { success: done, lists_keys: list };
         assert_eq!(content, SerfMessage::Response { ltime: 3, id: 9, from: MemberId(0), response });
     }
 }

@@ -4,7 +4,7 @@ use wavetank_sim_core::outcome::Unit;
 
 use super::{
     Answer, Tone, count, number,
-    times::{after, after_with_slowest, answer, samples},
+    times::{FinalStep, after, after_with_slowest, answer, samples},
 };
 use crate::{report::Report, units::human};
 
@@ -13,7 +13,13 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     let spread = |subject, plural, [t50, t100]: [&'static str; 2]| {
         let [at_half, at_all] = [t50, t100].map(|name| samples(report, name));
         let steps = [after("at half of the members", &at_half), after("at all", &at_all)];
-        answer(subject, plural, report, steps, ("reached all", t100, &at_all))
+        answer(
+            subject,
+            plural,
+            report,
+            steps,
+            FinalStep { words: "reached all", metric: t100, samples: &at_all },
+        )
     };
     let mut silence = spread("Silence", "silences", ["silences.t50", "silences.t100"]);
     let part = |part, whole| {
@@ -30,7 +36,7 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     }
     let first = samples(report, "notifications.time");
     let steps = [after("sent", &first)];
-    let last = ("sent", "notifications.time", &first);
+    let last = FinalStep { words: "sent", metric: "notifications.time", samples: &first };
     let mut notification = answer("Notification", "groups of alerts", report, steps, last);
     if let Some((twice, share)) = part("notifications.duplicates", "notifications") {
         notification.tone = Tone::Bad;
@@ -42,7 +48,7 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     }
     let direct = samples(report, "direct.t100");
     let steps = [after("there", &direct)];
-    let last = ("there", "direct.t100", &direct);
+    let last = FinalStep { words: "there", metric: "direct.t100", samples: &direct };
     let message = answer("Message", "messages to one member", report, steps, last);
     let mut ring = spread("Ring", "changes of the ring", ["ring.t50", "ring.t100"]);
     let dropped = count(report, "ring.dropped");

@@ -26,7 +26,7 @@ pub fn find<'a>(report: &'a Report, metric: &str) -> Vec<Case<'a>> {
     let nodes = report.scenario.facts.get("nodes").and_then(|nodes| nodes.parse::<u64>().ok());
     let mut cases = Vec::new();
     for run in &report.runs {
-        let stopped = stopped(&run.happened);
+        let stopped = stopped_counts(&run.happened);
         for incident in run.troubles.iter().filter(|t| t.metric == metric && t.count > 0) {
             let before = stopped.partition_point(|(at, _)| *at <= incident.from);
             let stopped = before.checked_sub(1).map_or(0, |last| stopped[last].1);
@@ -44,7 +44,7 @@ pub fn find<'a>(report: &'a Report, metric: &str) -> Vec<Case<'a>> {
 
 /// How many of the members that entries name were stopped after each one, with its time. Those that
 /// left by a `scale` are not counted, as its entry does not say who left.
-fn stopped(happened: &[PerformedEntry]) -> Vec<(u64, u64)> {
+fn stopped_counts(happened: &[PerformedEntry]) -> Vec<(u64, u64)> {
     let mut stopped = BTreeSet::new();
     let after_each = happened.iter().map(|PerformedEntry { verb, at, nodes, .. }| {
         match verb.as_str() {
@@ -111,7 +111,7 @@ impl Case<'_> {
 
 /// A line about cases that are not shown: their number, and how many of them last to the end or
 /// have a single observer.
-pub fn others(cases: &[Case<'_>], unlisted: u64) -> String {
+pub fn summary_of_others(cases: &[Case<'_>], unlisted: u64) -> String {
     let more = cases.len() as u64 + unlisted;
     let mut out = format!("{} more", brief(more as f64, Unit::Count));
     let lasting = cases.iter().filter(|case| case.incident.until.is_none()).count();

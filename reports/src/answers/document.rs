@@ -51,8 +51,8 @@ impl Report {
         document.add(Visibility::NotInText, "What to do next", steps);
         document.add(Visibility::Folded, "", vec![Block::Text(about.description.clone())]);
         metrics(&mut document, self);
-        document.add(Visibility::TextOnly, "Shapes", vec![Block::Table(shapes(self))]);
-        happened(&mut document, self);
+        document.add(Visibility::TextOnly, "Shapes", vec![Block::Table(histograms(self))]);
+        add_timeline(&mut document, self);
         if let Some(run) = self.runs.first() {
             let intro = "The worst sample of each run. Equal digests mean equal histories.";
             let blocks = vec![Block::Text(intro.to_owned()), Block::Table(runs(self))];
@@ -78,7 +78,7 @@ impl Report {
         report.runs.iter_mut().for_each(|run| run.beliefs.clear());
         let json = serde_json::to_string(&report).expect("a report is plain data");
         let headline = headline::choose(self, plan_facts);
-        self.document(None).html_of_runs(plots, &json, (&headline, replay))
+        self.document(None).html_of_runs(plots, &json, &headline, replay)
     }
 }
 
@@ -93,7 +93,7 @@ fn trouble(answer: &Answer<'_>) -> Vec<Block> {
         vec![
             c.subject().into(),
             if many {
-                observers.help(names(&c.incident.observers, c.incident.count))
+                observers.help(abbreviated_names(&c.incident.observers, c.incident.count))
             } else {
                 observers
             },
@@ -103,7 +103,7 @@ fn trouble(answer: &Answer<'_>) -> Vec<Block> {
     };
     let table = Table::new(&[answer.subject, "by whom", "when", ">seed"], shown.iter().map(row));
     let more = others.len() as u64 + trouble.unlisted > 0 && !shown.is_empty();
-    let more = more.then(|| cases::others(others, trouble.unlisted));
+    let more = more.then(|| cases::summary_of_others(others, trouble.unlisted));
     vec![Block::Table(table), Block::Notes(more.into_iter().collect())]
 }
 
@@ -203,7 +203,7 @@ fn counter(c: &CounterSummary) -> Vec<Cell> {
 }
 
 /// A histogram of each trend with enough samples, from its least to its greatest.
-fn shapes(report: &Report) -> Table {
+fn histograms(report: &Report) -> Table {
     let row = |(name, summary): (&String, &Summary)| {
         let Summary::Trend(trend) = summary else { return None };
         let view = report.metric(name);
@@ -219,7 +219,7 @@ fn shapes(report: &Report) -> Table {
 }
 
 /// The timeline as it was performed in the first run.
-fn happened(document: &mut Document, report: &Report) {
+fn add_timeline(document: &mut Document, report: &Report) {
     let Some(run) = report.runs.first() else { return };
     let rows = run.happened.iter().map(|h| {
         let at = h.at as f64;
@@ -228,7 +228,7 @@ fn happened(document: &mut Document, report: &Report) {
             when,
             h.occurrence.as_str().into(),
             h.verb.as_str().into(),
-            names(&h.nodes, h.count).into(),
+            abbreviated_names(&h.nodes, h.count).into(),
         ]
     });
     let mut table = Table::new(&[">when", "entry", "verb", "nodes"], rows).at_most(MAX_ROWS);
@@ -246,7 +246,7 @@ fn happened(document: &mut Document, report: &Report) {
 }
 
 /// The first names, and how many more of the `count` nodes there are.
-pub(super) fn names(nodes: &[String], count: u64) -> String {
+pub(super) fn abbreviated_names(nodes: &[String], count: u64) -> String {
     const SHOWN: usize = 4;
     let shown = nodes.len().min(SHOWN);
     let more = count.saturating_sub(shown as u64);
@@ -274,7 +274,7 @@ fn runs(report: &Report) -> Table {
     let number = |n: u64| Cell::number(human(n as f64, Unit::Count), n as f64);
     let row = |run: &Run| {
         let worst = present.iter().map(|metric| {
-            headline::worst(run, metric.name).map_or_else(
+            headline::worst_value(run, metric.name).map_or_else(
                 || Cell::number("–", -1.0),
                 |worst| Cell::estimate(worst, [None, None], metric.unit),
             )

@@ -4,7 +4,7 @@
 use serde::Serialize;
 use wavetank_sim_core::{metrics::parts_of_whole, observe::metric, outcome::Unit};
 
-use super::{Answer, Tone, capital, number, only_about, sentence, times::TOO_LITTLE_TIME};
+use super::{Answer, Tone, capitalized, number, only_about, sentence, times::TOO_LITTLE_TIME};
 use crate::{
     judge::is_overdispersed,
     plots::PlanFacts,
@@ -56,8 +56,11 @@ impl MetricByRun {
     /// The metric of a report; `None` if no metric has this name.
     pub fn of(report: &Report, name: &str) -> Option<Self> {
         let metric = metric(name)?;
-        let values: Vec<(u64, f64)> =
-            report.runs.iter().filter_map(|run| Some((run.seed, worst(run, name)?))).collect();
+        let values: Vec<(u64, f64)> = report
+            .runs
+            .iter()
+            .filter_map(|run| Some((run.seed, worst_value(run, name)?)))
+            .collect();
         let most = values.iter().map(|run| run.1).fold(f64::NEG_INFINITY, f64::max);
         let worst = values.iter().find(|run| run.1 >= most).map(|run| run.0);
         let happened = |(seed, value): (u64, f64)| (seed, value.is_finite().then_some(value));
@@ -71,7 +74,7 @@ impl MetricByRun {
                 trend.med.map_or("never".to_owned(), |v| brief(v as f64, metric.unit))
             }
             (Some(Summary::Counter(counter)), _) if metric.unit == Unit::Count => {
-                times(counter.count)
+                how_often(counter.count)
             }
             (Some(Summary::Counter(counter)), _) => brief(counter.count as f64, metric.unit),
             (Some(Summary::Gauge(gauge)), _) => brief(gauge.mean, metric.unit),
@@ -90,7 +93,7 @@ impl MetricByRun {
 }
 
 /// The greatest of a run's samples, its count or its level; infinite if a sample never happened.
-pub(super) fn worst(run: &Run, name: &str) -> Option<f64> {
+pub(super) fn worst_value(run: &Run, name: &str) -> Option<f64> {
     match run.metrics.get(name)? {
         RunMetric::Count(count) => Some(*count as f64),
         RunMetric::Level(level) => Some(*level),
@@ -102,7 +105,7 @@ pub(super) fn worst(run: &Run, name: &str) -> Option<f64> {
     }
 }
 
-fn times(count: u64) -> String {
+fn how_often(count: u64) -> String {
     match count {
         0 => "never".to_owned(),
         1 => "once".to_owned(),
@@ -134,9 +137,9 @@ pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
         .or_else(|| about("Lost alerts"))
         .or_else(|| about("Notification").filter(bad))
         .or_else(|| about("Silence").filter(bad))
-        .or_else(|| about("Cut").filter(|_| plan_facts.cut.is_some()))
+        .or_else(|| about("Cut").filter(|_| plan_facts.partition_duration.is_some()))
         .or_else(|| answers.iter().find(bad))
-        .or_else(|| about("Member lists").filter(|_| starts(answers.first())))
+        .or_else(|| about("Member lists").filter(|_| is_about_starting_members(answers.first())))
         .or_else(|| answers.first());
     let Some(answer) = chosen.filter(|_| report.unfinished.is_empty()) else {
         let why = report.unfinished.join("; ");
@@ -145,14 +148,15 @@ pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
     let report = &only_about(report, answer.subject, answer.metric);
     let basis = MetricByRun::of(report, answer.metric).unwrap_or_default();
     let basis = MetricByRun { subject: answer.subject, ..basis };
-    let (before, finding, after) = words(answer, &basis, plan_facts, has_mixed_run(report, &basis));
+    let (before, finding, after) =
+        sentence_parts(answer, &basis, plan_facts, has_mixed_run(report, &basis));
     let uncertainty = uncertainty(report, &basis);
     Headline { tone: answer.tone, before, finding, after, uncertainty, basis }
 }
 
 /// Whether an answer is about members that start. Their own lists matter more, if they are told of:
 /// who starts together with a member is not among those whom it has to be known to.
-fn starts(answer: Option<&Answer<'_>>) -> bool {
+fn is_about_starting_members(answer: Option<&Answer<'_>>) -> bool {
     answer.is_some_and(|a| ["Join", "Restart", "Scaling", "Settings"].contains(&a.subject))
 }
 
@@ -166,7 +170,7 @@ fn has_mixed_run(report: &Report, basis: &MetricByRun) -> bool {
 
 /// The words before the finding, the finding, and those after it. `mixed` tells whether of several
 /// events of a run only some never came to their end.
-fn words(
+fn sentence_parts(
     answer: &Answer<'_>,
     basis: &MetricByRun,
     plan_facts: &PlanFacts,
@@ -193,7 +197,7 @@ fn words(
         }
         "Cut" => {
             let span = plan_facts
-                .cut
+                .partition_duration
                 .map(|span| format!(" for {}", brief(span as f64, Unit::Nanoseconds)));
             let before = format!("Cut apart{}, the cluster ", span.unwrap_or_default());
             let finding = match (never, basis.words.as_str()) {
@@ -240,7 +244,7 @@ fn words(
                 sentence.find(|c: char| !c.is_ascii_digit() && !c.is_whitespace()).unwrap_or(0);
             let (finding, after) =
                 sentence.split_at(number + sentence[number..].find(' ').unwrap_or(0));
-            return (String::new(), capital(finding), format!("{after}."));
+            return (String::new(), capitalized(finding), format!("{after}."));
         }
     };
     let too_late = answer.sentences.first().is_some_and(|text| text.contains(TOO_LITTLE_TIME));

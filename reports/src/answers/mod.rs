@@ -103,9 +103,9 @@ pub fn all(report: &Report) -> Vec<Answer<'_>> {
         times::cut(report),
         times::event(report),
         times::query(report),
-        keys(report),
-        quits(report),
-        absent(report),
+        key_operations(report),
+        quit_agents(report),
+        unperformed_entries(report),
         times::member_lists(report),
     ]);
     answers.extend(apps::all(report));
@@ -117,11 +117,11 @@ pub fn all(report: &Report) -> Vec<Answer<'_>> {
 
 /// A sentence with capital and full stop: `Known to all after 2 s.`
 pub fn sentence(text: &str) -> String {
-    capital(text) + "."
+    capitalized(text) + "."
 }
 
 /// A text with a capital.
-pub(crate) fn capital(text: &str) -> String {
+pub(crate) fn capitalized(text: &str) -> String {
     let mut chars = text.chars();
     let first = chars.next().into_iter().flat_map(char::to_uppercase);
     first.chain(chars).collect()
@@ -152,7 +152,7 @@ fn number(n: u64) -> String {
 }
 
 /// Whether key operations succeeded.
-fn keys(report: &Report) -> Answer<'_> {
+fn key_operations(report: &Report) -> Answer<'_> {
     let entries = report.runs.iter().flat_map(|r| &r.happened);
     let started = entries.filter(|h| h.verb == "rotate-key").map(|h| h.count).sum::<u64>();
     let Some(failed) = counter(report, "keys.failed").map(|c| c.count) else {
@@ -181,7 +181,7 @@ fn keys(report: &Report) -> Answer<'_> {
 }
 
 /// How many agents ended by themselves, because others held their names at other addresses.
-fn quits(report: &Report) -> Answer<'_> {
+fn quit_agents(report: &Report) -> Answer<'_> {
     let entries = report.runs.iter().flat_map(|r| &r.happened);
     let quits = entries.filter(|h| h.verb == "quit").map(|h| h.count).sum::<u64>();
     let sentence = match quits {
@@ -200,7 +200,7 @@ fn quits(report: &Report) -> Answer<'_> {
 }
 
 /// Which entries of the timeline never came, so that the report tells nothing of what they do.
-fn absent(report: &Report) -> Answer<'_> {
+fn unperformed_entries(report: &Report) -> Answer<'_> {
     let mut runs: BTreeMap<&str, usize> = BTreeMap::new();
     for entry in report.runs.iter().flat_map(|run| &run.unlisted.absent) {
         *runs.entry(entry.as_str()).or_default() += 1;
@@ -215,7 +215,7 @@ fn absent(report: &Report) -> Answer<'_> {
     if entries.is_empty() {
         return Answer::default();
     }
-    let names = document::names(&entries, entries.len() as u64);
+    let names = document::abbreviated_names(&entries, entries.len() as u64);
     Answer {
         subject: "Never came",
         tone: Tone::Bad,

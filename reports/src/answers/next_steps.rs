@@ -18,12 +18,12 @@ pub struct Step {
 const MAX_RUNS: u64 = 10_000;
 
 /// How long before a trouble a trace begins, if the longest suspicion is not known.
-const USUAL_LEAD: u64 = 20 * SECOND;
+const DEFAULT_LEAD_TIME: u64 = 20 * SECOND;
 
 const SECOND: u64 = 1_000_000_000;
 
 /// The beginnings of metrics about what applications spread, of which `other` lines tell.
-const SPREAD: [&str; 7] = [
+const APP_METRIC_PREFIXES: [&str; 7] = [
     "broadcast.",
     "direct.",
     "endpoints.missed",
@@ -47,17 +47,17 @@ pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]
         Step { why, command: command.chain(scenario.iter().cloned()).chain(options).collect() }
     };
     let mut steps = Vec::new();
-    if let Some(place) = worst(report, answers) {
+    if let Some(place) = worst_location(report, answers) {
         // It then contains the failed probe and the suspicion that led to it.
-        let lead = report.scenario.longest_suspicion_ns.unwrap_or(USUAL_LEAD);
+        let lead_time = report.scenario.longest_suspicion_ns.unwrap_or(DEFAULT_LEAD_TIME);
         let why = match place.about.as_str() {
             "" => format!("What happened in the run of seed {}?", place.seed),
             about => format!("Why {about}?"),
         };
-        steps.push(step(why, "trace", place.options(lead)));
+        steps.push(step(why, "trace", place.options(lead_time)));
     }
     if report.thresholds.is_empty() {
-        let mut options = vec!["--set".to_owned(), threshold(answers)];
+        let mut options = vec!["--set".to_owned(), suggested_threshold(answers)];
         let ran = report.runs.first().map(|first| (first.seed, report.runs.len() as u64));
         let seeds = ran.filter(|ran| *ran != (1, 1)).and_then(|(first, n)| seeds_option(first, n));
         options.extend(seeds.into_iter().flat_map(|seeds| ["--seeds".to_owned(), seeds]));
@@ -69,7 +69,7 @@ pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]
 }
 
 /// A first threshold to set: on a trouble that was seen, or else on false deaths.
-fn threshold(answers: &[Answer<'_>]) -> String {
+fn suggested_threshold(answers: &[Answer<'_>]) -> String {
     let seen = answers.iter().find(|a| a.problem.is_some() && !a.metric.is_empty());
     let name = seen.map_or("false_deaths.episodes", |answer| answer.metric);
     let time = metric(name).is_some_and(|metric| metric.kind == MetricKind::Trend);
@@ -86,13 +86,15 @@ impl RunLocation {
             "left_as_failed" | "stuck_leaving" => "serf,process",
             metric if metric.starts_with("event.") => "serf,process",
             metric if metric.starts_with("query.") => "serf,process",
-            metric if SPREAD.iter().any(|start| metric.starts_with(start)) => "state,other",
+            metric if APP_METRIC_PREFIXES.iter().any(|start| metric.starts_with(start)) => {
+                "state,other"
+            }
             _ => "state,suspicion",
         }
     }
 
-    /// The options of `wavetank trace` that show it and what led to it in the time `lead` before.
-    fn options(&self, lead: u64) -> Vec<String> {
+    /// The options of `wavetank trace` that show it and what led to it in the `lead_time` before.
+    fn options(&self, lead_time: u64) -> Vec<String> {
         let mut words = vec!["--seed".to_owned(), self.seed.to_string()];
         match self.about.as_str() {
             "" => {}
@@ -100,7 +102,7 @@ impl RunLocation {
             dashed if dashed.starts_with('-') => words.push(format!("--about={dashed}")),
             about => words.extend(["--about".to_owned(), about.to_owned()]),
         }
-        let from = self.at_ns.saturating_sub(lead) / (10 * SECOND) * 10;
+        let from = self.at_ns.saturating_sub(lead_time) / (10 * SECOND) * 10;
         if from > 0 {
             words.extend(["--from".to_owned(), format!("{from}s")]);
         }
@@ -111,7 +113,7 @@ impl RunLocation {
 
 /// What made a threshold fail; else a trouble of a metric of the same family (a lost query if acks
 /// are missing); else the first trouble.
-fn worst(report: &Report, answers: &[Answer<'_>]) -> Option<RunLocation> {
+fn worst_location(report: &Report, answers: &[Answer<'_>]) -> Option<RunLocation> {
     let failed = || report.thresholds.iter().filter(|t| !t.passed);
     let family = |metric: &str| metric.split('.').next().map(str::to_owned);
     let is_related = |metric: &str| failed().any(|t| family(&t.metric) == family(metric));

@@ -12,7 +12,7 @@ use wavetank_sim_core::{
 
 use super::{Answer, Tone, count, number};
 use crate::{
-    report::{LocatedSample, MED, Report, Run, RunMetric, ScenarioInfo},
+    report::{LocatedSample, MEDIAN, Report, Run, RunMetric, ScenarioInfo},
     stats::percentile::Samples,
     units::{brief, plural},
 };
@@ -41,12 +41,12 @@ pub(super) fn crash(report: &Report) -> Answer<'_> {
     ];
     // Without a member that could still learn of it, only the first detection is known.
     let last = if all.count() > 0 {
-        ("known to all", "detection.all", &all)
+        FinalStep { words: "known to all", metric: "detection.all", samples: &all }
     } else {
-        ("declared dead", "detection.first", &first)
+        FinalStep { words: "declared dead", metric: "detection.first", samples: &first }
     };
     let mut answer = answer("Crash", "crashes", report, steps, last);
-    if last.2.missing() > 0 && came_too_late(report, last.1) {
+    if last.samples.missing() > 0 && came_too_late(report, last.metric) {
         answer.sentences[0] += TOO_LITTLE_TIME;
     }
     answer
@@ -144,14 +144,19 @@ pub(super) fn changes(report: &Report) -> Vec<Answer<'_>> {
         .zip(half.iter().zip(&all))
         .map(|((one, many), (half, all))| {
             // A restart that no member notices has a time of 0.
-            let at_once = all.percentile(MED) == Some(0);
+            let at_once = all.percentile(MEDIAN) == Some(0);
             let steps = if at_once {
                 [None, after("known to all", all)]
             } else {
                 [after("known to half", half), after("to all", all)]
             };
-            let mut answer =
-                answer(one, many, report, steps, ("known to all", "dissemination.t100", all));
+            let mut answer = answer(
+                one,
+                many,
+                report,
+                steps,
+                FinalStep { words: "known to all", metric: "dissemination.t100", samples: all },
+            );
             if one == "Leave" && !answer.sentences.is_empty() {
                 let returned = samples(report, "leave.time");
                 answer.sentences.extend(after_with_slowest("the call returned", &returned));
@@ -164,18 +169,24 @@ pub(super) fn changes(report: &Report) -> Vec<Answer<'_>> {
 /// How soon the cluster was one again after a partition, which answers call a cut.
 pub(super) fn cut(report: &Report) -> Answer<'_> {
     let heal = samples(report, "heal");
-    let healed = heal.percentile(MED).map(|median| match median {
+    let healed = heal.percentile(MEDIAN).map(|median| match median {
         0 => "one cluster when it ended".to_owned(),
         median => format!("one cluster again {} after its end", time(median)),
     });
-    let mut answer = answer("Cut", "cuts", report, [healed], ("healed", "heal", &heal));
+    let mut answer = answer(
+        "Cut",
+        "cuts",
+        report,
+        [healed],
+        FinalStep { words: "healed", metric: "heal", samples: &heal },
+    );
     if heal.missing() > 0 && came_too_late(report, "heal") {
         answer.sentences[0] += TOO_LITTLE_TIME;
     }
     // Those behind such a cut may still have streams: they stay members, and hear of news late.
     let is_news = |name: &&str| name.strip_suffix("t100").is_some() || *name == "detection.all";
     let mut news = METRICS.iter().map(|metric| metric.name).filter(is_news);
-    if heal.percentile(MED) == Some(0) && news.any(|name| samples(report, name).count() > 0) {
+    if heal.percentile(MEDIAN) == Some(0) && news.any(|name| samples(report, name).count() > 0) {
         answer.sentences[0] += "; news meanwhile is timed without those who were cut off";
     }
     // Other cuts are what the timeline asks for; this one comes by the way.
@@ -197,7 +208,13 @@ pub(super) fn cut(report: &Report) -> Answer<'_> {
 pub(super) fn event(report: &Report) -> Answer<'_> {
     let [half, all] = ["event.t50", "event.t100"].map(|name| samples(report, name));
     let steps = [after("heard by half", &half), after("by all", &all)];
-    let mut answer = answer("Event", "events", report, steps, ("heard by all", "event.t100", &all));
+    let mut answer = answer(
+        "Event",
+        "events",
+        report,
+        steps,
+        FinalStep { words: "heard by all", metric: "event.t100", samples: &all },
+    );
     let late = count(report, "event.pushpull");
     if late > 0 {
         let late = plural(number(late), "member");
@@ -209,8 +226,13 @@ pub(super) fn event(report: &Report) -> Answer<'_> {
 pub(super) fn query(report: &Report) -> Answer<'_> {
     let all = samples(report, "query.t100");
     let heard = after("heard by all", &all);
-    let mut answer =
-        answer("Query", "queries", report, [heard], ("heard by all", "query.t100", &all));
+    let mut answer = answer(
+        "Query",
+        "queries",
+        report,
+        [heard],
+        FinalStep { words: "heard by all", metric: "query.t100", samples: &all },
+    );
     let mut missing = 0;
     let lacking = ["query.acks.late", "query.acks.missing", "query.responses.late"];
     let lacking = lacking.into_iter().find(|metric| count(report, metric) > 0);
@@ -245,15 +267,16 @@ pub(super) fn member_lists(report: &Report) -> Answer<'_> {
     // take much longer.
     let others = ["detection.all", "dissemination.t100", "heal"].map(|name| samples(report, name));
     let others = others.iter().filter(|times| times.count() > 0);
-    let told = others.map(|times| times.max().unwrap_or(u64::MAX).saturating_add(SECOND)).max();
-    if untrue == 0 && lists.max().is_none_or(|slowest| slowest <= told.unwrap_or(0)) {
+    let longest_reported =
+        others.map(|times| times.max().unwrap_or(u64::MAX).saturating_add(SECOND)).max();
+    if untrue == 0 && lists.max().is_none_or(|slowest| slowest <= longest_reported.unwrap_or(0)) {
         // A run has no sample if its lists are true at the end although a cut still stands.
         let behind_cut = lists.count() < runs && count(report, "packets.cut") > 0;
         let sentence = "true at the end, though a cut still stood; news across it is not timed";
         let sentences = if behind_cut { vec![sentence.to_owned()] } else { Vec::new() };
         return Answer { sentences, ..answer };
     }
-    let right = lists.percentile(MED);
+    let right = lists.percentile(MEDIAN);
     let mut sentence = right.map_or(String::new(), |median| {
         format!("true everywhere {} after the last change{}", time(median), slowest(&lists))
     });
@@ -285,7 +308,7 @@ fn time(ns: u64) -> String {
 
 /// `known to all after 9.4 s`, with the median; `None` if that is infinite.
 pub(super) fn after(done: &str, times: &Samples) -> Option<String> {
-    Some(match times.percentile(MED)? {
+    Some(match times.percentile(MEDIAN)? {
         0 => format!("{done} at once"),
         median => format!("{done} after {}", time(median)),
     })
@@ -293,23 +316,32 @@ pub(super) fn after(done: &str, times: &Samples) -> Option<String> {
 
 /// ` (slowest 10.8 s)`, unless that is the median.
 fn slowest(times: &Samples) -> String {
-    let [slowest, median] = [times.max(), times.percentile(MED)].map(|value| value.map(time));
+    let [slowest, median] = [times.max(), times.percentile(MEDIAN)].map(|value| value.map(time));
     match slowest {
         Some(slowest) if Some(&slowest) != median.as_ref() => format!(" (slowest {slowest})"),
         _ => String::new(),
     }
 }
 
-/// An answer of steps that followed each other. The last parameter is the final step: its name, its
-/// metric and its samples, for the slowest time and the number of times that it never happened.
-/// `many` is the plural of the subject.
+/// The last of the steps that an answer tells of.
+#[derive(Clone, Copy)]
+pub(super) struct FinalStep<'a> {
+    /// The words for having reached it: `known to all`.
+    pub words: &'a str,
+    pub metric: &'static str,
+    /// They give the slowest time, and the number of times that it never happened.
+    pub samples: &'a Samples,
+}
+
+/// An answer of steps that followed each other. `many` is the plural of the subject.
 pub(super) fn answer<'a>(
     subject: &'static str,
     many: &str,
     report: &Report,
     steps: impl IntoIterator<Item = Option<String>>,
-    (done, metric, last): (&str, &'static str, &Samples),
+    final_step: FinalStep<'_>,
 ) -> Answer<'a> {
+    let FinalStep { words: done, metric, samples: last } = final_step;
     let (count, missing) = (last.count(), last.missing());
     if count == 0 {
         return Answer::default();

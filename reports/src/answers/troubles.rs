@@ -24,7 +24,7 @@ const MISSED: [(&str, &str, &str); 7] = [
 ];
 
 /// Other counters of troubles: metric, subject, and the sentence for one and for many.
-const OTHERS: [(&str, &str, &str, &str); 7] = [
+const OTHER_TROUBLES: [(&str, &str, &str, &str); 7] = [
     (
         "stale_deaths.records",
         "Stale deaths",
@@ -69,7 +69,7 @@ const OTHERS: [(&str, &str, &str, &str); 7] = [
     ),
 ];
 
-/// Counters of troubles whose cases are not listed, as [`OTHERS`].
+/// Counters of troubles whose cases are not listed, as [`OTHER_TROUBLES`].
 const WITHOUT_CASES: [(&str, &str, &str, &str); 4] = [
     (
         "notifications.missed",
@@ -130,7 +130,7 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
         trouble(metric, subject, &format!("one {never}"), &format!("{{n}} times a {never}"))
     });
     let [stale, others @ ..] =
-        OTHERS.map(|(metric, subject, one, many)| trouble(metric, subject, one, many));
+        OTHER_TROUBLES.map(|(metric, subject, one, many)| trouble(metric, subject, one, many));
     let without_cases = WITHOUT_CASES.map(|(metric, subject, one, many)| Answer {
         trouble: None,
         ..trouble(metric, subject, one, many)
@@ -177,7 +177,7 @@ fn false_deaths(report: &Report) -> Answer<'_> {
         rate if rate > 1.0 => format!("{} per node-hour", hours(rate)),
         rate => format!("once in {}", node_hours(1.0 / rate)),
     };
-    let (who, cut) = members_that_count(report, c.count);
+    let (who, cut) = false_death_scope(report, c.count);
     let mut sentences = Vec::new();
     match c.count {
         0 => {
@@ -206,26 +206,31 @@ fn false_deaths(report: &Report) -> Answer<'_> {
 /// How often members that are cut off to the end were held dead and taken back, as behind a firewall
 /// that lets nothing in. Such deaths are neither false nor stale, and no heal tells of them.
 fn flapping(report: &Report) -> Answer<'_> {
-    let told = count(report, "false_deaths.records") + count(report, "stale_deaths.records");
-    let back = count(report, "resurrections");
+    let counted_deaths =
+        count(report, "false_deaths.records") + count(report, "stale_deaths.records");
+    let resurrections = count(report, "resurrections");
     let is_cut = count(report, "packets.cut") > 0 && samples(report, "heal").count() == 0;
-    if !is_cut || back <= told {
+    if !is_cut || resurrections <= counted_deaths {
         return Answer::default();
     }
-    let times = if back == 1 { "once".to_owned() } else { format!("{} times", number(back)) };
+    let times = if resurrections == 1 {
+        "once".to_owned()
+    } else {
+        format!("{} times", number(resurrections))
+    };
     Answer {
         subject: "Flapping",
         metric: "resurrections",
         tone: Tone::Bad,
         sentences: vec![format!("{times} a member that was held dead was taken back")],
-        problem: Some(format!("flapping {}", number(back))),
+        problem: Some(format!("flapping {}", number(resurrections))),
         ..Answer::default()
     }
 }
 
 /// Whom an answer about so many false deaths means, and which deaths it leaves out: members on the
 /// other side of a cut cannot be told from dead ones.
-fn members_that_count(report: &Report, false_deaths: u64) -> (&'static str, &'static str) {
+fn false_death_scope(report: &Report, false_deaths: u64) -> (&'static str, &'static str) {
     const REACHABLE: &str = "running, reachable member";
     // A loss of 100 % cuts, too, and counts in no `packets.cut`.
     let was_cut = count(report, "packets.cut") > 0 || samples(report, "heal").count() > 0;

@@ -1,6 +1,6 @@
 //! The verdict in one sentence: the last line of the screen, and the first of the page.
 
-use super::{Answer, Tone, capital, troubles::case_metric};
+use super::{Answer, Tone, capitalized, troubles::case_metric};
 use crate::report::Report;
 
 /// Largest number of failed thresholds whose metrics are named.
@@ -18,8 +18,8 @@ pub fn sentence(report: &Report, answers: &[Answer<'_>]) -> (Tone, String) {
     let mut metrics = failed.clone();
     metrics.dedup();
     match (all, failed.len()) {
-        (0, _) => (Tone::Plain, format!("No threshold is set; {}", found(answers))),
-        (_, 0) => (Tone::Good, capital(&all_hold(all)) + &unjudged(report, answers)),
+        (0, _) => (Tone::Plain, format!("No threshold is set; {}", problems_seen(answers))),
+        (_, 0) => (Tone::Good, capitalized(&all_hold(all)) + &unjudged(report, answers)),
         (1, _) => (Tone::Bad, format!("The threshold does not hold: {}", failed[0])),
         (_, 1) => (Tone::Bad, format!("1 of {all} thresholds does not hold: {}", failed[0])),
         (_, n) => {
@@ -44,7 +44,7 @@ pub(crate) fn all_hold(all: usize) -> String {
 }
 
 /// The problems that the answers tell of.
-fn found(answers: &[Answer<'_>]) -> String {
+fn problems_seen(answers: &[Answer<'_>]) -> String {
     match &answers.iter().filter_map(|answer| answer.problem.as_deref()).collect::<Vec<_>>()[..] {
         [] => "no trouble was seen".to_owned(),
         found => format!("seen: {}", found.join(", ")),

@@ -57,7 +57,7 @@ pub(super) fn build(c: &Comparison) -> Document {
     let left_out = c.left_out.iter().map(|absent| format!("left out: {absent}"));
     let mut notes: Vec<String> = notes.chain(left_out).collect();
     if !c.figures.is_empty() {
-        notes.push(words::reading(c));
+        notes.push(words::reading_guide(c));
     }
     let blocks = vec![
         Block::Text(c.verdict_counts()),

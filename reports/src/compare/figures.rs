@@ -10,13 +10,13 @@ use super::{
     CompareOptions, ConditionResult, FigureComparison, SIGNIFICANCE, Verdict,
     phrases::usual_figures, test::Sides,
 };
-use crate::report::{self, Figure, MED, Report, Run, RunMetric};
+use crate::report::{self, Figure, MEDIAN, Report, Run, RunMetric};
 
 /// Counters that are shown even if they are zero on both sides.
 const INFORMATIVE_ZEROS: [&str; 2] = ["false_deaths.episodes", "missed"];
 
 /// Trends whose samples that never happened are in no counter.
-const UNCOUNTED_TRENDS: [&str; 2] = ["heal", "reconnect.time"];
+const TRENDS_WITHOUT_MISSED_COUNTER: [&str; 2] = ["heal", "reconnect.time"];
 
 /// The default figures for two reports: those of `usual_figures`, without counters that are zero
 /// on both sides, and those of the reports' thresholds.
@@ -40,8 +40,8 @@ pub fn default_figures(a: &Report, b: &Report) -> Vec<Figure> {
             figures.push(figure);
         }
     }
-    for trend in UNCOUNTED_TRENDS.into_iter().filter_map(metric) {
-        let slowest = hidden_missing(&figures, trend, [a, b]);
+    for trend in TRENDS_WITHOUT_MISSED_COUNTER.into_iter().filter_map(metric) {
+        let slowest = max_if_missing_is_hidden(&figures, trend, [a, b]);
         figures.extend(slowest);
     }
     let place = |f: &Figure| METRICS.iter().position(|m| m.name == f.metric.name);
@@ -52,7 +52,7 @@ pub fn default_figures(a: &Report, b: &Report) -> Vec<Figure> {
 /// The aggregate itself, or its usual name if there are two for the same.
 fn canonical(aggregate: Aggregate) -> Aggregate {
     match aggregate {
-        Aggregate::Percentile(MED) => Aggregate::Median,
+        Aggregate::Percentile(MEDIAN) => Aggregate::Median,
         Aggregate::Value => Aggregate::Mean,
         other => other,
     }
@@ -72,7 +72,7 @@ fn has(report: &Report, metric: &Metric) -> bool {
 
 /// The greatest sample of a trend, where a side has samples that never happened and all figures of
 /// the trend are finite nevertheless: a median hides up to half of them.
-fn hidden_missing(
+fn max_if_missing_is_hidden(
     figures: &[Figure],
     trend: &'static Metric,
     sides: [&Report; 2],
@@ -88,7 +88,7 @@ fn hidden_missing(
 }
 
 /// The figures of the options, and those of their conditions.
-pub(super) fn wanted(options: &CompareOptions, a: &Report, b: &Report) -> Vec<Figure> {
+pub(super) fn requested_figures(options: &CompareOptions, a: &Report, b: &Report) -> Vec<Figure> {
     let mut figures = options.figures.clone();
     if figures.is_empty() {
         figures = default_figures(a, b);
@@ -104,14 +104,14 @@ pub(super) fn wanted(options: &CompareOptions, a: &Report, b: &Report) -> Vec<Fi
         }
     }
     for condition in options.conditions.iter().filter(|c| c.aggregate.is_none()) {
-        let slowest = hidden_missing(&figures, condition.metric, [a, b]);
+        let slowest = max_if_missing_is_hidden(&figures, condition.metric, [a, b]);
         figures.extend(slowest);
     }
     figures
 }
 
 /// Why a figure could not be compared.
-pub(super) fn absence(figure: &Figure, sides: &Sides<'_>) -> String {
+pub(super) fn why_left_out(figure: &Figure, sides: &Sides<'_>) -> String {
     let name = figure.metric.name;
     let old = |run: &&Run| run.metrics.keys().any(|known| renamed(known) == Some(name));
     for (side, runs) in ["A", "B"].iter().zip(sides.runs) {
@@ -191,14 +191,16 @@ impl Condition {
                     && points_to_worse(row)
         };
         let bad: Vec<&str> = rows.iter().filter(worse).map(|r| r.figure.as_str()).collect();
-        let open = rows
+        let undecided = rows
             .iter()
             .find(|row| row.verdict == Verdict::None && !row.enough_runs && points_to_worse(row));
-        let why = match (bad.as_slice(), open) {
+        let why = match (bad.as_slice(), undecided) {
             _ if rows.is_empty() => "not measured on both sides, so it cannot pass".to_owned(),
             ([], _) if ended_early => "runs of B ended early, so it cannot pass".to_owned(),
             ([], None) => String::new(),
-            ([], Some(open)) => format!("too few seeds to tell {}, so it cannot pass", open.figure),
+            ([], Some(undecided)) => {
+                format!("too few seeds to tell {}, so it cannot pass", undecided.figure)
+            }
             (bad, _) => format!("{} worse", bad.join(", ")),
         };
         ConditionResult { condition: self.text.clone(), passed: why.is_empty(), why }

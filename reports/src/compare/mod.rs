@@ -30,11 +30,11 @@ use crate::{
 };
 
 pub use figures::{Condition, default_figures, margin};
-pub use phrases::{noun, rarity};
+pub use phrases::{noun, rate_in_words};
 pub use sentence::changes;
 pub(crate) use {
     phrases::{metric_noun, priority, topic, with_spaces},
-    sentence::{claimed, claims, too_few_seeds},
+    sentence::{claimed_figures, claims, too_few_seeds},
 };
 
 /// The schema of the JSON form.
@@ -273,10 +273,10 @@ impl Comparison {
         };
         let mut left_out = Vec::new();
         let mut tested = Vec::new();
-        for figure in figures::wanted(&options, a, b) {
+        for figure in figures::requested_figures(&options, a, b) {
             match test::test(&sides, &figure) {
                 Some(found) => tested.push((figure, found)),
-                None => left_out.push(figures::absence(&figure, &sides)),
+                None => left_out.push(figures::why_left_out(&figure, &sides)),
             }
         }
         let comparisons = (1 + options.other_comparisons) as f64;
@@ -488,7 +488,7 @@ fn compare_figure(
     {
         note.push("whatever difference there is, it is below the margin".to_owned());
     }
-    let open = verdict == Verdict::None && !small;
+    let undecided = verdict == Verdict::None && !small;
     FigureComparison {
         figure: figure.to_string(),
         unit: units::name(figure.unit()),
@@ -504,8 +504,8 @@ fn compare_figure(
         p_value: found.p_value,
         adjusted_p_value: adjusted,
         verdict,
-        smallest_detectable: power.smallest.and_then(relative).filter(|_| open),
-        more_seeds: power.more_seeds.filter(|_| open),
+        smallest_detectable: power.smallest.and_then(relative).filter(|_| undecided),
+        more_seeds: power.more_seeds.filter(|_| undecided),
         note: note.join("; "),
         events: events(sides, figure),
         enough_runs: power.enough_runs,

@@ -10,7 +10,7 @@ use wavetank_sim_core::{
 
 use super::{FigureComparison, Verdict, words};
 use crate::{
-    report::{Figure, Interval, MED},
+    report::{Figure, Interval, MEDIAN},
     stats::poisson,
     units::brief,
 };
@@ -18,7 +18,7 @@ use crate::{
 /// Metrics in an operator's words, the most important first: topic, metric, noun, and the
 /// aggregates that are compared by default. A sentence mentions each topic once. Metrics that are
 /// not listed are called by their names.
-const WORDS: [(&str, &str, &str, &str); 67] = [
+const VOCABULARY: [(&str, &str, &str, &str); 67] = [
     ("false deaths", "false_deaths.episodes", "false deaths", "rate"),
     ("false deaths", "false_deaths.records", "records of false deaths", "rate"),
     ("stale deaths", "stale_deaths.records", "stale deaths", ""),
@@ -89,19 +89,19 @@ const WORDS: [(&str, &str, &str, &str); 67] = [
 ];
 
 /// From this factor on, the difference of two times is given as a factor.
-const MULTIPLE_OF_TIME: f64 = 3.0;
+const MIN_TIME_FACTOR: f64 = 3.0;
 /// The same for counts and costs.
-const MULTIPLE: f64 = 2.0;
+const MIN_FACTOR: f64 = 2.0;
 
-/// The position of a figure in [`WORDS`]: the lowest is the most important.
+/// The position of a figure in [`VOCABULARY`]: the lowest is the most important.
 pub(crate) fn priority(figure: &Figure) -> usize {
-    let place = WORDS.iter().position(|(_, metric, ..)| *metric == figure.metric.name);
-    place.unwrap_or(WORDS.len())
+    let place = VOCABULARY.iter().position(|(_, metric, ..)| *metric == figure.metric.name);
+    place.unwrap_or(VOCABULARY.len())
 }
 
 /// The figures that are compared by default.
 pub(super) fn usual_figures() -> impl Iterator<Item = Figure> {
-    WORDS.iter().flat_map(|(_, metric, _, aggregates)| {
+    VOCABULARY.iter().flat_map(|(_, metric, _, aggregates)| {
         let figure = move |aggregate| Figure::parse(&format!("{metric}:{aggregate}")).ok();
         aggregates.split_whitespace().filter_map(figure)
     })
@@ -109,18 +109,18 @@ pub(super) fn usual_figures() -> impl Iterator<Item = Figure> {
 
 /// The topic of a figure.
 pub(crate) fn topic(figure: &Figure) -> &'static str {
-    WORDS.get(priority(figure)).map_or(figure.metric.name, |(topic, ..)| topic)
+    VOCABULARY.get(priority(figure)).map_or(figure.metric.name, |(topic, ..)| topic)
 }
 
 /// The noun for a figure's metric.
 pub(crate) fn metric_noun(figure: &Figure) -> &'static str {
-    WORDS.get(priority(figure)).map_or(figure.metric.name, |(_, _, noun, _)| noun)
+    VOCABULARY.get(priority(figure)).map_or(figure.metric.name, |(_, _, noun, _)| noun)
 }
 
 /// Whether a figure is a goal in itself, not only a cause or a symptom, as those from `suspicions`
 /// on.
-pub(super) fn is_notable(figure: &Figure) -> bool {
-    let first_symptom = WORDS.iter().position(|(topic, ..)| *topic == "suspicions");
+pub(super) fn is_primary_outcome(figure: &Figure) -> bool {
+    let first_symptom = VOCABULARY.iter().position(|(topic, ..)| *topic == "suspicions");
     first_symptom.is_some_and(|first| priority(figure) < first)
 }
 
@@ -131,7 +131,7 @@ pub fn noun(figure: &Figure) -> String {
         (MetricKind::Trend, Aggregate::Count) => format!("samples of {noun}"),
         (MetricKind::Trend, Aggregate::Max) => format!("slowest {noun}"),
         (MetricKind::Trend, Aggregate::Min) => format!("fastest {noun}"),
-        (MetricKind::Trend, Aggregate::Percentile(p)) if p != MED => format!("p{p} {noun}"),
+        (MetricKind::Trend, Aggregate::Percentile(p)) if p != MEDIAN => format!("p{p} {noun}"),
         (MetricKind::Gauge, Aggregate::Max) => format!("peak {noun}"),
         (MetricKind::Gauge, Aggregate::Min) => format!("least {noun}"),
         _ => noun.to_owned(),
@@ -192,20 +192,20 @@ pub(super) fn phrase(row: &FigureComparison) -> Option<Phrase> {
     // takes no time is not one that never comes.
     let ratio = row.relative.map(|share| 1.0 + share).filter(|ratio| *ratio > 0.0);
     let Some(difference) = row.difference.filter(|_| time || ratio.is_some()) else {
-        return Some(from_or_to_none(row, &noun));
+        return Some(phrase_with_zero_side(row, &noun));
     };
     let [less, more, times_less, times_more] = comparatives(&row.spec);
-    let multiple = if time { MULTIPLE_OF_TIME } else { MULTIPLE };
+    let min_factor = if time { MIN_TIME_FACTOR } else { MIN_FACTOR };
     let ratios = row.relative_interval.map(|b| b.map(|b| 1.0 + b));
-    if let Some(ratio) = ratio.filter(|ratio| *ratio >= multiple) {
+    if let Some(ratio) = ratio.filter(|ratio| *ratio >= min_factor) {
         let word = format!("times {times_more}");
-        return Some(sized(ratio, ratios, &format_factor, &word, &noun));
+        return Some(phrase_with_interval(ratio, ratios, &format_factor, &word, &noun));
     }
-    if let Some(ratio) = ratio.filter(|ratio| *ratio <= 1.0 / multiple) {
+    if let Some(ratio) = ratio.filter(|ratio| *ratio <= 1.0 / min_factor) {
         // A lower bound of 0 has no inverse: the factor is then unbounded.
         let inverse = [ratios[1], ratios[0]].map(|b| b.filter(|b| *b > 0.0).map(|b| 1.0 / b));
         let word = format!("times {times_less}");
-        return Some(sized(1.0 / ratio, inverse, &format_factor, &word, &noun));
+        return Some(phrase_with_interval(1.0 / ratio, inverse, &format_factor, &word, &noun));
     }
     let word = if difference > 0.0 { more } else { less };
     let sizes = |bounds: Interval<f64>| {
@@ -213,17 +213,23 @@ pub(super) fn phrase(row: &FigureComparison) -> Option<Phrase> {
     };
     if time {
         let show = |v: f64| brief(v.max(0.0), Unit::Nanoseconds);
-        return Some(sized(libm::fabs(difference), sizes(row.interval), &show, word, &noun));
+        return Some(phrase_with_interval(
+            libm::fabs(difference),
+            sizes(row.interval),
+            &show,
+            word,
+            &noun,
+        ));
     }
     let share = libm::fabs(row.relative.unwrap_or_default());
     let word = format!("% {word}");
-    Some(sized(share, sizes(row.relative_interval), &percent, &word, &noun))
+    Some(phrase_with_interval(share, sizes(row.relative_interval), &percent, &word, &noun))
 }
 
 /// A size and its interval before a word such as `later`. A sentence gets the size if the interval
 /// is narrow, and else the interval, so that nobody quotes a number that is more precise than the
 /// runs.
-fn sized(
+fn phrase_with_interval(
     size: f64,
     interval: Interval<f64>,
     show: &dyn Fn(f64) -> String,
@@ -251,7 +257,7 @@ fn interval_contains_zero(row: &FigureComparison) -> bool {
 }
 
 /// The phrase for a figure that is zero on one side, so that there is no factor.
-fn from_or_to_none(row: &FigureComparison, noun: &str) -> Phrase {
+fn phrase_with_zero_side(row: &FigureComparison, noun: &str) -> Phrase {
     let value = |side: usize| match row.events {
         // Counts say more than rates, as long as both sides ran equally long.
         Some([a, b]) if libm::fabs(a.1 - b.1) <= 0.1 * a.1 => {
@@ -310,11 +316,11 @@ pub(super) fn bound_without_events(row: &FigureComparison) -> Option<String> {
     let events = row.events?;
     let none = events.iter().all(|(count, hours)| *count == 0 && *hours > 0.0);
     let hours = events.iter().map(|(_, hours)| *hours).fold(f64::INFINITY, f64::min);
-    none.then(|| format!("at most {}", rarity(poisson::interval(0).1 / hours)))
+    none.then(|| format!("at most {}", rate_in_words(poisson::interval(0).1 / hours)))
 }
 
 /// A rate per node-hour; a rate below one as `one in ... node-hours`.
-pub fn rarity(rate: f64) -> String {
+pub fn rate_in_words(rate: f64) -> String {
     if rate < 1.0 {
         format!("one in {} node-hours", brief(1.0 / rate, Unit::Count))
     } else {

@@ -7,13 +7,13 @@
 use super::test::{Sides, TestResult};
 use crate::stats::{
     rates::{self, EventsAndExposure},
-    student::quantile,
+    student::critical_value,
 };
 
-/// Twice the 20 % that a power of 80 % leaves: [`quantile`] is two-sided.
+/// Twice the 20 % that a power of 80 % leaves: [`critical_value`] is two-sided.
 const TWO_SIDED_BETA: f64 = 0.4;
 /// Degrees of freedom at which the t distribution equals the normal one.
-const NORMAL_FREEDOM: f64 = 1e6;
+const NORMAL_DEGREES_OF_FREEDOM: f64 = 1e6;
 /// Numbers of seeds above this multiple of those run are not reported.
 const MAX_SEEDS_FACTOR: f64 = 10_000.0;
 
@@ -33,25 +33,28 @@ pub(super) fn analyse(sides: &Sides<'_>, found: &TestResult, level: f64) -> Powe
     let [seeds_a, seeds_b] = sides.runs.map(|runs| runs.len() as f64);
     let seeds = seeds_a.min(seeds_b);
     if let Some([a, b]) = found.counts {
-        return analyse_counts(a, b, (found.a, seeds), level);
+        return analyse_counts(a, b, found.a, seeds, level);
     }
-    let exchanged =
+    let is_permutation_test =
         ["exchanged runs", "signed ranks", "rank sum", "share of missing"].contains(&found.test);
-    let least = |runs| if exchanged { least_p_value(sides.paired, runs) } else { 0.0 };
+    let least = |runs| if is_permutation_test { least_p_value(sides.paired, runs) } else { 0.0 };
     let runs = sides.runs.map(|runs| runs.len() as u32);
     let enough_runs = seeds >= 2.0 && least(runs) <= level;
     let min_seeds = (2..64).find(|&n| least([n, n]) <= level).map_or(f64::INFINITY, f64::from);
-    let Some((error, freedom)) = found.error else {
+    let Some((standard_error, degrees_of_freedom)) = found.standard_error else {
         let more_seeds = (!enough_runs).then_some((min_seeds - seeds) as u64);
         return PowerAnalysis { smallest: None, more_seeds, enough_runs };
     };
-    let reach = error * (quantile(level, freedom) + quantile(TWO_SIDED_BETA, freedom));
-    let wanted_reach = quantile(level, NORMAL_FREEDOM) + quantile(TWO_SIDED_BETA, NORMAL_FREEDOM);
-    let ratio = wanted_reach * error / libm::fabs(found.difference);
+    let detectable = standard_error
+        * (critical_value(level, degrees_of_freedom)
+            + critical_value(TWO_SIDED_BETA, degrees_of_freedom));
+    let z_sum = critical_value(level, NORMAL_DEGREES_OF_FREEDOM)
+        + critical_value(TWO_SIDED_BETA, NORMAL_DEGREES_OF_FREEDOM);
+    let ratio = z_sum * standard_error / libm::fabs(found.difference);
     let total = libm::ceil(seeds * ratio * ratio).max(min_seeds);
     let sensible = total.is_finite() && total <= seeds * MAX_SEEDS_FACTOR;
     PowerAnalysis {
-        smallest: enough_runs.then_some(reach),
+        smallest: enough_runs.then_some(detectable),
         more_seeds: sensible.then(|| ((total - seeds) as u64).max(1)),
         enough_runs,
     }
@@ -73,7 +76,8 @@ fn least_p_value(paired: bool, [a, b]: [u32; 2]) -> f64 {
 fn analyse_counts(
     a: EventsAndExposure,
     b: EventsAndExposure,
-    (value_a, seeds): (f64, f64),
+    value_a: f64,
+    seeds: f64,
     level: f64,
 ) -> PowerAnalysis {
     let expected = (a.0 as f64 * b.1 / a.1.max(f64::MIN_POSITIVE)) as u64;

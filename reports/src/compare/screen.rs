@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// The longest name of a figure.
-const MAX_NAME: usize = 30;
+const MAX_NAME_WIDTH: usize = 30;
 /// Lines of settings where the sentence does not name them.
 const MAX_SETTINGS_LINES: usize = 2;
 /// With fewer seeds the rows do not say how many more are needed; the suggested command has at least
@@ -41,7 +41,7 @@ impl Comparison {
 
     /// A row for each topic.
     pub(crate) fn topics(&self) -> Table {
-        table(&sentence::leading_rows(self))
+        table(&sentence::representative_rows(self))
     }
 }
 
@@ -60,13 +60,13 @@ fn render(c: &Comparison, options: &RenderOptions) -> String {
         }
     }
     let mut end = TextPage::new(options.width, options.color);
-    judged(&mut end, c);
+    thresholds_and_conditions(&mut end, c);
     end.line("");
-    next(&mut end, c, options);
+    next_steps(&mut end, c, options);
     end.verdict(tone(c), &c.summary);
     let used = page.out.lines().count() - before + end.out.lines().count();
     let room = if options.full { usize::MAX } else { MAX_LINES.saturating_sub(used + 2).max(3) };
-    topics(&mut page, &sentence::leading_rows(c), room);
+    topics(&mut page, &sentence::representative_rows(c), room);
     page.out + &end.out
 }
 
@@ -91,7 +91,7 @@ fn head(page: &mut TextPage, c: &Comparison) {
 }
 
 /// Thresholds, with the sides on which they hold, and conditions.
-fn judged(page: &mut TextPage, c: &Comparison) {
+fn thresholds_and_conditions(page: &mut TextPage, c: &Comparison) {
     if c.thresholds.len() + c.conditions.len() > 0 {
         page.line("");
     }
@@ -125,8 +125,8 @@ fn judged(page: &mut TextPage, c: &Comparison) {
 }
 
 /// The command that runs more seeds, and where all figures and pictures are.
-fn next(page: &mut TextPage, c: &Comparison, options: &RenderOptions) {
-    let more = sentence::leading_rows(c).into_iter().filter_map(seeds_to_decide).max();
+fn next_steps(page: &mut TextPage, c: &Comparison, options: &RenderOptions) {
+    let more = sentence::representative_rows(c).into_iter().filter_map(seeds_to_decide).max();
     let all = more.map(|more| (c.seeds.a as u64 + more).max(MIN_SEEDS));
     let seeds = all.zip(c.seeds.first).and_then(|(all, first)| seeds_option(first, all));
     if let Some(seeds) = seeds.filter(|_| !c.more_seeds_command.is_empty()) {
@@ -159,7 +159,7 @@ fn topics(page: &mut TextPage, all: &[&FigureComparison], max_rows: usize) {
     let (rows, more) = found.split_at(if found.len() > room { room - 1 } else { found.len() });
     page.line("");
     if !rows.is_empty() {
-        page.out += &table(rows).in_lines(page.width).text(page.width, page.color);
+        page.out += &table(rows).clipped_to(page.width).text(page.width, page.color);
     }
     if !more.is_empty() {
         page.line(&page.style(style::FAINT, &format!("    and {} more", more.len())));
@@ -181,7 +181,7 @@ fn has_finding(row: &FigureComparison) -> bool {
 fn table(rows: &[&FigureComparison]) -> Table {
     let row = |row: &&FigureComparison| {
         let noun = phrases::noun(&row.spec);
-        let name = if columns(&noun) <= MAX_NAME { noun } else { row.figure.clone() };
+        let name = if columns(&noun) <= MAX_NAME_WIDTH { noun } else { row.figure.clone() };
         let phrase = phrases::phrase(row);
         let (mark, tone) = match row.verdict {
             Verdict::Better if phrase.is_some() => ("✓", Tone::Good),

@@ -17,7 +17,7 @@ const MAX_THRESHOLDS: usize = 2;
 /// `suspicion_mult 6 instead of 4: 7 times fewer false deaths (20 seeds, 95 % sure)`, without a
 /// full stop.
 pub(super) fn summary(c: &Comparison) -> String {
-    format!("{}: {}", subject(c), found(c))
+    format!("{}: {}", subject(c), findings(c))
 }
 
 /// The subject of the sentence: what was changed from A to B.
@@ -63,7 +63,7 @@ pub fn changes(settings: &[SettingDifference]) -> String {
 }
 
 /// What the runs show, and what they leave open.
-fn found(c: &Comparison) -> String {
+fn findings(c: &Comparison) -> String {
     if c.figures.is_empty() {
         return "no figure is on both sides".to_owned();
     }
@@ -100,14 +100,17 @@ impl Comparison {
 
     /// What is worse in B, leaving out the topics of these figures: at most `max` differences.
     /// `None` if there are none.
-    pub fn losses_besides(&self, figures: &[Figure], max: usize) -> Option<String> {
+    pub fn regressions_besides(&self, figures: &[Figure], max: usize) -> Option<String> {
         let is_loss = |row: &&FigureComparison| {
             let topic = phrases::topic(&row.spec);
             row.verdict == Verdict::Worse
-                && phrases::is_notable(&row.spec)
+                && phrases::is_primary_outcome(&row.spec)
                 && figures.iter().all(|figure| phrases::topic(figure) != topic)
         };
-        claims_about(&leading_rows(self).into_iter().filter(is_loss).collect::<Vec<_>>(), max)
+        claims_about(
+            &representative_rows(self).into_iter().filter(is_loss).collect::<Vec<_>>(),
+            max,
+        )
     }
 }
 
@@ -117,7 +120,7 @@ pub(crate) fn claims(c: &Comparison, max: usize) -> Option<String> {
 }
 
 /// The figures that [`claims`] names, each with a number that is positive if B is greater.
-pub(crate) fn claimed(c: &Comparison, max: usize) -> Vec<(Figure, f64)> {
+pub(crate) fn claimed_figures(c: &Comparison, max: usize) -> Vec<(Figure, f64)> {
     let rows = rows_to_mention(c).into_iter().filter(|row| phrases::phrase(row).is_some());
     rows.take(max).map(|row| (row.spec, row.direction)).collect()
 }
@@ -132,13 +135,14 @@ fn claims_about(rows: &[&FigureComparison], max: usize) -> Option<String> {
     (!claims.is_empty()).then(|| claims[..claims.len().min(max)].join(", ") + &more)
 }
 
-/// The figures that the sentence mentions. Causes and symptoms ([`phrases::is_notable`]) are left
-/// out if a more important figure differs, unless the user named the figures.
+/// The figures that the sentence mentions. Causes and symptoms ([`phrases::is_primary_outcome`])
+/// are left out if a more important figure differs, unless the user named the figures.
 fn rows_to_mention(c: &Comparison) -> Vec<&FigureComparison> {
-    let mut rows = leading_rows(c);
-    let notable = |row: &&FigureComparison| c.figures_named || phrases::is_notable(&row.spec);
-    if rows.iter().any(|row| notable(row) && phrases::phrase(row).is_some()) {
-        rows.retain(notable);
+    let mut rows = representative_rows(c);
+    let is_primary =
+        |row: &&FigureComparison| c.figures_named || phrases::is_primary_outcome(&row.spec);
+    if rows.iter().any(|row| is_primary(row) && phrases::phrase(row).is_some()) {
+        rows.retain(is_primary);
     }
     rows
 }
@@ -146,14 +150,14 @@ fn rows_to_mention(c: &Comparison) -> Vec<&FigureComparison> {
 /// Figures without a significant difference: with `all` every one, else only false deaths.
 fn undecided(rows: &[&FigureComparison], all: bool) -> Vec<String> {
     const FALSE_DEATHS: &str = "false deaths";
-    let silent = rows.iter().filter(|row| phrases::phrase(row).is_none());
-    let (none, some): (Vec<&FigureComparison>, Vec<&FigureComparison>) = silent
+    let insignificant = rows.iter().filter(|row| phrases::phrase(row).is_none());
+    let (none, some): (Vec<&FigureComparison>, Vec<&FigureComparison>) = insignificant
         .filter(|row| !lacks_seeds(row) && (all || phrases::topic(&row.spec) == FALSE_DEATHS))
         .partition(|row| phrases::bound_without_events(row).is_some());
     let names: Vec<&str> = some.iter().map(|row| phrases::topic(&row.spec)).collect();
     let mut parts = Vec::new();
     if !names.is_empty() {
-        parts.push(format!("no difference shown in {}", first_of(&names)));
+        parts.push(format!("no difference shown in {}", topic_list(&names)));
     }
     let of_false_deaths = none.iter().find(|row| phrases::topic(&row.spec) == FALSE_DEATHS);
     parts.extend(of_false_deaths.map(|row| format!("no {} with either", phrases::noun(&row.spec))));
@@ -161,7 +165,7 @@ fn undecided(rows: &[&FigureComparison], all: bool) -> Vec<String> {
 }
 
 /// The first of these topics, and whether there are more.
-fn first_of(topics: &[&str]) -> String {
+fn topic_list(topics: &[&str]) -> String {
     let more = if topics.len() > MAX_CLAIMS + 1 { ", ..." } else { "" };
     topics[..topics.len().min(MAX_CLAIMS + 1)].join(", ") + more
 }
@@ -178,7 +182,7 @@ pub(crate) fn too_few_seeds<'a>(
             topics.push(topic);
         }
     }
-    (!topics.is_empty()).then(|| format!("too few seeds to compare {}", first_of(&topics)))
+    (!topics.is_empty()).then(|| format!("too few seeds to compare {}", topic_list(&topics)))
 }
 
 /// Whether the sides differ in a figure, and no difference could be shown with so few seeds.
@@ -210,13 +214,13 @@ fn broken_thresholds(c: &Comparison) -> Vec<String> {
 /// The figures to show: those that the user named, or else one for each topic. That is the most
 /// important one with a significant difference, and another one if it differs in the other
 /// direction.
-pub(super) fn leading_rows(c: &Comparison) -> Vec<&FigureComparison> {
+pub(super) fn representative_rows(c: &Comparison) -> Vec<&FigureComparison> {
     let mut rows: Vec<&FigureComparison> = c.figures.iter().collect();
     if c.figures_named {
         return rows;
     }
     rows.sort_by_key(|row| phrases::priority(&row.spec));
-    let mut leading_rows: Vec<&FigureComparison> = Vec::new();
+    let mut representative_rows: Vec<&FigureComparison> = Vec::new();
     let mut topics: Vec<&str> = Vec::new();
     for row in &rows {
         let topic = phrases::topic(&row.spec);
@@ -234,7 +238,7 @@ pub(super) fn leading_rows(c: &Comparison) -> Vec<&FigureComparison> {
         let mut both: Vec<&FigureComparison> =
             [Verdict::Better, Verdict::Worse].into_iter().filter_map(shown).copied().collect();
         both.sort_by_key(|row| phrases::priority(&row.spec));
-        leading_rows.extend(if both.is_empty() { vec![*row] } else { both });
+        representative_rows.extend(if both.is_empty() { vec![*row] } else { both });
     }
-    leading_rows
+    representative_rows
 }

@@ -9,7 +9,7 @@ use crate::format::{
 };
 
 /// Number of annotations that GitHub shows for each level and step.
-const SHOWN: usize = 10;
+const MAX_ANNOTATIONS: usize = 10;
 
 impl Comparison {
     /// A line for each figure.
@@ -79,7 +79,7 @@ impl Comparison {
         });
         let (mut out, mut more) = (String::new(), Vec::new());
         for (level, mut texts) in [("error", broken), ("warning", worse.collect::<Vec<String>>())] {
-            more.extend(texts.split_off(texts.len().min(SHOWN)));
+            more.extend(texts.split_off(texts.len().min(MAX_ANNOTATIONS)));
             for text in texts {
                 let _ = writeln!(out, "::{level} title=wavetank compare::{}", escape_data(&text));
             }

@@ -15,7 +15,7 @@ use wavetank_sim_core::{
 };
 
 use crate::{
-    report::{Figure, Interval, MED, Run, RunMetric},
+    report::{Figure, Interval, MEDIAN, Run, RunMetric},
     stats::{
         paired::Difference,
         permutations::Permutations,
@@ -23,7 +23,7 @@ use crate::{
         ranks::{minus, rank_sum, share_test, signed_rank},
         rates,
         shift::PooledRuns,
-        student::quantile,
+        student::critical_value,
     },
     units,
 };
@@ -84,7 +84,7 @@ pub(super) struct TestResult {
     /// Name of the test, as reports show it.
     pub test: &'static str,
     /// Standard error and degrees of freedom, for tests that have them.
-    pub error: Option<(f64, f64)>,
+    pub standard_error: Option<(f64, f64)>,
     /// Events and exposure of A and B, where they were tested.
     pub counts: Option<[(u64, f64); 2]>,
     /// For A and B: the number of samples that never happened, and of all samples.
@@ -122,7 +122,7 @@ fn mean(sides: &Sides<'_>, part: impl Fn(&Run) -> (f64, f64), base: TestResult) 
         direction: found.value,
         interval: found.interval(),
         p_value: found.p_value(),
-        error: Some((found.error, found.freedom)),
+        standard_error: Some((found.standard_error, found.degrees_of_freedom)),
         test,
         ..base
     }
@@ -138,7 +138,9 @@ fn count(sides: &Sides<'_>, part: impl Fn(&Run) -> (f64, f64), base: TestResult)
     TestResult {
         difference,
         interval: found.interval.map(|bound| Some(bound? * runs)),
-        error: found.error.map(|(error, freedom)| (error * runs, freedom)),
+        standard_error: found.standard_error.map(|(standard_error, degrees_of_freedom)| {
+            (standard_error * runs, degrees_of_freedom)
+        }),
         ..found
     }
 }
@@ -165,18 +167,18 @@ fn counter(sides: &Sides<'_>, figure: &Figure, base: TestResult) -> TestResult {
     };
     let (sum_a, sum_b) = (total(&a), total(&b));
     if sum_a.0 + sum_b.0 == 0 {
-        let note = none_counted(figure.aggregate, [sum_a.1, sum_b.1]);
+        let note = zero_count_note(figure.aggregate, [sum_a.1, sum_b.1]);
         return TestResult { test: "two Poisson rates", notes: vec![note], ..base };
     }
     let per_run = |(n, _): (u64, f64), runs: usize| n as f64 / runs.max(1) as f64;
     let is_share = figure.aggregate == Aggregate::Share;
     let few = per_run(sum_a, a.len()).max(per_run(sum_b, b.len())) < MAX_POISSON_EVENTS
         && !(is_share && base.a.max(base.b) >= MAX_POISSON_SHARE);
-    let uneven = [&a, &b]
+    let overdispersed = [&a, &b]
         .into_iter()
         .any(|runs| poisson::overdispersion(runs, OVERDISPERSION_LEVEL).is_some());
     let enough = a.len() >= 2 && b.len() >= 2;
-    if figure.metric.unit == Unit::Count && few && !uneven && enough {
+    if figure.metric.unit == Unit::Count && few && !overdispersed && enough {
         return TestResult {
             ratio: Some(rates::ratio_interval(sum_a, sum_b)),
             p_value: rates::p_value(sum_a, sum_b),
@@ -193,12 +195,12 @@ fn counter(sides: &Sides<'_>, figure: &Figure, base: TestResult) -> TestResult {
         // Runs without events do not differ, so their spread says nothing about how rare events
         // are. Events that come in clumps tell less than as many independent ones.
         let [a, b] = [(&a, sum_a), (&b, sum_b)].map(|(runs, (events, weight))| {
-            let clump = poisson::overdispersion(runs, OVERDISPERSION_LEVEL).unwrap_or(1.0);
-            (libm::rint(events as f64 / clump) as u64, weight)
+            let dispersion = poisson::overdispersion(runs, OVERDISPERSION_LEVEL).unwrap_or(1.0);
+            (libm::rint(events as f64 / dispersion) as u64, weight)
         });
         found.ratio = Some(rates::ratio_interval(a, b));
     }
-    if figure.metric.unit == Unit::Count && few && uneven {
+    if figure.metric.unit == Unit::Count && few && overdispersed {
         found.notes.push("events come in clumps, so whole runs were compared".to_owned());
     }
     found
@@ -206,7 +208,7 @@ fn counter(sides: &Sides<'_>, figure: &Figure, base: TestResult) -> TestResult {
 
 /// The note for a counter that is zero on both sides: how much it may be. `weights` are the
 /// node-hours, cases or runs of A and B.
-fn none_counted(aggregate: Aggregate, weights: [f64; 2]) -> String {
+fn zero_count_note(aggregate: Aggregate, weights: [f64; 2]) -> String {
     let per = match aggregate {
         Aggregate::Rate => "per node-hour",
         Aggregate::Share => "%",
@@ -249,7 +251,7 @@ fn trend(sides: &Sides<'_>, figure: &Figure, mut base: TestResult) -> TestResult
         Aggregate::Min => LEAST,
         Aggregate::Max => GREATEST,
         Aggregate::Percentile(p) => p,
-        _ => MED,
+        _ => MEDIAN,
     };
     let found = permutation_test(sides, &a, &b, base, percentile);
     if !found.test.is_empty() {
@@ -311,15 +313,19 @@ fn permutation_test(
     p: Percent,
 ) -> TestResult {
     let Some(found) = PooledRuns::new(a, b).test(sides.permutations, p) else { return base };
-    let freedom = if sides.paired { a.len() } else { a.len() + b.len() - 1 }.max(2) as f64 - 1.0;
-    let error = match found.interval {
-        [Some(low), Some(high)] => Some(((high - low) / 2.0 / quantile(0.05, freedom), freedom)),
+    let degrees_of_freedom =
+        if sides.paired { a.len() } else { a.len() + b.len() - 1 }.max(2) as f64 - 1.0;
+    let standard_error = match found.interval {
+        [Some(low), Some(high)] => Some((
+            (high - low) / 2.0 / critical_value(0.05, degrees_of_freedom),
+            degrees_of_freedom,
+        )),
         _ => None,
     };
     TestResult {
         interval: found.interval,
         p_value: found.p_value,
-        error,
+        standard_error,
         test: "exchanged runs",
         ..base
     }

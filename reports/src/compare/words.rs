@@ -136,10 +136,12 @@ pub(super) fn notes(row: &FigureComparison) -> String {
     match (row.smallest_detectable, row.more_seeds) {
         (Some(smallest), more) => {
             let shows = format!("would show from {} % on", percentage(smallest * 100.0));
-            parts.push(shows + &more.map(|n| format!("; {}", seeds_more(n))).unwrap_or_default());
+            parts.push(
+                shows + &more.map(|n| format!("; {}", more_seeds_phrase(n))).unwrap_or_default(),
+            );
         }
         // Of what A has none of, no difference is a share.
-        (None, Some(more)) if row.enough_runs => parts.push(seeds_more(more)),
+        (None, Some(more)) if row.enough_runs => parts.push(more_seeds_phrase(more)),
         // With so few seeds no difference could be significant.
         (None, Some(more)) => {
             let more = plural(more, "more seed");
@@ -154,7 +156,7 @@ pub(super) fn notes(row: &FigureComparison) -> String {
 }
 
 /// A number of seeds, rounded to two digits, as it is an estimate.
-fn seeds_more(n: u64) -> String {
+fn more_seeds_phrase(n: u64) -> String {
     let mut step = 1;
     while n / step >= 100 {
         step *= 10;
@@ -163,7 +165,7 @@ fn seeds_more(n: u64) -> String {
 }
 
 /// How to read the verdicts.
-pub(super) fn reading(c: &Comparison) -> String {
+pub(super) fn reading_guide(c: &Comparison) -> String {
     let mut out = format!(
         "Differences are B − A, as a share of A where A is not zero, with 95 % intervals. \
          For all {} verdicts together the chance of any false better or worse is at most 5 % (Holm).",

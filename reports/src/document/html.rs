@@ -17,7 +17,8 @@ use crate::{
 const TEMPLATE: &str = include_str!("template.html");
 const STYLE: &str = include_str!("style.css");
 /// The script that shows the replay of a run.
-const SHOW: &str = "new Player(document.getElementById(\"player\")).show(JSON.parse(document.getElementById(\"replay\").textContent));\n";
+const START_PLAYER_SCRIPT: &str = "new Player(document.getElementById(\"player\"))\
+    .show(JSON.parse(document.getElementById(\"replay\").textContent));\n";
 
 /// The page, with these plots in this order, and JSON for programs. Pages about runs begin with a
 /// headline and, if there is one, a replay.
@@ -53,22 +54,22 @@ pub(super) fn render(
         }
     };
     // JSON that cannot end the script element around it.
-    let inert = |json: &str| safe(&sanitize_json(json).replace('<', "\\u003c"));
+    let script_safe = |json: &str| safe(&sanitize_json(json).replace('<', "\\u003c"));
     let replay = opening.and_then(|(_, replay)| replay);
     let replay_json = replay.map(|r| serde_json::to_string(r).expect("a replay is plain data"));
     let mut script = wavetank_page::report_script();
     if replay.is_some() {
-        script += SHOW;
+        script += START_PLAYER_SCRIPT;
     }
     let context = context! {
         headline => opening.map(|(headline, _)| Value::from(Serde(headline))),
         seed => replay.map(|replay| replay.seed),
-        replay => replay_json.as_deref().map(inert),
+        replay => replay_json.as_deref().map(script_safe),
         page => Value::from(Serde(document)),
         plots => plots.iter().map(plot).collect::<Vec<_>>(),
         has_seeds => plots.iter().any(|plot| plot.svg.contains("class=\"seed\"")),
         mark => document.tone.mark().0,
-        data => inert(json),
+        data => script_safe(json),
         style => safe(&[BASE_STYLE, PLAYER_STYLE, STYLE].concat()),
         script => safe(&script),
     };

@@ -33,7 +33,7 @@ pub(super) fn render(document: &Document) -> String {
     let origin: Vec<String> =
         origin.iter().map(|(name, value)| format!("{name} `{}`", value.replace('`', ""))).collect();
     let footer = format!("<sub>{}</sub>\n", origin.join(" · "));
-    cut(&mut out, MAX_COMMENT_CHARS - footer.chars().count() - end.len(), file);
+    truncate(&mut out, MAX_COMMENT_CHARS - footer.chars().count() - end.len(), file);
     if !out.contains("<details>") {
         end = "";
     }
@@ -78,7 +78,7 @@ impl Table {
     /// As Markdown; its lines end with line feeds.
     pub fn markdown(&self) -> String {
         let head = self.head.iter().map(|head| escape(head.trim_start_matches('>')));
-        let side = |i| if self.has_numbers(i) { "--:|" } else { "---|" };
+        let side = |i| if self.is_numeric(i) { "--:|" } else { "---|" };
         let rule = (0..self.head.len()).map(side).collect::<String>();
         let mut out = format!("| {} |\n|{rule}\n", head.collect::<Vec<_>>().join(" | "));
         for row in &self.rows {
@@ -137,7 +137,7 @@ fn opens_a_block(before: &[u8], from: &[u8]) -> bool {
 }
 
 /// Cuts a text at the last line that fits, with a note on which file has the rest.
-fn cut(out: &mut String, limit: usize, file: &str) {
+fn truncate(out: &mut String, limit: usize, file: &str) {
     let note = format!("\n(cut here: the rest is in {file})\n\n");
     if out.chars().count() <= limit {
         return;
@@ -170,7 +170,7 @@ mod tests {
     #[test]
     fn long_reports_are_cut_at_a_line() {
         let mut out = "a line of ä\n".repeat(20_000);
-        cut(&mut out, 1000, "report.json");
+        truncate(&mut out, 1000, "report.json");
         assert!(out.chars().count() <= 1000 && out.chars().count() > 980);
         assert!(out.ends_with("a line of ä\n\n(cut here: the rest is in report.json)\n\n"));
     }

@@ -128,8 +128,9 @@ impl Document {
         &self,
         plots: &[Plot],
         json: &str,
-        opening: (&Headline, Option<&Replay>),
+        headline: &Headline,
+        replay: Option<&Replay>,
     ) -> String {
-        html::render(self, plots, json, Some(opening))
+        html::render(self, plots, json, Some((headline, replay)))
     }
 }

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Least number of terminal columns for the numbers beside the names of their rows.
-const MIN_NUMBERS: usize = 24;
+const MIN_NUMBERS_WIDTH: usize = 24;
 
 /// A cell.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -109,14 +109,14 @@ impl Table {
         self
     }
 
-    pub(super) fn has_numbers(&self, column: usize) -> bool {
+    pub(super) fn is_numeric(&self, column: usize) -> bool {
         self.head[column].starts_with('>')
     }
 
     /// Number of columns that name a row, and are repeated in every group: those before the first
     /// column of numbers.
-    fn leading(&self) -> usize {
-        (0..self.head.len()).find(|i| self.has_numbers(*i)).unwrap_or(self.head.len())
+    fn label_columns(&self) -> usize {
+        (0..self.head.len()).find(|i| self.is_numeric(*i)).unwrap_or(self.head.len())
     }
 
     /// Whether all columns fit beside each other.
@@ -126,7 +126,7 @@ impl Table {
 
     /// The table with its last column cut, so that each row fits one line.
     #[must_use]
-    pub fn in_lines(mut self, width: usize) -> Self {
+    pub fn clipped_to(mut self, width: usize) -> Self {
         let widths = self.widths();
         let others: usize = widths.iter().rev().skip(1).map(|w| w + 2).sum();
         for cell in self.rows.iter_mut().filter_map(|row| row.last_mut()) {
@@ -144,7 +144,7 @@ impl Table {
             cell.text = without_controls(&cell.text);
         }
         if !table.fits(width) {
-            for i in (0..table.head.len()).filter(|i| self.has_numbers(*i)) {
+            for i in (0..table.head.len()).filter(|i| self.is_numeric(*i)) {
                 for row in &mut table.rows {
                     if let Some((value, _)) = split_interval(&row[i].text) {
                         row[i].text = value;
@@ -152,16 +152,16 @@ impl Table {
                 }
             }
         }
-        let leading = table.leading();
-        let names: usize = table.widths()[..leading].iter().map(|w| w + 2).sum();
+        let label_columns = table.label_columns();
+        let names: usize = table.widths()[..label_columns].iter().map(|w| w + 2).sum();
         let mut below = TextPage::plain(width);
-        if (2..table.head.len()).contains(&leading) && names + MIN_NUMBERS > width {
+        if (2..table.head.len()).contains(&label_columns) && names + MIN_NUMBERS_WIDTH > width {
             // The names are too long for columns: rows get numbers, and the names follow below.
-            let heads: Vec<String> = table.head.splice(..leading, [String::new()]).collect();
+            let heads: Vec<String> = table.head.splice(..label_columns, [String::new()]).collect();
             for (i, row) in table.rows.iter_mut().enumerate() {
                 let number = (i + 1).to_string();
                 let named: Vec<String> = row
-                    .splice(..leading, [Cell::from(format!("#{number}"))])
+                    .splice(..label_columns, [Cell::from(format!("#{number}"))])
                     .zip(&heads)
                     .map(|(cell, head)| format!("{head} {}", cell.text).trim().to_owned())
                     .filter(|named| !named.is_empty() && *named != number)
@@ -212,18 +212,18 @@ impl Table {
 
     /// The columns that stand beside each other, group by group.
     fn column_groups(&self, widths: &[usize], width: usize) -> Vec<Vec<usize>> {
-        let leading: Vec<usize> = (0..self.leading()).collect();
-        let start: usize = widths[..leading.len()].iter().map(|w| w + 2).sum();
-        let mut groups = vec![leading.clone()];
+        let label_columns: Vec<usize> = (0..self.label_columns()).collect();
+        let start: usize = widths[..label_columns.len()].iter().map(|w| w + 2).sum();
+        let mut groups = vec![label_columns.clone()];
         let mut used = start;
-        for (i, wide) in widths.iter().enumerate().skip(leading.len()) {
+        for (i, column_width) in widths.iter().enumerate().skip(label_columns.len()) {
             // A text in the last column can be wrapped.
-            let can_wrap = i + 1 == widths.len() && !self.has_numbers(i);
-            if !can_wrap && used + wide + 2 > width && used > start {
-                groups.push(leading.clone());
+            let can_wrap = i + 1 == widths.len() && !self.is_numeric(i);
+            if !can_wrap && used + column_width + 2 > width && used > start {
+                groups.push(label_columns.clone());
                 used = start;
             }
-            used += wide + 2;
+            used += column_width + 2;
             if let Some(group) = groups.last_mut() {
                 group.push(i);
             }
@@ -243,8 +243,7 @@ impl Table {
             };
             let fill = " ".repeat(widths[i].saturating_sub(columns(text)));
             out.push_str("  ");
-            if nth + 1 == group.len() && !self.has_numbers(i) && start + columns(text) > page.width
-            {
+            if nth + 1 == group.len() && !self.is_numeric(i) && start + columns(text) > page.width {
                 // Wrapped beside the other columns, or below them if there is no room.
                 let beside = start + page.width / 4 <= page.width;
                 let indent = if beside { start } else { 6 };
@@ -255,7 +254,7 @@ impl Table {
                     out.truncate(out.trim_end().len());
                     out += &format!("\n{:indent$}{lines}", "");
                 }
-            } else if self.has_numbers(i) {
+            } else if self.is_numeric(i) {
                 out += &(fill + &page.style(style, text));
             } else {
                 out += &(page.style(style, text) + &fill);

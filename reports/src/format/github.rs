@@ -13,7 +13,7 @@ use crate::{
     report::{Report, ThresholdVerdict},
 };
 
-const SHOWN: usize = 10;
+const MAX_ANNOTATIONS: usize = 10;
 
 pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
     let mut failed: Vec<(usize, &ThresholdVerdict)> =
@@ -27,7 +27,7 @@ pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
         let title = escape_property(&format!("{name}: unfinished"));
         let _ = writeln!(out, "::error title={title}::{missing}");
     }
-    let room = SHOWN - usize::from(!report.unfinished.is_empty());
+    let room = MAX_ANNOTATIONS - usize::from(!report.unfinished.is_empty());
     for (nth, (i, verdict)) in failed.iter().enumerate() {
         let message = message(report, verdict);
         let _ = if nth < room {

@@ -33,11 +33,11 @@ struct ReportJson<'a> {
 struct InShort<'a> {
     verdict: String,
     answers: Vec<Answer<'a>>,
-    next: Vec<Next>,
+    next: Vec<NextStep>,
 }
 
 #[derive(Serialize)]
-struct Next {
+struct NextStep {
     why: String,
     command: String,
 }
@@ -63,7 +63,7 @@ fn in_short<'a>(report: &'a Report, options: &RenderOptions) -> InShort<'a> {
     let scenario = options.scenario.as_deref().filter(|_| options.folder.is_none());
     let next = next_steps::steps(report, &answers, scenario).into_iter().filter_map(|step| {
         let words = next_steps::shell_words(&step.command)?;
-        Some(Next { why: step.why, command: words.join(" ") })
+        Some(NextStep { why: step.why, command: words.join(" ") })
     });
     InShort { verdict: verdict::sentence(report, &answers).1, next: next.collect(), answers }
 }

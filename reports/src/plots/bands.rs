@@ -7,9 +7,9 @@ use wavetank_sim_core::outcome::Unit;
 
 use super::{
     Plot,
-    marker::{LIMIT, Marker, SERIES, Whisker, open_ends},
+    marker::{LIMIT_LINE, Marker, SERIES, Whisker, open_ends_note},
     scale::{Estimate, Extent, LOG_RATIO, Scale},
-    sheet::{Anchor, Annotations, BLUE, INK, Panel, Sheet, Swatch, margin, tint},
+    sheet::{Anchor, Annotations, BLUE, INK, Panel, Sheet, Swatch, left_margin, tint},
     ticks::Axis,
 };
 
@@ -18,13 +18,13 @@ use super::{
 pub(crate) struct Bands {
     pub title: String,
     pub subtitle: String,
-    pub across: KeyAxis,
+    pub key_axis: KeyAxis,
     pub unit: Unit,
     /// What the vertical axis shows.
     pub y: String,
     /// Values and words of thresholds on the figure.
     pub limits: Vec<(f64, String)>,
-    pub panes: Vec<Pane>,
+    pub panels: Vec<PanelData>,
 }
 
 impl Bands {
@@ -32,9 +32,10 @@ impl Bands {
     /// other.
     pub fn has_whiskers(&self) -> bool {
         const MOST: usize = 36;
-        let estimates =
-            |p: &Pane| p.lines.iter().map(|l| l.estimates.iter().flatten().count()).sum::<usize>();
-        self.panes.len() == 1 && self.panes.iter().all(|p| estimates(p) <= MOST)
+        let estimates = |p: &PanelData| {
+            p.lines.iter().map(|l| l.estimates.iter().flatten().count()).sum::<usize>()
+        };
+        self.panels.len() == 1 && self.panels.iter().all(|p| estimates(p) <= MOST)
     }
 }
 
@@ -48,10 +49,10 @@ pub(crate) struct KeyAxis {
 
 /// The data of one panel: lines on common axes.
 #[derive(Clone, Debug)]
-pub(crate) struct Pane {
+pub(crate) struct PanelData {
     /// What holds for all of its lines; may be empty.
     pub title: String,
-    /// At most as many as [`SERIES`]; the same names in every pane.
+    /// At most as many as [`SERIES`]; the same names in every panel.
     pub lines: Vec<Line>,
 }
 
@@ -73,51 +74,51 @@ pub(crate) fn plot(
 
 fn sheet(bands: &Bands) -> Option<Sheet> {
     let all: Vec<Estimate> = bands
-        .panes
+        .panels
         .iter()
         .flat_map(|p| &p.lines)
         .flat_map(|l| &l.estimates)
         .flatten()
         .copied()
         .collect();
-    if all.is_empty() || bands.across.values.len() < 2 {
+    if all.is_empty() || bands.key_axis.values.len() < 2 {
         return None;
     }
     let mut near = Estimate::bounds(&all);
     near.extend(bands.limits.iter().map(|l| l.0));
-    let ticks = if bands.panes.len() > 1 { 3 } else { 5 };
+    let ticks = if bands.panels.len() > 1 { 3 } else { 5 };
     let extent = Extent { values: &Estimate::values(&all), near: &near, from_zero: true, ticks };
     let y = Scale::new(&extent, bands.unit);
-    let several = bands.panes.iter().any(|p| p.lines.len() > 1);
+    let several = bands.panels.iter().any(|p| p.lines.len() > 1);
     let whiskers = !several || bands.has_whiskers();
-    let open_ends = if whiskers { open_ends(&all, &y) } else { String::new() };
-    let subtitle = bands.subtitle.clone() + &open_ends;
+    let open_ends_note = if whiskers { open_ends_note(&all, &y) } else { String::new() };
+    let subtitle = bands.subtitle.clone() + &open_ends_note;
     let mut sheet = Sheet::new();
     sheet.header(&bands.title, &subtitle, &legend(bands, &y, several));
-    let (x, positions) = horizontal_axis(&bands.across);
-    let left = margin([&y.axis]);
-    let tall = if bands.panes.len() > 1 { 110.0 } else { 190.0 };
-    let last = bands.panes.len() - 1;
-    for (i, pane) in bands.panes.iter().enumerate() {
-        let words = if pane.title.is_empty() {
+    let (x, positions) = horizontal_axis(&bands.key_axis);
+    let left = left_margin([&y.axis]);
+    let panel_height = if bands.panels.len() > 1 { 110.0 } else { 190.0 };
+    let last = bands.panels.len() - 1;
+    for (i, panel_data) in bands.panels.iter().enumerate() {
+        let words = if panel_data.title.is_empty() {
             y.title(&bands.y)
         } else {
-            format!("{} at {}", y.title(&bands.y), pane.title)
+            format!("{} at {}", y.title(&bands.y), panel_data.title)
         };
         let panel = sheet.panel(
             left,
             (x.clone(), None),
             (y.axis.clone(), &words),
             &Annotations::NONE,
-            tall,
+            panel_height,
         );
-        for (value, _) in bands.limits.iter().filter(|l| y.holds(l.0)) {
+        for (value, _) in bands.limits.iter().filter(|l| y.contains(l.0)) {
             let y = y.coordinate(*value);
-            sheet.line(vec![panel.at(x.low, y), panel.at(x.high, y)], LIMIT);
+            sheet.line(vec![panel.at(x.low, y), panel.at(x.high, y)], LIMIT_LINE);
         }
-        let styles: Vec<LineStyle<'_>> = (0..pane.lines.len().min(SERIES.len()))
+        let styles: Vec<LineStyle<'_>> = (0..panel_data.lines.len().min(SERIES.len()))
             .map(|index| {
-                let middle = (pane.lines.len() - 1) as f64 / 2.0;
+                let middle = (panel_data.lines.len() - 1) as f64 / 2.0;
                 let shift = if several && whiskers { (index as f64 - middle) * 2.5 } else { 0.0 };
                 LineStyle {
                     index,
@@ -128,16 +129,16 @@ fn sheet(bands: &Bands) -> Option<Sheet> {
                 }
             })
             .collect();
-        for (line, style) in pane.lines.iter().zip(&styles) {
+        for (line, style) in panel_data.lines.iter().zip(&styles) {
             intervals(&mut sheet, &panel, &y, line, style);
         }
-        for (line, style) in pane.lines.iter().zip(&styles) {
+        for (line, style) in panel_data.lines.iter().zip(&styles) {
             draw(&mut sheet, &panel, &y, line, style);
         }
         if i == last {
             let labels: Vec<_> =
-                positions.iter().copied().zip(bands.across.labels.iter().cloned()).collect();
-            sheet.x_labels(&panel, &labels, &bands.across.title);
+                positions.iter().copied().zip(bands.key_axis.labels.iter().cloned()).collect();
+            sheet.x_labels(&panel, &labels, &bands.key_axis.title);
         }
     }
     Some(sheet)
@@ -147,7 +148,7 @@ fn legend(bands: &Bands, y: &Scale, several: bool) -> Vec<(Swatch, String)> {
     let mut legend = Vec::new();
     if several {
         let names =
-            bands.panes.iter().max_by_key(|p| p.lines.len()).into_iter().flat_map(|p| &p.lines);
+            bands.panels.iter().max_by_key(|p| p.lines.len()).into_iter().flat_map(|p| &p.lines);
         for (line, (stroke, shape)) in names.zip(SERIES) {
             let marker = Marker::filled(shape, stroke.color, 3.2);
             legend.push((Swatch::Marked(Some(stroke), marker), line.name.clone()));
@@ -157,19 +158,19 @@ fn legend(bands: &Bands, y: &Scale, several: bool) -> Vec<(Swatch, String)> {
         legend.push((band, "all seeds, and the 95 % interval".into()));
     }
     for (value, words) in &bands.limits {
-        let out = if y.holds(*value) { "" } else { " (off this axis)" };
-        legend.push((Swatch::Line(LIMIT), format!("threshold {words}{out}")));
+        let out = if y.contains(*value) { "" } else { " (off this axis)" };
+        legend.push((Swatch::Line(LIMIT_LINE), format!("threshold {words}{out}")));
     }
     legend
 }
 
 /// The axis and the coordinate of each value.
-fn horizontal_axis(across: &KeyAxis) -> (Axis, Vec<f64>) {
-    let low = across.values.iter().copied().fold(f64::INFINITY, f64::min);
-    let high = across.values.iter().copied().fold(f64::NEG_INFINITY, f64::max);
+fn horizontal_axis(key_axis: &KeyAxis) -> (Axis, Vec<f64>) {
+    let low = key_axis.values.iter().copied().fold(f64::INFINITY, f64::min);
+    let high = key_axis.values.iter().copied().fold(f64::NEG_INFINITY, f64::max);
     let log = low > 0.0 && high / low > LOG_RATIO;
     let positions: Vec<f64> =
-        across.values.iter().map(|v| if log { libm::log(*v) } else { *v }).collect();
+        key_axis.values.iter().map(|v| if log { libm::log(*v) } else { *v }).collect();
     let (low, high) = if log { (libm::log(low), libm::log(high)) } else { (low, high) };
     let room = ((high - low) * 0.04).max(f64::MIN_POSITIVE);
     let ticks = positions.iter().map(|v| (*v, String::new())).collect();
@@ -225,8 +226,8 @@ fn intervals(sheet: &mut Sheet, panel: &Panel, y: &Scale, line: &Line, style: &L
             let open = low.is_some() != high.is_some();
             if open || !has_band(piece) {
                 let at = (panel.at_x(*x) + style.shift, height(e.value));
-                let ends = e.interval.map(|b| b.map(|b| (height(b), y.holds(b))));
-                sheet.interval(panel, at, ends, Whisker { upright: true, color });
+                let ends = e.interval.map(|b| b.map(|b| (height(b), y.contains(b))));
+                sheet.interval(panel, at, ends, Whisker { vertical: true, color });
             }
         }
     }

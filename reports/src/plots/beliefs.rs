@@ -9,7 +9,7 @@ use super::{
         ANNOTATION_LINE, Anchor, EDGE, Font, GREEN, INK, ORANGE, Panel, Rgb, SKY, Sheet, Swatch,
         WIDTH, shorten, text_width, tint,
     },
-    ticks::{Axis, span},
+    ticks::{Axis, duration_text},
 };
 use crate::units::plural;
 
@@ -17,7 +17,7 @@ use crate::units::plural;
 const MAX_NAME_WIDTH: f64 = 90.0;
 
 /// The colour of a bar, its share of the row's height, and the name of the status.
-fn look(belief: BelievedStatus) -> (Rgb, f64, &'static str) {
+fn bar_style(belief: BelievedStatus) -> (Rgb, f64, &'static str) {
     match belief {
         BelievedStatus::Unknown => (Rgb(0x8A, 0x93, 0x9E), 0.12, "unknown"),
         BelievedStatus::Alive => (tint(SKY, 0.55), 0.36, "alive"),
@@ -43,14 +43,14 @@ pub(super) fn sheet(seed: u64, timeline: &BeliefTimeline) -> Option<Sheet> {
     seen.sort_unstable();
     seen.dedup();
     let swatch = |b: &BelievedStatus| {
-        let (color, share, name) = look(*b);
+        let (color, share, name) = bar_style(*b);
         (Swatch::Bar(color, share), name.to_string())
     };
     let subtitle = format!(
         "{} in the run of seed {seed}, earliest to learn on top; {} at {}.",
         plural(timeline.observers.len(), "observer"),
         timeline.occurrence,
-        span(timeline.at)
+        duration_text(timeline.at)
     );
     sheet.header(&finding(timeline), &subtitle, &seen.iter().map(swatch).collect::<Vec<_>>());
     sheet.height += 6.0;
@@ -58,7 +58,7 @@ pub(super) fn sheet(seed: u64, timeline: &BeliefTimeline) -> Option<Sheet> {
     let mut rows: Vec<_> = timeline.observers.iter().collect();
     // Ordered by when they knew of the crash; equal ones stay in slot order.
     rows.sort_by_key(|(_, changes)| when_known_dead(changes));
-    let (pitch, size) = if rows.len() > 32 { (11.0, 10.0) } else { (15.0, 11.0) };
+    let (row_height, size) = if rows.len() > 32 { (11.0, 10.0) } else { (15.0, 11.0) };
     let (x, unit) = Axis::time(before, after, 5);
     let names: Vec<_> =
         rows.iter().map(|r| shorten(&r.0, Font::regular(size), MAX_NAME_WIDTH)).collect();
@@ -68,23 +68,25 @@ pub(super) fn sheet(seed: u64, timeline: &BeliefTimeline) -> Option<Sheet> {
         left,
         right: WIDTH - 18.0,
         top: sheet.height,
-        bottom: sheet.height + pitch * rows.len() as f64 + 2.0,
+        bottom: sheet.height + row_height * rows.len() as f64 + 2.0,
         x,
         y: Axis::percent(),
     };
     for (i, (name, (_, changes))) in names.iter().zip(rows).enumerate() {
-        let y = panel.top + pitch * (i as f64 + 0.5);
+        let y = panel.top + row_height * (i as f64 + 0.5);
         sheet.sized_text((left - 6.0, y), name, size, Anchor::End, INK);
         for (j, (from, belief)) in changes.iter().enumerate() {
             let from = if j == 0 { panel.left } else { panel.at_x(*from as f64 - start) };
             let to = changes.get(j + 1).map_or(panel.right, |c| panel.at_x(c.0 as f64 - start));
-            let (color, share, _) = look(*belief);
-            let half = share * pitch / 2.0;
+            let (color, share, _) = bar_style(*belief);
+            let half = share * row_height / 2.0;
             if to > from {
-                let since = |c: &(u64, _)| span(c.0.saturating_sub(timeline.at));
+                let since = |c: &(u64, _)| duration_text(c.0.saturating_sub(timeline.at));
                 let until = changes.get(j + 1).map_or("the end".to_owned(), since);
-                let hint = format!("{name}: {} until {until}", look(*belief).2);
-                sheet.hints.push(([(from, y - pitch / 2.0), (to, y + pitch / 2.0)], hint));
+                let tooltip = format!("{name}: {} until {until}", bar_style(*belief).2);
+                sheet
+                    .tooltips
+                    .push(([(from, y - row_height / 2.0), (to, y + row_height / 2.0)], tooltip));
                 sheet.bar((from, y - half), (to, y + half), color);
             }
         }
@@ -106,7 +108,7 @@ pub(super) fn finding(timeline: &BeliefTimeline) -> String {
     match known.iter().filter(|(never, _)| *never).count() {
         0 => {
             let last = known.iter().map(|(_, at)| *at).max().unwrap_or(timeline.at);
-            let after = span(last.saturating_sub(timeline.at));
+            let after = duration_text(last.saturating_sub(timeline.at));
             format!("{observers} know{s} within {after} that {subject} is gone")
         }
         never if never == known.len() => {
@@ -159,7 +161,7 @@ mod tests {
         let changes =
             vec![(10 * SECOND, BelievedStatus::Alive), (12 * SECOND, BelievedStatus::Dead)];
         let sheet = sheet(1, &timeline(vec![("a".into(), changes)])).expect("a plot");
-        let hints: Vec<&str> = sheet.hints.iter().map(|hint| hint.1.as_str()).collect();
-        assert_eq!(hints, ["a: alive until 2.00 s", "a: dead until the end"]);
+        let tooltips: Vec<&str> = sheet.tooltips.iter().map(|tooltip| tooltip.1.as_str()).collect();
+        assert_eq!(tooltips, ["a: alive until 2.00 s", "a: dead until the end"]);
     }
 }

@@ -10,7 +10,7 @@ use super::{
     levels_plot, numbered,
     sheet::{BLUE, ORANGE, Rgb, VERMILION},
     spread::{self, SpreadLabels},
-    waiting,
+    waiting_phrase,
 };
 use crate::units::brief;
 
@@ -144,7 +144,7 @@ pub(super) fn levels(inputs: &Inputs) -> Vec<Plot> {
     [
         (
             "serf-queues",
-            format!("Up to {} in a queue of Serf's", waiting(most(&queues), "message")),
+            format!("Up to {} in a queue of Serf's", waiting_phrase(most(&queues), "message")),
             "The deepest queue of any node between two looks; a look is once a second.",
             &queues[..],
         ),

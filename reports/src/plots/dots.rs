@@ -7,7 +7,7 @@ use wavetank_sim_core::outcome::Unit;
 
 use super::{
     Plot,
-    marker::{LIMIT, Marker, Shape, Whisker, open_ends},
+    marker::{LIMIT_LINE, Marker, Shape, Whisker, open_ends_note},
     scale::{Estimate, Extent, Scale},
     sheet::{
         Anchor, BLUE, EDGE, Font, GRID, INK, Panel, SECONDARY, Sheet, Stroke, Swatch, VERMILION,
@@ -44,7 +44,7 @@ pub(crate) struct Row {
     pub is_highlighted: bool,
 }
 
-const BASE: Stroke = Stroke::dashed(SECONDARY, 1.2, 2.0, 2.0);
+const BASE_LINE: Stroke = Stroke::dashed(SECONDARY, 1.2, 2.0, 2.0);
 
 /// Draws the plot; `None` without values.
 pub(crate) fn plot(
@@ -66,19 +66,19 @@ fn sheet(dots: &Dots) -> Option<Sheet> {
     let extent = Extent { values: &Estimate::values(&all), near: &near, from_zero: true, ticks: 4 };
     let x = Scale::new(&extent, dots.unit);
     let mut sheet = Sheet::new();
-    let subtitle = dots.subtitle.clone() + &open_ends(&all, &x);
+    let subtitle = dots.subtitle.clone() + &open_ends_note(&all, &x);
     sheet.header(&dots.title, &subtitle, &legend(dots, &x));
     let texts: Vec<String> = dots.rows.iter().map(|r| words(r, dots.unit)).collect();
     let widest = |texts: &mut dyn Iterator<Item = &String>| {
         texts.map(|t| text_width(t, Font::TEXT)).fold(0.0, f64::max)
     };
     let label_width = widest(&mut dots.rows.iter().map(|r| &r.label)).min(165.0);
-    let tall = if dots.rows.len() > 20 { 16.0 } else { 20.0 };
+    let row_height = if dots.rows.len() > 20 { 16.0 } else { 20.0 };
     let panel = Panel {
         left: EDGE + label_width + 10.0,
         right: WIDTH - EDGE - widest(&mut texts.iter()) - 10.0,
         top: sheet.height + 4.0,
-        bottom: sheet.height + 4.0 + tall * dots.rows.len() as f64,
+        bottom: sheet.height + 4.0 + row_height * dots.rows.len() as f64,
         x: x.axis.clone(),
         y: Axis { low: 0.0, high: 1.0, ticks: Vec::new(), log: false },
     };
@@ -89,14 +89,14 @@ fn sheet(dots: &Dots) -> Option<Sheet> {
     for (at, _) in &x.axis.ticks {
         vertical_line(&mut sheet, *at, Stroke::solid(GRID, 0.75));
     }
-    for (at, _) in dots.base.iter().filter(|b| x.holds(b.0)) {
-        vertical_line(&mut sheet, x.coordinate(*at), BASE);
+    for (at, _) in dots.base.iter().filter(|b| x.contains(b.0)) {
+        vertical_line(&mut sheet, x.coordinate(*at), BASE_LINE);
     }
-    for (at, _) in dots.limits.iter().filter(|l| x.holds(l.0)) {
-        vertical_line(&mut sheet, x.coordinate(*at), LIMIT);
+    for (at, _) in dots.limits.iter().filter(|l| x.contains(l.0)) {
+        vertical_line(&mut sheet, x.coordinate(*at), LIMIT_LINE);
     }
     for (i, (row, text)) in dots.rows.iter().zip(&texts).enumerate() {
-        let y = panel.top + tall * (i as f64 + 0.5);
+        let y = panel.top + row_height * (i as f64 + 0.5);
         let name = shorten(&row.label, Font::TEXT, label_width);
         sheet.text((panel.left - 8.0, y), &name, Anchor::End, INK);
         let color = if row.passed == Some(false) { VERMILION } else { BLUE };
@@ -109,12 +109,12 @@ fn sheet(dots: &Dots) -> Option<Sheet> {
         let Some(estimate) = row.estimate else { continue };
         let at = |v: f64| (panel.at_x(x.coordinate(v)), y);
         if estimate.value.is_finite() {
-            let ends = estimate.interval.map(|b| b.map(|b| (at(b).0, x.holds(b))));
-            sheet.interval(&panel, at(estimate.value), ends, Whisker { upright: false, color });
+            let ends = estimate.interval.map(|b| b.map(|b| (at(b).0, x.contains(b))));
+            sheet.interval(&panel, at(estimate.value), ends, Whisker { vertical: false, color });
         }
-        let hint = format!("{}: {}", row.label, estimate.words(dots.unit));
-        let corners = [(EDGE, y - tall / 2.0), (WIDTH - EDGE, y + tall / 2.0)];
-        sheet.hints.push((corners, hint));
+        let tooltip = format!("{}: {}", row.label, estimate.words(dots.unit));
+        let corners = [(EDGE, y - row_height / 2.0), (WIDTH - EDGE, y + row_height / 2.0)];
+        sheet.tooltips.push((corners, tooltip));
         let shape = if row.passed == Some(false) { Shape::Square } else { Shape::Circle };
         let radius = if row.is_highlighted { 4.8 } else { 3.4 };
         let marker = if estimate.value.is_finite() {
@@ -148,12 +148,12 @@ fn legend(dots: &Dots, x: &Scale) -> Vec<(Swatch, String)> {
     } else {
         legend.push((dot(Shape::Circle, BLUE), "all seeds, and the 95 % interval".into()));
     }
-    let off = |value: f64| if x.holds(value) { "" } else { " (off this axis)" };
+    let off = |value: f64| if x.contains(value) { "" } else { " (off this axis)" };
     for (value, words) in &dots.limits {
-        legend.push((Swatch::Line(LIMIT), format!("threshold {words}{}", off(*value))));
+        legend.push((Swatch::Line(LIMIT_LINE), format!("threshold {words}{}", off(*value))));
     }
     if let Some((value, words)) = &dots.base {
-        legend.push((Swatch::Line(BASE), format!("{words}{}", off(*value))));
+        legend.push((Swatch::Line(BASE_LINE), format!("{words}{}", off(*value))));
     }
     legend
 }

@@ -21,7 +21,7 @@ use wavetank_sim_core::sanitize::{sanitize_line, sanitize_plain};
 
 use super::{
     png::encode,
-    sheet::{Anchor, FONT_HEIGHT, Font, Mark, PAPER, Rgb, SEED, SVG_SCALE, Sheet, WIDTH},
+    sheet::{Anchor, FONT_HEIGHT, Font, Mark, PAPER, Rgb, SEED_COLOR, SVG_SCALE, Sheet, WIDTH},
     signature,
 };
 
@@ -46,7 +46,7 @@ pub(super) fn svg(sheet: &Sheet, name: &str, title: &str) -> String {
             other => label.push(other),
         }
     }
-    let Rgb(r, g, b) = SEED;
+    let Rgb(r, g, b) = SEED_COLOR;
     let seed = format!(" stroke=\"#{r:02X}{g:02X}{b:02X}\"");
     // It contains names from the scenario.
     let body = sanitize_plain(body)
@@ -75,16 +75,16 @@ pub(super) fn png(sheet: &Sheet, name: &str, scale: u32) -> Vec<u8> {
     let scale = scale.clamp(1, 8);
     let (width, height) = size(sheet, f64::from(scale));
     let (double_width, double_height) = (width * 2, height * 2);
-    let mut fine = vec![255; (double_width * double_height * 3) as usize];
+    let mut supersampled = vec![255; (double_width * double_height * 3) as usize];
     {
-        let root = BitMapBackend::with_buffer(&mut fine, (double_width, double_height))
+        let root = BitMapBackend::with_buffer(&mut supersampled, (double_width, double_height))
             .into_drawing_area();
         let scale = f64::from(scale) * 2.0;
         let metrics = FontMetrics { scale, plotters_size: FONT_HEIGHT, baseline_shift: 0.12 };
         draw(sheet, &root, &metrics).expect("drawing into memory works");
         root.present().expect("drawing into memory works");
     }
-    encode(width, height, &halve(&fine, double_width as usize), &signature(name))
+    encode(width, height, &downsample(&supersampled, double_width as usize), &signature(name))
 }
 
 fn size(sheet: &Sheet, scale: f64) -> (u32, u32) {
@@ -92,10 +92,10 @@ fn size(sheet: &Sheet, scale: f64) -> (u32, u32) {
 }
 
 /// Averages blocks of two by two pixels.
-fn halve(fine: &[u8], fine_width: usize) -> Vec<u8> {
-    let row = fine_width * 3;
-    let mut out = Vec::with_capacity(fine.len() / 4);
-    for pair in fine.chunks_exact(row * 2) {
+fn downsample(supersampled: &[u8], supersampled_width: usize) -> Vec<u8> {
+    let row = supersampled_width * 3;
+    let mut out = Vec::with_capacity(supersampled.len() / 4);
+    for pair in supersampled.chunks_exact(row * 2) {
         let (upper, lower) = pair.split_at(row);
         for (u, l) in upper.chunks_exact(6).zip(lower.chunks_exact(6)) {
             for c in 0..3 {
@@ -108,7 +108,7 @@ fn halve(fine: &[u8], fine_width: usize) -> Vec<u8> {
     out
 }
 
-type Drawn<DB> = Result<(), DrawingAreaErrorKind<<DB as DrawingBackend>::ErrorType>>;
+type DrawResult<DB> = Result<(), DrawingAreaErrorKind<<DB as DrawingBackend>::ErrorType>>;
 
 /// How a backend measures and places text.
 struct FontMetrics {
@@ -124,7 +124,7 @@ fn draw<DB: DrawingBackend>(
     sheet: &Sheet,
     root: &DrawingArea<DB, Shift>,
     metrics: &FontMetrics,
-) -> Drawn<DB> {
+) -> DrawResult<DB> {
     let FontMetrics { scale, plotters_size, baseline_shift } = *metrics;
     register_fonts();
     root.fill(&color(PAPER))?;

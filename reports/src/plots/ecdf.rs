@@ -6,9 +6,9 @@ use wavetank_protocol::Nanos;
 
 use super::{
     input::Inputs,
-    sheet::{Annotations, BLUE, Panel, Sheet, Stroke, Swatch, VERMILION, margin},
+    sheet::{Annotations, BLUE, Panel, Sheet, Stroke, Swatch, VERMILION, left_margin},
     spread::decimate,
-    ticks::{Axis, span},
+    ticks::{Axis, duration_text},
 };
 
 /// Draws the plot; `None` without samples.
@@ -27,9 +27,10 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<Sheet> {
         marks
     });
     // A greatest suspicion time far beyond everything observed would leave the curves little room.
-    let reach = found.unwrap_or(0).max(1);
-    let marks: Vec<_> = marks.into_iter().filter(|m| found.is_none() || m.0 <= reach * 2).collect();
-    let end = marks.iter().map(|m| m.0).max().unwrap_or(0).max(reach) as f64 * 1.06;
+    let longest = found.unwrap_or(0).max(1);
+    let marks: Vec<_> =
+        marks.into_iter().filter(|m| found.is_none() || m.0 <= longest * 2).collect();
+    let end = marks.iter().map(|m| m.0).max().unwrap_or(0).max(longest) as f64 * 1.06;
 
     let by_first = Stroke::solid(BLUE, 2.5);
     let by_all = Stroke::dashed(VERMILION, 2.5, 9.0, 3.5);
@@ -50,14 +51,17 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<Sheet> {
     let (x, unit) = Axis::time(0.0, end, 5);
     let title = format!("time since the crash ({unit})");
     let y = Axis::percent();
-    let words: Vec<_> =
-        marks.iter().map(|(at, name)| (*at as f64, format!("{name} {}", span(*at)))).collect();
+    let words: Vec<_> = marks
+        .iter()
+        .map(|(at, name)| (*at as f64, format!("{name} {}", duration_text(*at))))
+        .collect();
     let annotations = Annotations { named: &words, shows_words: true };
     let y_title = "share of crashes detected by then";
-    let panel = sheet.panel(margin([&y]), (x, Some(&title)), (y, y_title), &annotations, 190.0);
+    let panel =
+        sheet.panel(left_margin([&y]), (x, Some(&title)), (y, y_title), &annotations, 190.0);
     for (samples, stroke) in [(first, by_first), (all, by_all)] {
         if !samples.is_empty() {
-            sheet.line(shares(&panel, samples, end), stroke);
+            sheet.line(ecdf_points(&panel, samples, end), stroke);
         }
     }
     Some(sheet)
@@ -81,8 +85,9 @@ pub(super) fn reconnects(inputs: &Inputs, title: &str) -> Option<Sheet> {
     let x_title = format!("time since the member could be reached again ({unit})");
     let (y, y_title) = (Axis::percent(), "share of members taken back by then");
     let annotations = Annotations { named: &[], shows_words: false };
-    let panel = sheet.panel(margin([&y]), (x, Some(&x_title)), (y, y_title), &annotations, 190.0);
-    sheet.line(shares(&panel, samples, end), Stroke::solid(BLUE, 2.5));
+    let panel =
+        sheet.panel(left_margin([&y]), (x, Some(&x_title)), (y, y_title), &annotations, 190.0);
+    sheet.line(ecdf_points(&panel, samples, end), Stroke::solid(BLUE, 2.5));
     Some(sheet)
 }
 
@@ -90,9 +95,11 @@ pub(super) fn reconnects(inputs: &Inputs, title: &str) -> Option<Sheet> {
 pub(super) fn finding(inputs: &Inputs) -> String {
     match (inputs.detection_all.len(), median(&inputs.detection_all)) {
         (0, _) => "How soon a crash is detected".to_owned(),
-        (1, Some(after)) => format!("All know of the crash after {}", span(after)),
+        (1, Some(after)) => format!("All know of the crash after {}", duration_text(after)),
         (1, None) => "Not all know of the crash".to_owned(),
-        (_, Some(after)) => format!("Half of the crashes are known to all within {}", span(after)),
+        (_, Some(after)) => {
+            format!("Half of the crashes are known to all within {}", duration_text(after))
+        }
         (_, None) => "Most crashes are not known to all".to_owned(),
     }
 }
@@ -100,7 +107,9 @@ pub(super) fn finding(inputs: &Inputs) -> String {
 /// How soon half of those held failed were taken back.
 pub(super) fn finding_of_reconnects(inputs: &Inputs) -> String {
     match median(&inputs.reconnects) {
-        Some(after) => format!("Half of those held failed are taken back within {}", span(after)),
+        Some(after) => {
+            format!("Half of those held failed are taken back within {}", duration_text(after))
+        }
         None => "Most of those held failed are not taken back".to_owned(),
     }
 }
@@ -114,7 +123,7 @@ fn median(samples: &[Option<Nanos>]) -> Option<Nanos> {
 }
 
 /// The steps of a curve of shares; absent samples are never reached.
-fn shares(panel: &Panel, samples: &[Option<Nanos>], end: f64) -> Vec<(f64, f64)> {
+fn ecdf_points(panel: &Panel, samples: &[Option<Nanos>], end: f64) -> Vec<(f64, f64)> {
     let mut corners = vec![(0.0, 0.0)];
     let mut share = 0.0;
     for (i, time) in samples.iter().filter_map(|v| *v).enumerate() {
@@ -132,8 +141,8 @@ fn words(samples: &[Option<Nanos>], done: &str, not_done: &str) -> String {
     let not_done = format!("{} {not_done}", if missing == 1 { "was" } else { "were" });
     let last = samples.iter().filter_map(|v| *v).max();
     match (missing, last) {
-        (0, Some(only)) if samples.len() == 1 => format!("{done} it after {}", span(only)),
-        (0, Some(last)) => format!("{done} each within {}", span(last)),
+        (0, Some(only)) if samples.len() == 1 => format!("{done} it after {}", duration_text(only)),
+        (0, Some(last)) => format!("{done} each within {}", duration_text(last)),
         (0, None) => "not measured".into(),
         (missing, _) => format!("{missing} {not_done}"),
     }

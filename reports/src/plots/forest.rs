@@ -10,7 +10,7 @@ use super::{
     ticks::Axis,
 };
 use crate::{
-    answers::capital,
+    answers::capitalized,
     compare::{Comparison, FigureComparison, Verdict, claims},
 };
 
@@ -48,7 +48,7 @@ fn sheet(c: &Comparison, rows: &[&FigureComparison], title: &str) -> Sheet {
     .filter(|(verdict, _)| rows.iter().any(|r| shown_as(r.verdict) == *verdict))
     .map(|(verdict, words)| (Swatch::Line(Stroke::solid(color(verdict), 3.0)), words.to_owned()))
     .collect();
-    sheet.header(title, &capital(&c.verdict_counts()), &legend);
+    sheet.header(title, &capitalized(&c.verdict_counts()), &legend);
     let axis = axis(rows);
     let (left, right) = (EDGE + 8.0, WIDTH - EDGE - 8.0);
     let at = |share: f64| left + axis.share(share) * (right - left);
@@ -109,13 +109,13 @@ fn mark(sheet: &mut Sheet, row: &FigureComparison, y: f64, axis: &Axis, (left, r
         }
     }
     let ends = row.relative_interval.map(|b| b.map_or_else(|| "…".to_owned(), percent));
-    let hint = format!("{noun}: {numbers} ({} to {} %)", ends[0], ends[1]);
-    sheet.hints.push(([(left, y - 25.0), (right, y - 25.0 + ROW_HEIGHT)], hint));
+    let tooltip = format!("{noun}: {numbers} ({} to {} %)", ends[0], ends[1]);
+    sheet.tooltips.push(([(left, y - 25.0), (right, y - 25.0 + ROW_HEIGHT)], tooltip));
     let x = at(share);
     let beyond = share > axis.high || share < axis.low;
     let points = if beyond {
-        let way = if share > 0.0 { 6.0 } else { -6.0 };
-        vec![(x - way, y - 5.0), (x, y), (x - way, y + 5.0)]
+        let arrow_length = if share > 0.0 { 6.0 } else { -6.0 };
+        vec![(x - arrow_length, y - 5.0), (x, y), (x - arrow_length, y + 5.0)]
     } else {
         vec![(x - 5.0, y), (x, y - 5.0), (x + 5.0, y), (x, y + 5.0)]
     };

@@ -1,4 +1,4 @@
-//! The axes, series and hints of a plot as JSON, in the coordinates of the SVG: a page shows the
+//! The axes, series and tooltips of a plot as JSON, in the coordinates of the SVG: a page shows the
 //! values under the pointer from them.
 
 use serde_json::{Value, json};
@@ -15,12 +15,12 @@ pub(super) fn json(sheet: &Sheet) -> String {
     });
     let frames: Vec<Value> = sheet.frames.iter().map(frame).collect();
     let scaled = |(x, y): (f64, f64)| [x, y].map(|at| (at * SVG_SCALE).round());
-    let hints = sheet.hints.iter().map(|([from, to], words)| {
+    let tooltips = sheet.tooltips.iter().map(|([from, to], words)| {
         let ([left, top], [right, bottom]) = (scaled(*from), scaled(*to));
         json!([left, right, top, bottom, words])
     });
-    let (series, hints) = (series.collect::<Vec<_>>(), hints.collect::<Vec<_>>());
-    json!({ "frames": frames, "series": series, "hints": hints }).to_string()
+    let (series, tooltips) = (series.collect::<Vec<_>>(), tooltips.collect::<Vec<_>>());
+    json!({ "frames": frames, "series": series, "hints": tooltips }).to_string()
 }
 
 fn frame(Frame { panel, x, y }: &Frame) -> Value {

@@ -1,4 +1,4 @@
-//! Two goals of a search, one on each axis: a marker for every candidate, a stair through the
+//! Two goals of a search, one on each axis: a marker for every candidate, a staircase through the
 //! Pareto front, and shaded areas beyond the limits of thresholds.
 //!
 //! Dots on the front carry the numbers that the table of the front gives them; a label is written
@@ -14,7 +14,7 @@ use super::{
     scale::{Estimate, Extent, Scale},
     sheet::{
         Anchor, Annotations, BLUE, Font, GREEN, INK, ORANGE, Panel, Rgb, SECONDARY, Sheet, Stroke,
-        Swatch, TEXT, VERMILION, margin, text_width, tint,
+        Swatch, TEXT, VERMILION, left_margin, text_width, tint,
     },
 };
 
@@ -67,7 +67,7 @@ pub enum Role {
     Winner,
 }
 
-const STAIR: Stroke = Stroke::solid(BLUE, 1.6);
+const FRONT_LINE: Stroke = Stroke::solid(BLUE, 1.6);
 const OTHER: Marker = Marker::filled(Shape::Circle, half_tint(BLUE), 2.4);
 const INFEASIBLE: Marker = Marker::hollow(Shape::Circle, half_tint(SECONDARY), 2.8);
 
@@ -84,7 +84,7 @@ impl Dot {
         let (shape, color, radius) = match self.role {
             Role::Winner => (Shape::Star, VERMILION, 5.5),
             Role::Today => (Shape::Square, INK, 4.2),
-            Role::Default => (Shape::Up, GREEN, 4.2),
+            Role::Default => (Shape::TriangleUp, GREEN, 4.2),
             Role::Other if !self.feasible => return INFEASIBLE,
             Role::Other if self.on_front => (Shape::Circle, BLUE, 3.6),
             Role::Other => return OTHER,
@@ -123,19 +123,19 @@ fn sheet(scatter: &Scatter) -> Option<Sheet> {
     let mut sheet = Sheet::new();
     sheet.header(&scatter.title, &scatter.subtitle, &legend(scatter));
     let y_title = y.title(&scatter.y.title);
-    let mut bare = x.axis.clone();
-    for tick in &mut bare.ticks {
+    let mut unlabelled = x.axis.clone();
+    for tick in &mut unlabelled.ticks {
         tick.1.clear();
     }
     let mut panel = sheet.panel(
-        margin([&y.axis]),
-        (bare, None),
+        left_margin([&y.axis]),
+        (unlabelled, None),
         (y.axis.clone(), &y_title),
         &Annotations::NONE,
         230.0,
     );
     panel.x.clone_from(&x.axis);
-    shade(&mut sheet, &panel, scatter, (&x, &y));
+    shade(&mut sheet, &panel, scatter, &x, &y);
     let at = |d: &Dot| panel.at(x.coordinate(d.x.value), y.coordinate(d.y.value));
     let mut order: Vec<&Dot> = scatter.dots.iter().collect();
     order.sort_by_key(|d| (d.role, d.on_front, d.feasible));
@@ -148,13 +148,13 @@ fn sheet(scatter: &Scatter) -> Option<Sheet> {
             [(middle.0 - radius, middle.1 - radius), (middle.0 + radius, middle.1 + radius)];
         let [a, b] = [(&dot.y, &scatter.y), (&dot.x, &scatter.x)]
             .map(|(value, goal)| format!("{}: {}", goal.title, value.words(goal.unit)));
-        sheet.hints.push((corners, format!("{a}; {b}")));
+        sheet.tooltips.push((corners, format!("{a}; {b}")));
     }
-    let stair = stair(scatter);
+    let staircase = staircase(scatter);
     let corners: Vec<_> =
-        stair.into_iter().map(|(a, b)| panel.at(x.coordinate(a), y.coordinate(b))).collect();
+        staircase.into_iter().map(|(a, b)| panel.at(x.coordinate(a), y.coordinate(b))).collect();
     if corners.len() > 1 {
-        sheet.line(corners.clone(), STAIR);
+        sheet.line(corners.clone(), FRONT_LINE);
     }
     let shown: Vec<&&Dot> = order.iter().filter(|d| d.role != Role::Other || d.on_front).collect();
     for dot in &shown {
@@ -180,14 +180,14 @@ fn sheet(scatter: &Scatter) -> Option<Sheet> {
         sheet.marker(at(dot), dot.marker());
     }
     let minor = order.iter().filter(|d| d.role == Role::Other && !d.on_front);
-    let mut below: Vec<[f64; 4]> = minor.map(|d| around(at(d), 2.0)).collect();
-    below.extend(corners.windows(2).map(|ends| {
+    let mut obstacles: Vec<[f64; 4]> = minor.map(|d| around(at(d), 2.0)).collect();
+    obstacles.extend(corners.windows(2).map(|ends| {
         let (from, to) = (ends[0], ends[1]);
         let least = (from.0.min(to.0), from.1.min(to.1));
         let most = (from.0.max(to.0), from.1.max(to.1));
         [least.0 - 1.0, most.0 + 1.0, least.1 - 1.0, most.1 + 1.0]
     }));
-    label(&mut sheet, &panel, &shown.iter().map(|d| (at(d), **d)).collect::<Vec<_>>(), &below);
+    label(&mut sheet, &panel, &shown.iter().map(|d| (at(d), **d)).collect::<Vec<_>>(), &obstacles);
     sheet.x_labels(&panel, &x.axis.ticks, &x.title(&scatter.x.title));
     Some(sheet)
 }
@@ -208,7 +208,7 @@ fn legend(scatter: &Scatter) -> Vec<(Swatch, String)> {
     }
     if scatter.dots.iter().any(|d| d.on_front) {
         let dot = Marker::filled(Shape::Circle, BLUE, 3.6);
-        legend.push((Swatch::Marked(Some(STAIR), dot), "Pareto front".into()));
+        legend.push((Swatch::Marked(Some(FRONT_LINE), dot), "Pareto front".into()));
     }
     let other = |feasible: bool| {
         scatter.dots.iter().any(|d| d.role == Role::Other && !d.on_front && d.feasible == feasible)
@@ -230,26 +230,26 @@ fn legend(scatter: &Scatter) -> Vec<(Swatch, String)> {
 
 /// Shades what a threshold forbids and draws the limits, then the horizontal axis again, over the
 /// shading.
-fn shade(sheet: &mut Sheet, panel: &Panel, scatter: &Scatter, (x, y): (&Scale, &Scale)) {
-    let ground = tint(ORANGE, 0.16);
+fn shade(sheet: &mut Sheet, panel: &Panel, scatter: &Scatter, x: &Scale, y: &Scale) {
+    let fill = tint(ORANGE, 0.16);
     let edge = Stroke::dashed(ORANGE, 1.2, 5.0, 3.0);
     if let Some(limit) = scatter.x.limit {
         let at = panel.at_x(x.coordinate(limit));
         let (from, to) =
             if scatter.x.less_is_better { (at, panel.right) } else { (panel.left, at) };
-        sheet.bar((from, panel.top), (to, panel.bottom), ground);
+        sheet.bar((from, panel.top), (to, panel.bottom), fill);
     }
     if let Some(limit) = scatter.y.limit {
         let at = panel.at(panel.x.low, y.coordinate(limit)).1;
         let (from, to) =
             if scatter.y.less_is_better { (panel.top, at) } else { (at, panel.bottom) };
-        sheet.bar((panel.left, from), (panel.right, to), ground);
+        sheet.bar((panel.left, from), (panel.right, to), fill);
     }
-    if let Some(limit) = scatter.x.limit.filter(|l| x.holds(*l)) {
+    if let Some(limit) = scatter.x.limit.filter(|l| x.contains(*l)) {
         let at = panel.at_x(x.coordinate(limit));
         sheet.line(vec![(at, panel.top), (at, panel.bottom)], edge);
     }
-    if let Some(limit) = scatter.y.limit.filter(|l| y.holds(*l)) {
+    if let Some(limit) = scatter.y.limit.filter(|l| y.contains(*l)) {
         let at = panel.at(panel.x.low, y.coordinate(limit)).1;
         sheet.line(vec![(panel.left, at), (panel.right, at)], edge);
     }
@@ -260,7 +260,7 @@ fn shade(sheet: &mut Sheet, panel: &Panel, scatter: &Scatter, (x, y): (&Scale, &
 }
 
 /// The corners of the front of these two goals alone, in values, from the best x to the worst.
-pub(crate) fn stair(scatter: &Scatter) -> Vec<(f64, f64)> {
+pub(crate) fn staircase(scatter: &Scatter) -> Vec<(f64, f64)> {
     let signed = |v: f64, goal: &Goal| if goal.less_is_better { v } else { -v };
     let mut front: Vec<(f64, f64)> = scatter
         .dots
@@ -291,9 +291,9 @@ fn around((x, y): (f64, f64), radius: f64) -> [f64; 4] {
 }
 
 /// Writes labels beside their markers: those of the winner and of today first.
-fn label(sheet: &mut Sheet, panel: &Panel, dots: &[((f64, f64), &Dot)], below: &[[f64; 4]]) {
+fn label(sheet: &mut Sheet, panel: &Panel, dots: &[((f64, f64), &Dot)], obstacles: &[[f64; 4]]) {
     let frame = [panel.left, panel.right, panel.top, panel.bottom];
-    for (dot, own) in labels(frame, dots, below) {
+    for (dot, own) in labels(frame, dots, obstacles) {
         let at = (own[0], f64::midpoint(own[2], own[3]));
         sheet.sized_text(at, &dot.label, size(dot), Anchor::Start, INK);
     }
@@ -306,14 +306,15 @@ fn size(dot: &Dot) -> f64 {
 
 /// Where each label stands: where it hides no marker and no other label, and lies so much nearer to
 /// its own marker than to any other that it cannot be taken for another's. A name may cover the
-/// areas in `below` if need be, a number may not. A label without a place is left out; names are
+/// `obstacles` if need be, a number may not. A label without a place is left out; names are
 /// in the legend too.
 fn labels<'a>(
     frame: [f64; 4],
     dots: &[((f64, f64), &'a Dot)],
-    below: &[[f64; 4]],
+    obstacles: &[[f64; 4]],
 ) -> Vec<(&'a Dot, [f64; 4])> {
-    let hit = |a: &[f64; 4], b: &[f64; 4]| a[0] < b[1] && b[0] < a[1] && a[2] < b[3] && b[2] < a[3];
+    let overlaps =
+        |a: &[f64; 4], b: &[f64; 4]| a[0] < b[1] && b[0] < a[1] && a[2] < b[3] && b[2] < a[3];
     let inside = |a: &[f64; 4]| {
         a[0] >= frame[0] + 2.0
             && a[1] <= frame[1] - 1.0
@@ -328,7 +329,7 @@ fn labels<'a>(
     for &(at, dot) in order {
         let ((px, py), size) = (at, size(dot));
         let named = dot.role != Role::Other;
-        let (wide, gap) = (text_width(&dot.label, Font::regular(size)), dot.marker().radius + 4.0);
+        let (width, gap) = (text_width(&dot.label, Font::regular(size)), dot.marker().radius + 4.0);
         let clear = |own: &[f64; 4]| {
             let others = dots.iter().filter(|(other, _)| *other != at);
             others.map(|(other, _)| distance(own, *other)).all(|far| far > 1.25 * distance(own, at))
@@ -340,27 +341,27 @@ fn labels<'a>(
             .flat_map(|(far, gap)| {
                 [
                     (gap, -gap),
-                    (-gap - wide, -gap),
+                    (-gap - width, -gap),
                     (gap, gap),
-                    (-gap - wide, gap),
+                    (-gap - width, gap),
                     (gap + 3.0, 0.0),
-                    (-wide / 2.0, -gap - 6.0),
-                    (-wide / 2.0, gap + 6.0),
-                    (-gap - wide - 3.0, 0.0),
-                    (-wide / 4.0, -gap - 6.0),
-                    (-wide / 4.0, gap + 6.0),
-                    (-wide * 0.75, -gap - 6.0),
-                    (-wide * 0.75, gap + 6.0),
+                    (-width / 2.0, -gap - 6.0),
+                    (-width / 2.0, gap + 6.0),
+                    (-gap - width - 3.0, 0.0),
+                    (-width / 4.0, -gap - 6.0),
+                    (-width / 4.0, gap + 6.0),
+                    (-width * 0.75, -gap - 6.0),
+                    (-width * 0.75, gap + 6.0),
                 ]
                 .map(|(dx, dy)| {
                     let (left, middle) = (px + dx, py + dy);
-                    (far, [left, left + wide, middle - size / 2.0, middle + size / 2.0])
+                    (far, [left, left + width, middle - size / 2.0, middle + size / 2.0])
                 })
             })
-            .filter(|(_, own)| inside(own) && clear(own) && !taken.iter().any(|t| hit(own, t)))
+            .filter(|(_, own)| inside(own) && clear(own) && !taken.iter().any(|t| overlaps(own, t)))
             .collect();
-        // To cover one of the areas in `below` costs less than a step away from the marker.
-        let hidden = |own: &[f64; 4]| below.iter().filter(|b| hit(own, b)).count();
+        // To cover one of the `obstacles` costs less than a step away from the marker.
+        let hidden = |own: &[f64; 4]| obstacles.iter().filter(|b| overlaps(own, b)).count();
         let best = places.iter().map(|(far, own)| (2 * hidden(own) + 3 * far, own));
         let best = best.min_by_key(|(cost, _)| *cost).filter(|(cost, _)| named || *cost == 0);
         if let Some((_, &own)) = best {
@@ -434,7 +435,7 @@ mod tests {
             dots.extend(points.map(|(x, y)| dot(x, y, true)));
             let (x, y) = (goal(less.0), goal(less.1));
             let scatter = Scatter { title: String::new(), subtitle: String::new(), x, y, dots };
-            assert_eq!(stair(&scatter), wanted, "{less:?}");
+            assert_eq!(staircase(&scatter), wanted, "{less:?}");
         }
     }
 }

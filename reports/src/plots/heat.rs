@@ -21,7 +21,7 @@ use crate::units;
 
 /// The data of a plot.
 #[derive(Clone, Debug)]
-pub(crate) struct Heat {
+pub(crate) struct HeatMap {
     pub title: String,
     pub subtitle: String,
     pub unit: Unit,
@@ -46,33 +46,33 @@ pub(crate) struct HeatCell {
     pub best: bool,
 }
 
-const FRAME: Stroke = Stroke::solid(INK, 2.2);
+const BEST_CELL_FRAME: Stroke = Stroke::solid(INK, 2.2);
 
 /// Draws the plot; `None` without values.
 pub(crate) fn plot(
     name: String,
     caption: impl Into<Cow<'static, str>>,
-    heat: &Heat,
+    heat: &HeatMap,
 ) -> Option<Plot> {
     Some(Plot::new(name, heat.title.clone(), caption, sheet(heat)?))
 }
 
-fn sheet(heat: &Heat) -> Option<Sheet> {
+fn sheet(heat: &HeatMap) -> Option<Sheet> {
     let cells = || heat.cells.iter().flatten().flatten();
     let values: Vec<f64> = cells().map(|c| c.value).collect();
     if values.is_empty() {
         return None;
     }
-    let ramp = Ramp::new(&values);
+    let color_scale = ColorScale::new(&values);
     let widest = heat.rows.1.iter().map(|l| text_width(l, Font::TEXT)).fold(0.0, f64::max);
     let left = EDGE + 6.0 + widest.min(110.0);
-    let wide = (WIDTH - EDGE - left) / heat.columns.1.len() as f64;
-    let tall = if heat.rows.1.len() > 16 { 16.0 } else { 26.0 };
-    let (words, in_unit) = words(&values, heat.unit, wide - 5.0, tall);
+    let cell_width = (WIDTH - EDGE - left) / heat.columns.1.len() as f64;
+    let cell_height = if heat.rows.1.len() > 16 { 16.0 } else { 26.0 };
+    let (words, in_unit) = words(&values, heat.unit, cell_width - 5.0, cell_height);
     let mut sheet = Sheet::new();
     sheet.header(&heat.title, &heat.subtitle, &legend(heat));
-    if let Some(ramp) = &ramp {
-        ramp.bar(&mut sheet, heat.unit);
+    if let Some(color_scale) = &color_scale {
+        color_scale.bar(&mut sheet, heat.unit);
     }
     let numbers =
         if in_unit.is_empty() { String::new() } else { format!("; numbers in {in_unit}") };
@@ -83,22 +83,25 @@ fn sheet(heat: &Heat) -> Option<Sheet> {
     }
     sheet.height += 4.0;
     let top = sheet.height;
-    let bottom = top + tall * heat.rows.1.len() as f64;
-    let corner =
-        |row: usize, column: usize| (left + wide * column as f64, bottom - tall * (row + 1) as f64);
+    let bottom = top + cell_height * heat.rows.1.len() as f64;
+    let corner = |row: usize, column: usize| {
+        (left + cell_width * column as f64, bottom - cell_height * (row + 1) as f64)
+    };
     let mut words = words.iter();
     for (row, line) in heat.cells.iter().enumerate() {
         for (column, cell) in line.iter().enumerate() {
             let from = corner(row, column);
-            let to = (from.0 + wide, from.1 + tall);
+            let to = (from.0 + cell_width, from.1 + cell_height);
             let Some(cell) = cell else { continue };
             let value = cell.value.is_finite().then_some(cell.value);
             let value = units::human_or_never(value, heat.unit);
             let [(a, up), (b, across)] = [(&heat.rows, row), (&heat.columns, column)]
                 .map(|((key, values), at)| (key, &values[at]));
-            sheet.hints.push(([from, to], format!("{b} {across}, {a} {up}: {value}")));
-            let color =
-                ramp.as_ref().filter(|_| cell.value.is_finite()).map(|r| r.color(cell.value));
+            sheet.tooltips.push(([from, to], format!("{b} {across}, {a} {up}: {value}")));
+            let color = color_scale
+                .as_ref()
+                .filter(|_| cell.value.is_finite())
+                .map(|r| r.color(cell.value));
             match color {
                 Some(color) => sheet.bar(from, to, color),
                 None => sheet.hatch(from, to),
@@ -115,7 +118,7 @@ fn sheet(heat: &Heat) -> Option<Sheet> {
                 );
             }
             if let Some((text, size)) = words.next() {
-                let middle = (from.0 + wide / 2.0, from.1 + tall / 2.0);
+                let middle = (from.0 + cell_width / 2.0, from.1 + cell_height / 2.0);
                 if color.is_none() {
                     let half = text_width(text, Font::regular(*size)) / 2.0 + 1.5;
                     sheet.bar(
@@ -129,52 +132,60 @@ fn sheet(heat: &Heat) -> Option<Sheet> {
             }
         }
     }
-    grid(&mut sheet, (left, top), (wide, tall), heat);
+    grid(&mut sheet, (left, top), (cell_width, cell_height), heat);
     for (row, line) in heat.cells.iter().enumerate() {
         for (column, _) in line.iter().enumerate().filter(|(_, c)| c.is_some_and(|c| c.best)) {
             let (x, y) = corner(row, column);
-            let (x, y, right, low) = (x + 1.1, y + 1.1, x + wide - 1.1, y + tall - 1.1);
-            sheet.line(vec![(x, y), (right, y), (right, low), (x, low), (x, y)], FRAME);
+            let (x, y, right, low) =
+                (x + 1.1, y + 1.1, x + cell_width - 1.1, y + cell_height - 1.1);
+            sheet.line(vec![(x, y), (right, y), (right, low), (x, low), (x, y)], BEST_CELL_FRAME);
         }
-        let y = bottom - tall * (row as f64 + 0.5);
+        let y = bottom - cell_height * (row as f64 + 0.5);
         let label = shorten(&heat.rows.1[row], Font::TEXT, left - EDGE - 6.0);
         sheet.text((left - 6.0, y), &label, Anchor::End, INK);
     }
-    columns(&mut sheet, heat, (left, bottom), wide);
+    columns(&mut sheet, heat, (left, bottom), cell_width);
     Some(sheet)
 }
 
 /// Lines of paper between the cells.
-fn grid(sheet: &mut Sheet, (left, top): (f64, f64), (wide, tall): (f64, f64), heat: &Heat) {
+fn grid(
+    sheet: &mut Sheet,
+    (left, top): (f64, f64),
+    (cell_width, cell_height): (f64, f64),
+    heat: &HeatMap,
+) {
     let (rows, columns) = (heat.rows.1.len() as f64, heat.columns.1.len() as f64);
     let stroke = Stroke::solid(PAPER, 1.2);
     for row in 0..=heat.rows.1.len() {
-        let y = top + tall * row as f64;
-        sheet.line(vec![(left, y), (left + wide * columns, y)], stroke);
+        let y = top + cell_height * row as f64;
+        sheet.line(vec![(left, y), (left + cell_width * columns, y)], stroke);
     }
     for column in 0..=heat.columns.1.len() {
-        let x = left + wide * column as f64;
-        sheet.line(vec![(x, top), (x, top + tall * rows)], stroke);
+        let x = left + cell_width * column as f64;
+        sheet.line(vec![(x, top), (x, top + cell_height * rows)], stroke);
     }
 }
 
 /// Labels of the columns. If one row has no room for them there are two, and if these have none
 /// either, some labels are left out.
-fn columns(sheet: &mut Sheet, heat: &Heat, (left, bottom): (f64, f64), wide: f64) {
+fn columns(sheet: &mut Sheet, heat: &HeatMap, (left, bottom): (f64, f64), cell_width: f64) {
     let labels = &heat.columns.1;
     let widest = labels.iter().map(|l| text_width(l, Font::TEXT)).fold(0.0, f64::max) + 5.0;
-    let rows = if widest <= wide || labels.len() < 2 { 1 } else { 2 };
-    let every = if widest <= wide * 2.0 { 1 } else { (widest / (2.0 * wide)).ceil() as usize };
+    let rows = if widest <= cell_width || labels.len() < 2 { 1 } else { 2 };
+    let every =
+        if widest <= cell_width * 2.0 { 1 } else { (widest / (2.0 * cell_width)).ceil() as usize };
     for (i, label) in labels.iter().enumerate().filter(|(i, _)| i % every == 0) {
         let row = (i / every) % rows;
-        let label = shorten(label, Font::TEXT, (wide * (rows * every) as f64).max(20.0) - 5.0);
+        let label =
+            shorten(label, Font::TEXT, (cell_width * (rows * every) as f64).max(20.0) - 5.0);
         let half = text_width(&label, Font::TEXT) / 2.0;
-        let x =
-            (left + wide * (i as f64 + 0.5)).clamp(EDGE / 2.0 + half, WIDTH - EDGE / 2.0 - half);
+        let x = (left + cell_width * (i as f64 + 0.5))
+            .clamp(EDGE / 2.0 + half, WIDTH - EDGE / 2.0 - half);
         let y = bottom + 5.0 + TEXT * (0.5 + 1.25 * row as f64);
         sheet.text((x, y), &label, Anchor::Middle, INK);
     }
-    let middle = left + wide * labels.len() as f64 / 2.0;
+    let middle = left + cell_width * labels.len() as f64 / 2.0;
     let mut y = bottom + 5.0 + TEXT * (0.7 + 1.25 * rows as f64);
     for line in wrap(&heat.columns.0, Font::TEXT, WIDTH - 2.0 * EDGE) {
         let half = text_width(&line, Font::TEXT) / 2.0;
@@ -189,14 +200,14 @@ fn columns(sheet: &mut Sheet, heat: &Heat, (left, bottom): (f64, f64), wide: f64
     sheet.height = y + EDGE / 2.0;
 }
 
-fn legend(heat: &Heat) -> Vec<(Swatch, String)> {
+fn legend(heat: &HeatMap) -> Vec<(Swatch, String)> {
     let cells = || heat.cells.iter().flatten().flatten();
     let mut legend = Vec::new();
     if cells().any(|c| c.best) {
         legend.push((Swatch::Marked(None, Marker::hollow(Shape::Square, INK, 6.0)), "best".into()));
     }
     if cells().any(|c| c.fails) {
-        let corner = Marker::filled(Shape::Up, VERMILION, 4.0);
+        let corner = Marker::filled(Shape::TriangleUp, VERMILION, 4.0);
         legend.push((Swatch::Marked(None, corner), format!("not {}", heat.limit)));
     }
     if cells().any(|c| c.value.is_infinite()) {
@@ -207,18 +218,23 @@ fn legend(heat: &Heat) -> Vec<(Swatch, String)> {
 
 /// The texts of the cells, each with its font size, and the unit that they leave out. They have
 /// units if all fit so, else all are in that one unit; if that has no room either, there are none.
-fn words(values: &[f64], unit: Unit, wide: f64, tall: f64) -> (Vec<(String, f64)>, &'static str) {
+fn words(
+    values: &[f64],
+    unit: Unit,
+    cell_width: f64,
+    cell_height: f64,
+) -> (Vec<(String, f64)>, &'static str) {
     let plain = |text: String| text.replace('\u{202f}', "\u{a0}");
     let human: Vec<String> = values
         .iter()
         .map(|v| if v.is_finite() { plain(units::human(*v, unit)) } else { "never".into() })
         .collect();
     let (short, name) = units::in_common_unit(values, unit);
-    let most = if tall < 20.0 { 9.5 } else { 11.0 };
+    let most = if cell_height < 20.0 { 9.5 } else { 11.0 };
     for (texts, size, unit) in
         [(&human, most, ""), (&human, 9.5, ""), (&short, 9.5, name), (&short, 8.0, name)]
     {
-        if texts.iter().all(|t| text_width(t, Font::regular(size)) <= wide) {
+        if texts.iter().all(|t| text_width(t, Font::regular(size)) <= cell_width) {
             return (texts.iter().map(|t| (t.clone(), size)).collect(), unit);
         }
     }
@@ -226,13 +242,13 @@ fn words(values: &[f64], unit: Unit, wide: f64, tall: f64) -> (Vec<(String, f64)
 }
 
 /// A scale of colours, from the least value to the greatest, linear or logarithmic.
-struct Ramp {
+struct ColorScale {
     low: f64,
     high: f64,
     log: bool,
 }
 
-impl Ramp {
+impl ColorScale {
     /// The scale of these values; `None` if none is finite.
     fn new(values: &[f64]) -> Option<Self> {
         let finite = || values.iter().copied().filter(|v| v.is_finite());
@@ -261,15 +277,15 @@ impl Ramp {
         let (low, high) = (plain(self.low), plain(self.high));
         let y = sheet.height + TEXT * 0.6;
         let start = EDGE + text_width(&low, Font::TEXT) + 6.0;
-        let wide = 120.0;
+        let bar_width = 120.0;
         sheet.text((EDGE, y), &low, Anchor::Start, INK);
         for i in 0..STEPS {
-            let x = |i: usize| start + wide * i as f64 / STEPS as f64;
+            let x = |i: usize| start + bar_width * i as f64 / STEPS as f64;
             let color = shade((i as f64 + 0.5) / STEPS as f64);
             sheet.bar((x(i), y - 5.0), (x(i + 1), y + 5.0), color);
         }
         let log = if self.log { ", logarithmic" } else { "" };
-        sheet.text((start + wide + 6.0, y), &format!("{high}{log}"), Anchor::Start, INK);
+        sheet.text((start + bar_width + 6.0, y), &format!("{high}{log}"), Anchor::Start, INK);
         sheet.height += TEXT * 1.9;
     }
 }

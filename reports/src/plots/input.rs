@@ -25,7 +25,7 @@ pub struct PlanFacts {
     /// Least and greatest suspicion time of any member, in nanoseconds.
     pub suspicion: Option<(Nanos, Nanos)>,
     /// How long the cluster is partitioned, if the timeline has one partition and no other cut.
-    pub cut: Option<Nanos>,
+    pub partition_duration: Option<Nanos>,
 }
 
 impl PlanFacts {
@@ -47,7 +47,7 @@ impl PlanFacts {
         };
         let gossips = config.gossip_interval > 0 && config.gossip_nodes > 0;
         Self {
-            cut: only_cut(plan),
+            partition_duration: only_partition_duration(plan),
             convergence_formula: gossips.then_some(formula),
             suspicion: suspicion_range(plan, nodes),
         }
@@ -75,7 +75,7 @@ fn suspicion_range(plan: &Plan, running: u32) -> Option<(Nanos, Nanos)> {
 
 /// How long the only partition lasts. With other cuts, or with the next occurrence, it could last
 /// longer than its entry says.
-fn only_cut(plan: &Plan) -> Option<Nanos> {
+fn only_partition_duration(plan: &Plan) -> Option<Nanos> {
     let can_cut = |entry: &&Entry| match &entry.action {
         Action::Partition { .. } | Action::Block { .. } => true,
         Action::Fault { fault: PathFault::Loss(loss), .. } => mean_loss(loss) >= 1.0,

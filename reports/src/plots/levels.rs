@@ -5,7 +5,7 @@ use wavetank_protocol::Nanos;
 
 use super::{
     input::{Inputs, Series},
-    sheet::{Annotations, Rgb, Sheet, Stroke, Swatch, margin, tint},
+    sheet::{Annotations, Rgb, Sheet, Stroke, Swatch, left_margin, tint},
     steps::{self, Bin},
     ticks::Axis,
 };
@@ -45,7 +45,7 @@ pub(super) fn sheet(inputs: &Inputs, title: &str, levels: &[LevelCurve]) -> Opti
     };
     sheet.header(title, "", &legend);
     let named = entry_annotations(inputs);
-    let (tall, ticks) = if present.len() == 1 { (150.0, 4) } else { (78.0, 2) };
+    let (panel_height, ticks) = if present.len() == 1 { (150.0, 4) } else { (78.0, 2) };
     let bins: Vec<_> =
         present.iter().map(|l| pooled(inputs.curve(l.curve), inputs.simulated, l.factor)).collect();
     let axes: Vec<_> = present
@@ -56,14 +56,14 @@ pub(super) fn sheet(inputs: &Inputs, title: &str, levels: &[LevelCurve]) -> Opti
             Axis::from_zero(high, ticks, level.whole)
         })
         .collect();
-    let left = margin(&axes);
+    let left = left_margin(&axes);
     let last = present.len() - 1;
     for (i, ((level, bins), y)) in present.iter().zip(&bins).zip(axes).enumerate() {
         let (x, unit) = Axis::time(0.0, inputs.simulated as f64, 6);
         let x_title = format!("simulated time ({unit})");
         let x_title = (i == last).then_some(x_title.as_str());
         let annotations = Annotations { named: &named, shows_words: i == 0 };
-        let panel = sheet.panel(left, (x, x_title), (y, level.y), &annotations, tall);
+        let panel = sheet.panel(left, (x, x_title), (y, level.y), &annotations, panel_height);
         let points = |value: fn(&Bin) -> f64| -> Vec<(f64, f64)> {
             let end = inputs.simulated as f64;
             let middle = |i: usize| (i as f64 + 0.5) / BINS as f64 * end;

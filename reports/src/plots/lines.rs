@@ -5,7 +5,7 @@ use super::{
     Plot,
     sheet::{
         Annotations, BLUE, GREEN, INK, ORANGE, PURPLE, Rgb, SKY, Sheet, Stroke, Swatch, VERMILION,
-        margin,
+        left_margin,
     },
     ticks::Axis,
 };
@@ -93,7 +93,7 @@ impl Lines {
         let mut sheet = Sheet::new();
         sheet.header(&self.title, &self.subtitle, &legend);
         let (x, y) = (self.x.axis(), self.y.axis());
-        let left = margin([&y]);
+        let left = left_margin([&y]);
         let panel = sheet.panel(
             left,
             (x, Some(&self.x.title)),

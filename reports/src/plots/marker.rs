@@ -19,9 +19,9 @@ pub(super) enum Shape {
     Square,
     Diamond,
     /// A triangle that points up.
-    Up,
+    TriangleUp,
     /// A triangle that points down.
-    Down,
+    TriangleDown,
     Star,
 }
 
@@ -48,18 +48,18 @@ impl Marker {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Whisker {
     /// Whether it runs along the vertical axis.
-    pub upright: bool,
+    pub vertical: bool,
     pub color: Rgb,
 }
 
 /// What the subtitle of a plot says about intervals without an end.
-pub(super) fn open_ends(estimates: &[Estimate], scale: &Scale) -> String {
+pub(super) fn open_ends_note(estimates: &[Estimate], scale: &Scale) -> String {
     let drawn = || estimates.iter().filter(|e| e.value.is_finite()).map(|e| e.interval);
     let mut words = String::new();
     if drawn().any(|[low, high]| low.is_some() != high.is_some()) {
         words += " An arrow: too few samples for a bound on that side.";
     }
-    if drawn().any(|ends| ends.into_iter().flatten().any(|bound| !scale.holds(bound))) {
+    if drawn().any(|ends| ends.into_iter().flatten().any(|bound| !scale.contains(bound))) {
         words += " Intervals that reach the edge go on beyond it.";
     }
     words
@@ -69,14 +69,14 @@ pub(super) fn open_ends(estimates: &[Estimate], scale: &Scale) -> String {
 pub(super) const SERIES: [(Stroke, Shape); 6] = [
     (Stroke::solid(BLUE, 1.8), Shape::Circle),
     (Stroke::dashed(VERMILION, 1.8, 9.0, 3.0), Shape::Square),
-    (Stroke::dashed(GREEN, 1.8, 4.0, 2.5), Shape::Up),
+    (Stroke::dashed(GREEN, 1.8, 4.0, 2.5), Shape::TriangleUp),
     (Stroke::dashed(ORANGE, 1.8, 12.0, 2.5), Shape::Diamond),
-    (Stroke::dashed(SKY, 1.8, 2.0, 2.0), Shape::Down),
+    (Stroke::dashed(SKY, 1.8, 2.0, 2.0), Shape::TriangleDown),
     (Stroke::dashed(INK, 1.5, 6.0, 4.0), Shape::Star),
 ];
 
 /// The line of a threshold's limit, dotted and in a colour that no series has.
-pub(super) const LIMIT: Stroke = Stroke::dashed(PURPLE, 1.6, 1.6, 3.2);
+pub(super) const LIMIT_LINE: Stroke = Stroke::dashed(PURPLE, 1.6, 1.6, 3.2);
 
 impl Sheet {
     /// A marker; hollow ones cover what lies below them.
@@ -101,23 +101,23 @@ impl Sheet {
         ends: [Option<(f64, bool)>; 2],
         whisker: Whisker,
     ) {
-        const OPEN: f64 = 13.0;
+        const ARROW_LENGTH: f64 = 13.0;
         if ends == [None, None] {
             return;
         }
-        let Whisker { upright, color } = whisker;
+        let Whisker { vertical, color } = whisker;
         let stroke = Stroke::solid(color, 1.0);
         for (end, upper) in ends.into_iter().zip([false, true]) {
             // Upwards is towards smaller coordinates.
-            let away = if upright == upper { -1.0 } else { 1.0 };
-            let (own, low, high) = if upright {
+            let away = if vertical == upper { -1.0 } else { 1.0 };
+            let (own, low, high) = if vertical {
                 (at.1, panel.top, panel.bottom)
             } else {
                 (at.0, panel.left, panel.right)
             };
-            let to = end.map_or(own + away * OPEN, |end| end.0).clamp(low, high);
+            let to = end.map_or(own + away * ARROW_LENGTH, |end| end.0).clamp(low, high);
             let place = |along: f64, across: f64| {
-                if upright { (at.0 + across, along) } else { (along, at.1 + across) }
+                if vertical { (at.0 + across, along) } else { (along, at.1 + across) }
             };
             self.line(vec![at, place(to, 0.0)], stroke);
             if end.is_some_and(|end| end.1) {
@@ -131,22 +131,22 @@ impl Sheet {
 
     /// Slanted lines over a rectangle, for values that have no colour on a scale.
     pub fn hatch(&mut self, from: (f64, f64), to: (f64, f64)) {
-        const EVERY: f64 = 5.0;
-        let (wide, tall) = (to.0 - from.0, to.1 - from.1);
-        let mut start = EVERY / 2.0;
-        while start < wide + tall {
-            let a = if start <= wide {
+        const SPACING: f64 = 5.0;
+        let (width, height) = (to.0 - from.0, to.1 - from.1);
+        let mut start = SPACING / 2.0;
+        while start < width + height {
+            let a = if start <= width {
                 (from.0 + start, from.1)
             } else {
-                (to.0, from.1 + start - wide)
+                (to.0, from.1 + start - width)
             };
-            let b = if start <= tall {
+            let b = if start <= height {
                 (from.0, from.1 + start)
             } else {
-                (from.0 + start - tall, to.1)
+                (from.0 + start - height, to.1)
             };
             self.line(vec![a, b], Stroke::solid(tint(SECONDARY, 0.45), 0.8));
-            start += EVERY;
+            start += SPACING;
         }
     }
 
@@ -191,10 +191,10 @@ impl Sheet {
 /// The corners of a marker.
 fn outline((x, y): (f64, f64), shape: Shape, r: f64) -> Vec<(f64, f64)> {
     // Sines of multiples of 22.5 degrees.
-    const S: [f64; 5] = [0.0, 0.382_683, FRAC_1_SQRT_2, 0.923_880, 1.0];
+    const SINES: [f64; 5] = [0.0, 0.382_683, FRAC_1_SQRT_2, 0.923_880, 1.0];
     let corners: Vec<(f64, f64)> = match shape {
         Shape::Circle => {
-            let quarter = |i: usize| (S[4 - i], S[i]);
+            let quarter = |i: usize| (SINES[4 - i], SINES[i]);
             let turn = |(a, b): (f64, f64)| (-b, a);
             let mut corners: Vec<_> = (0..4).map(quarter).collect();
             for i in 0..12 {
@@ -204,16 +204,17 @@ fn outline((x, y): (f64, f64), shape: Shape, r: f64) -> Vec<(f64, f64)> {
         }
         Shape::Square => vec![(-0.9, -0.9), (0.9, -0.9), (0.9, 0.9), (-0.9, 0.9)],
         Shape::Diamond => vec![(0.0, -1.25), (1.25, 0.0), (0.0, 1.25), (-1.25, 0.0)],
-        Shape::Up => vec![(0.0, -1.25), (1.15, 0.85), (-1.15, 0.85)],
-        Shape::Down => vec![(0.0, 1.25), (1.15, -0.85), (-1.15, -0.85)],
+        Shape::TriangleUp => vec![(0.0, -1.25), (1.15, 0.85), (-1.15, 0.85)],
+        Shape::TriangleDown => vec![(0.0, 1.25), (1.15, -0.85), (-1.15, -0.85)],
         Shape::Star => {
             // Five points: sines and cosines of multiples of 36 degrees.
-            const OUT: [(f64, f64); 5] =
+            const OUTER: [(f64, f64); 5] =
                 [(0.0, -1.0), (0.951, -0.309), (0.588, 0.809), (-0.588, 0.809), (-0.951, -0.309)];
-            const IN: [(f64, f64); 5] =
+            const INNER: [(f64, f64); 5] =
                 [(0.588, -0.809), (0.951, 0.309), (0.0, 1.0), (-0.951, 0.309), (-0.588, -0.809)];
-            OUT.iter()
-                .zip(IN)
+            OUTER
+                .iter()
+                .zip(INNER)
                 .flat_map(|(o, i)| [(o.0 * 1.5, o.1 * 1.5), (i.0 * 0.62, i.1 * 0.62)])
                 .collect()
         }
@@ -231,7 +232,7 @@ mod tests {
     #[test]
     fn a_limit_looks_like_no_series() {
         for (stroke, _) in SERIES {
-            assert!(stroke.color != LIMIT.color && stroke.dash != LIMIT.dash);
+            assert!(stroke.color != LIMIT_LINE.color && stroke.dash != LIMIT_LINE.dash);
         }
     }
 
@@ -240,7 +241,7 @@ mod tests {
         let axis = || Axis::from_zero(10.0, 4, false);
         let (left, right, top, bottom) = (0.0, 100.0, 0.0, 100.0);
         let panel = Panel { left, right, top, bottom, x: axis(), y: axis() };
-        let whisker = Whisker { upright: false, color: BLUE };
+        let whisker = Whisker { vertical: false, color: BLUE };
         for (held, arrows) in [(true, 0), (false, 1)] {
             let mut sheet = Sheet::new();
             let ends = [Some((20.0, true)), Some((100.0, held))];

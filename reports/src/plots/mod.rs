@@ -196,8 +196,10 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
         },
     ];
     if queue.iter().any(|level| inputs.is_ever_nonzero(level.curve)) {
-        let title =
-            format!("Up to {} at a node", waiting(inputs.peak("queue.depth.max"), "broadcast"));
+        let title = format!(
+            "Up to {} at a node",
+            waiting_phrase(inputs.peak("queue.depth.max"), "broadcast")
+        );
         plots.extend(levels_plot(inputs, "queue", title, caption, &queue));
     }
     plots.extend(delegates::levels(inputs));
@@ -228,7 +230,7 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
 }
 
 /// `1 broadcast waits`, `2 broadcasts wait`.
-fn waiting(count: f64, noun: &str) -> String {
+fn waiting_phrase(count: f64, noun: &str) -> String {
     format!("{} wait{}", plural(count, noun), if count == 1.0 { "s" } else { "" })
 }
 
@@ -302,7 +304,7 @@ pub(crate) mod tests {
                 failed: 0.0,
             }),
             suspicion: Some((7 * SECOND, 42 * SECOND)),
-            cut: None,
+            partition_duration: None,
         };
         all(&Inputs::new(&report, plan_facts))
     }

@@ -6,7 +6,7 @@
 
 use wavetank_sim_core::outcome::Unit;
 
-use super::ticks::{Axis, brief};
+use super::ticks::{Axis, tick_label};
 use crate::units;
 
 /// Above this ratio of the greatest to the least value, an axis is logarithmic.
@@ -78,10 +78,13 @@ impl Scale {
         let never = extent.values.iter().any(|v| v.is_infinite());
         let low = finite.iter().copied().fold(f64::INFINITY, f64::min);
         let high = finite.iter().copied().fold(f64::NEG_INFINITY, f64::max);
-        let (low, high) = if finite.is_empty() { (0.0, unit_one(unit)) } else { (low, high) };
+        let (low, high) =
+            if finite.is_empty() { (0.0, default_axis_length(unit)) } else { (low, high) };
         let log = low > 0.0 && high / low > LOG_RATIO;
-        let reach = if log { 4.0 } else { 1.5 };
-        let near = |v: &&f64| v.is_finite() && **v <= high * reach && (!log || **v >= low / reach);
+        let max_factor = if log { 4.0 } else { 1.5 };
+        let near = |v: &&f64| {
+            v.is_finite() && **v <= high * max_factor && (!log || **v >= low / max_factor)
+        };
         let near = || extent.near.iter().filter(near).copied();
         let (low, high) = (near().fold(low, f64::min), near().fold(high, f64::max));
         let mut scale = if log {
@@ -89,7 +92,7 @@ impl Scale {
         } else if extent.from_zero || low <= 0.0 {
             Self::linear(
                 0.0,
-                if high > 0.0 { high * 1.05 } else { unit_one(unit) },
+                if high > 0.0 { high * 1.05 } else { default_axis_length(unit) },
                 extent.ticks,
                 unit,
             )
@@ -119,7 +122,7 @@ impl Scale {
     }
 
     /// Whether a value lies between the ends of what is finite.
-    pub fn holds(&self, value: f64) -> bool {
+    pub fn contains(&self, value: f64) -> bool {
         let end = if self.never.is_some() {
             self.axis.low + (1.0 - NEVER_SHARE * 0.8) * (self.axis.high - self.axis.low)
         } else {
@@ -173,7 +176,7 @@ impl Scale {
                     t.len() <= ticks as usize + 2 && t.len() >= if *i == 1 { 3 } else { 2 }
                 })
                 .map_or_else(|| every(6), |(_, t)| t);
-        let ticks = chosen.into_iter().map(|v| (libm::log(v), brief(v, unit))).collect();
+        let ticks = chosen.into_iter().map(|v| (libm::log(v), tick_label(v, unit))).collect();
         let axis = Axis { low: libm::log(low), high: libm::log(high), ticks, log: true };
         let unit = if matches!(unit, Unit::Nanoseconds | Unit::Share) {
             String::new()
@@ -185,7 +188,7 @@ impl Scale {
 }
 
 /// A length for axes on which everything is zero or nothing is finite.
-fn unit_one(unit: Unit) -> f64 {
+fn default_axis_length(unit: Unit) -> f64 {
     match unit {
         Unit::Nanoseconds => 1e9,
         Unit::Share => 0.01,
@@ -252,7 +255,7 @@ mod tests {
         let never = Estimate { value: 0.0, interval: [Some(0.0), Some(3.7)] };
         let values = Estimate::values(&[never]);
         let extent = Extent { values: &values, near: &[], from_zero: true, ticks: 4 };
-        assert!(Scale::new(&extent, Unit::Count).holds(3.7));
+        assert!(Scale::new(&extent, Unit::Count).contains(3.7));
     }
 
     #[test]

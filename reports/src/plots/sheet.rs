@@ -37,7 +37,7 @@ pub(super) const GRID: Rgb = Rgb(0xDF, 0xE3, 0xE8);
 pub(super) const PAPER: Rgb = Rgb(0xFF, 0xFF, 0xFF);
 /// The colour of lines of single seeds, and of nothing else: by it they get a class in the SVG,
 /// with which a page can hide them.
-pub(super) const SEED: Rgb = Rgb(0x7D, 0xA7, 0xC9);
+pub(super) const SEED_COLOR: Rgb = Rgb(0x7D, 0xA7, 0xC9);
 // The palette of Okabe and Ito, told apart by people with any colour vision.
 pub(super) const BLUE: Rgb = Rgb(0x00, 0x72, 0xB2);
 pub(super) const SKY: Rgb = Rgb(0x56, 0xB4, 0xE9);
@@ -150,7 +150,7 @@ pub(super) struct Sheet {
     /// The colours of the legend, with their words.
     pub series: Vec<(Rgb, String)>,
     /// Texts that a page shows when the pointer is in a rectangle, given by two corners.
-    pub hints: Vec<([(f64, f64); 2], String)>,
+    pub tooltips: Vec<([(f64, f64); 2], String)>,
 }
 
 /// A panel with the titles of its axes.
@@ -185,7 +185,7 @@ impl Annotations<'_> {
 }
 
 /// The left end of panels with these vertical axes, so that panels one above the other line up.
-pub(super) fn margin<'a>(axes: impl IntoIterator<Item = &'a Axis>) -> f64 {
+pub(super) fn left_margin<'a>(axes: impl IntoIterator<Item = &'a Axis>) -> f64 {
     let labels = axes.into_iter().flat_map(|a| &a.ticks);
     EDGE + 6.0 + labels.map(|t| text_width(&t.1, Font::TEXT)).fold(0.0, f64::max)
 }
@@ -211,7 +211,7 @@ impl Sheet {
             marks: Vec::new(),
             frames: Vec::new(),
             series: Vec::new(),
-            hints: Vec::new(),
+            tooltips: Vec::new(),
         }
     }
 
@@ -242,33 +242,33 @@ impl Sheet {
     }
 
     fn legend(&mut self, legend: &[(Swatch, String)]) {
-        const SAMPLE: f64 = 24.0;
+        const SWATCH_WIDTH: f64 = 24.0;
         let mut x = EDGE;
         let row = TEXT * 1.5;
         for (swatch, words) in legend {
-            let width = SAMPLE + 5.0 + text_width(words, Font::TEXT);
+            let width = SWATCH_WIDTH + 5.0 + text_width(words, Font::TEXT);
             if x > EDGE && x + width > WIDTH - EDGE {
                 x = EDGE;
                 self.height += row;
             }
             let y = self.height + row / 2.0;
-            let line = |stroke| Mark::Path { points: vec![(x, y), (x + SAMPLE, y)], stroke };
+            let line = |stroke| Mark::Path { points: vec![(x, y), (x + SWATCH_WIDTH, y)], stroke };
             match *swatch {
                 Swatch::Line(stroke) => self.marks.push(line(stroke)),
                 Swatch::Band(stroke, color) => {
-                    self.bar((x, y - 6.0), (x + SAMPLE, y + 6.0), color);
+                    self.bar((x, y - 6.0), (x + SWATCH_WIDTH, y + 6.0), color);
                     self.marks.push(line(stroke));
                 }
                 Swatch::Bar(color, share) => {
-                    self.bar((x, y - 6.0 * share), (x + SAMPLE, y + 6.0 * share), color);
+                    self.bar((x, y - 6.0 * share), (x + SWATCH_WIDTH, y + 6.0 * share), color);
                 }
                 Swatch::Marked(stroke, marker) => {
                     self.marks.extend(stroke.map(line));
-                    self.marker((x + SAMPLE / 2.0, y), marker);
+                    self.marker((x + SWATCH_WIDTH / 2.0, y), marker);
                 }
-                Swatch::Hatched => self.hatch((x, y - 6.0), (x + SAMPLE, y + 6.0)),
+                Swatch::Hatched => self.hatch((x, y - 6.0), (x + SWATCH_WIDTH, y + 6.0)),
             }
-            self.text((x + SAMPLE + 5.0, y), words, Anchor::Start, INK);
+            self.text((x + SWATCH_WIDTH + 5.0, y), words, Anchor::Start, INK);
             x += width + 14.0;
         }
         if !legend.is_empty() {
@@ -278,14 +278,14 @@ impl Sheet {
 
     /// Makes a panel below everything so far: the vertical axis' title above it, then the
     /// annotations, grid, ticks, and, where given, the horizontal axis' title below it. It starts
-    /// at `left`, which [`margin`] gives.
+    /// at `left`, which [`left_margin`] gives.
     pub fn panel(
         &mut self,
         left: f64,
         (x, x_title): (Axis, Option<&str>),
         (y, y_title): (Axis, &str),
         annotations: &Annotations,
-        tall: f64,
+        panel_height: f64,
     ) -> Panel {
         for line in wrap(y_title, Font::TEXT, WIDTH - 2.0 * EDGE) {
             self.row(&line, Font::TEXT, SECONDARY);
@@ -295,7 +295,7 @@ impl Sheet {
             left,
             right: WIDTH - EDGE - 8.0,
             top: self.height,
-            bottom: self.height + tall,
+            bottom: self.height + panel_height,
             x,
             y,
         };

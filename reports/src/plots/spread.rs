@@ -4,9 +4,9 @@
 
 use super::{
     input::{ConvergenceFormula, SpreadCurve},
-    sheet::{Annotations, BLUE, INK, SEED, Sheet, Stroke, Swatch, margin, tint},
+    sheet::{Annotations, BLUE, INK, SEED_COLOR, Sheet, Stroke, Swatch, left_margin, tint},
     steps,
-    ticks::{Axis, span},
+    ticks::{Axis, duration_text},
 };
 use crate::units::plural;
 
@@ -48,7 +48,7 @@ pub(super) fn sheet(
         } else {
             "each curve".into()
         };
-        legend.push((Swatch::Line(Stroke::solid(SEED, 1.0)), each));
+        legend.push((Swatch::Line(Stroke::solid(SEED_COLOR, 1.0)), each));
         legend.push((Swatch::Band(median, tint(BLUE, 0.22)), "median, 10 to 90 %".into()));
     } else {
         legend.push((Swatch::Line(median), "this run".into()));
@@ -62,8 +62,13 @@ pub(super) fn sheet(
     let (x, unit) = Axis::time(0.0, end, 5);
     let y = Axis::percent();
     let x_title = format!("{} ({unit})", words.x);
-    let panel =
-        sheet.panel(margin([&y]), (x, Some(&x_title)), (y, words.y), &Annotations::NONE, 190.0);
+    let panel = sheet.panel(
+        left_margin([&y]),
+        (x, Some(&x_title)),
+        (y, words.y),
+        &Annotations::NONE,
+        190.0,
+    );
 
     let times: Vec<f64> =
         (0..=POOLED_POINTS).map(|i| end * i as f64 / POOLED_POINTS as f64).collect();
@@ -75,7 +80,7 @@ pub(super) fn sheet(
         sheet.area(upper.chain(lower).map(|(t, v)| panel.at(t, v)).collect(), tint(BLUE, 0.22));
         for spread in &spreads[..shown] {
             let line = outline(spread, end).into_iter().map(|(t, v)| panel.at(t, v));
-            sheet.line(decimate(line), Stroke::solid(SEED, 0.6));
+            sheet.line(decimate(line), Stroke::solid(SEED_COLOR, 0.6));
         }
     }
     if let Some(formula) = formula {
@@ -113,7 +118,10 @@ fn axis_end(spreads: &[SpreadCurve]) -> Option<(f64, String)> {
     if last as f64 <= 3.0 * bulk {
         return Some((last as f64, String::new()));
     }
-    Some((2.0 * bulk, format!("The last, after {}, lie beyond the right edge.", span(last))))
+    Some((
+        2.0 * bulk,
+        format!("The last, after {}, lie beyond the right edge.", duration_text(last)),
+    ))
 }
 
 /// The result of an entry as a title: `“update”: half the time all had it within 575 ms`. `done`
@@ -123,9 +131,11 @@ pub(super) fn finding(entry: &str, done: &str, spreads: &[SpreadCurve]) -> Strin
     let middle = steps::quantile(&times, 0.5);
     let never = times.iter().filter(|t| t.is_infinite()).count();
     match (spreads.len(), middle.is_finite()) {
-        (1, true) => format!("“{entry}”: all {done} after {}", span(middle as u64)),
+        (1, true) => format!("“{entry}”: all {done} after {}", duration_text(middle as u64)),
         (1, false) => format!("“{entry}”: not all {done}"),
-        (_, true) => format!("“{entry}”: half the time all {done} within {}", span(middle as u64)),
+        (_, true) => {
+            format!("“{entry}”: half the time all {done} within {}", duration_text(middle as u64))
+        }
         (many, false) if 2 * never == many => format!("“{entry}”: half the time not all {done}"),
         (_, false) => format!("“{entry}”: most of the time not all {done}"),
     }

@@ -5,7 +5,9 @@ use wavetank_sim_core::outcome::Unit;
 use super::{
     input::{Inputs, Series},
     levels::entry_annotations,
-    sheet::{Annotations, BLUE, PAPER, Rgb, SKY, Sheet, Stroke, Swatch, VERMILION, YELLOW, margin},
+    sheet::{
+        Annotations, BLUE, PAPER, Rgb, SKY, Sheet, Stroke, Swatch, VERMILION, YELLOW, left_margin,
+    },
     steps,
     ticks::Axis,
 };
@@ -37,9 +39,9 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<(Sheet, String)> {
         tops.push(upper.collect());
     }
     let high = tops[present.len()].iter().copied().fold(0.0, f64::max);
-    let (per, unit) = [(1e9, "GB/s"), (1e6, "MB/s"), (1e3, "kB/s")]
+    let (divisor, unit) = [(1e9, "GB/s"), (1e6, "MB/s"), (1e3, "kB/s")]
         .into_iter()
-        .find(|(per, _)| high >= *per)
+        .find(|(divisor, _)| high >= *divisor)
         .unwrap_or((1.0, "B/s"));
 
     let mut sheet = Sheet::new();
@@ -56,14 +58,15 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<(Sheet, String)> {
     let (x, time) = Axis::time(0.0, end, 6);
     let x_title = format!("simulated time ({time})");
     let whole_ticks = false;
-    let y = Axis::from_zero(high / per, 4, whole_ticks);
+    let y = Axis::from_zero(high / divisor, 4, whole_ticks);
     let y_title = format!("payload sent by all nodes ({unit})");
     let named = entry_annotations(inputs);
     let annotations = Annotations { named: &named, shows_words: true };
-    let panel = sheet.panel(margin([&y]), (x, Some(&x_title)), (y, &y_title), &annotations, 180.0);
+    let panel =
+        sheet.panel(left_margin([&y]), (x, Some(&x_title)), (y, &y_title), &annotations, 180.0);
     let corner = |(i, v): (usize, &f64)| {
         let next = times.get(i + 1).copied().unwrap_or(end);
-        panel.at(f64::midpoint(times[i], next), v / per)
+        panel.at(f64::midpoint(times[i], next), v / divisor)
     };
     for (i, kind) in present.iter().enumerate() {
         let upper = tops[i + 1].iter().enumerate().map(corner);

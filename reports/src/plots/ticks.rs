@@ -46,7 +46,7 @@ impl Axis {
         }
         let count = (high / step).ceil().max(1.0);
         let mut axis = Self { low: 0.0, high: count * step, ticks: Vec::new(), log: false };
-        axis.fill(step, si);
+        axis.fill(step, with_si_prefix);
         axis
     }
 
@@ -54,21 +54,22 @@ impl Axis {
     pub fn between(low: f64, high: f64, wanted: u32) -> Self {
         let step = round_step((high - low).max(f64::MIN_POSITIVE) / f64::from(wanted.max(1)));
         let mut axis = Self { low, high, ticks: Vec::new(), log: false };
-        axis.fill(step, si);
+        axis.fill(step, with_si_prefix);
         axis
     }
 
     /// Between two times in nanoseconds, with about `wanted` steps; the second value names the
     /// unit.
     pub fn time(low: f64, high: f64, wanted: u32) -> (Self, &'static str) {
-        let (per, unit) = time_unit(high.abs().max(low.abs()));
-        let step = time_step((high - low) / per / f64::from(wanted.max(1)), unit);
-        let mut axis = Self { low: low / per, high: high / per, ticks: Vec::new(), log: false };
+        let (divisor, unit) = time_unit(high.abs().max(low.abs()));
+        let step = time_step((high - low) / divisor / f64::from(wanted.max(1)), unit);
+        let mut axis =
+            Self { low: low / divisor, high: high / divisor, ticks: Vec::new(), log: false };
         axis.fill(step, decimal);
         axis.low = low;
         axis.high = high;
         for tick in &mut axis.ticks {
-            tick.0 *= per;
+            tick.0 *= divisor;
         }
         (axis, unit)
     }
@@ -118,7 +119,7 @@ fn time_unit(most: f64) -> (f64, &'static str) {
     table
         .into_iter()
         .find(|(below, ..)| most < *below)
-        .map_or((60.0 * MINUTE as f64, "h"), |(_, per, unit)| (per, unit))
+        .map_or((60.0 * MINUTE as f64, "h"), |(_, divisor, unit)| (divisor, unit))
 }
 
 /// A value with as many decimals as its step needs.
@@ -134,17 +135,17 @@ fn decimal(value: f64, step: f64) -> String {
 }
 
 /// A value with k, M, G for thousands.
-fn si(value: f64, step: f64) -> String {
-    for (per, suffix) in [(1e9, "G"), (1e6, "M"), (1e3, "k")] {
-        if value.abs() >= per {
-            return decimal(value / per, step / per) + suffix;
+fn with_si_prefix(value: f64, step: f64) -> String {
+    for (divisor, suffix) in [(1e9, "G"), (1e6, "M"), (1e3, "k")] {
+        if value.abs() >= divisor {
+            return decimal(value / divisor, step / divisor) + suffix;
         }
     }
     decimal(value, step)
 }
 
 /// A round value with its unit, as short as can be: `50 ms`, `2k`, `5 %`.
-pub(super) fn brief(value: f64, unit: Unit) -> String {
+pub(super) fn tick_label(value: f64, unit: Unit) -> String {
     const TIMES: [(f64, &str); 7] = [
         (86400e9, "d"),
         (3600e9, "h"),
@@ -157,12 +158,14 @@ pub(super) fn brief(value: f64, unit: Unit) -> String {
     match unit {
         Unit::Nanoseconds if value == 0.0 => "0".into(),
         Unit::Nanoseconds => {
-            let (per, unit) =
-                TIMES.into_iter().find(|(per, _)| value >= per * 0.9999).unwrap_or((1.0, "ns"));
-            format!("{} {unit}", short(value / per))
+            let (divisor, unit) = TIMES
+                .into_iter()
+                .find(|(divisor, _)| value >= divisor * 0.9999)
+                .unwrap_or((1.0, "ns"));
+            format!("{} {unit}", short(value / divisor))
         }
         Unit::Share => format!("{} %", short(value * 100.0)),
-        _ => si(value, value),
+        _ => with_si_prefix(value, value),
     }
 }
 
@@ -174,7 +177,7 @@ fn short(value: f64) -> String {
 }
 
 /// A span for a reader.
-pub(super) fn span(ns: Nanos) -> String {
+pub(super) fn duration_text(ns: Nanos) -> String {
     units::human(ns as f64, Unit::Nanoseconds)
 }
 

@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// The percentiles of a [`TrendSummary`].
-pub(crate) const MED: Percent = Percent::thousandths(50_000);
+pub(crate) const MEDIAN: Percent = Percent::thousandths(50_000);
 pub(crate) const P90: Percent = Percent::thousandths(90_000);
 pub(crate) const P95: Percent = Percent::thousandths(95_000);
 pub(crate) const P99: Percent = Percent::thousandths(99_000);
@@ -78,7 +78,8 @@ impl Report {
 
 /// A sentence about runs that ended before their time, if there are any.
 fn ended_early(runs: &[Run]) -> Option<String> {
-    let ends = runs.iter().filter_map(|run| Some((run, run.happened.iter().find(|h| is_end(h))?)));
+    let ends =
+        runs.iter().filter_map(|run| Some((run, run.happened.iter().find(|h| is_early_end(h))?)));
     let ends: Vec<(&Run, &PerformedEntry)> = ends.collect();
     let (run, first) = ends.iter().min_by_key(|(_, end)| end.at)?;
     let at = units::brief(first.at as f64, Unit::Nanoseconds);
@@ -96,7 +97,7 @@ fn ended_early(runs: &[Run]) -> Option<String> {
 
 /// Whether an entry stands for the early end of a run. Its `occurrence` is then the reason, not a
 /// name.
-pub(super) fn is_end(happened: &PerformedEntry) -> bool {
+pub(super) fn is_early_end(happened: &PerformedEntry) -> bool {
     happened.verb == "end"
 }
 
@@ -184,14 +185,14 @@ fn trend(view: &MetricView<'_>) -> TrendSummary {
         missing: samples.missing(),
         min: samples.min(),
         mean: samples.mean(),
-        med: samples.percentile(MED),
+        med: samples.percentile(MEDIAN),
         p90: samples.percentile(P90),
         p95: samples.percentile(P95),
         p99: samples.percentile(P99),
         p999: samples.percentile(P999),
         max: samples.max(),
         ci95: TrendIntervals {
-            med: order::interval(samples, MED),
+            med: order::interval(samples, MEDIAN),
             mean: view.mean_interval().map(to_ns),
             p90: order::interval(samples, P90),
             p95: order::interval(samples, P95),
@@ -228,7 +229,7 @@ fn trend_notes(view: &MetricView<'_>) -> Vec<String> {
         });
     }
     let few: Vec<Percent> =
-        [P90, P95, P99, P999].into_iter().filter(|&p| is_maximum(n, p)).collect();
+        [P90, P95, P99, P999].into_iter().filter(|&p| depends_on_maximum(n, p)).collect();
     if let Some((first, needed)) = few.first().and_then(|&p| Some((p, order::min_samples(p)?))) {
         let names: Vec<String> = few.iter().map(|p| format!("p{p}")).collect();
         notes.push(format!(
@@ -241,7 +242,7 @@ fn trend_notes(view: &MetricView<'_>) -> Vec<String> {
 
 /// Whether fewer than one of `n` samples is expected above the percentile, so that it depends on
 /// the maximum.
-pub(crate) fn is_maximum(n: u64, p: Percent) -> bool {
+pub(crate) fn depends_on_maximum(n: u64, p: Percent) -> bool {
     let above = u128::from(n) * u128::from(Percent::WHOLE - p.numerator());
     n > 0 && p.numerator() < Percent::WHOLE && above < u128::from(Percent::WHOLE)
 }
@@ -252,14 +253,14 @@ fn counter(view: &MetricView<'_>) -> CounterSummary {
     const BELIEFS: [&str; 6] =
         ["false_deaths", "stale_deaths", "suspicions", "refutations", "resurrections", "missed"];
     let of_beliefs = BELIEFS.iter().any(|name| view.metric().name.starts_with(name));
-    let clumped = of_beliefs && is_overdispersed(view);
+    let overdispersed = of_beliefs && is_overdispersed(view);
     CounterSummary {
         unit: units::name(view.metric().unit).to_owned(),
         count: view.count(),
         exposure_node_hours: view.exposure_node_hours(),
         rate_per_node_hour: view.rate(),
         rate_ci95: view.rate_interval(),
-        notes: clumped.then(|| OVERDISPERSED.to_owned()).into_iter().collect(),
+        notes: overdispersed.then(|| OVERDISPERSED.to_owned()).into_iter().collect(),
     }
 }
 

@@ -12,7 +12,7 @@ use wavetank_sim_core::{
     threshold::{Aggregate, Threshold},
 };
 
-use super::{Interval, MetricView, Report, Run, build::MED};
+use super::{Interval, MetricView, Report, Run, build::MEDIAN};
 use crate::{judge::measure, stats::order};
 
 /// A metric and an aggregate.
@@ -29,7 +29,7 @@ const MORE_IS_BETTER: [&str; 4] =
     ["query.acks", "query.responses", "serf.query_acks", "serf.query_responses"];
 
 /// Counters of what the timeline lets happen, which more nodes do not make more.
-const NOT_BY_NODE: [&str; 6] = [
+const INDEPENDENT_OF_NODE_COUNT: [&str; 6] = [
     "direct.missed",
     "keys.failed",
     "left_as_failed",
@@ -82,7 +82,9 @@ impl Figure {
         let aggregate = match metric.kind {
             MetricKind::Trend => Aggregate::Median,
             MetricKind::Counter if parts_of_whole(metric).is_some() => Aggregate::Share,
-            MetricKind::Counter if NOT_BY_NODE.contains(&metric.name) => Aggregate::Count,
+            MetricKind::Counter if INDEPENDENT_OF_NODE_COUNT.contains(&metric.name) => {
+                Aggregate::Count
+            }
             MetricKind::Counter => Aggregate::Rate,
             MetricKind::Gauge => Aggregate::Mean,
         };
@@ -112,7 +114,7 @@ impl Figure {
             |p| order::interval(view.sorted(), p).map(|bound| bound.map(|ns| ns as f64));
         match (self.metric.kind, self.aggregate) {
             (MetricKind::Trend, Aggregate::Percentile(p)) => percentile(p),
-            (MetricKind::Trend, Aggregate::Median) => percentile(MED),
+            (MetricKind::Trend, Aggregate::Median) => percentile(MEDIAN),
             (MetricKind::Trend | MetricKind::Gauge, Aggregate::Mean | Aggregate::Value) => {
                 view.mean_interval()
             }
@@ -279,7 +281,7 @@ mod tests {
     #[test]
     fn slim_runs_pool_to_the_same_report_but_for_curves() {
         let report = report();
-        let runs = report.runs.iter().rev().cloned().map(Run::slim).collect();
+        let runs = report.runs.iter().rev().cloned().map(Run::without_details).collect();
         assert_eq!(Report::from_runs(ScenarioInfo::default(), runs, &[]), report);
     }
 }

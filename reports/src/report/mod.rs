@@ -22,7 +22,7 @@ use wavetank_sim_core::{
 
 use crate::{json, units};
 
-pub(crate) use build::{MED, is_maximum};
+pub(crate) use build::{MEDIAN, depends_on_maximum};
 pub use figure::Figure;
 pub use number::Number;
 pub(crate) use number::whole;
@@ -340,15 +340,15 @@ impl Run {
 
     /// Whether the run ended before its time, as by `most_queued`.
     pub(crate) fn ended_early(&self) -> bool {
-        self.happened.iter().any(build::is_end)
+        self.happened.iter().any(build::is_early_end)
     }
 
     /// The run without the lists that only describe it by itself: performed entries (except for an
     /// early end of the run), troubles and beliefs. All figures and verdicts stay the same.
     #[must_use]
-    pub fn slim(self) -> Self {
+    pub fn without_details(self) -> Self {
         let unlisted = Unlisted::default();
-        let happened = self.happened.into_iter().filter(build::is_end).collect();
+        let happened = self.happened.into_iter().filter(build::is_early_end).collect();
         Self { happened, troubles: Vec::new(), beliefs: Vec::new(), unlisted, ..self }
     }
 }

@@ -79,7 +79,7 @@ impl<'a> MetricView<'a> {
     /// The samples of a trend with their origins, by ascending seed. Grouped samples have empty
     /// origins.
     pub fn samples(&self) -> Vec<LocatedSample<'a>> {
-        const NOWHERE: &Origin = &Origin {
+        const UNKNOWN_ORIGIN: &Origin = &Origin {
             occurrence: String::new(),
             subject: String::new(),
             observer: String::new(),
@@ -89,7 +89,7 @@ impl<'a> MetricView<'a> {
         for run in &self.runs {
             let Some(metric) = run.metrics.get(self.metric.name) else { continue };
             let origins = run.origins.get(self.metric.name).map_or(&[][..], Vec::as_slice);
-            let origins = origins.iter().chain(std::iter::repeat(NOWHERE));
+            let origins = origins.iter().chain(std::iter::repeat(UNKNOWN_ORIGIN));
             let located = |(value, origin)| LocatedSample { seed: run.seed, origin, value };
             all.extend(metric.samples().zip(origins).map(located));
         }

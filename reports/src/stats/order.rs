@@ -23,14 +23,14 @@ pub fn share(p: Percent) -> f64 {
 pub fn ranks(n: u64, p: Percent) -> Interval<u64> {
     let p = share(p);
     // The greatest rank with P(at most rank - 1 below) within the tail.
-    let lower = partition(n, |rank| binomial_at_most(rank - 1, n, p) <= TAIL);
+    let lower = partition_point(n, |rank| binomial_at_most(rank - 1, n, p) <= TAIL);
     // The least rank with P(at least rank below) within the tail.
-    let upper = partition(n, |rank| binomial_at_least(rank, n, p) > TAIL) + 1;
+    let upper = partition_point(n, |rank| binomial_at_least(rank, n, p) > TAIL) + 1;
     [(lower >= 1).then_some(lower), (upper <= n).then_some(upper)]
 }
 
 /// The number of ranks `1..=n` before the first for which the condition fails.
-fn partition(n: u64, holds: impl Fn(u64) -> bool) -> u64 {
+fn partition_point(n: u64, holds: impl Fn(u64) -> bool) -> u64 {
     let (mut low, mut high) = (0, n);
     while low < high {
         let middle = low + (high - low).div_ceil(2);

@@ -9,7 +9,7 @@
 
 use super::{
     TAIL,
-    student::{quantile, two_sided},
+    student::{critical_value, two_sided_p_value},
 };
 use crate::report::Interval;
 
@@ -19,9 +19,9 @@ pub struct Difference {
     /// B - A.
     pub value: f64,
     /// Its standard error.
-    pub error: f64,
+    pub standard_error: f64,
     /// Degrees of freedom of the error.
-    pub freedom: f64,
+    pub degrees_of_freedom: f64,
 }
 
 impl Difference {
@@ -41,8 +41,12 @@ impl Difference {
             })
             .sum();
         let weighted = a_side.runs.min(b_side.runs);
-        let error = libm::sqrt(variance(squares, a.len(), weighted));
-        Some(Self { value: b_side.value - a_side.value, error, freedom: weighted - 1.0 })
+        let standard_error = libm::sqrt(variance(squares, a.len(), weighted));
+        Some(Self {
+            value: b_side.value - a_side.value,
+            standard_error,
+            degrees_of_freedom: weighted - 1.0,
+        })
     }
 
     /// From (value, weight) of the runs of either side. `None` with fewer than two runs of positive
@@ -54,27 +58,29 @@ impl Difference {
             (variance(squares, runs.len(), mean.runs), mean.runs - 1.0)
         });
         let variance = va + vb;
-        let freedom = match variance * variance / (va * va / fa + vb * vb / fb) {
-            freedom if freedom.is_finite() => freedom,
+        let degrees_of_freedom = match variance * variance / (va * va / fa + vb * vb / fb) {
+            degrees_of_freedom if degrees_of_freedom.is_finite() => degrees_of_freedom,
             _ => fa + fb,
         };
         let value = sides[1].1.value - sides[0].1.value;
-        Some(Self { value, error: libm::sqrt(variance), freedom })
+        Some(Self { value, standard_error: libm::sqrt(variance), degrees_of_freedom })
     }
 
     /// The two-sided p-value.
     pub fn p_value(&self) -> f64 {
-        match (self.value == 0.0, self.error == 0.0) {
+        match (self.value == 0.0, self.standard_error == 0.0) {
             (true, _) => 1.0,
             (false, true) => 0.0,
-            (false, false) => two_sided(self.value / self.error, self.freedom),
+            (false, false) => {
+                two_sided_p_value(self.value / self.standard_error, self.degrees_of_freedom)
+            }
         }
     }
 
     /// 95 % interval.
     pub fn interval(&self) -> Interval<f64> {
-        let reach = quantile(2.0 * TAIL, self.freedom) * self.error;
-        [Some(self.value - reach), Some(self.value + reach)]
+        let half_width = critical_value(2.0 * TAIL, self.degrees_of_freedom) * self.standard_error;
+        [Some(self.value - half_width), Some(self.value + half_width)]
     }
 }
 
@@ -127,14 +133,14 @@ mod tests {
         let [a, b] = [first, second].map(|v| v.map(|x| (5.0 * x, 5.0)));
         let d = Difference::paired(&a, &b).expect("ten pairs");
         close(d.value, 1.58);
-        close(d.value / d.error, 4.0621);
+        close(d.value / d.standard_error, 4.0621);
         close(d.p_value(), 0.002833);
         let [Some(low), Some(high)] = d.interval() else { panic!("no interval") };
         close(low, 0.7001);
         close(high, 2.4599);
         // Welch: t = 1.8608, df = 17.776, p = 0.07939.
         let d = Difference::unpaired(&a, &b).expect("ten each");
-        close(d.freedom, 17.776);
+        close(d.degrees_of_freedom, 17.776);
         close(d.p_value(), 0.07939);
     }
 
@@ -143,7 +149,7 @@ mod tests {
         let a = [(10.0, 1.0), (50.0, 1.0), (90.0, 1.0)];
         let b = a.map(|(v, w)| (v + 1.0, w));
         let d = Difference::paired(&a, &b).expect("three pairs");
-        assert_eq!((d.value, d.error, d.p_value()), (1.0, 0.0, 0.0));
+        assert_eq!((d.value, d.standard_error, d.p_value()), (1.0, 0.0, 0.0));
         assert!(Difference::unpaired(&a, &b).expect("three each").p_value() > 0.9);
         assert_eq!(Difference::paired(&a, &a).expect("three pairs").p_value(), 1.0);
         assert_eq!(Difference::paired(&a[..1], &b[..1]), None);

@@ -60,7 +60,7 @@ impl Samples {
             return None;
         }
         let sum: u128 = self.finite.iter().map(|&v| u128::from(v)).sum();
-        u64::try_from(divide(sum, self.finite.len() as u128)).ok()
+        u64::try_from(divide_rounded(sum, self.finite.len() as u128)).ok()
     }
 
     /// Percentile, linear between order statistics: with n samples, position (n - 1) p (type 7 of
@@ -77,12 +77,12 @@ impl Samples {
             return u64::try_from(below).ok();
         }
         let above = u128::from(self.at_rank(rank + 1)?);
-        u64::try_from(divide(below * whole + (above - below) * part, whole)).ok()
+        u64::try_from(divide_rounded(below * whole + (above - below) * part, whole)).ok()
     }
 }
 
 /// The quotient rounded to a whole number, ties to even.
-fn divide(numerator: u128, denominator: u128) -> u128 {
+fn divide_rounded(numerator: u128, denominator: u128) -> u128 {
     let (quotient, rest) = (numerator / denominator, numerator % denominator);
     let up = rest * 2 > denominator || (rest * 2 == denominator && quotient % 2 == 1);
     quotient + u128::from(up)

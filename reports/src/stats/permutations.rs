@@ -19,7 +19,7 @@ const MAX_EXACT_PAIRS: usize = 11;
 /// pairs, and always for unpaired runs.
 const RANDOM_ASSIGNMENTS: usize = 2000;
 /// The key of the draws; any number would do.
-const KEY: u64 = 0x5741_5645;
+const RNG_KEY: u64 = 0x5741_5645;
 
 /// Assignments of the runs to A and B.
 #[derive(Clone, Debug)]
@@ -46,7 +46,7 @@ impl Permutations {
             }
         } else {
             add(&|_| false);
-            let mut rng = chacha(KEY, 0);
+            let mut rng = chacha(RNG_KEY, 0);
             for _ in 1..RANDOM_ASSIGNMENTS {
                 let words: Vec<u64> = (0..pairs.div_ceil(64)).map(|_| rng.word()).collect();
                 add(&|i| words[i / 64] >> (i % 64) & 1 == 1);
@@ -59,7 +59,7 @@ impl Permutations {
     pub fn unpaired(a: usize, b: usize) -> Self {
         let mut assignment: Vec<bool> = (0..a + b).map(|i| i >= a).collect();
         let mut is_b = assignment.clone();
-        let mut rng = chacha(KEY, 1);
+        let mut rng = chacha(RNG_KEY, 1);
         for _ in 1..RANDOM_ASSIGNMENTS {
             rng.shuffle(&mut assignment);
             is_b.extend(&assignment);

@@ -50,9 +50,10 @@ pub fn overdispersion(runs: &[(u64, f64)], level: f64) -> Option<f64> {
             (c as f64 - expected) * (c as f64 - expected) / expected
         })
         .sum();
-    let freedom = runs.len() as f64 - 1.0;
-    let dispersion = squares / freedom;
-    (dispersion > 1.0 && 1.0 - gamma_p(freedom / 2.0, squares / 2.0) < level).then_some(dispersion)
+    let degrees_of_freedom = runs.len() as f64 - 1.0;
+    let dispersion = squares / degrees_of_freedom;
+    (dispersion > 1.0 && 1.0 - gamma_p(degrees_of_freedom / 2.0, squares / 2.0) < level)
+        .then_some(dispersion)
 }
 
 #[cfg(test)]

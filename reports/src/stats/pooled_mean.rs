@@ -6,7 +6,7 @@
 //! ed., sections 2.11 and 9A.1). With equally many samples in each run this is the t interval over
 //! the run means.
 
-use super::student::quantile_95;
+use super::student::critical_value_95;
 use crate::report::Interval;
 
 /// 95 % interval of `sum of values / sum of weights` from (value, weight) of each run; no bounds
@@ -21,9 +21,9 @@ pub fn interval(runs: &[(f64, f64)]) -> Interval<f64> {
     let mean = values / weights;
     let squares: f64 = runs.iter().map(|r| (r.0 - mean * r.1) * (r.0 - mean * r.1)).sum();
     let k = runs.len() as f64;
-    let error = libm::sqrt(k / (k - 1.0) * squares) / weights;
-    let reach = quantile_95(runs.len() as u64 - 1) * error;
-    [Some(mean - reach), Some(mean + reach)]
+    let standard_error = libm::sqrt(k / (k - 1.0) * squares) / weights;
+    let half_width = critical_value_95(runs.len() as u64 - 1) * standard_error;
+    [Some(mean - half_width), Some(mean + half_width)]
 }
 
 #[cfg(test)]

@@ -82,15 +82,15 @@ impl PooledRuns {
             at_zero.min(2.0 * TAIL)
         };
         let rejected = |shift: f64| p_value_of_shift(shift) < level;
-        let interval = self
-            .interval_beside_equal_samples(p)
-            .unwrap_or_else(|| [-1.0, 1.0].map(|way| self.bound(rejected, observed, way)));
+        let interval = self.interval_if_one_side_is_constant(p).unwrap_or_else(|| {
+            [-1.0, 1.0].map(|direction| self.bound(rejected, observed, direction))
+        });
         Some(PercentileTest { difference: observed, p_value, interval })
     }
 
     /// The interval if all samples of one side are equal, but not those of the other. No shift makes
     /// such sides alike; the difference is as uncertain as the other side's percentile.
-    fn interval_beside_equal_samples(&self, p: Percent) -> Option<Interval<f64>> {
+    fn interval_if_one_side_is_constant(&self, p: Percent) -> Option<Interval<f64>> {
         let [a, b] = &self.sides;
         let none_missing = self.counts.iter().sum::<u64>() == (a.len() + b.len()) as u64;
         if !none_missing || [0, Percent::WHOLE].contains(&p.numerator()) {
@@ -168,7 +168,7 @@ impl PooledRuns {
         p: Percent,
     ) -> f64 {
         let merged = self.merged(shift);
-        let means = self.means(&merged);
+        let means = self.centred_means(&merged);
         permutations::p_value(assignments, |is_b| {
             let [a, b] = self.percentiles(&merged, is_b, p);
             let difference = minus(b, a);
@@ -182,7 +182,7 @@ impl PooledRuns {
 
     /// By how much the mean of each run is above that of all; a missing sample counts as the
     /// greatest. Empty if no two runs of a side have equal samples.
-    fn means(&self, merged: &[(f64, u32)]) -> Vec<f64> {
+    fn centred_means(&self, merged: &[(f64, u32)]) -> Vec<f64> {
         let are_equal = |two: &[(f64, u32)]| two[0].0 == two[1].0 && two[0].1 != two[1].1;
         if !self.sides.iter().any(|side| side.windows(2).any(are_equal)) {
             return Vec::new();
@@ -213,23 +213,23 @@ impl PooledRuns {
         // For each side: its sample at that rank, and the next one.
         let mut found = [[f64::INFINITY; 2]; 2];
         // Number of sides whose percentile is not known yet.
-        let mut open = 2;
+        let mut unknown_sides = 2;
         for &(value, run) in merged {
             let side = usize::from(is_b[run as usize]);
             let rank = places[side].0;
             if seen[side] == rank {
                 found[side] = [value; 2];
                 if places[side].1 == 0.0 {
-                    open -= 1;
+                    unknown_sides -= 1;
                 } else {
                     found[side][1] = f64::INFINITY;
                 }
             } else if seen[side] == rank + 1 && places[side].1 > 0.0 {
                 found[side][1] = value;
-                open -= 1;
+                unknown_sides -= 1;
             }
             seen[side] += 1;
-            if open == 0 {
+            if unknown_sides == 0 {
                 break;
             }
         }

@@ -89,7 +89,7 @@ pub(super) fn points(
                 |value| Cell::estimate(value, interval, study.figures[f].unit()),
             );
             match found.passed {
-                _ if summary.marked(f).contains(&i) => {
+                _ if summary.marked_as_best(f).contains(&i) => {
                     Cell { text: format!("* {}", cell.text), tone: Tone::Good, ..cell }
                 }
                 Some(false) => Cell { tone: Tone::Bad, ..cell },

@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use super::{keys, words};
 use crate::{
-    answers::{Tone, capital},
+    answers::{Tone, capitalized},
     document::{Cell, Table},
     plots::{
         Plot,
@@ -97,11 +97,11 @@ impl ParetoFront {
     pub fn plots(&self) -> Vec<Plot> {
         let pairs =
             (0..self.goals.len()).flat_map(|a| (a + 1..self.goals.len()).map(move |b| (a, b)));
-        pairs.enumerate().filter_map(|(i, pair)| self.pair(i, pair)).collect()
+        pairs.enumerate().filter_map(|(i, (a, b))| self.plot_of_pair(i, a, b)).collect()
     }
 
     /// The plot of a pair of goals.
-    fn pair(&self, nth: usize, (a, b): (usize, usize)) -> Option<Plot> {
+    fn plot_of_pair(&self, nth: usize, a: usize, b: usize) -> Option<Plot> {
         let shown = self.shown();
         let number = |i: usize| shown.iter().position(|s| *s == i);
         // If today's settings and the defaults are nearly one point, they get a common label.
@@ -135,7 +135,7 @@ impl ParetoFront {
         let side = if self.goals[a].more_is_better() { "right" } else { "left" };
         let height = if self.goals[b].more_is_better() { "upper" } else { "lower" };
         let scatter = Scatter {
-            title: self.finding((a, b)),
+            title: self.finding(a, b),
             subtitle: format!(
                 "{} evaluated, {front} on the front; better is towards the {height} {side}.",
                 plural(self.candidates.len(), "candidate")
@@ -163,18 +163,18 @@ impl ParetoFront {
 
     /// What is recommended and what there is today: `Recommended: 12.1 s detection, 155 B/s
     /// traffic. Today: ...`.
-    fn finding(&self, (a, b): (usize, usize)) -> String {
+    fn finding(&self, a: usize, b: usize) -> String {
         let noun = |g: usize| words::noun(&self.goals[g]);
         let value = |c: &Candidate, g: usize| {
             format!("{} {}", words::value(Some(c.estimate(g).value), self.goals[g].unit()), noun(g))
         };
         let parts = [Role::Winner, Role::Today].into_iter().filter_map(|r| {
             let one = self.candidates.iter().find(|c| c.role == r)?;
-            Some(format!("{}: {}, {}", capital(role(r)), value(one, b), value(one, a)))
+            Some(format!("{}: {}, {}", capitalized(role(r)), value(one, b), value(one, a)))
         });
         let parts: Vec<String> = parts.collect();
         if parts.is_empty() {
-            return format!("{} against {}", capital(&noun(b)), noun(a));
+            return format!("{} against {}", capitalized(&noun(b)), noun(a));
         }
         parts.join(". ")
     }

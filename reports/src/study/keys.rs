@@ -46,7 +46,7 @@ fn distinctive_parts(key: &str) -> usize {
 
 /// The kind of a quantity; only numbers of one kind share an axis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Measure {
+enum Dimension {
     Number,
     Time,
     Share,
@@ -58,10 +58,10 @@ enum Measure {
 pub(super) fn numbers(values: &[String]) -> Option<Vec<f64>> {
     let parsed = values.iter().map(|v| number(v)).collect::<Option<Vec<_>>>()?;
     let kind =
-        parsed.iter().map(|p| p.1).find(|k| *k != Measure::Number).unwrap_or(Measure::Number);
+        parsed.iter().map(|p| p.1).find(|k| *k != Dimension::Number).unwrap_or(Dimension::Number);
     // A number without a unit may be a share, and a zero may be any quantity.
-    let fits = |(value, k): &(f64, Measure)| {
-        *k == kind || (*k == Measure::Number && (kind == Measure::Share || *value == 0.0))
+    let fits = |(value, k): &(f64, Dimension)| {
+        *k == kind || (*k == Dimension::Number && (kind == Dimension::Share || *value == 0.0))
     };
     let numbers: Vec<f64> = parsed.iter().map(|p| p.0).collect();
     let distinct = numbers.iter().enumerate().all(|(i, n)| !numbers[..i].contains(n));
@@ -69,15 +69,17 @@ pub(super) fn numbers(values: &[String]) -> Option<Vec<f64>> {
 }
 
 /// A plain number, a span of time, a share, a size or a rate, as scenario files write them.
-fn number(text: &str) -> Option<(f64, Measure)> {
+fn number(text: &str) -> Option<(f64, Dimension)> {
     if let Some(number) = text.parse().ok().filter(|number: &f64| number.is_finite()) {
-        return Some((number, Measure::Number));
+        return Some((number, Dimension::Number));
     }
-    let time = units::offset(text).map(|ns| (ns as f64, Measure::Time));
-    time.or_else(|_| units::share(text).map(|share| (share, Measure::Share)))
-        .or_else(|_| units::drift(text).map(|billionths| (billionths as f64 / 1e9, Measure::Share)))
-        .or_else(|_| units::size(text).map(|bytes| (bytes as f64, Measure::Size)))
-        .or_else(|_| units::rate(text).map(|bytes| (bytes as f64, Measure::Rate)))
+    let time = units::offset(text).map(|ns| (ns as f64, Dimension::Time));
+    time.or_else(|_| units::share(text).map(|share| (share, Dimension::Share)))
+        .or_else(|_| {
+            units::drift(text).map(|billionths| (billionths as f64 / 1e9, Dimension::Share))
+        })
+        .or_else(|_| units::size(text).map(|bytes| (bytes as f64, Dimension::Size)))
+        .or_else(|_| units::rate(text).map(|bytes| (bytes as f64, Dimension::Rate)))
         .ok()
 }
 

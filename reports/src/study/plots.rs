@@ -13,12 +13,12 @@ use std::{
 
 use super::{Study, keys, summary::StudySummary, words};
 use crate::{
-    answers::capital,
+    answers::capitalized,
     plots::{
         Plot,
-        bands::{self, Bands, KeyAxis, Line, Pane},
+        bands::{self, Bands, KeyAxis, Line, PanelData},
         dots::{self, Dots, Row},
-        heat::{self, Heat, HeatCell},
+        heat::{self, HeatCell, HeatMap},
         scale::Estimate,
     },
     report::Figure,
@@ -27,11 +27,11 @@ use crate::{
 /// Largest number of lines in a panel.
 const MAX_LINES: usize = 6;
 /// Largest number of panels in a plot.
-const MAX_PANES: usize = 6;
+const MAX_PANELS: usize = 6;
 /// Largest number of rows of dots.
 const MAX_ROWS: usize = 40;
 /// Largest number of rows or columns of a heat map.
-const MAX_CELLS: usize = 40;
+const MAX_HEAT_MAP_SIDE: usize = 40;
 
 /// A key with its distinct values.
 struct Key {
@@ -135,7 +135,7 @@ impl<'a> Grid<'a> {
         let rest: Vec<usize> = others.iter().copied().filter(|k| Some(*k) != lines).collect();
         let of_rest = |value_indices: &Vec<usize>| rest.iter().map(|k| value_indices[*k]).collect();
         let combinations: BTreeSet<Vec<usize>> = self.points.keys().map(of_rest).collect();
-        let pane = |combination: &Vec<usize>| {
+        let panel_data = |combination: &Vec<usize>| {
             let fixed: Vec<String> = rest
                 .iter()
                 .zip(combination)
@@ -158,14 +158,14 @@ impl<'a> Grid<'a> {
                 });
                 Line { name, estimates: (0..self.keys[x].values.len()).map(at).collect() }
             };
-            Pane { title: fixed.join(", "), lines: shown_lines.iter().map(line).collect() }
+            PanelData { title: fixed.join(", "), lines: shown_lines.iter().map(line).collect() }
         };
-        let panes: Vec<Pane> = combinations.iter().take(MAX_PANES).map(pane).collect();
+        let panels: Vec<PanelData> = combinations.iter().take(MAX_PANELS).map(panel_data).collect();
         let key = &self.keys[x];
         let bands = Bands {
             title: self.finding(f),
             subtitle: words::meaning(figure),
-            across: KeyAxis {
+            key_axis: KeyAxis {
                 title: key.name.clone(),
                 values: key.numbers.clone()?,
                 labels: key.values.clone(),
@@ -173,7 +173,7 @@ impl<'a> Grid<'a> {
             unit: figure.unit(),
             y: words::full_name(figure),
             limits: self.summary.limits(figure),
-            panes,
+            panels,
         };
         let mut caption = String::from(match lines {
             None => "The band is the 95 % interval.",
@@ -192,11 +192,11 @@ impl<'a> Grid<'a> {
                 self.keys[k].name
             );
         }
-        if combinations.len() > MAX_PANES {
+        if combinations.len() > MAX_PANELS {
             let _ = write!(
                 caption,
                 " {} more combinations of the other keys are in the table.",
-                combinations.len() - MAX_PANES
+                combinations.len() - MAX_PANELS
             );
         }
         caption.push_str(&self.names_in_files(f));
@@ -207,7 +207,7 @@ impl<'a> Grid<'a> {
     fn heat(&self, f: usize, name: String) -> Option<Plot> {
         let [a, b] = &self.keys[..] else { return None };
         let sizes = [a.values.len(), b.values.len()];
-        if sizes.iter().any(|n| *n < 3 || *n > MAX_CELLS) {
+        if sizes.iter().any(|n| *n < 3 || *n > MAX_HEAT_MAP_SIDE) {
             return None;
         }
         let figure = self.figure(f);
@@ -221,11 +221,11 @@ impl<'a> Grid<'a> {
             Some(HeatCell {
                 value: found.value?,
                 fails: found.passed == Some(false),
-                best: self.summary.marked(f).contains(&point),
+                best: self.summary.marked_as_best(f).contains(&point),
             })
         };
         let noun = words::noun(figure);
-        let title = match self.summary.marked(f) {
+        let title = match self.summary.marked_as_best(f) {
             &[best] => {
                 let settings = &self.summary.study.points[best].values;
                 let value = words::value(self.summary.results[best][f].value, figure.unit());
@@ -237,7 +237,7 @@ impl<'a> Grid<'a> {
         };
         let limits = self.summary.limits(figure).into_iter();
         let limits: Vec<String> = limits.map(|(_, condition)| condition).collect();
-        let heat = Heat {
+        let heat = HeatMap {
             title,
             subtitle: words::meaning(figure),
             unit: figure.unit(),
@@ -266,7 +266,7 @@ impl<'a> Grid<'a> {
     /// `Detection: 5.91 s with nodes 8; 12.6 s with 64`.
     fn finding(&self, f: usize) -> String {
         let (figure, study) = (self.figure(f), self.summary.study);
-        let what = capital(&words::noun(figure));
+        let what = capitalized(&words::noun(figure));
         let found = self.points.values().filter_map(|&point| {
             let value = self.summary.results[point][f].value?;
             Some((value, point))
@@ -316,7 +316,7 @@ impl<'a> Grid<'a> {
                     label: values.collect::<Vec<_>>().join(" · "),
                     estimate: found.value.map(|value| Estimate { value, interval: found.interval }),
                     passed: found.passed,
-                    is_highlighted: self.summary.marked(f).contains(&i),
+                    is_highlighted: self.summary.marked_as_best(f).contains(&i),
                 }
             })
             .collect();

@@ -3,7 +3,7 @@
 
 use super::words;
 use crate::{
-    answers::capital,
+    answers::capitalized,
     document::{Cell, Table},
     plots::{
         Plot,
@@ -57,7 +57,7 @@ impl RobustnessTable {
         values.sort_by(f64::total_cmp);
         let ends = [values.first(), values.last()];
         let ends = ends.map(|v| words::value(v.copied(), self.figure.unit()));
-        let noun = capital(&words::noun(&self.figure));
+        let noun = capitalized(&words::noun(&self.figure));
         let title = match ends {
             [least, most] if least == most => format!("{noun} stays {least} in other environments"),
             [least, most] => format!("{noun} is {least} to {most} in other environments"),

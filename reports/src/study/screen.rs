@@ -72,7 +72,7 @@ fn points(summary: &StudySummary<'_>, width: usize, rows: usize) -> (Table, usiz
         seen.push(topic);
         again
     });
-    let shown = chosen(summary, &figures, rows);
+    let shown = points_to_show(summary, &figures, rows);
     let table = |figures: &[usize]| {
         let full = false;
         let mut table = document::points(summary, &shown, figures, full);
@@ -90,12 +90,12 @@ fn points(summary: &StudySummary<'_>, width: usize, rows: usize) -> (Table, usiz
 }
 
 /// The points to show: all if they fit, else the best ones and the first.
-fn chosen(summary: &StudySummary<'_>, figures: &[usize], rows: usize) -> Vec<usize> {
+fn points_to_show(summary: &StudySummary<'_>, figures: &[usize], rows: usize) -> Vec<usize> {
     let all = summary.study.points.len();
     if all <= rows {
         return (0..all).collect();
     }
-    let best = figures.iter().flat_map(|&figure| summary.marked(figure).iter().copied());
+    let best = figures.iter().flat_map(|&figure| summary.marked_as_best(figure).iter().copied());
     let mut shown: Vec<usize> = Vec::new();
     for point in best.chain(0..all) {
         if shown.len() < rows - 1 && !shown.contains(&point) {

@@ -4,7 +4,7 @@
 use super::{effects, summary::StudySummary};
 use crate::{
     answers::Tone,
-    compare::{Comparison, SettingDifference, changes, claimed, claims, too_few_seeds},
+    compare::{Comparison, SettingDifference, changes, claimed_figures, claims, too_few_seeds},
     report::Figure,
     stats::ranks::minus,
     units::plural,
@@ -23,7 +23,7 @@ pub(super) fn write(summary: &StudySummary<'_>) -> (Tone, String) {
         [] => Vec::new(),
         [only] => vec![only.summary.clone()],
         several => {
-            let effects = [Some(together(summary, several)), too_few_seeds(several)];
+            let effects = [Some(effects_of_keys(summary, several)), too_few_seeds(several)];
             effects.into_iter().flatten().collect()
         }
     };
@@ -40,7 +40,7 @@ pub(super) fn write(summary: &StudySummary<'_>) -> (Tone, String) {
 
 /// `loss 5% instead of 0%: 3 times as much traffic; nodes 64 instead of 8: ... (20 seeds, 95 %
 /// sure)`.
-fn together(summary: &StudySummary<'_>, effects: &[Comparison]) -> String {
+fn effects_of_keys(summary: &StudySummary<'_>, effects: &[Comparison]) -> String {
     let effect = |c: &Comparison| {
         let claims = claims(c, MAX_CLAIMS).unwrap_or_else(|| "no difference shown".to_owned());
         format!("{}: {claims}", key_change(summary, c))
@@ -75,7 +75,7 @@ pub(super) fn key_change(summary: &StudySummary<'_>, effect: &Comparison) -> Str
             difference.is_none_or(|difference| difference * direction > 0.0)
         })
     };
-    let everywhere = claimed(effect, MAX_CLAIMS).into_iter().all(holds);
+    let everywhere = claimed_figures(effect, MAX_CLAIMS).into_iter().all(holds);
     if everywhere { change } else { change + ", not at every point" }
 }
 

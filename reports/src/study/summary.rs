@@ -62,7 +62,7 @@ impl<'a> StudySummary<'a> {
                 let value = |figure: &Figure| PointFigure {
                     value: figure.value(&point.report),
                     interval: figure.interval(&point.report),
-                    passed: judged(figure, &point.report.thresholds),
+                    passed: thresholds_hold(figure, &point.report.thresholds),
                 };
                 study.figures.iter().map(value).collect()
             })
@@ -105,7 +105,7 @@ impl<'a> StudySummary<'a> {
 
     /// The points that are marked as the best for a figure; none if there is only one point, or if
     /// too many are equally good.
-    pub fn marked(&self, figure: usize) -> &[usize] {
+    pub fn marked_as_best(&self, figure: usize) -> &[usize] {
         const MAX: usize = 6;
         let best = &self.best[figure].points;
         if self.study.points.len() == 1 || best.len() > MAX { &[] } else { best }
@@ -113,7 +113,7 @@ impl<'a> StudySummary<'a> {
 
     /// Whether any point has a mark.
     pub fn has_marks(&self) -> bool {
-        (0..self.best.len()).any(|figure| !self.marked(figure).is_empty())
+        (0..self.best.len()).any(|figure| !self.marked_as_best(figure).is_empty())
     }
 
     /// The settings of a point: `gossip_interval 200ms, nodes 64`.
@@ -242,7 +242,7 @@ fn threshold(figure: &Figure, verdict: &ThresholdVerdict) -> Option<Threshold> {
 }
 
 /// Whether all thresholds on a figure hold; `None` without any.
-fn judged(figure: &Figure, verdicts: &[ThresholdVerdict]) -> Option<bool> {
+fn thresholds_hold(figure: &Figure, verdicts: &[ThresholdVerdict]) -> Option<bool> {
     verdicts
         .iter()
         .filter(|v| threshold(figure, v).is_some())

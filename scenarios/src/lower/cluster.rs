@@ -29,7 +29,7 @@ pub(crate) const MAX_META: u64 = 512;
 /// Up to this number of nodes, coordinates are computed by default.
 pub const MAX_NODES_WITH_COORDINATES: u32 = 10_000;
 /// Longest node name in bytes, so that every message with one fits a packet.
-const LONGEST_NAME: usize = 128;
+const MAX_NAME_BYTES: usize = 128;
 
 /// Keys about nodes that a cluster and a group both have; the group's take precedence.
 const NODE_KEYS: &[Key] = keys! {
@@ -40,7 +40,7 @@ const NODE_KEYS: &[Key] = keys! {
 
 pub(crate) const GROUP: Keys = &[
     keys! {
-        "name" required "a": ValueType::Text(NAME), "of the group";
+        "name" required "a": ValueType::Text(NAME_PATTERN), "of the group";
         "nodes" required "40": ValueType::Number(1, MAX_NODES), "how many it has, those that come later included";
         "labels" otherwise "none": ValueType::Definition("labels"), "words such as zone, rack or role, for selectors; they are never sent; members with one `service` find each other in DNS";
         "config": ValueType::Definition("config"), "settings that differ from the cluster's";
@@ -62,7 +62,7 @@ pub(crate) const CLUSTER: Keys = &[
         "coordinates" otherwise "up to 10,000 nodes": ValueType::Flag, "Serf: whether network coordinates are computed; acks are as long without";
     },
     NODE_KEYS,
-    config::SPECIAL,
+    config::NON_PLAIN_KEYS,
 ];
 
 pub(crate) const JOIN: &[Key] = keys! {
@@ -72,7 +72,7 @@ pub(crate) const JOIN: &[Key] = keys! {
 
 /// Pattern of names made of letters, digits, `.`, `_` and `-`. Dialects of regular expressions
 /// differ in how they write letters, so this excludes the other ASCII characters.
-const NAME: &str = r"^[^\x00-,/:-@\[-^`{-\x7f]+$";
+const NAME_PATTERN: &str = r"^[^\x00-,/:-@\[-^`{-\x7f]+$";
 
 /// What groups inherit from the cluster, beside its settings.
 struct GroupDefaults {
@@ -80,7 +80,7 @@ struct GroupDefaults {
     names: String,
     metadata: Metadata,
     /// Alertmanager: how many targets gossip has in each service; none if the file says it.
-    targets: BTreeMap<String, u32>,
+    gossip_nodes_by_service: BTreeMap<String, u32>,
 }
 
 /// Reads the section. `None` if it has problems that would cause others in selectors.
@@ -118,8 +118,9 @@ fn cluster(fields: &mut Fields<'_>) -> Option<Cluster> {
     let coordinates = fields.optional("coordinates");
     fields.check_layer("coordinates", Layer::Serf);
     let join = fields.value("join");
-    let targets = targets_by_service(fields.whole.node);
-    let groups = groups(fields, &GroupDefaults { names, metadata, targets }, &mut configs)?;
+    let gossip_nodes_by_service = gossip_nodes_by_service(fields.whole.node);
+    let groups =
+        groups(fields, &GroupDefaults { names, metadata, gossip_nodes_by_service }, &mut configs)?;
     let mut cluster = Cluster {
         start: if start == Some("empty") { Start::Empty } else { Start::Converged { together } },
         groups,
@@ -158,7 +159,7 @@ fn warn_missing_metadata(fields: &mut Fields<'_>, preset: &Preset, cluster: &Clu
     let help = format!(
         "add `address_bytes: {address_bytes}` and `meta_bytes: {meta_bytes}`, or `meta_bytes: 0` if none are meant"
     );
-    fields.whole.marked(fields.at("preset").span).warn(message, help);
+    fields.whole.with_span(fields.at("preset").span).warn(message, help);
     fields.whole.cx.missing_sizes.set(Some(preset.announced_sizes));
 }
 
@@ -167,7 +168,7 @@ fn warn_missing_metadata(fields: &mut Fields<'_>, preset: &Preset, cluster: &Clu
 fn settings(fields: &mut Fields<'_>, base: &Config) -> Config {
     let mut patch = fields.value("config").map(|config| config::read(&config)).unwrap_or_default();
     let mut beside = ConfigPatch::default();
-    config::special_fields(fields, &mut beside);
+    config::read_non_plain(fields, &mut beside);
     for (key, _) in &beside.resolved {
         if patch.resolved.iter().any(|(inner, _)| inner == key) {
             fields.at_key(key).error("given twice", "also under `cluster.config`");
@@ -175,26 +176,26 @@ fn settings(fields: &mut Fields<'_>, base: &Config) -> Config {
     }
     patch.extend(beside);
     let mut config = patch.apply_to(base);
-    let is_given = patch.resolved.iter().any(|(key, _)| key == "gossip_nodes");
-    if !is_given && Layer::Alertmanager.is_in(&config) {
-        config.gossip_nodes = alertmanager_targets(fields.whole.node);
+    let sets_gossip_nodes = patch.resolved.iter().any(|(key, _)| key == "gossip_nodes");
+    if !sets_gossip_nodes && Layer::Alertmanager.is_in(&config) {
+        config.gossip_nodes = alertmanager_gossip_nodes(fields.whole.node);
     }
     fields.put("config", ResolvedValue::Map(config::resolved_plain(&config)));
-    fields.resolved.extend(config::resolved_special(&config, &fields.whole.cx.labels.borrow()));
+    fields.resolved.extend(config::resolved_non_plain(&config, &fields.whole.cx.labels.borrow()));
     config
 }
 
 /// Alertmanager gossips to half as many peers as its flags name, and at least to 3. Unless the file
 /// sets `gossip_nodes`, the flags are taken to name every peer. Where there are several services,
 /// those of each name its own peers.
-fn alertmanager_targets(cluster: &Node) -> u32 {
+fn alertmanager_gossip_nodes(cluster: &Node) -> u32 {
     let all = group_nodes(cluster).iter().chain([cluster]).map(node_count);
     (all.fold(0, u32::saturating_add) / 2).max(3)
 }
 
 /// The targets of gossip among the Alertmanagers of each service; none if the file sets
 /// `gossip_nodes` for all.
-fn targets_by_service(cluster: &Node) -> BTreeMap<String, u32> {
+fn gossip_nodes_by_service(cluster: &Node) -> BTreeMap<String, u32> {
     let mut services = BTreeMap::new();
     if cluster.get("config").is_some_and(|config| config.get("gossip_nodes").is_some()) {
         return services;
@@ -241,7 +242,7 @@ fn groups(
             stopped: false,
         };
         let groups = vec![group];
-        check_names(&groups, &[list.item(0, list.node).marked(fields.whole.span)])?;
+        check_names(&groups, &[list.item(0, list.node).with_span(fields.whole.span)])?;
         return Some(groups);
     }
     if fields.has("nodes") {
@@ -289,10 +290,11 @@ fn group(
     let is_valid_pattern = check_name_pattern(&fields.at("names"), &names);
     let metadata = Metadata::read(&mut fields, &defaults.metadata);
     let stopped = fields.word("start", [false, true]);
-    let is_given = fields.has("config");
+    let has_config = fields.has("config");
     let mut patch = fields.value("config").map(|value| config::read(&value)).unwrap_or_default();
     let service = labels.iter().find(|(key, _)| key == "service");
-    let targets = defaults.targets.get(service.map_or("", |(_, name)| name.as_str()));
+    let targets =
+        defaults.gossip_nodes_by_service.get(service.map_or("", |(_, name)| name.as_str()));
     if let Some(&targets) = targets
         && Layer::Alertmanager.is_in(&configs[0])
         && targets != configs[0].gossip_nodes
@@ -300,7 +302,7 @@ fn group(
         patch.set_gossip_nodes_unless_given(targets);
     }
     let mut config = 0;
-    if is_given || !patch.resolved.is_empty() {
+    if has_config || !patch.resolved.is_empty() {
         let own = patch.apply_to(&configs[0]);
         config = configs.iter().position(|config| *config == own).unwrap_or(configs.len());
         if config == configs.len() {
@@ -322,7 +324,7 @@ fn labels(fields: &mut Fields<'_>) -> Vec<(String, String)> {
     let value = fields.value("labels");
     for pair in value.iter().flat_map(|value| value.node.pairs()) {
         if RESERVED.contains(&pair.key.as_str()) {
-            let key = fields.at("labels").value_of(pair).marked(pair.key_span);
+            let key = fields.at("labels").value_of(pair).with_span(pair.key_span);
             key.error("the name is taken by selectors", "call the label otherwise");
         }
     }
@@ -335,19 +337,19 @@ fn labels(fields: &mut Fields<'_>) -> Vec<(String, String)> {
 /// Whether a text is made of letters, digits, `-`, `_` and `.`, and takes at most half of the
 /// longest node name: the other half is for the group's name or the index.
 fn is_name(text: &str) -> bool {
-    let fine = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
-    text.chars().all(fine) && text.len() <= LONGEST_NAME / 2
+    let is_allowed = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
+    text.chars().all(is_allowed) && text.len() <= MAX_NAME_BYTES / 2
 }
 
 /// Whether a pattern is valid for node names (`names`); if not, that is reported.
 fn check_name_pattern(value: &Value<'_>, pattern: &str) -> bool {
     let bare = pattern.replacen("{index}", "", 1).replace("{group}", "");
-    let fine = is_name(&bare) && !pattern.is_empty();
-    if !fine {
+    let is_valid = is_name(&bare) && !pattern.is_empty();
+    if !is_valid {
         let message = "names are letters, digits, `-`, `_`, `.`, `{group}` and one `{index}`";
         value.error(message, "such as `{group}-{index}`");
     }
-    fine
+    is_valid
 }
 
 /// Checks that names of groups and of nodes are unique. `None` if not, which is reported.
@@ -369,8 +371,8 @@ fn check_names(groups: &[Group], places: &[Value<'_>]) -> Option<()> {
     }
     // All names of a group have one length and one beginning, which exclude most pairs of groups.
     let shape = |group: &Group| {
-        let before = group.names.split("{index}").next().unwrap_or_default();
-        (group.node_name(0).len(), before.replace("{group}", &group.name))
+        let prefix = group.names.split("{index}").next().unwrap_or_default();
+        (group.node_name(0).len(), prefix.replace("{group}", &group.name))
     };
     let shapes: Vec<(usize, String)> = groups.iter().map(shape).collect();
     for (i, (length, start)) in shapes.iter().enumerate() {
@@ -420,7 +422,8 @@ fn warn_shadowed_settings(whole: &Value<'_>) {
         let key = &pair.key;
         let own = |group: &Node| group.get("config").is_some_and(|c| c.get(key).is_some());
         if !groups.is_empty() && groups.iter().all(own) {
-            let config = Value { path: "cluster.config".to_owned(), ..whole.marked(pair.key_span) };
+            let config =
+                Value { path: "cluster.config".to_owned(), ..whole.with_span(pair.key_span) };
             config.warn(
                 format!("{key} has no effect: every group has its own"),
                 format!(
@@ -476,7 +479,7 @@ fn warn_unusual(whole: &Value<'_>, cluster: &Cluster) {
         for (message, help) in config::unusual_settings(config) {
             let places = own.into_iter().chain([whole.node]);
             let key = places.into_iter().find_map(|node| mentioned_key(node, message));
-            let at = Value { path: path.clone(), ..whole.marked(key.unwrap_or(whole.span)) };
+            let at = Value { path: path.clone(), ..whole.with_span(key.unwrap_or(whole.span)) };
             at.warn(message, help);
         }
     }

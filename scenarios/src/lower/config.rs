@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// Longest text of a cluster label (`label.go: LabelMaxSize`).
-const LONGEST_LABEL: usize = 255;
+const MAX_LABEL_BYTES: usize = 255;
 
 /// One changed setting.
 type Change = Box<dyn Fn(&mut Config)>;
@@ -68,7 +68,9 @@ impl ConfigPatch {
 /// Reads a map of settings.
 pub(crate) fn read(value: &Value<'_>) -> ConfigPatch {
     let mut patch = ConfigPatch::default();
-    let Some(mut fields) = value.fields(&[SPECIAL], "a map of settings") else { return patch };
+    let Some(mut fields) = value.fields(&[NON_PLAIN_KEYS], "a map of settings") else {
+        return patch;
+    };
     for key in CONFIG_KEYS {
         if !fields.check_layer(key.name, key.layer) {
             continue;
@@ -80,7 +82,7 @@ pub(crate) fn read(value: &Value<'_>) -> ConfigPatch {
             });
         }
     }
-    special_fields(&mut fields, &mut patch);
+    read_non_plain(&mut fields, &mut patch);
     fields.close();
     patch
 }
@@ -112,7 +114,7 @@ pub(crate) fn resolved_plain(config: &Config) -> Vec<(String, ResolvedValue)> {
 }
 
 /// Reads what is not a plain setting; these keys may also stand directly under `cluster`.
-pub(crate) fn special_fields(fields: &mut Fields<'_>, patch: &mut ConfigPatch) {
+pub(crate) fn read_non_plain(fields: &mut Fields<'_>, patch: &mut ConfigPatch) {
     if let Some(encryption) = fields.value("encryption").and_then(|value| encryption(&value)) {
         patch
             .add("encryption", resolved_encryption(encryption), move |c| c.encryption = encryption);
@@ -144,7 +146,10 @@ pub(crate) fn special_fields(fields: &mut Fields<'_>, patch: &mut ConfigPatch) {
 }
 
 /// The special settings of a configuration, in canonical form.
-pub(crate) fn resolved_special(config: &Config, labels: &[String]) -> Vec<(String, ResolvedValue)> {
+pub(crate) fn resolved_non_plain(
+    config: &Config,
+    labels: &[String],
+) -> Vec<(String, ResolvedValue)> {
     let label = labels.get(usize::from(config.label.id)).cloned().unwrap_or_default();
     let compat = RELEASES.iter().find(|(_, compat)| *compat == config.compat);
     let known = if config.serf.is_some() { QUIRKS } else { &QUIRKS[..1] };
@@ -152,14 +157,14 @@ pub(crate) fn resolved_special(config: &Config, labels: &[String]) -> Vec<(Strin
         let mut quirks = config.quirks;
         (key.name, quirk(&mut quirks).resolved())
     });
-    let special = [
+    let non_plain = [
         ("encryption", resolved_encryption(config.encryption)),
         ("label", ResolvedValue::Text(label)),
         ("compat", ResolvedValue::Text(compat.map_or("", |(word, _)| word).to_owned())),
         ("lifeguard", resolved_lifeguard(config.lifeguard)),
         ("quirks", ResolvedValue::map(quirks)),
     ];
-    special.map(|(key, value)| (key.to_owned(), value)).into()
+    non_plain.map(|(key, value)| (key.to_owned(), value)).into()
 }
 
 /// Versions of memberlist whose behaviour differs, as a scenario names them.
@@ -173,7 +178,7 @@ const PROBE_SCALINGS: [(&str, ProbeScaling); 3] = [
 ];
 
 /// Settings that are no plain value; they may stand beside `config` too.
-pub(crate) const SPECIAL: &[Key] = keys! {
+pub(crate) const NON_PLAIN_KEYS: &[Key] = keys! {
     "encryption" default "none": ValueType::Definition("encryption"), "of packets and streams; equal numbers are equal keys";
     "label" otherwise "none": ValueType::Definition("label"), "cluster label, up to 255 bytes";
     "compat" default "head": ValueType::Definition("compat"), "the newest release, or memberlist 0.2.2";
@@ -263,7 +268,7 @@ fn label(value: &Value<'_>) -> Option<(Label, String)> {
     if text == "none" {
         return Some(Default::default());
     }
-    if text.len() > LONGEST_LABEL {
+    if text.len() > MAX_LABEL_BYTES {
         let label = format!("{} bytes", text.len());
         return value.reject("a label has at most 255 bytes", label);
     }
@@ -284,7 +289,7 @@ fn encryption(value: &Value<'_>) -> Option<Option<Encryption>> {
         return value.word(words).map(|(_, encryption)| encryption);
     }
     let mut fields = value.fields(&[ENCRYPTION], "a map")?;
-    let before = value.cx.errors();
+    let errors_before = value.cx.error_count();
     let version = fields.or_default::<u64>("version") as u8;
     let keys = fields.value("keys").map_or(1, |list| {
         let mut keys = 0u64;
@@ -295,18 +300,18 @@ fn encryption(value: &Value<'_>) -> Option<Option<Encryption>> {
                 None => {}
             }
         }
-        if keys == 0 && value.cx.errors() == before {
+        if keys == 0 && value.cx.error_count() == errors_before {
             list.error("no key", "write `[0]`");
         }
         keys
     });
     let primary = fields.or_value("primary", u64::from(keys.trailing_zeros().min(63)));
-    if value.cx.errors() == before && keys >> primary & 1 == 0 {
+    if value.cx.error_count() == errors_before && keys >> primary & 1 == 0 {
         fields.at("primary").error("the primary key is not among `keys`", "add it there");
     }
     fields.close();
     let encryption = Encryption { version, primary: primary as u8, keys };
-    (value.cx.errors() == before).then_some(Some(encryption))
+    (value.cx.error_count() == errors_before).then_some(Some(encryption))
 }
 
 fn resolved_encryption(encryption: Option<Encryption>) -> ResolvedValue {

@@ -65,9 +65,9 @@ pub(crate) fn correlated_probability(fields: &mut Fields<'_>) -> CorrelatedProba
 /// A loss; the model decides which keys there are.
 pub(crate) fn loss(fields: &mut Fields<'_>) -> Loss {
     let cx = fields.whole.cx;
-    let before = cx.errors();
+    let errors_before = cx.error_count();
     let model = fields.word_or_key("model");
-    if model.is_none() && cx.errors() == before {
+    if model.is_none() && cx.error_count() == errors_before {
         // `random`, the first model, is the default and need not be named.
         let model_of =
             |key: &str| (1..LOSS_MODELS.len()).find(|model| MODEL_KEYS[*model].contains(&key));
@@ -75,10 +75,10 @@ pub(crate) fn loss(fields: &mut Fields<'_>) -> Loss {
         if let Some((key, model)) = keys.find_map(|key| Some((key, model_of(key)?))) {
             let message = format!("`{key}` belongs to a model of loss, which is missing");
             let help = format!("add `model: {}`", LOSS_MODELS[model]);
-            fields.whole.error_with(message, "", help);
+            fields.whole.error_with_help(message, "", help);
         }
     }
-    if cx.errors() > before {
+    if cx.error_count() > errors_before {
         // Without a valid model it is unknown which keys are valid, so none is reported.
         fields.allow(MODEL_KEYS.iter().copied().flatten().copied());
         return Loss::None;
@@ -101,7 +101,7 @@ pub(crate) fn loss(fields: &mut Fields<'_>) -> Loss {
             {
                 if a.0 + b.0 > 1.0 + 1e-9 {
                     let label = format!("they are {} and {}", write_share(a.0), write_share(b.0));
-                    let at = fields.whole.marked(fields.at(key).span);
+                    let at = fields.whole.with_span(fields.at(key).span);
                     at.error(format!("{names} together exceed 100%"), label);
                 }
             }

@@ -34,7 +34,7 @@ use verbs::Deferred;
 
 /// Largest product of the number of different configurations and the number of `set-config`
 /// entries. Each entry may double the configurations, so this bounds time and memory.
-const MAX_CHANGES: usize = 1 << 20;
+const MAX_CONFIG_TRANSITIONS: usize = 1 << 20;
 
 /// The sections of a scenario, in the order in which a resolved one has them.
 pub(crate) const SECTIONS: &[Key] = keys! {
@@ -62,7 +62,7 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
         // One error for a file of something else, and not one for each of its keys.
         let (label, help) =
             ("`cluster` and `duration` are missing", "`wavetank scenarios new` writes one");
-        whole.error_with(format!("expected {what}"), label, help);
+        whole.error_with_help(format!("expected {what}"), label, help);
         return None;
     }
     if fields.required::<u64>("version").is_some_and(|version| version != 1) {
@@ -94,7 +94,7 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
     };
     let (entries, resolved) =
         timeline.as_ref().map(|value| timeline::read(value, &context)).unwrap_or_default();
-    network::warn_vain_values(&fields, &network, &entries);
+    network::warn_ineffective_values(&fields, &network, &entries);
     fields.put("timeline", ResolvedValue::List(resolved));
     // Without a limit, the resolved scenario has no such key.
     let most_queued = fields.optional::<u64>("most_queued").map(|messages| messages as u32);
@@ -111,7 +111,7 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
         return None;
     }
     let mut cluster = cluster?;
-    add_own_program(&entries, &mut cluster.configs);
+    add_user_program(&entries, &mut cluster.configs);
     let timeline = resolve_config_changes(timeline.as_ref(), entries, &mut cluster.configs)?;
     let (seeds, duration) = (seeds as u32, duration?);
     Some(CheckedScenario {
@@ -129,8 +129,8 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
 
 fn name(fields: &mut Fields<'_>) -> Option<String> {
     let name: String = fields.required("name")?;
-    let fine = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
-    if name.is_empty() || !name.chars().all(fine) || name.len() > 100 {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
+    if name.is_empty() || !name.chars().all(is_allowed) || name.len() > 100 {
         let message = "a scenario's name is made of letters, digits, `-`, `_` and `.`";
         fields.at("name").error(message, "at most 100 of them");
     }
@@ -138,9 +138,9 @@ fn name(fields: &mut Fields<'_>) -> Option<String> {
 }
 
 /// If the timeline uses the user's own program, nodes without any application get one.
-fn add_own_program(entries: &[(Entry, Deferred)], configs: &mut [Config]) {
+fn add_user_program(entries: &[(Entry, Deferred)], configs: &mut [Config]) {
     if entries.iter().any(|(entry, _)| matches!(entry.action, Action::App { .. })) {
-        for config in configs.iter_mut().filter(|config| Layer::Own.is_in(config)) {
+        for config in configs.iter_mut().filter(|config| Layer::UserProgram.is_in(config)) {
             config.app.get_or_insert(app::Config::user_program());
         }
     }
@@ -166,7 +166,9 @@ fn resolve_config_changes(
                 configs.push(new);
             }
         }
-        if configs.len() * patches.len() > MAX_CHANGES || configs.len() >= usize::from(u16::MAX) {
+        if configs.len() * patches.len() > MAX_CONFIG_TRANSITIONS
+            || configs.len() >= usize::from(u16::MAX)
+        {
             let message = "the `set-config` entries multiply into too many different settings";
             return section?.reject(message, "");
         }

@@ -55,7 +55,7 @@ const LINK_VALUES: &[Key] = keys! {
     "mtu" otherwise "none": ValueType::Number(68, 1 << 30), "largest payload in bytes that is not fragmented";
 };
 
-pub(crate) const ENDS: &[Key] = keys! {
+pub(crate) const ENDPOINTS: &[Key] = keys! {
     "between": ValueType::Definition("pair"), "two sets, both ways";
     "from": FIXED_SELECTOR, "one way, from these";
     "to": FIXED_SELECTOR, "one way, to these";
@@ -64,7 +64,7 @@ pub(crate) const ENDS: &[Key] = keys! {
 pub(crate) const NETWORK: Keys = &[
     LINK_VALUES,
     keys! {
-        "links" otherwise "none": ValueType::Maps(&[ENDS, LINK_VALUES]), "values that differ between two sets of nodes";
+        "links" otherwise "none": ValueType::Maps(&[ENDPOINTS, LINK_VALUES]), "values that differ between two sets of nodes";
         "streams": ValueType::Map(&[STREAMS]), "the reliable plane, where a loss is a retransmission";
     },
 ];
@@ -107,7 +107,7 @@ pub(crate) fn read(fields: &mut Fields<'_>, scope: &SelectorScope<'_>) -> Networ
 
 /// Warns of values that change nothing: of reordering if every path takes all datagrams the same
 /// time, as then none overtakes another, and of an `mtu` if no path loses a fragment.
-pub(crate) fn warn_vain_values(
+pub(crate) fn warn_ineffective_values(
     scenario: &Fields<'_>,
     network: &Network,
     timeline: &[(Entry, Deferred)],
@@ -189,15 +189,15 @@ fn link(
     scope: &SelectorScope<'_>,
 ) -> Option<(Link, ResolvedValue)> {
     let what = "a link such as `{between: [...], latency: 5ms}`";
-    let mut fields = value.fields(&[ENDS, LINK_VALUES], what)?;
+    let mut fields = value.fields(&[ENDPOINTS, LINK_VALUES], what)?;
     let ends = endpoints(&mut fields, scope);
     let without_values = fields.resolved.len();
     let mut values = default.clone();
     read_link_values(&mut fields, &mut values, false);
     let replaces_nothing = fields.resolved.len() == without_values;
-    let before = value.cx.errors();
+    let errors_before = value.cx.error_count();
     let resolved = fields.close();
-    if replaces_nothing && before == value.cx.errors() && ends.is_some() {
+    if replaces_nothing && errors_before == value.cx.error_count() && ends.is_some() {
         value.error("the link replaces nothing", "give it `latency`, `loss` or the like");
     }
     let (from, to, both) = ends?;
@@ -211,7 +211,8 @@ fn endpoints(
 ) -> Option<(SlotSet, SlotSet, bool)> {
     match ["between", "from", "to"].map(|key| fields.value(key)) {
         [Some(_), None, None] => {
-            let ends = fields.read("between", |ends| pair(ends, |end| scope.read_fixed(end)));
+            let ends =
+                fields.read("between", |ends| endpoint_pair(ends, |end| scope.read_fixed(end)));
             ends.map(|[one, other]| (one, other, true))
         }
         [None, Some(_), Some(_)] => {
@@ -224,14 +225,14 @@ fn endpoints(
         }
         _ => {
             let help = "add `between: [{group: a}, {group: b}]`, or `from` and `to` for one way";
-            fields.whole.error_with("a link needs its two ends", "", help);
+            fields.whole.error_with_help("a link needs its two ends", "", help);
             None
         }
     }
 }
 
 /// Both ends of `between`.
-pub(crate) fn pair<T>(
+pub(crate) fn endpoint_pair<T>(
     value: &Value<'_>,
     mut read: impl FnMut(&Value<'_>) -> Option<(T, ResolvedValue)>,
 ) -> Option<([T; 2], ResolvedValue)> {
@@ -268,7 +269,7 @@ fn latency(value: &Value<'_>) -> Option<(Latency, ResolvedValue)> {
         let min = check_latency(value, fixed);
         return Some((Latency { min, shape: LatencyShape::Fixed(min) }, fixed.resolved()));
     }
-    let before = value.cx.errors();
+    let errors_before = value.cx.error_count();
     let mut fields = value.fields(&[LATENCY], "a latency")?;
     let distribution = distribution(&mut fields)?;
     let min = fields.or_default("min");
@@ -282,11 +283,11 @@ fn latency(value: &Value<'_>) -> Option<(Latency, ResolvedValue)> {
         "exponential" => LatencyShape::Exponential { mean: time("mean") },
         _ => LatencyShape::Table(table(&mut fields)?),
     };
-    if value.cx.errors() == before {
+    if value.cx.error_count() == errors_before {
         check_shape(&fields, min, &shape);
     }
     let resolved = fields.close();
-    (value.cx.errors() == before).then_some((Latency { min, shape }, resolved))
+    (value.cx.error_count() == errors_before).then_some((Latency { min, shape }, resolved))
 }
 
 /// Reports a latency of 0.
@@ -299,9 +300,9 @@ fn check_latency(value: &Value<'_>, Duration(latency): Duration) -> u64 {
 
 /// The word for the distribution; with `file` it is `table`.
 fn distribution(fields: &mut Fields<'_>) -> Option<&'static str> {
-    let (before, file) = (fields.whole.cx.errors(), fields.has("file"));
+    let (errors_before, file) = (fields.whole.cx.error_count(), fields.has("file"));
     let distribution = fields.word_or_key("distribution");
-    if fields.whole.cx.errors() > before {
+    if fields.whole.cx.error_count() > errors_before {
         return None;
     }
     if distribution.is_none() && file {
@@ -310,7 +311,7 @@ fn distribution(fields: &mut Fields<'_>) -> Option<&'static str> {
     }
     if distribution.is_none() {
         let help = "add `distribution: lognormal` (or uniform, normal, pareto, exponential, table)";
-        fields.whole.error_with("`distribution` is missing", "", help);
+        fields.whole.error_with_help("`distribution` is missing", "", help);
     }
     distribution
 }
@@ -344,14 +345,14 @@ fn check_shape(fields: &Fields<'_>, min: u64, shape: &LatencyShape) {
     };
     let label = format!("`min` is {}", units::write_duration(min));
     let label = if key == "p99" { "" } else { &label };
-    fields.whole.marked(fields.at(key).span).error(message, label);
+    fields.whole.with_span(fields.at(key).span).error(message, label);
 }
 
 /// A measured table, from `points` or from a file of two columns.
 fn table(fields: &mut Fields<'_>) -> Option<Vec<(Probability, u64)>> {
     let (rows, value) = match (fields.value("points"), fields.value("file")) {
-        (Some(points), None) => (points_in(&points)?, points),
-        (None, Some(file)) => (points_from(&file)?, file),
+        (Some(points), None) => (inline_points(&points)?, points),
+        (None, Some(file)) => (points_from_file(&file)?, file),
         (Some(_), Some(file)) => return fields.conflict(file.span, "either `points` or `file`"),
         (None, None) => {
             fields.missing("points");
@@ -375,8 +376,8 @@ fn table(fields: &mut Fields<'_>) -> Option<Vec<(Probability, u64)>> {
     Some(rows.into_iter().map(|(s, t)| (Share(s).probability(), t)).collect())
 }
 
-fn points_in(value: &Value<'_>) -> Option<Vec<(f64, u64)>> {
-    let before = value.cx.errors();
+fn inline_points(value: &Value<'_>) -> Option<Vec<(f64, u64)>> {
+    let errors_before = value.cx.error_count();
     let mut rows = Vec::new();
     for item in value.items("a list such as `[[50%, 1ms], [100%, 5ms]]`") {
         let item = value.with(item);
@@ -389,10 +390,10 @@ fn points_in(value: &Value<'_>) -> Option<Vec<(f64, u64)>> {
             item.expected::<()>("a point such as `[50%, 1ms]`");
         }
     }
-    (value.cx.errors() == before).then_some(rows)
+    (value.cx.error_count() == errors_before).then_some(rows)
 }
 
-fn points_from(value: &Value<'_>) -> Option<Vec<(f64, u64)>> {
+fn points_from_file(value: &Value<'_>) -> Option<Vec<(f64, u64)>> {
     let name = String::read(value)?;
     let Some(files) = value.cx.files else {
         return value.reject("no files can be read here", "write the table as `points`");

@@ -178,34 +178,34 @@ impl<'a> SelectorScope<'a> {
         };
         let groups: Vec<String> = cluster.groups.iter().take(8).map(range).collect();
         let help = format!("names are {}", groups.join(", "));
-        value.error_with(message, label.unwrap_or_default(), help);
+        value.error_with_help(message, label.unwrap_or_default(), help);
         None
     }
 
     fn read_map(&self, value: &Value<'_>, rules: PickRules) -> Option<(Selector, ResolvedValue)> {
-        let before = value.cx.errors();
+        let errors_before = value.cx.error_count();
         let mut fields = value.fields(&[SELECTOR], "a selector")?;
         let picked = fields.read("picked", |name| self.picked(name, rules));
         let conditions = conditions(&mut fields);
         let pick = fields.read("pick", pick);
         let repick = fields.optional::<bool>("repick");
         if repick.is_some() && !fields.has("pick") {
-            let at = value.marked(fields.at_key("repick").span);
+            let at = value.with_span(fields.at_key("repick").span);
             at.error("`repick` without `pick`", "nothing is drawn here");
         }
         if let Some(name) = fields.optional::<String>("as")
             && (pick.is_none() || rules != PickRules::Named || name.is_empty())
         {
-            let at = value.marked(fields.at_key("as").span);
+            let at = value.with_span(fields.at_key("as").span);
             let help = "`as` names what the `pick` of a `nodes:` selector drew";
-            at.error_with("`as` has nothing to name here", "", help);
+            at.error_with_help("`as` has nothing to name here", "", help);
         }
-        let at_pick = value.marked(fields.at("pick").span);
+        let at_pick = value.with_span(fields.at("pick").span);
         if rules == PickRules::Forbidden && pick.is_some() {
             at_pick.error("no random pick here", "these nodes are the same throughout");
         }
         self.check_labels(&fields);
-        if value.cx.errors() > before {
+        if value.cx.error_count() > errors_before {
             return None;
         }
         if fields.resolved.is_empty() {
@@ -239,8 +239,8 @@ impl<'a> SelectorScope<'a> {
         for pair in fields.pairs() {
             if !own.clone().any(|key| key == pair.key) && !self.has_label(&pair.key) {
                 let valid = own.clone().chain(self.labels.iter().copied());
-                let key = fields.value_of(pair).marked(pair.key_span);
-                key.no_such("no group has this label", &pair.key, valid);
+                let key = fields.value_of(pair).with_span(pair.key_span);
+                key.unknown_word_error("no group has this label", &pair.key, valid);
             }
         }
     }
@@ -260,7 +260,7 @@ impl<'a> SelectorScope<'a> {
                 let what =
                     if *key == "group" { "no such group" } else { "no group has this value" };
                 let message = format!("the selector matches nobody: {what}");
-                fields.at(key).no_such(message, value, values);
+                fields.at(key).unknown_word_error(message, value, values);
                 return None;
             }
         }
@@ -294,7 +294,7 @@ impl<'a> SelectorScope<'a> {
         if self.picks.is_empty() {
             return value.reject(message, format!("name one with `as: {shown}`"));
         }
-        value.no_such(message, &name, self.picks.keys().map(String::as_str));
+        value.unknown_word_error(message, &name, self.picks.keys().map(String::as_str));
         None
     }
 }
@@ -363,11 +363,11 @@ fn label_of<'g>(group: &'g Group, key: &str) -> Option<&'g str> {
 /// width of the largest. `any_width` accepts another width: with `--nodes` the group may have
 /// another size than the file says.
 pub(crate) fn index_in(group: &Group, name: &str, any_width: bool) -> Option<u32> {
-    let Some((before, after)) = group.names.split_once("{index}") else {
+    let Some((prefix, suffix)) = group.names.split_once("{index}") else {
         return (group.nodes == 1 && group.node_name(0) == name).then_some(0);
     };
-    let [before, after] = [before, after].map(|part| part.replace("{group}", &group.name));
-    let digits = name.strip_prefix(&before)?.strip_suffix(&after)?;
+    let [prefix, suffix] = [prefix, suffix].map(|part| part.replace("{group}", &group.name));
+    let digits = name.strip_prefix(&prefix)?.strip_suffix(&suffix)?;
     let index = digits.parse().ok().filter(|&index| index < group.nodes)?;
     let exact = || group.node_name(index) == name;
     (digits.bytes().all(|b| b.is_ascii_digit()) && (any_width || exact())).then_some(index)

@@ -51,7 +51,7 @@ pub(super) fn check(
             KeepsSnapshot::No => {
                 let message = format!("the nodes of the group `{name}` keep no snapshot");
                 let help = "add `snapshot: true` to the group's `config` or to the cluster's";
-                state.error_with(message, "", help);
+                state.error_with_help(message, "", help);
             }
             KeepsSnapshot::Maybe => {
                 let message = format!("nodes of the group `{name}` may keep no snapshot by then");
@@ -70,7 +70,7 @@ fn keeps_snapshot(config: &Config) -> bool {
 fn keeps_after_change(change: &Entry, restart: &Entry, nodes: &SlotSet) -> KeepsSnapshot {
     let Action::SetConfig { who, live, .. } = &change.action else { return KeepsSnapshot::No };
     let ((change_from, change_to), (restart_from, restart_to)) =
-        (first_times(change), first_times(restart));
+        (first_occurrence_range(change), first_occurrence_range(restart));
     // A repeated restart has later occurrences.
     let restart_to = if restart.repeat.is_some() { Nanos::MAX } else { restart_to };
     let (others, fixed) = match &who.candidates {
@@ -87,7 +87,7 @@ fn keeps_after_change(change: &Entry, restart: &Entry, nodes: &SlotSet) -> Keeps
 }
 
 /// The earliest and the latest time at which an entry first happens.
-fn first_times(entry: &Entry) -> (Nanos, Nanos) {
+fn first_occurrence_range(entry: &Entry) -> (Nanos, Nanos) {
     match entry.when {
         When::At(at) => (at, at),
         When::Between(from, to) => (from, to),

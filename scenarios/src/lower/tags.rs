@@ -5,11 +5,9 @@
 
 use wavetank_protocol::serf::{
     payloads::Tags,
-    tags::{META_MAX_SIZE, encoded_len, padded},
+    tags::{META_MAX_SIZE, encoded_len, filler},
 };
 
-#[cfg(test)]
-use super::cluster::MAX_META;
 use crate::{
     read::{Fields, Scalar, Value},
     resolved::ResolvedValue,
@@ -34,7 +32,7 @@ impl Metadata {
             if serf == Some(false) {
                 let help =
                     "metadata without Serf is `meta_bytes: 64`, words for selectors are `labels`";
-                value.error_with("tags need Serf", "use a preset such as `serf-lan`", help);
+                value.error_with_help("tags need Serf", "use a preset such as `serf-lan`", help);
                 return None;
             }
             read_tags(&value)
@@ -64,7 +62,7 @@ impl Metadata {
             return (self.meta_bytes as u16, Tags::new());
         }
         let tags =
-            if self.meta_bytes > 0 { padded(self.meta_bytes, "") } else { self.tags.clone() };
+            if self.meta_bytes > 0 { filler(self.meta_bytes, "") } else { self.tags.clone() };
         (encoded_len(&tags) as u16, tags)
     }
 }
@@ -110,11 +108,12 @@ pub(crate) fn resolved(texts: &Tags) -> ResolvedValue {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lower::cluster::MAX_META;
 
     #[test]
     fn padding_has_every_length() {
         for len in MIN_META..=MAX_META {
-            assert_eq!(u64::from(encoded_len(&padded(len, ""))), len);
+            assert_eq!(u64::from(encoded_len(&filler(len, ""))), len);
         }
     }
 }

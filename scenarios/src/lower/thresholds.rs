@@ -25,7 +25,7 @@ pub(crate) fn read(
     }
     for pair in section.node.pairs() {
         let value = section.value_of(pair);
-        let key = value.marked(pair.key_span);
+        let key = value.with_span(pair.key_span);
         let name = match renamed(pair.key.as_str()) {
             None => pair.key.as_str(),
             Some(new) => {
@@ -37,7 +37,7 @@ pub(crate) fn read(
             }
         };
         if metric(name).is_none() {
-            unknown(&key, name);
+            report_unknown_metric(&key, name);
             continue;
         }
         if name.starts_with("coordinate.") && cluster.is_some_and(|cluster| !cluster.coordinates) {
@@ -68,14 +68,14 @@ pub(crate) fn read(
         }
         match resolved_items.iter_mut().find(|(known, _)| known == name) {
             // It has the old name and the new one.
-            Some((_, ResolvedValue::List(before))) => before.append(&mut written),
+            Some((_, ResolvedValue::List(earlier))) => earlier.append(&mut written),
             _ => resolved_items.push((name.to_owned(), ResolvedValue::List(written))),
         }
     }
     (thresholds, resolved_items)
 }
 
-fn unknown(key: &Value<'_>, name: &str) {
+fn report_unknown_metric(key: &Value<'_>, name: &str) {
     let near = suggestion(name);
     let family = name.split('.').next();
     let relatives: Vec<&str> =
@@ -87,7 +87,7 @@ fn unknown(key: &Value<'_>, name: &str) {
         }
         (_, false) => format!("there are {}", spell::list(relatives)),
     };
-    key.error_with("unknown metric", near.unwrap_or_default(), help);
+    key.error_with_help("unknown metric", near.unwrap_or_default(), help);
 }
 
 /// Entries that give a metric its samples: in words, and as a test of an entry.

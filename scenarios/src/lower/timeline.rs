@@ -33,7 +33,7 @@ pub(crate) const ENTRY: &[Key] = keys! {
     "every" otherwise "once": ValueType::Definition("every"), "again each time that this has passed; `{mean: 30s}` draws the gaps (a Poisson process)";
     "times" otherwise "no limit": COUNT, "so many occurrences in all";
     "until" otherwise "the end": DURATION, "no occurrence after this time";
-    "id" otherwise "VERB-N": ValueType::Text(ID), "a name for reports, `after` and `--set`; N counts the entries of the verb";
+    "id" otherwise "VERB-N": ValueType::Text(ID_PATTERN), "a name for reports, `after` and `--set`; N counts the entries of the verb";
 };
 
 pub(crate) const AFTER: &[Key] = keys! {
@@ -51,7 +51,7 @@ pub(crate) const POISSON: &[Key] =
     keys! { "mean" required "30s": DURATION, "between two occurrences"; };
 
 /// Letters, digits, `_` and `-`: none of the other ASCII characters.
-const ID: &str = r"^[^\x00-,./:-@\[-^`{-\x7f]+$";
+const ID_PATTERN: &str = r"^[^\x00-,./:-@\[-^`{-\x7f]+$";
 
 /// Names in the timeline, collected before entries are read, so that these can refer to each other.
 #[derive(Default)]
@@ -93,7 +93,7 @@ pub(crate) fn names(timeline: &Value<'_>) -> EntryNames {
         let twice = |what: &str, name: &str, at: &Node, first: EntryIndex| {
             let message = format!("two {what} are called `{}`", spell::shorten(name));
             let label = format!("the other is timeline[{first}]");
-            timeline.item(i, entry).marked(at.span).error(message, label);
+            timeline.item(i, entry).with_span(at.span).error(message, label);
         };
         match names.by_id.get(id) {
             Some(first) => twice("entries", id, entry.get("id").unwrap_or(entry), *first),
@@ -135,13 +135,13 @@ pub(crate) fn read(
     let (entries, resolved_items): (Vec<_>, Vec<_>) =
         list.iter().enumerate().filter_map(read).unzip();
     if entries.len() == list.len() {
-        let before = timeline.cx.errors();
+        let errors_before = timeline.cx.error_count();
         check_order(timeline, list, &entries);
-        if timeline.cx.errors() == before {
+        if timeline.cx.error_count() == errors_before {
             check_times(timeline, list, &entries, context.duration);
         }
         snapshots::check(timeline, list, &entries, context.scope);
-        warn_vain_repetitions(timeline, list, &entries);
+        warn_ineffective_repetitions(timeline, list, &entries);
     }
     (entries, resolved_items)
 }
@@ -151,7 +151,7 @@ fn entry(
     index: usize,
     context: &TimelineContext<'_, '_>,
 ) -> Option<((Entry, Deferred), ResolvedValue)> {
-    let before = value.cx.errors();
+    let errors_before = value.cx.error_count();
     let mut fields = value.fields(&[ENTRY], "an entry such as `{at: 10s, crash: a-03}`")?;
     let found = verb_of(fields.pairs());
     let id = context.names.ids.get(index).cloned().unwrap_or_default();
@@ -170,9 +170,9 @@ fn entry(
     }
     let action = found.and_then(|(pair, verb)| {
         check_single_verb(&fields, pair);
-        if duration.is_some() && !verb.instead_of_for.is_empty() {
+        if duration.is_some() && !verb.duration_error_help.is_empty() {
             let message = format!("`{}` is no condition that could last", verb.name);
-            fields.at_key("for").error_with(message, "", verb.instead_of_for);
+            fields.at_key("for").error_with_help(message, "", verb.duration_error_help);
         }
         let (action, resolved) = verbs::read(&fields.at_key(verb.name), verb, context.scope)?;
         fields.put(verb.name, resolved);
@@ -182,11 +182,11 @@ fn entry(
     let is_known = |given: &Pair| ENTRY.iter().any(|key| key.name == given.key);
     if found.is_none() && fields.pairs().iter().all(is_known) {
         let help = format!("verbs are {}", spell::list(verbs::all().map(|v| v.name)));
-        value.error_with("the entry does nothing: no verb", "", help);
+        value.error_with_help("the entry does nothing: no verb", "", help);
     }
     fields.allow(verbs::all().map(|verb| verb.name));
     let resolved = fields.close();
-    if value.cx.errors() > before {
+    if value.cx.error_count() > errors_before {
         return None;
     }
     let (action, deferred) = action?;
@@ -200,7 +200,7 @@ fn check_single_verb(fields: &Fields<'_>, first: &Pair) {
     for pair in fields.pairs() {
         if verbs::get(&pair.key).is_some() && pair.key != first.key {
             let message = format!("two verbs in one entry: `{}` and `{}`", first.key, pair.key);
-            fields.whole.marked(pair.key_span).error(message, "give it an entry of its own");
+            fields.whole.with_span(pair.key_span).error(message, "give it an entry of its own");
         }
     }
 }
@@ -212,7 +212,7 @@ fn when(fields: &mut Fields<'_>, context: &TimelineContext<'_, '_>, index: usize
             if to >= context.duration {
                 let end = write_duration(context.duration);
                 let help = format!("set `duration` above {}", write_duration(to));
-                at.error_with(format!("the entry is not before the end, {end}"), "", help);
+                at.error_with_help(format!("the entry is not before the end, {end}"), "", help);
                 return None;
             }
             Some(if from == to { When::At(from) } else { When::Between(from, to) })
@@ -234,7 +234,7 @@ pub(super) fn time_range(value: &Value<'_>) -> Option<((Nanos, Nanos), ResolvedV
     }
     let mut fields = value.fields(&[RANGE], "a range")?;
     let [from, to] = ["from", "to"].map(|key| fields.required::<Duration>(key));
-    let at_to = value.marked(fields.at("to").span);
+    let at_to = value.with_span(fields.at("to").span);
     let resolved = fields.close();
     let (from, to) = (from?.0, to?.0);
     if to < from {
@@ -270,7 +270,7 @@ fn after_entry(
     let Some(&entry) = context.names.by_id.get(&event) else {
         let message = format!("no entry has the id `{}`", spell::shorten(&event));
         let ids = context.names.ids.iter().enumerate().filter(|(i, _)| *i != index);
-        at.no_such(message, &event, ids.map(|(_, id)| id.as_str()));
+        at.unknown_word_error(message, &event, ids.map(|(_, id)| id.as_str()));
         return None;
     };
     if usize::from(entry) == index {
@@ -393,7 +393,7 @@ fn check_times(
         {
             let message = format!("the entry is not before the end, {}", write_duration(duration));
             let help = format!("set `duration` above {}", write_duration(first));
-            item.value_of(after).error_with(message, "", help);
+            item.value_of(after).error_with_help(message, "", help);
         }
         let (When::At(last) | When::Between(_, last)) = entry.when else { continue };
         let picks_later = |&&other: &&EntryIndex| {
@@ -412,7 +412,11 @@ fn check_times(
 
 /// Warns of repetitions that do nothing after the first time: the nodes that they have picked are
 /// down by then, or run, and no other entry changes that.
-fn warn_vain_repetitions(timeline: &Value<'_>, list: &[Node], entries: &[(Entry, Deferred)]) {
+fn warn_ineffective_repetitions(
+    timeline: &Value<'_>,
+    list: &[Node],
+    entries: &[(Entry, Deferred)],
+) {
     let has = |test: fn(&Action) -> bool| entries.iter().any(|(entry, _)| test(&entry.action));
     let starts_any = has(Action::starts_processes);
     let stops_any = has(|action| {

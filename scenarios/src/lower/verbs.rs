@@ -30,7 +30,7 @@ pub(crate) struct Verb {
     pub help: &'static str,
     /// Help for users who give a duration (`for`) to a verb that is no condition. Empty: the verb
     /// is a condition, and may have one.
-    pub instead_of_for: &'static str,
+    pub duration_error_help: &'static str,
     /// The layer that the preset must have.
     pub layer: Layer,
     /// Whether the change is gossiped, so that it can be measured when all members know of it.
@@ -69,7 +69,7 @@ impl Deferred {
 const CONDITION: Verb = Verb {
     name: "",
     help: "",
-    instead_of_for: "",
+    duration_error_help: "",
     layer: Layer::Memberlist,
     is_gossiped: false,
     parameters: &[],
@@ -78,7 +78,7 @@ const CONDITION: Verb = Verb {
 
 /// Template of a change that is gossiped.
 const CHANGE: Verb = Verb {
-    instead_of_for: "give the way back an entry of its own",
+    duration_error_help: "give the way back an entry of its own",
     is_gossiped: true,
     ..CONDITION
 };
@@ -116,7 +116,7 @@ pub(crate) fn read(
         return given.reject(format!("the verb is {whose}"), help);
     }
     let node = match short_key(verb, &given.node.kind) {
-        Some(key) => &given.node.clone().under(key),
+        Some(key) => &given.node.clone().nested_under(key),
         None => given.node,
     };
     let whole = match node.kind {
@@ -128,7 +128,7 @@ pub(crate) fn read(
     let mut reading = VerbReader { fields, scope, deferred: Deferred::default() };
     let action = (verb.read)(&mut reading);
     let VerbReader { fields, deferred, .. } = reading;
-    let resolved = fields.close_with(|key| selector_key_help(scope, key));
+    let resolved = fields.close_with_help(|key| selector_key_help(scope, key));
     Some(((action?, deferred), resolved))
 }
 

@@ -256,7 +256,7 @@ impl<W: Watch> Simulation<'_, W> {
                 let b = u64::from(hot.probe_target.0) << 40 ^ after;
                 self.kernel.record_effect(slot, EffectKind::Timer, ProbeEnd::Direct as u64, b);
                 if payload {
-                    self.ping_completed(slot, (words[2], hot.probe_target, after));
+                    self.ping_completed(slot, words[2], hot.probe_target, after);
                 }
                 let next = self.next_probe_target(slot, &hot);
                 let hot = &mut self.kernel.hosts[slot as usize].hot;

@@ -171,7 +171,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
         watch: W,
     ) -> Self {
         let keys = RngKeys::new(seed);
-        let mut sim = start::without_processes(plan, (seed, keys), watch, modes, factory);
+        let mut sim = start::empty_simulation(plan, seed, keys, watch, modes, factory);
         sim.populate();
         sim.update_reachability(None);
         sim.schedule_timeline();
@@ -457,7 +457,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
     /// Counts a datagram that was lost at the slot that it was sent to, and tells the watcher.
     /// Without a reason no process was there. A copy that the network made does not count.
     fn count_lost(&mut self, slot: u32, block: Block, why: Option<DropReason>) {
-        if self.kernel.arena.is_marked(block) {
+        if self.kernel.arena.is_duplicate(block) {
             return;
         }
         let counts = &mut self.kernel.metrics.counts;

@@ -7,7 +7,7 @@ use wavetank_protocol::{
     Nanos, Time,
     belief::{AddressId, Interner, Status},
     message::{Packet, Purpose},
-    swim::{Event, Outbox, ProbeEnd, StreamAction, StreamError, StreamLoad},
+    swim::{Event, Outbox, ProbeEnd, StreamAction, StreamError, StreamKind},
 };
 
 use super::{
@@ -229,7 +229,7 @@ impl Kernel {
                 self.schedule_arrival(slot, to, at, seq, words);
                 if let Some(at) = duplicate {
                     let copy = self.schedule_arrival(slot, to, at, seq, words);
-                    self.arena.mark(copy);
+                    self.arena.mark_duplicate(copy);
                 }
                 self.log_sent((slot, target), words, None);
             }
@@ -318,7 +318,9 @@ impl Kernel {
         let arrives = self.net.send_leg(self.now, from, to, seq, leg);
         // An attempt into a cut comes back to the dialler's machine, which sends it again.
         let timeout = match flight {
-            Flight::Attempt if arrives.is_none() => self.net.cut_timeout(from, to, c.cut_attempts),
+            Flight::Attempt if arrives.is_none() => {
+                self.net.syn_retry_delay(from, to, c.cut_attempts)
+            }
             _ => None,
         };
         let next = arrives.map(|time| (time, to)).or(timeout.map(|t| (self.now + t, from)));
@@ -333,7 +335,7 @@ impl Kernel {
             connection.cut_attempts += u32::from(timeout.is_some());
         }
         if flight != Flight::Accepted && !is_resent {
-            self.log_stream((from, to), what, (c.load, len));
+            self.log_stream((from, to), what, (c.kind, len));
         }
     }
 
@@ -346,7 +348,7 @@ impl Kernel {
         seq.into()
     }
 
-    fn dial(&mut self, (slot, port): (u32, Port), token: u32, to: AddressId, load: StreamLoad) {
+    fn dial(&mut self, (slot, port): (u32, Port), token: u32, to: AddressId, kind: StreamKind) {
         let target = self.slot_at(to);
         let connection = Connection {
             port,
@@ -355,7 +357,7 @@ impl Kernel {
             to: target,
             address: to,
             token,
-            load,
+            kind,
             ..Connection::default()
         };
         let id = self.connections.add(connection);
@@ -367,10 +369,10 @@ impl Kernel {
             self.hosts[slot as usize].cross_zone_bytes += len;
         }
         if c.port == GOSSIP_PORT {
-            let traffic = match c.load {
-                StreamLoad::Ping => Traffic::StreamPing,
-                StreamLoad::State => Traffic::PushPull,
-                StreamLoad::Message => Traffic::Gossip,
+            let traffic = match c.kind {
+                StreamKind::Ping => Traffic::StreamPing,
+                StreamKind::State => Traffic::PushPull,
+                StreamKind::Message => Traffic::Gossip,
             };
             self.hosts[slot as usize].count_sent(traffic, len);
             self.metrics.record_sent(self.now, traffic, len);
@@ -383,7 +385,7 @@ impl Kernel {
         let generation = self.hosts[slot as usize].generation;
         let key = |token| (slot, generation, port, token);
         match action {
-            StreamAction::Dial { token, to, load } => self.dial((slot, port), token, to, load),
+            StreamAction::Dial { token, to, kind } => self.dial((slot, port), token, to, kind),
             StreamAction::Send { token, message, len } => {
                 let Some((id, c)) = self.connections.dialled(key(token)) else {
                     return self.free_message(message);
@@ -426,10 +428,10 @@ impl Kernel {
         &mut self,
         slots: (u32, u32),
         what: &'static str,
-        (load, bytes): (StreamLoad, u64),
+        (kind, bytes): (StreamKind, u64),
     ) {
         if let Some(log) = &mut self.log {
-            log.push(LogEntry::Stream(slots, StreamStep { what, load, bytes }));
+            log.push(LogEntry::Stream(slots, StreamStep { what, kind, bytes }));
         }
     }
 }
@@ -511,7 +513,7 @@ impl Outbox for NodeOutbox<'_> {
             },
             Event::HandoffDropped { .. } => counts.queue_dropped += 1,
             Event::Replaced => counts.queue_replaced += 1,
-            Event::ExchangeFailed { .. } => counts.streams_failed += 1,
+            Event::PushPullFailed { .. } => counts.streams_failed += 1,
             Event::Merged { .. }
             | Event::Dialled { .. }
             | Event::Connected { .. }

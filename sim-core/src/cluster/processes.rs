@@ -40,7 +40,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Whether a process runs on a slot that has not called leave.
-    pub(super) fn is_staying(&self, slot: u32) -> bool {
+    pub(super) fn is_active(&self, slot: u32) -> bool {
         self.is_running(slot)
             && !self.delegate_is_leaving(slot)
             && !self.node(slot).is_some_and(Node::has_left)
@@ -77,7 +77,7 @@ impl<W: Watch> Simulation<'_, W> {
             CrashKind::Host => Presence::Silent,
         };
         self.exit_idle(slot);
-        self.take_starts(slot);
+        self.take_pending_starts(slot);
         if !self.is_running(slot) {
             if self.kernel.hosts[i].presence() == Presence::Stopped {
                 self.kernel.hosts[i].set_presence(presence);
@@ -97,7 +97,7 @@ impl<W: Watch> Simulation<'_, W> {
         host.queue_depth = 0;
         host.set_presence(presence);
         if host.is_frozen() {
-            host.set(SlowPathReason::Frozen, false);
+            host.set_slow_path(SlowPathReason::Frozen, false);
             self.script.node_faults.remove(&(slot, NodeFault::Pause));
             self.record_fault(slot, NodeFault::Pause, false);
         }
@@ -120,7 +120,7 @@ impl<W: Watch> Simulation<'_, W> {
         if self.machines.is_gossip_member(slot) {
             let cluster = cluster_ref!(self);
             self.kernel.metrics.stopped(slot, &cluster);
-            self.kernel.metrics.namesake_remains(slot, &cluster);
+            self.kernel.metrics.keep_active_if_name_shared(slot, &cluster);
             self.views.stop(slot);
         }
         self.release_waiting_entries();
@@ -209,8 +209,8 @@ impl<W: Watch> Simulation<'_, W> {
         self.views.set_addresses_match_members(false);
     }
 
-    /// Gives the next process on a slot the slot's own name again, if the last one had borrowed that
-    /// of another.
+    /// Gives the next process on a slot the slot's own name again, if the last one had borrowed
+    /// that of another.
     pub(super) fn return_borrowed_name(&mut self, slot: u32) {
         let present = self.kernel.hosts[slot as usize].member();
         if self.slot_of[present.index()] != slot
@@ -311,16 +311,16 @@ impl<W: Watch> Simulation<'_, W> {
     /// already.
     fn default_peers(&mut self, slot: u32) -> Vec<u32> {
         let slots = self.kernel.hosts.len() as u32;
-        let first = self.script.first_not_called_with(slot, slots);
+        let first = self.script.first_not_starting_with(slot, slots);
         let Kernel { net, hosts, .. } = &self.kernel;
         let me = hosts[slot as usize].member();
         let is_member = |member: MemberId| {
             let belief = self.belief(slot, member).filter(|_| member != me);
             belief.is_some_and(|belief| !belief.status.is_dead_or_left())
         };
-        let can_tell = |&other: &u32| {
+        let is_useful_seed = |&other: &u32| {
             let host = &hosts[other as usize];
-            self.script.start_calls.get(&other) != self.script.start_calls.get(&slot)
+            self.script.start_requested_at.get(&other) != self.script.start_requested_at.get(&slot)
                 && !is_member(host.member())
                 && !host.is_frozen()
                 && net.can_exchange(slot, other)
@@ -328,7 +328,7 @@ impl<W: Watch> Simulation<'_, W> {
                 && accept_each_other(self.config(slot), self.config(other))
         };
         let others = |from| (from..slots).filter(|&s| s != slot && self.is_running(s));
-        let peers: Vec<u32> = others(first).filter(can_tell).take(3).collect();
+        let peers: Vec<u32> = others(first).filter(is_useful_seed).take(3).collect();
         if peers.is_empty() { others(0).take(3).collect() } else { peers }
     }
 
@@ -345,7 +345,7 @@ impl<W: Watch> Simulation<'_, W> {
             return;
         }
         // A second call is refused, and the first one goes on.
-        if !self.is_staying(slot) {
+        if !self.is_active(slot) {
             return;
         }
         self.end_unhealthy(slot);
@@ -353,7 +353,7 @@ impl<W: Watch> Simulation<'_, W> {
         let cluster = cluster_ref!(self);
         self.kernel.metrics.exclude_from_heals(slot, &cluster);
         self.kernel.metrics.left(slot, &cluster);
-        self.kernel.metrics.namesake_remains(slot, &cluster);
+        self.kernel.metrics.keep_active_if_name_shared(slot, &cluster);
         self.script.leaving.insert(slot, (self.kernel.now, stop_after));
         self.watch.leave_called(event_context!(self, slot));
         self.call_application(slot, ApplicationCall::Leave(timeout));
@@ -382,7 +382,7 @@ impl<W: Watch> Simulation<'_, W> {
         let version = self.config(slot).serf.map(|serf| serf.serf_protocol_version);
         let meta = if version.is_some_and(|version| version != ROLE_ONLY_PROTOCOL) {
             let payloads = &mut self.world.delegates.serf.payloads;
-            payloads.new_padding(&mut self.world.interner, meta_bytes)
+            payloads.new_filler_meta(&mut self.world.interner, meta_bytes)
         } else {
             self.world.interner.new_meta(meta_bytes)
         };
@@ -431,7 +431,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Freezes the process on a slot.
     pub(super) fn freeze(&mut self, slot: u32) {
         if self.is_running(slot) && !self.kernel.hosts[slot as usize].is_frozen() {
-            self.kernel.hosts[slot as usize].set(SlowPathReason::Frozen, true);
+            self.kernel.hosts[slot as usize].set_slow_path(SlowPathReason::Frozen, true);
             self.record_fault(slot, NodeFault::Pause, true);
             self.call(slot, Input::Freeze);
         }
@@ -446,7 +446,7 @@ impl<W: Watch> Simulation<'_, W> {
         if !self.is_running(slot) || !self.kernel.hosts[i].is_frozen() {
             return;
         }
-        self.kernel.hosts[i].set(SlowPathReason::Frozen, false);
+        self.kernel.hosts[i].set_slow_path(SlowPathReason::Frozen, false);
         self.record_fault(slot, NodeFault::Pause, false);
         self.kernel.release_blocked(slot);
         let mut rng = self.wake_up_rng(slot);
@@ -455,7 +455,7 @@ impl<W: Watch> Simulation<'_, W> {
             self.call(slot, Input::Thaw);
         }
         self.read_from_socket(slot);
-        self.read_all(slot, &mut rng);
+        self.read_inbox(slot, &mut rng);
         if !loops_first {
             self.call(slot, Input::Thaw);
         }
@@ -467,7 +467,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// gossip in them (`net.go: packetListen, packetHandler`). The first gossip wakes the second
     /// goroutine. On a single processor it runs when the socket is empty, else after a number of
     /// datagrams. Until then acks are sent without the refutation that the gossip calls for.
-    fn read_all(&mut self, slot: u32, rng: &mut CounterRng) {
+    fn read_inbox(&mut self, slot: u32, rng: &mut CounterRng) {
         let i = slot as usize;
         let Some(faults) = &mut self.kernel.host_faults[i] else { return };
         let (slow, inbox) = (faults.service_time > 0, std::mem::take(&mut faults.inbox));
@@ -502,7 +502,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Random draws for which goroutine of a slot wakes up first at this time.
     fn wake_up_rng(&self, slot: u32) -> CounterRng {
         let stream = self.world.rng_keys.stream(u64::from(slot) << 8 | WAKE_UP_STREAM);
-        stream.from_draw(self.kernel.now)
+        stream.with_counter(self.kernel.now)
     }
 
     /// The goroutine that handles gossip wakes up: it empties its queues, and from now on keeps up.
@@ -531,7 +531,7 @@ impl<W: Watch> Simulation<'_, W> {
             faults.inbox = faults.take_waiting();
         }
         let on = faults.is_slow_or_drifting();
-        self.kernel.hosts[i].set(SlowPathReason::SlowOrDrifting, on);
+        self.kernel.hosts[i].set_slow_path(SlowPathReason::SlowOrDrifting, on);
         if before == 0 || service_time == 0 {
             self.record_fault(slot, NodeFault::Slow, service_time > 0);
         }
@@ -544,7 +544,7 @@ impl<W: Watch> Simulation<'_, W> {
         } else {
             self.wake_handler(slot);
             if !self.kernel.hosts[i].is_frozen() {
-                self.read_all(slot, &mut self.wake_up_rng(slot));
+                self.read_inbox(slot, &mut self.wake_up_rng(slot));
             }
         }
     }
@@ -573,7 +573,7 @@ impl<W: Watch> Simulation<'_, W> {
         faults.clock =
             (drift != 0 || faults.clock.is_some()).then_some(Clock { began: now, local, drift });
         let on = faults.is_slow_or_drifting();
-        self.kernel.hosts[i].set(SlowPathReason::SlowOrDrifting, on);
+        self.kernel.hosts[i].set_slow_path(SlowPathReason::SlowOrDrifting, on);
         if drifted != (drift != 0) {
             self.record_fault(slot, NodeFault::Clock, drift != 0);
         }

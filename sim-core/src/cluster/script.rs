@@ -124,7 +124,7 @@ pub struct Script {
     /// By entry and number of its selector: the slots that it has picked.
     pub(super) picks: FxHashMap<(EntryIndex, u8), Vec<u32>>,
     /// Entries with `after` whose first occurrence has been scheduled.
-    released: FxHashSet<EntryIndex>,
+    scheduled_dependents: FxHashSet<EntryIndex>,
     /// By slot and kind: the faults of nodes. Their values are service times, clock drifts, or 1
     /// (`Simulation::set_fault`).
     pub(super) node_faults: FxHashMap<(u32, NodeFault), InForce<i64>>,
@@ -147,13 +147,13 @@ pub struct Script {
     pub(super) leaving: FxHashMap<u32, (Time, Nanos)>,
     /// By slot: the occurrences that are to start a process there, after a delay or once the
     /// present one has left and stopped. They lapse when a process starts there or crashes.
-    pub(super) starts: FxHashMap<u32, Vec<Occurrence>>,
+    pub(super) pending_starts: FxHashMap<u32, Vec<Occurrence>>,
     /// By slot: when an entry last called for its node to start or join. It may do so later, after
     /// a delay or a leave.
-    pub(super) start_calls: FxHashMap<u32, Time>,
+    pub(super) start_requested_at: FxHashMap<u32, Time>,
     /// A time of such calls, and the first slot that had none then: a mass restart need not search
     /// for it again for each node.
-    first_not_called: (Option<Time>, u32),
+    first_not_starting: (Option<Time>, u32),
 }
 
 impl Script {
@@ -165,18 +165,19 @@ impl Script {
     }
 
     /// The first of `slots` slots whose node is not to start or join together with that on `slot`.
-    pub(super) fn first_not_called_with(&mut self, slot: u32, slots: u32) -> u32 {
-        let call = self.start_calls.get(&slot);
-        let (known, first) = self.first_not_called;
+    pub(super) fn first_not_starting_with(&mut self, slot: u32, slots: u32) -> u32 {
+        let call = self.start_requested_at.get(&slot);
+        let (known, first) = self.first_not_starting;
         let first = if known.as_ref() == call { first } else { 0 };
-        let first = (first..slots).find(|slot| self.start_calls.get(slot) != call).unwrap_or(slots);
-        self.first_not_called = (call.copied(), first);
+        let first =
+            (first..slots).find(|slot| self.start_requested_at.get(slot) != call).unwrap_or(slots);
+        self.first_not_starting = (call.copied(), first);
         first
     }
 
     /// Whether an occurrence is still to start a process on a slot.
     fn is_start_due(&self, slot: u32, occurrence: Occurrence) -> bool {
-        self.starts.get(&slot).is_some_and(|starts| starts.contains(&occurrence))
+        self.pending_starts.get(&slot).is_some_and(|starts| starts.contains(&occurrence))
     }
 }
 
@@ -199,7 +200,7 @@ impl<W: Watch> Simulation<'_, W> {
         for entry in 0..self.plan.timeline.len() as EntryIndex {
             let at = match self.plan.timeline[entry as usize].when {
                 When::At(at) => at,
-                When::Between(from, to) => from + self.entry_rng(entry, 0).span(to - from + 1),
+                When::Between(from, to) => from + self.entry_rng(entry, 0).below_u64(to - from + 1),
                 When::After { .. } => continue,
             };
             self.schedule_occurrence(at, Occurrence { entry, nth: 0 });
@@ -236,12 +237,12 @@ impl<W: Watch> Simulation<'_, W> {
             Task::Stop { .. } | Task::Alert(..) => false,
             Task::Join { slot, .. } => !self.is_running(slot),
             Task::Restart { slot, occurrence } => self.script.is_start_due(slot, occurrence),
-            Task::RestartBatch { ref rest, .. } => rest.iter().any(|&slot| self.is_staying(slot)),
+            Task::RestartBatch { ref rest, .. } => rest.iter().any(|&slot| self.is_active(slot)),
             _ => true,
         };
-        self.kernel.metrics.set_acting(true);
+        self.kernel.metrics.set_running_task(true);
         match task {
-            Task::Occur { entry, nth } => self.occur(entry, nth),
+            Task::Occur { entry, nth } => self.run_occurrence(entry, nth),
             Task::EndFault { occurrence, what } => self.end_fault(occurrence, what),
             Task::UpdateReachability(occurrence) => {
                 self.script.ended_condition = None;
@@ -271,7 +272,7 @@ impl<W: Watch> Simulation<'_, W> {
                 }
             }
         }
-        self.kernel.metrics.set_acting(false);
+        self.kernel.metrics.set_running_task(false);
         if changes_cluster {
             self.kernel.metrics.cluster_changed(self.kernel.now);
         }
@@ -307,7 +308,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Lets the node on a slot join as its entry says, and start before that if it does not run. If
     /// it is leaving, it does so once its process has stopped.
     fn start_and_join(&mut self, occurrence: Occurrence, slot: u32) {
-        if self.is_running(slot) && !self.is_staying(slot) {
+        if self.is_running(slot) && !self.is_active(slot) {
             return self.await_start(occurrence, slot);
         }
         let (via, name_of, address_of) = match &self.plan.timeline[occurrence.entry as usize].action
@@ -338,10 +339,10 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Notes that the nodes on these slots are to start or join together.
-    fn call_for_start(&mut self, slots: &[u32]) {
+    fn record_start_request(&mut self, slots: &[u32]) {
         let now = self.kernel.now;
-        self.script.start_calls.extend(slots.iter().map(|&slot| (slot, now)));
-        self.script.first_not_called = (None, 0);
+        self.script.start_requested_at.extend(slots.iter().map(|&slot| (slot, now)));
+        self.script.first_not_starting = (None, 0);
     }
 
     /// Lets an occurrence start a process on a slot after a time.
@@ -352,13 +353,13 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Records that an occurrence is to start a process on a slot.
     fn await_start(&mut self, occurrence: Occurrence, slot: u32) {
-        self.script.starts.entry(slot).or_default().push(occurrence);
+        self.script.pending_starts.entry(slot).or_default().push(occurrence);
         self.kernel.metrics.open_changes.expect(occurrence.entry);
     }
 
     /// Takes the occurrences that were to start a process on a slot: their starts lapse.
-    pub(super) fn take_starts(&mut self, slot: u32) -> Vec<Occurrence> {
-        let starts = self.script.starts.remove(&slot).unwrap_or_default();
+    pub(super) fn take_pending_starts(&mut self, slot: u32) -> Vec<Occurrence> {
+        let starts = self.script.pending_starts.remove(&slot).unwrap_or_default();
         for start in &starts {
             self.kernel.metrics.open_changes.stop_expecting(start.entry);
         }
@@ -368,7 +369,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Stops a process that has left, and schedules the start of the next one if an occurrence has
     /// waited for that.
     fn stop_after_leave(&mut self, slot: u32) {
-        let starts = self.take_starts(slot);
+        let starts = self.take_pending_starts(slot);
         self.stop(slot, CrashKind::Process);
         for occurrence in starts {
             let down = match self.plan.timeline[occurrence.entry as usize].action {
@@ -380,14 +381,14 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Runs an occurrence of an entry and schedules the next one.
-    fn occur(&mut self, index: EntryIndex, nth: u32) {
+    fn run_occurrence(&mut self, index: EntryIndex, nth: u32) {
         let plan = self.plan;
         let entry = &plan.timeline[index as usize];
         let now = self.kernel.now;
         let occurrence = Occurrence { entry: index, nth };
-        self.act(occurrence);
+        self.perform_action(occurrence);
         let known_to_all = false;
-        self.schedule_followers(index, known_to_all);
+        self.schedule_dependents(index, known_to_all);
         if let Some(repeat) = entry.repeat {
             let wait = match repeat.every {
                 RepeatInterval::Fixed(every) => every,
@@ -409,19 +410,19 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Schedules the entries that wait for the entry `awaited`: for its change to be known to all
     /// if `known_to_all`, else for it to happen.
-    fn schedule_followers(&mut self, awaited: EntryIndex, known_to_all: bool) {
-        for follower in 0..self.plan.timeline.len() as EntryIndex {
+    fn schedule_dependents(&mut self, awaited: EntryIndex, known_to_all: bool) {
+        for dependent in 0..self.plan.timeline.len() as EntryIndex {
             let When::After { entry: other, known: waits_until_known, delay: (least, most) } =
-                self.plan.timeline[follower as usize].when
+                self.plan.timeline[dependent as usize].when
             else {
                 continue;
             };
             let is_due = other == awaited && waits_until_known == known_to_all;
-            if !is_due || !self.script.released.insert(follower) {
+            if !is_due || !self.script.scheduled_dependents.insert(dependent) {
                 continue;
             }
-            let delay = least + self.entry_rng(follower, 0).span(most - least + 1);
-            let first = Occurrence { entry: follower, nth: 0 };
+            let delay = least + self.entry_rng(dependent, 0).below_u64(most - least + 1);
+            let first = Occurrence { entry: dependent, nth: 0 };
             self.schedule_occurrence(self.kernel.now + delay, first);
         }
     }
@@ -429,8 +430,8 @@ impl<W: Watch> Simulation<'_, W> {
     /// Schedules the entries that wait for a change that has just become known to all.
     pub(super) fn release_waiting_entries(&mut self) {
         let known_to_all = true;
-        while let Some(entry) = self.kernel.metrics.take_known() {
-            self.schedule_followers(entry, known_to_all);
+        while let Some(entry) = self.kernel.metrics.pop_known_entry() {
+            self.schedule_dependents(entry, known_to_all);
         }
     }
 
@@ -497,7 +498,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Carries out what an occurrence does.
-    fn act(&mut self, occurrence: Occurrence) {
+    fn perform_action(&mut self, occurrence: Occurrence) {
         let plan = self.plan;
         match &plan.timeline[occurrence.entry as usize].action {
             Action::Crash { who, kind } => {
@@ -516,7 +517,7 @@ impl<W: Watch> Simulation<'_, W> {
             }
             Action::Restart { who, delay, .. } => {
                 let slots = self.record_targets(occurrence, who, "restart");
-                self.call_for_start(&slots);
+                self.record_start_request(&slots);
                 for slot in slots {
                     if *delay > 0 && self.is_running(slot) {
                         self.stop(slot, CrashKind::Process);
@@ -532,7 +533,7 @@ impl<W: Watch> Simulation<'_, W> {
             }
             Action::Join { who, .. } => {
                 let slots = self.record_targets(occurrence, who, "join");
-                self.call_for_start(&slots);
+                self.record_start_request(&slots);
                 for slot in slots {
                     self.start_and_join(occurrence, slot);
                 }
@@ -554,12 +555,12 @@ impl<W: Watch> Simulation<'_, W> {
             }
             Action::Pause { who } => {
                 let slots = self.record_running_targets(occurrence, who, "pause");
-                self.impose_on_nodes(occurrence, slots, NodeFault::Pause, 1);
+                self.impose_node_fault(occurrence, slots, NodeFault::Pause, 1);
             }
             Action::Slow { who, service, cpu } => {
                 let slots = self.record_targets(occurrence, who, "slow");
                 let service = service_time(*service, *cpu) as i64;
-                self.impose_on_nodes(occurrence, slots, NodeFault::Slow, service);
+                self.impose_node_fault(occurrence, slots, NodeFault::Slow, service);
             }
             Action::Clock { who, offset, drift } => {
                 let slots = self.record_targets(occurrence, who, "clock");
@@ -567,7 +568,7 @@ impl<W: Watch> Simulation<'_, W> {
                     self.jump_wall_clock(slot, *offset);
                 }
                 if let Some(drift) = *drift {
-                    self.begin_on_nodes(occurrence, &slots, NodeFault::Clock, drift);
+                    self.begin_node_fault(occurrence, &slots, NodeFault::Clock, drift);
                 }
                 self.schedule_end(occurrence, TemporaryFault::Nodes(NodeFault::Clock, slots));
             }
@@ -581,7 +582,7 @@ impl<W: Watch> Simulation<'_, W> {
                     both: path.both,
                     fault: fault.clone(),
                 };
-                self.impose(occurrence, &condition, Vec::new());
+                self.impose_condition(occurrence, &condition, Vec::new());
             }
             Action::Partition { groups, rest, direction, streams_open } => {
                 let mut sets: Vec<SlotSet> = Vec::new();
@@ -601,7 +602,7 @@ impl<W: Watch> Simulation<'_, W> {
                     direction: *direction,
                     streams_open: *streams_open,
                 };
-                self.impose(occurrence, &condition, Vec::new());
+                self.impose_condition(occurrence, &condition, Vec::new());
             }
             Action::Serf { who, what } => self.act_serf(occurrence, who, what),
             Action::App { .. } => self.act_app(occurrence),
@@ -613,7 +614,7 @@ impl<W: Watch> Simulation<'_, W> {
                     transport: *transport,
                     direction: *direction,
                 };
-                self.impose(occurrence, &condition, refusing);
+                self.impose_condition(occurrence, &condition, refusing);
             }
         }
     }
@@ -628,7 +629,7 @@ impl<W: Watch> Simulation<'_, W> {
     ) {
         let slots = self.record_targets(occurrence, who, "set-config");
         if !live {
-            self.call_for_start(&slots);
+            self.record_start_request(&slots);
         }
         // Who restarts with a label or a key that the process before did not read.
         let mut moved = Vec::new();
@@ -636,7 +637,7 @@ impl<W: Watch> Simulation<'_, W> {
             let old = self.kernel.hosts[slot as usize].hot.config;
             let config = self.changed_config(old, new_configs);
             // A process that is leaving is not started again.
-            let live = live || !self.is_staying(slot);
+            let live = live || !self.is_active(slot);
             self.configure(slot, config, live);
             if live && let Some(node) = self.node(slot) {
                 self.report_attributes(slot, node.identity().attributes);
@@ -661,26 +662,31 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Puts a condition of the network into force for as long as its entry says. Meanwhile the
     /// hosts of the slots `refusing` refuse to send datagrams.
-    fn impose(&mut self, occurrence: Occurrence, condition: &Condition, refusing: Vec<u32>) {
+    fn impose_condition(
+        &mut self,
+        occurrence: Occurrence,
+        condition: &Condition,
+        refusing: Vec<u32>,
+    ) {
         let id = self.kernel.net.apply(occurrence.entry, condition);
-        self.begin_on_nodes(occurrence, &refusing, NodeFault::Block, 1);
+        self.begin_node_fault(occurrence, &refusing, NodeFault::Block, 1);
         self.update_reachability(None);
         self.schedule_end(occurrence, TemporaryFault::Condition(id, refusing));
     }
 
     /// Imposes a fault on nodes for as long as its entry says.
-    fn impose_on_nodes(
+    fn impose_node_fault(
         &mut self,
         occurrence: Occurrence,
         slots: Vec<u32>,
         fault: NodeFault,
         value: i64,
     ) {
-        self.begin_on_nodes(occurrence, &slots, fault, value);
+        self.begin_node_fault(occurrence, &slots, fault, value);
         self.schedule_end(occurrence, TemporaryFault::Nodes(fault, slots));
     }
 
-    fn begin_on_nodes(
+    fn begin_node_fault(
         &mut self,
         occurrence: Occurrence,
         slots: &[u32],
@@ -694,7 +700,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    fn end_on_nodes(&mut self, occurrence: Occurrence, slots: &[u32], fault: NodeFault) {
+    fn end_node_fault(&mut self, occurrence: Occurrence, slots: &[u32], fault: NodeFault) {
         for &slot in slots {
             let in_force = self.script.node_faults.entry((slot, fault)).or_default();
             let value = in_force.end(occurrence);
@@ -709,7 +715,8 @@ impl<W: Watch> Simulation<'_, W> {
             NodeFault::Pause => self.freeze(slot),
             NodeFault::Block => {
                 self.exit_idle(slot);
-                self.kernel.hosts[slot as usize].set(SlowPathReason::RefusesSends, value != 0);
+                self.kernel.hosts[slot as usize]
+                    .set_slow_path(SlowPathReason::RefusesSends, value != 0);
             }
             NodeFault::Slow => self.set_service_time(slot, value as Nanos),
             NodeFault::Clock => self.set_clock_drift(slot, value),
@@ -723,11 +730,11 @@ impl<W: Watch> Simulation<'_, W> {
         match what {
             TemporaryFault::Condition(id, refusing) => {
                 self.kernel.net.remove(id);
-                self.end_on_nodes(occurrence, &refusing, NodeFault::Block);
+                self.end_node_fault(occurrence, &refusing, NodeFault::Block);
                 self.update_reachability_later(occurrence);
             }
             TemporaryFault::Nodes(fault, slots) => {
-                self.end_on_nodes(occurrence, &slots, fault);
+                self.end_node_fault(occurrence, &slots, fault);
                 if let Action::Clock { offset, .. } = entry.action {
                     for slot in slots {
                         self.jump_wall_clock(slot, -offset);
@@ -756,13 +763,13 @@ impl<W: Watch> Simulation<'_, W> {
         let slots = first..first + groups[group as usize].nodes;
         let keep = first + to.min(groups[group as usize].nodes);
         let (join, leave): (Vec<u32>, Vec<u32>) =
-            slots.clone().filter(|&s| (s < keep) != self.is_staying(s)).partition(|&s| s < keep);
+            slots.clone().filter(|&s| (s < keep) != self.is_active(s)).partition(|&s| s < keep);
         let all: Vec<u32> = join.iter().chain(&leave).copied().collect();
         self.record_action(occurrence, "scale", &all);
         for slot in keep..slots.end {
-            self.take_starts(slot);
+            self.take_pending_starts(slot);
         }
-        self.call_for_start(&join);
+        self.record_start_request(&join);
         for slot in join {
             self.start_and_join(occurrence, slot);
         }
@@ -782,12 +789,12 @@ impl<W: Watch> Simulation<'_, W> {
             return;
         };
         let mut rest = rest.into_iter();
-        let staying = rest.by_ref().filter(|&slot| self.is_staying(slot));
-        let batch: Vec<u32> = staying.take(*parallel as usize).collect();
+        let active = rest.by_ref().filter(|&slot| self.is_active(slot));
+        let batch: Vec<u32> = active.take(*parallel as usize).collect();
         if !batch.is_empty() {
             self.report_continuation(occurrence, &batch);
         }
-        self.call_for_start(&batch);
+        self.record_start_request(&batch);
         for slot in batch {
             if *leave {
                 self.await_start(occurrence, slot);

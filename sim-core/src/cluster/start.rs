@@ -68,9 +68,10 @@ const DAY: Nanos = 86_400 * SECOND;
 static LENGTHS: LazyLock<Arc<MeasuredLengths>> = LazyLock::new(Arc::default);
 
 /// A simulation with its slots and no process on them.
-pub fn without_processes<W: Watch>(
+pub fn empty_simulation<W: Watch>(
     plan: &Plan,
-    (seed, keys): (u64, RngKeys),
+    seed: u64,
+    keys: RngKeys,
     watch: W,
     modes: ReferenceModes,
     factory: Option<Box<dyn MachineFactory>>,
@@ -186,7 +187,7 @@ impl<W: Watch> Simulation<'_, W> {
                 let mut rng = chacha(self.seed, purpose::JOINS);
                 for (turn, slot) in self.initially_running().into_iter().enumerate() {
                     let first = via.contains(slot);
-                    let within = rng.span(every.max(1));
+                    let within = rng.below_u64(every.max(1));
                     let at = if first { 0 } else { turn as u64 * every + within };
                     // Its tickers start at that random time. Those of a node that starts at 0 would
                     // be in step with others, so they are taken to have started earlier.
@@ -230,11 +231,11 @@ impl<W: Watch> Simulation<'_, W> {
         }
         self.views.converge(beliefs, &slots, Some(&self.world.interner));
         let mut serfs = self.converge_serf(&slots, &attributes);
-        let cluster_age = together.then(|| chacha(self.seed, purpose::CLUSTER_AGE).span(DAY));
+        let cluster_age = together.then(|| chacha(self.seed, purpose::CLUSTER_AGE).below_u64(DAY));
         let mut rng = chacha(self.seed, purpose::PHASES);
         for (i, &slot) in slots.iter().enumerate() {
             let config = &self.configs[self.kernel.hosts[slot as usize].hot.config as usize];
-            let ticker_age = rng.span(cycle(config));
+            let ticker_age = rng.below_u64(ticker_cycle(config));
             let converged_start = ConvergedStart { ticker_age, members, state_bytes, cluster_age };
             let identity = self.identity(slot, attributes[i]);
             self.report_start(slot, identity);
@@ -301,16 +302,16 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// How long ago the tickers of a slot's next process are taken to have started: a random part
-    /// of a [`cycle`]. Start times in scenarios are round numbers, which would keep the tickers of
-    /// all processes in step with each other and with the timeline.
+    /// of a [`ticker_cycle`]. Start times in scenarios are round numbers, which would keep the
+    /// tickers of all processes in step with each other and with the timeline.
     fn random_ticker_age(&self, slot: u32) -> Nanos {
         let generation = self.kernel.hosts[slot as usize].generation;
         let stream = u64::from(slot) << 8 | CREATION_STREAM;
         self.world
             .rng_keys
             .stream(stream)
-            .from_draw(u64::from(generation))
-            .span(cycle(self.config(slot)))
+            .with_counter(u64::from(generation))
+            .below_u64(ticker_cycle(self.config(slot)))
     }
 
     /// Starts a new process, which knows only itself, at a time of the scenario.
@@ -321,7 +322,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Starts a new process, which knows only itself.
     pub(super) fn start_process_as(&mut self, slot: u32, process_start: ProcessStart) {
-        self.take_starts(slot);
+        self.take_pending_starts(slot);
         if !self.machines.is_gossip_member(slot) {
             self.start_without_gossip(slot);
             return;
@@ -378,7 +379,7 @@ fn vec_on_huge_pages<T>(slots: u32) -> Vec<T> {
 
 /// After how many nanoseconds the probe and gossip ticks of a node repeat: the least common
 /// multiple of their intervals, at most a day.
-pub(super) fn cycle(config: &Config) -> u64 {
+pub(super) fn ticker_cycle(config: &Config) -> u64 {
     let (a, b) = (config.probe_interval.max(1), config.gossip_interval.max(1));
     let (mut x, mut y) = (a, b);
     while y != 0 {

@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 use wavetank_protocol::{
     belief::AddressId,
     config::RejectReason,
-    swim::{Input, Source, StreamError, StreamEvent, StreamLoad, StreamMessage},
+    swim::{Input, Source, StreamError, StreamEvent, StreamKind, StreamMessage},
 };
 
 use super::{EffectKind, Simulation};
@@ -76,7 +76,7 @@ pub struct Connection {
     /// The dialler's number for the connection.
     pub token: u32,
     /// What it counts as.
-    pub load: StreamLoad,
+    pub kind: StreamKind,
     /// What is in flight, if anything.
     pub flight: Option<Flight>,
     /// How many attempts a cut has swallowed.
@@ -207,12 +207,12 @@ impl<W: Watch> Simulation<'_, W> {
                 Presence::Absent | Presence::Silent => {}
             },
             Flight::Accepted if self.dialler_waits(id) => {
-                self.kernel.log_stream((slot, c.to), "connected", (c.load, 0));
+                self.kernel.log_stream((slot, c.to), "connected", (c.kind, 0));
                 if let Some((_, len)) = c.message {
                     self.kernel.send_leg(id, Flight::Request, len);
                 } else {
                     self.kernel.metrics.counts.tcp_connect +=
-                        u64::from(c.load == StreamLoad::State);
+                        u64::from(c.kind == StreamKind::State);
                     self.stream_event(slot, &c, StreamEvent::Connected { token: c.token });
                 }
             }
@@ -256,7 +256,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// accepted the stream.
     fn handshake_completed(&mut self, id: u32, c: &Connection) {
         self.kernel.metrics.counts.tcp_accept += 1;
-        self.kernel.log_stream((c.to, c.from), "accepted", (c.load, 0));
+        self.kernel.log_stream((c.to, c.from), "accepted", (c.kind, 0));
         if !self.kernel.hosts[c.to as usize].is_frozen() {
             self.report_accepted(c.to, id, c);
         }
@@ -303,7 +303,7 @@ impl<W: Watch> Simulation<'_, W> {
         match self.kernel.connections.get(id) {
             Some(c) if c.flight.is_some() => {}
             // A ping for another name gets no ack: its sender sees the end of the stream.
-            Some(c) if c.load == StreamLoad::Ping && c.message.is_none() => {
+            Some(c) if c.kind == StreamKind::Ping && c.message.is_none() => {
                 self.kernel.send_leg(id, Flight::Refused(StreamError::Closed), 0);
             }
             _ => self.drop_connection(id),

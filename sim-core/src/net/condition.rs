@@ -45,8 +45,8 @@ pub enum Condition {
         who: SlotSet,
         /// What; absent: both transports.
         transport: Option<Transport>,
-        /// Seen from the nodes. `To` stops the streams that others dial, `From` those that the nodes
-        /// dial.
+        /// Seen from the nodes. `To` stops the streams that others dial, `From` those that the
+        /// nodes dial.
         direction: Direction,
     },
 }
@@ -115,7 +115,8 @@ impl ActiveCondition {
         slots: u32,
         keys: RngKeys,
         id: ConditionId,
-        (entry, overlap_index): (EntryIndex, u8),
+        entry: EntryIndex,
+        overlap_index: u8,
     ) -> Self {
         let sets: Vec<&SlotSet> = match condition {
             Condition::Fault { from, to, .. } => vec![from, to],

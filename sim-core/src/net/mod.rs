@@ -130,7 +130,8 @@ impl Net {
             self.slots,
             self.keys,
             id,
-            (entry, overlap_index),
+            entry,
+            overlap_index,
         ));
         id
     }
@@ -156,7 +157,7 @@ impl Net {
         let route = self.topology.route(from, to);
         let link = &self.topology.links[route.link()];
         if !link.plain || !self.conditions.is_empty() || bytes > link.mtu {
-            return self.send_impaired_datagram(now, (from, to), seq, bytes, route);
+            return self.send_impaired_datagram(now, from, to, seq, bytes, route);
         }
         let rng = PacketRng::of_links(self.keys);
         if !link.loss.is_zero() && link.loss.hit(rng.draw(from, RngPurpose::Loss, seq)) {
@@ -172,7 +173,8 @@ impl Net {
     fn send_impaired_datagram(
         &mut self,
         now: Time,
-        (from, to): (u32, u32),
+        from: u32,
+        to: u32,
         seq: u64,
         bytes: u32,
         route: Route,
@@ -199,7 +201,7 @@ impl Net {
             return Delivery::Lost(DropReason::Corrupt);
         }
         let wire_bytes = u64::from(bytes) + HEADERS + u64::from(fragments - 1) * FRAGMENT_HEADER;
-        let Some(sent) = self.pass_rate_limits(now, (from, to), wire_bytes, route) else {
+        let Some(sent) = self.pass_rate_limits(now, from, to, wire_bytes, route) else {
             return Delivery::Lost(DropReason::QueueFull);
         };
         let link = &self.topology.links[route.link()];
@@ -227,7 +229,8 @@ impl Net {
     fn pass_rate_limits(
         &mut self,
         now: Time,
-        (from, to): (u32, u32),
+        from: u32,
+        to: u32,
         wire_bytes: u64,
         route: Route,
     ) -> Option<Time> {

@@ -1,8 +1,8 @@
 //! A rate limit with a bounded queue, kept as the times at which the line is busy with the bytes
 //! that it has accepted: how long a datagram waits for them gives the length of the queue.
 //!
-//! Behind another rate limit bytes come later than they were sent. What is sent after them, but does
-//! not pass that limit, finds the line idle before they come.
+//! Behind another rate limit bytes come later than they were sent. What is sent after them, but
+//! does not pass that limit, finds the line idle before they come.
 //!
 //! Datagrams and streams have a queue each, both with the full rate, as behind a fair scheduler: a
 //! long state exchange neither drops nor delays datagrams. The queue of streams is not bounded.
@@ -21,16 +21,16 @@ const MAX_SPANS: usize = 1024;
 pub(super) struct RateLimiter {
     /// Bytes per second (`rate`), and how many bytes may wait (`limit`).
     limits: Bandwidth,
-    datagrams: Lane,
-    streams: Lane,
+    datagrams: BusyIntervals,
+    streams: BusyIntervals,
 }
 
 /// When a line is busy with datagrams or with streams: begin and end of each span, ascending.
 #[derive(Clone, Debug, Default)]
-struct Lane(VecDeque<(Time, Time)>);
+struct BusyIntervals(VecDeque<(Time, Time)>);
 
-impl Lane {
-    /// The first time from `at` on at which the lane is idle for `span`, and the number of busy
+impl BusyIntervals {
+    /// The first time from `at` on at which the line is idle for `span`, and the number of busy
     /// spans before it.
     fn find_idle(&self, at: Time, span: Nanos) -> (Time, usize) {
         // Nearly always this is the last one.
@@ -44,7 +44,7 @@ impl Lane {
         (start, before)
     }
 
-    /// Keeps the lane busy for `span` from such a time on; returns the end.
+    /// Keeps the line busy for `span` from such a time on; returns the end.
     fn occupy(&mut self, (start, before): (Time, usize), span: Nanos) -> Time {
         let end = start.saturating_add(span);
         match before.checked_sub(1).and_then(|last| self.0.get_mut(last)) {
@@ -60,7 +60,7 @@ impl Lane {
 
 impl RateLimiter {
     pub(super) fn new(limits: Bandwidth) -> Self {
-        Self { limits, datagrams: Lane::default(), streams: Lane::default() }
+        Self { limits, datagrams: BusyIntervals::default(), streams: BusyIntervals::default() }
     }
 
     /// Adds a datagram to the queue, to which it comes at `at`. Returns when its last byte has been
@@ -77,8 +77,8 @@ impl RateLimiter {
         Some(self.datagrams.occupy(place, span))
     }
 
-    /// Adds a leg of a stream ([`super::Leg`]: one transfer in one direction) to the queue, to which
-    /// it comes at `at`. Returns when its last byte has been sent.
+    /// Adds a leg of a stream ([`super::Leg`]: one transfer in one direction) to the queue, to
+    /// which it comes at `at`. Returns when its last byte has been sent.
     pub(super) fn send_leg(&mut self, at: Time, bytes: u64) -> Time {
         let span = self.transmission_time(bytes);
         let place = self.streams.find_idle(at, span);

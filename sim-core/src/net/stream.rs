@@ -21,8 +21,8 @@
 //! starts with the first window again, and loss does not shrink it.
 //!
 //! A leg never arrives if its direction is cut when it begins; the caller sends an attempt again
-//! ([`Net::cut_timeout`]) and models the dialler's time-out. The same holds for a leg that Linux
-//! would give up, after 6 retransmissions of a SYN or 15 of data.
+//! ([`Net::syn_retry_delay`]) and models the dialler's time-out. The same holds for a leg that
+//! Linux would give up, after 6 retransmissions of a SYN or 15 of data.
 
 use wavetank_protocol::{Nanos, Time, rng::Probability, time::SECOND};
 
@@ -115,7 +115,7 @@ impl Net {
     /// After how long a machine sends a connection attempt again that never arrives because the
     /// path is cut, if it lost `lost` others of the same connection before. None: the path is open,
     /// or the machine gives up.
-    pub fn cut_timeout(&self, from: u32, to: u32, lost: u32) -> Option<Nanos> {
+    pub fn syn_retry_delay(&self, from: u32, to: u32, lost: u32) -> Option<Nanos> {
         let is_cut = !self.can_stream(from, to) || !self.can_exchange(from, to);
         let waited = |count| backoff_time(self.streams.syn_rto, count);
         (is_cut && lost < SYN_RETRIES).then(|| waited(lost + 1) - waited(lost))

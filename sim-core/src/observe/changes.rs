@@ -99,7 +99,8 @@ impl Change {
         &mut self,
         observer: u32,
         belief: Option<Belief>,
-        (interner, now): (&Interner, Time),
+        interner: &Interner,
+        now: Time,
     ) -> bool {
         let is_first_death = self.record_detection(belief, now);
         if let Ok(index) = self.beliefs.binary_search_by_key(&observer, |(o, _)| *o) {

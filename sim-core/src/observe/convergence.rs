@@ -72,7 +72,7 @@ impl Convergence {
 
     /// A member stays active, because another node with its name is. `present` are the attributes
     /// of that node, `held` the beliefs of others about it.
-    pub fn namesake_remains(
+    pub fn keep_active_if_name_shared(
         &mut self,
         member: MemberId,
         present: AttributesId,

@@ -253,7 +253,7 @@ mod tests {
         let mut now = 100;
         let mut stopped = SlotBits::new(SLOTS as usize);
         for (i, &slot) in order.iter().take(arrivals as usize).enumerate() {
-            now += rng.span(1000) + 1;
+            now += rng.below_u64(1000) + 1;
             if !stopped.contains(slot) {
                 assert!(shares.mark_reached(slot, now) && each.mark_reached(slot, now));
             }

@@ -64,7 +64,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
                 let held = cluster.interner.belief(held);
                 // The member refuses what others say of its old address, too. And late news of a
                 // process that has stopped is no clash.
-                if cluster.member(slot) != member && cluster.has_rival(held, self.has_namesakes) {
+                if cluster.member(slot) != member
+                    && cluster.has_name_conflict(held, self.has_duplicate_names)
+                {
                     self.conflicts.add_observer(member, slot, now, cluster.hosts.len());
                 }
             }
@@ -172,7 +174,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let runs = host.is_running() && host.member() == member;
         let called_leave = self.called_leave.contains(&(subject, member));
         if !runs || called_leave {
-            let delegate_judges = self.delegates.each().any(|m| m.judges_failures(observer));
+            let delegate_judges = self.delegates.each().any(|m| m.decides_failures(observer));
             if called_leave && new.status == Status::Dead && !delegate_judges {
                 self.leave_failed(member, observer, now, slots);
             }
@@ -250,8 +252,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
         let mut finished = Vec::new();
         self.open_changes.for_each_of_member(member, |id, change| {
-            if change.record_changed(observer, new, (cluster.interner, now)) && change.is_finished()
-            {
+            if change.record_changed(observer, new, cluster.interner, now) && change.is_finished() {
                 finished.push(id);
             }
         });
@@ -271,11 +272,11 @@ impl<M: MeasureSet> MetricsCollector<M> {
     ) {
         let owner = cluster.slot_of[member.index()];
         let slots =
-            if self.has_namesakes { 0..cluster.hosts.len() as u32 } else { owner..owner + 1 };
+            if self.has_duplicate_names { 0..cluster.hosts.len() as u32 } else { owner..owner + 1 };
         let mut any_healed = false;
         for subject in slots.filter(|&slot| cluster.member(slot) == member) {
             for heal in &mut self.heals {
-                heal.record((observer, subject), (old, new), &self.reachability, cluster.now);
+                heal.record(observer, subject, old, new, &self.reachability, cluster.now);
                 any_healed |= heal.healed_at.is_some();
             }
         }

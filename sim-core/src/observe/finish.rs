@@ -111,8 +111,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
     fn gauges(&self, plan: &Plan, cluster: &ClusterRef<'_>) -> Vec<Gauge> {
         let rates = |value: fn(&Host) -> u64| {
             (0..).zip(cluster.hosts).filter_map(move |(slot, host)| {
-                let ran = self.levels.ran(slot);
-                (ran > 0).then(|| (value(host) as f64 * SECOND as f64 / ran as f64, ran))
+                let uptime = self.levels.uptime(slot);
+                (uptime > 0).then(|| (value(host) as f64 * SECOND as f64 / uptime as f64, uptime))
             })
         };
         let mut gauges = vec![

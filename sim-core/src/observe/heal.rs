@@ -65,7 +65,8 @@ impl Heal {
             by_sides.entry(cuts.sides_since(epoch, slot)).or_default().push(slot);
         }
         for these in by_sides.values() {
-            for others in by_sides.values().filter(|others| cuts.joins(epoch, these[0], others[0]))
+            for others in
+                by_sides.values().filter(|others| cuts.are_reconnected(epoch, these[0], others[0]))
             {
                 for &one in these {
                     for &other in others.iter().filter(|&&other| other != one) {
@@ -82,7 +83,7 @@ impl Heal {
 
     fn was_cut(&self, a: u32, b: u32, cuts: &Reachability) -> bool {
         let both = a != b && self.members.contains(a) && self.members.contains(b);
-        both && cuts.joins(self.epoch, a, b)
+        both && cuts.are_reconnected(self.epoch, a, b)
     }
 
     fn check_healed(&mut self, now: Time) {
@@ -94,8 +95,10 @@ impl Heal {
     /// An observer's record about a subject has changed.
     pub fn record(
         &mut self,
-        (observer, subject): (u32, u32),
-        (old, new): (Option<Belief>, Option<Belief>),
+        observer: u32,
+        subject: u32,
+        old: Option<Belief>,
+        new: Option<Belief>,
         cuts: &Reachability,
         now: Time,
     ) {

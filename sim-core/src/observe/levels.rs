@@ -71,25 +71,25 @@ impl SlotLevels {
         *greatest = level.max(*greatest);
     }
 
-    /// The mean level of each slot that ran, and for how long it did, which `ran` gives.
+    /// The mean level of each slot that ran, and for how long it did, which `uptime` gives.
     pub fn means(
         &self,
         end: Time,
-        ran: impl Fn(u32) -> Nanos,
+        uptime: impl Fn(u32) -> Nanos,
     ) -> impl Iterator<Item = (f64, Nanos)> {
         let (end, unit) = (end >> self.time_shift, (1u64 << self.time_shift) as f64);
         (0..).zip(&self.slots).filter_map(move |(slot, &(integral, level, _))| {
             let integral = integral.wrapping_add(u64::from(level).wrapping_mul(end));
-            let time = ran(slot);
+            let time = uptime(slot);
             (time > 0).then(|| (integral as f64 * unit / time as f64, time))
         })
     }
 
     /// The greatest level of each slot that ran, and for how long it did.
-    pub fn maxima(&self, ran: impl Fn(u32) -> Nanos) -> impl Iterator<Item = (f64, Nanos)> {
+    pub fn maxima(&self, uptime: impl Fn(u32) -> Nanos) -> impl Iterator<Item = (f64, Nanos)> {
         let slots = (0..).zip(&self.slots);
         slots
-            .map(move |(slot, &(.., greatest))| (f64::from(greatest), ran(slot)))
+            .map(move |(slot, &(.., greatest))| (f64::from(greatest), uptime(slot)))
             .filter(|l| l.1 > 0)
     }
 }
@@ -123,7 +123,7 @@ pub struct Levels {
     /// The running processes.
     pub processes: ProcessTable,
     /// How long each slot ran; set at the end of the run.
-    ran: Vec<Nanos>,
+    uptime: Vec<Nanos>,
     queues: SlotLevels,
     /// Greatest length of a queue in the present bin.
     max_depth: u32,
@@ -253,22 +253,22 @@ impl Levels {
         if self.bin_end - self.bin < end {
             self.close_bin();
         }
-        self.ran = self.processes.finish(end);
-        self.ran.iter().copied().map(u128::from).sum()
+        self.uptime = self.processes.finish(end);
+        self.uptime.iter().copied().map(u128::from).sum()
     }
 
     /// How long a slot ran; known at the end of the run.
-    pub fn ran(&self, slot: u32) -> Nanos {
-        self.ran[slot as usize]
+    pub fn uptime(&self, slot: u32) -> Nanos {
+        self.uptime[slot as usize]
     }
 
     /// The gauges of queue lengths and health scores.
     pub fn gauges(&self, end: Time) -> [Gauge; 3] {
-        let ran = |slot| self.ran(slot);
+        let uptime = |slot| self.uptime(slot);
         [
-            gauge("health.score", self.health_scores.means(end, ran)),
-            gauge("queue.depth", self.queues.means(end, ran)),
-            gauge("queue.depth.max", self.queues.maxima(ran)),
+            gauge("health.score", self.health_scores.means(end, uptime)),
+            gauge("queue.depth", self.queues.means(end, uptime)),
+            gauge("queue.depth.max", self.queues.maxima(uptime)),
         ]
     }
 
@@ -288,10 +288,10 @@ impl Levels {
 pub fn gauge(metric: &'static str, levels: impl Iterator<Item = (f64, Nanos)>) -> Gauge {
     let mut gauge = Gauge::new(metric);
     let (mut integral, mut time) = (0.0, 0.0);
-    for (level, ran) in levels {
+    for (level, uptime) in levels {
         gauge.add(level);
-        integral += level * ran as f64;
-        time += ran as f64;
+        integral += level * uptime as f64;
+        time += uptime as f64;
     }
     if time > 0.0 {
         gauge.sum = integral / time * gauge.count as f64;

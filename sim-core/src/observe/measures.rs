@@ -18,7 +18,7 @@ pub trait Measures: Debug {
     }
 
     /// Whether the delegate on a slot decides which members it holds failed.
-    fn judges_failures(&self, _slot: u32) -> bool {
+    fn decides_failures(&self, _slot: u32) -> bool {
         false
     }
 
@@ -30,8 +30,8 @@ pub trait Measures: Debug {
     fn stopped(&mut self, _slot: u32, _member: MemberId, _now: Time) {}
 
     /// Other slots exchange datagrams than before, because cuts have begun or ended.
-    /// `Reachability::joins` tells which slots are no longer cut from each other. `ended` is the
-    /// name of the occurrence whose condition has just ended, or empty.
+    /// `Reachability::are_reconnected` tells which slots are no longer cut from each other. `ended`
+    /// is the name of the occurrence whose condition has just ended, or empty.
     fn cuts_changed(&mut self, _ended: &str, _cuts: &Reachability, _cluster: &ClusterRef<'_>) {}
 
     /// Other slots are cut from each other than before, because a process has started or stopped
@@ -42,7 +42,7 @@ pub trait Measures: Debug {
     fn machine_event(&mut self, _slot: u32, _port: Port, _event: MachineEvent, _now: Time) {}
 
     /// Takes the entries whose messages have become known to all who should have them.
-    fn take_known(&mut self) -> Vec<EntryIndex> {
+    fn take_known_entries(&mut self) -> Vec<EntryIndex> {
         Vec::new()
     }
 

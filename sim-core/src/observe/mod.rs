@@ -114,13 +114,13 @@ impl ClusterRef<'_> {
 
     /// Whether a process runs under the name of the member that a belief is about, but at another
     /// address. Without namesakes in the plan that is none but the member's own.
-    fn has_rival(&self, held: Belief, has_namesakes: bool) -> bool {
+    fn has_name_conflict(&self, held: Belief, has_duplicate_names: bool) -> bool {
         let address = self.interner.attributes(held.attributes).address;
-        let is_rival = |host: &Host| {
+        let is_conflicting = |host: &Host| {
             host.is_running() && host.member() == held.member && host.address != address
         };
-        is_rival(&self.hosts[self.slot_of[held.member.index()] as usize])
-            || has_namesakes && self.hosts.iter().any(is_rival)
+        is_conflicting(&self.hosts[self.slot_of[held.member.index()] as usize])
+            || has_duplicate_names && self.hosts.iter().any(is_conflicting)
     }
 
     /// All beliefs of the node on a slot.
@@ -151,7 +151,7 @@ pub struct MetricsCollector<M> {
     /// When all member lists first became true since `last_change`, if they did.
     converged_at: Option<Time>,
     /// Whether the plan has nodes that join under the name of another one.
-    has_namesakes: bool,
+    has_duplicate_names: bool,
     /// When the timeline changed the cluster last.
     last_change: Time,
     pub(crate) open_changes: OpenChanges,
@@ -186,7 +186,7 @@ pub struct MetricsCollector<M> {
     /// who knows the start of one at once is a process that stops at the same time.
     restarted: Option<(Occurrence, Time, Vec<u32>)>,
     /// The timeline is at work, and what it does now may make more changes.
-    is_acting: bool,
+    is_running_task: bool,
     /// Entries some change of which has become known to all, until all of them have.
     newly_known: Vec<EntryIndex>,
     /// Whether that has been reported, by entry.
@@ -216,7 +216,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             levels: Levels::new(plan, slots),
             entry_ids: plan.timeline.iter().map(|e| e.id.clone()).collect(),
             converged_at: Some(0),
-            has_namesakes: plan
+            has_duplicate_names: plan
                 .timeline
                 .iter()
                 .any(|entry| matches!(entry.action, Action::Join { name_of: Some(_), .. })),
@@ -293,10 +293,10 @@ impl<M: MeasureSet> MetricsCollector<M> {
         ] {
             incidents.stopped(slot, now);
         }
-        let has_namesakes = self.has_namesakes;
+        let has_duplicate_names = self.has_duplicate_names;
         self.conflicts.retain_observers(member, now, |observer| {
             let held = cluster.belief(observer, member);
-            held.is_some_and(|held| cluster.has_rival(held, has_namesakes))
+            held.is_some_and(|held| cluster.has_name_conflict(held, has_duplicate_names))
         });
         let nobody_runs = self.levels.processes.running().len() == 0;
         let ended = self.open_changes.select(|change| {
@@ -341,8 +341,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
 
     /// The node on a slot has stopped or left. If another one with the same name is still active,
     /// the member stays active.
-    pub fn namesake_remains(&mut self, slot: u32, cluster: &ClusterRef<'_>) {
-        if !self.has_namesakes {
+    pub fn keep_active_if_name_shared(&mut self, slot: u32, cluster: &ClusterRef<'_>) {
+        if !self.has_duplicate_names {
             return;
         }
         let member = cluster.member(slot);
@@ -353,7 +353,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let namesake = same.first().and_then(|&other| cluster.nodes[other as usize].as_ref());
         if let Some(node) = namesake {
             let held = others.iter().filter_map(|&other| cluster.belief(other, member));
-            self.convergence.namesake_remains(member, node.identity().attributes, held);
+            self.convergence.keep_active_if_name_shared(member, node.identity().attributes, held);
             self.check_convergence(cluster.now);
         }
     }
@@ -367,7 +367,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         cluster: &ClusterRef<'_>,
     ) -> u32 {
         let owner = cluster.slot_of[member.index()];
-        let Some(belief) = belief.filter(|_| self.has_namesakes) else { return owner };
+        let Some(belief) = belief.filter(|_| self.has_duplicate_names) else { return owner };
         let address = cluster.interner.attributes(belief.attributes).address;
         let found = cluster.hosts.iter().position(|h| h.member() == member && h.address == address);
         found.map_or(owner, |slot| slot as u32)
@@ -381,8 +381,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.sample_heals();
     }
 
-    /// Others may be cut from each other than before. These no longer count for the heals of earlier
-    /// cuts, and a heal that is left without any has never happened.
+    /// Others may be cut from each other than before. These no longer count for the heals of
+    /// earlier cuts, and a heal that is left without any has never happened.
     fn interrupt_heals(&mut self, cluster: &ClusterRef<'_>) {
         let belief = |observer, subject| cluster.belief_about(observer, subject);
         for heal in &mut self.heals {
@@ -529,7 +529,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// Whether the member lists of all active nodes are true.
     fn are_lists_true(&self) -> bool {
         self.convergence.is_converged()
-            && (!self.has_namesakes
+            && (!self.has_duplicate_names
                 || self.convergence.active_nodes == u64::from(self.levels.processes.active().len()))
     }
 
@@ -574,7 +574,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
                 }
             }
         }
-        if self.has_namesakes {
+        if self.has_duplicate_names {
             // Nodes with the same name learn nothing about each other from it.
             let same = |&other: &u32| cluster.member(other) == member;
             for other in (0..cluster.hosts.len() as u32).filter(same) {
@@ -618,7 +618,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             change.beliefs = sample.map(|o| (o, vec![(now, outcome_belief(belief(o)))])).collect();
         }
         change.unknown_to_all = self.levels.processes.running().len() == 0;
-        let counts_suffice = self.levels.processes.all_active() && !self.has_namesakes;
+        let counts_suffice = self.levels.processes.all_active() && !self.has_duplicate_names;
         if counts_suffice && self.convergence.is_news_to_all(change.member, change.kind) {
             return;
         }
@@ -640,16 +640,16 @@ impl<M: MeasureSet> MetricsCollector<M> {
     }
 
     /// Begins to measure how a message spreads that a slot sends now, to the live, reachable nodes
-    /// whose delegate `listens` to it.
+    /// that `is_recipient` accepts.
     pub(crate) fn new_spread<K>(
         &self,
         occurrence: Occurrence,
         slot: u32,
         key: K,
-        listens: impl Fn(u32) -> bool,
+        is_recipient: impl Fn(u32) -> bool,
         cluster: &ClusterRef<'_>,
     ) -> Spread<K> {
-        let waiting = self.receivers(slot, listens, cluster);
+        let waiting = self.receivers(slot, is_recipient, cluster);
         Spread {
             occurrence,
             occurrence_name: self.occurrence_name(occurrence),
@@ -662,18 +662,18 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// The live, reachable nodes whose delegate `listens` to what a slot sends now.
+    /// The live, reachable nodes that `is_recipient` accepts for what a slot sends now.
     pub(crate) fn receivers(
         &self,
         slot: u32,
-        listens: impl Fn(u32) -> bool,
+        is_recipient: impl Fn(u32) -> bool,
         cluster: &ClusterRef<'_>,
     ) -> SlotBits {
         let processes = &self.levels.processes;
         let mut waiting = processes.running_before(cluster.now);
         for other in processes.running().iter() {
             let same = cluster.member(other) == cluster.member(slot);
-            if same || !listens(other) || self.reachability.is_cut(other, slot) {
+            if same || !is_recipient(other) || self.reachability.is_cut(other, slot) {
                 waiting.remove(other);
             }
         }
@@ -681,26 +681,27 @@ impl<M: MeasureSet> MetricsCollector<M> {
     }
 
     /// The timeline begins to do something, or has done it.
-    pub fn set_acting(&mut self, is_acting: bool) {
-        self.is_acting = is_acting;
+    pub fn set_running_task(&mut self, is_running_task: bool) {
+        self.is_running_task = is_running_task;
         self.record_known_spreads();
     }
 
     /// Records the entries whose messages have become known to all.
     pub(crate) fn record_known_spreads(&mut self) {
-        if self.is_acting {
+        if self.is_running_task {
             return;
         }
-        let known: Vec<_> = self.delegates.each_mut().flat_map(Measures::take_known).collect();
+        let known: Vec<_> =
+            self.delegates.each_mut().flat_map(Measures::take_known_entries).collect();
         for entry in known {
             self.record_known(entry);
         }
     }
 
     /// Takes an entry whose changes have all become known to all live, reachable members.
-    pub fn take_known(&mut self) -> Option<EntryIndex> {
+    pub fn pop_known_entry(&mut self) -> Option<EntryIndex> {
         let is_done = |&entry: &EntryIndex| self.open_changes.count_of_entry(entry) == 0;
-        let index = self.newly_known.iter().rposition(is_done).filter(|_| !self.is_acting)?;
+        let index = self.newly_known.iter().rposition(is_done).filter(|_| !self.is_running_task)?;
         Some(self.newly_known.remove(index))
     }
 }

@@ -19,7 +19,7 @@ pub struct ProcessTable {
     /// aside.
     latest_started: Vec<u32>,
     /// How long earlier processes of each slot ran, in all.
-    ran: Vec<Nanos>,
+    uptime: Vec<Nanos>,
     /// Earlier members on slots whose processes got other names: by slot, and when that happened.
     earlier_members: BTreeMap<(u32, Time), MemberId>,
 }
@@ -32,7 +32,7 @@ impl ProcessTable {
             active: SlotBits::new(slots as usize),
             since: vec![0; slots as usize],
             latest_started: Vec::new(),
-            ran: vec![0; slots as usize],
+            uptime: vec![0; slots as usize],
             earlier_members: BTreeMap::new(),
         }
     }
@@ -73,7 +73,7 @@ impl ProcessTable {
     /// A process has stopped. Returns whether it had not called leave.
     pub fn stopped(&mut self, slot: u32, now: Time) -> bool {
         if self.running.remove(slot) {
-            self.ran[slot as usize] += now - self.since[slot as usize];
+            self.uptime[slot as usize] += now - self.since[slot as usize];
         }
         self.active.remove(slot)
     }
@@ -123,11 +123,11 @@ impl ProcessTable {
 
     /// How long each slot ran in all, at the end of the run.
     pub fn finish(&mut self, end: Time) -> Vec<Nanos> {
-        let mut ran = std::mem::take(&mut self.ran);
+        let mut uptime = std::mem::take(&mut self.uptime);
         for slot in self.running.iter() {
-            ran[slot as usize] += end - self.since[slot as usize];
+            uptime[slot as usize] += end - self.since[slot as usize];
         }
-        ran
+        uptime
     }
 }
 

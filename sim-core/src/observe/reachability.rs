@@ -90,9 +90,9 @@ impl SideMap {
 
     /// Computes the sides from the network, the hosts and the settings.
     fn compute(cluster: &ClusterRef<'_>) -> Self {
-        let foreign = has_foreign_settings(cluster);
+        let incompatible = has_incompatible_settings(cluster);
         let any_refuses = cluster.hosts.iter().any(Host::refuses_sends);
-        if !cluster.net.has_cuts() && !any_refuses && !foreign {
+        if !cluster.net.has_cuts() && !any_refuses && !incompatible {
             return Self::default();
         }
         let mut side_numbers: BTreeMap<Vec<u16>, u16> = BTreeMap::new();
@@ -102,7 +102,7 @@ impl SideMap {
         for (slot, host) in cluster.hosts.iter().enumerate() {
             key.clear();
             key.push(u16::from(host.refuses_sends()));
-            key.push(if foreign { host.config() } else { 0 });
+            key.push(if incompatible { host.config() } else { 0 });
             cluster.net.reachability_key(slot as u32, &mut key);
             let known = side_numbers.get(&key).copied();
             sides.push(known.unwrap_or_else(|| {
@@ -126,16 +126,16 @@ impl SideMap {
 
 /// Whether some nodes, running or not, drop each other's datagrams because their label or
 /// encryption differs.
-fn has_foreign_settings(cluster: &ClusterRef<'_>) -> bool {
-    let foreign = |configs: &[&Config]| {
+fn has_incompatible_settings(cluster: &ClusterRef<'_>) -> bool {
+    let incompatible = |configs: &[&Config]| {
         let mut pairs =
             (0..).zip(configs).flat_map(|(i, a)| configs[i..].iter().map(move |b| (a, b)));
         pairs.any(|(a, b)| !accept_each_other(a, b))
     };
     // Nearly always no settings differ in this, and the hosts need not be visited.
-    foreign(&cluster.configs.iter().collect::<Vec<_>>()) && {
+    incompatible(&cluster.configs.iter().collect::<Vec<_>>()) && {
         let used: BTreeSet<u16> = cluster.hosts.iter().map(Host::config).collect();
-        foreign(&used.into_iter().map(|c| &cluster.configs[c as usize]).collect::<Vec<_>>())
+        incompatible(&used.into_iter().map(|c| &cluster.configs[c as usize]).collect::<Vec<_>>())
     }
 }
 
@@ -318,7 +318,7 @@ impl Reachability {
 
     /// Whether two slots that had been cut from each other no longer were when an epoch began, and
     /// have not been since.
-    pub fn joins(&self, epoch: usize, a: u32, b: u32) -> bool {
+    pub fn are_reconnected(&self, epoch: usize, a: u32, b: u32) -> bool {
         epoch > 0
             && self.epochs[epoch - 1].is_cut(a, b)
             && self.epochs[epoch..].iter().all(|epoch| !epoch.is_cut(a, b))
@@ -363,7 +363,7 @@ mod tests {
         assert!(reach.add_processes(1, -1, -1, 50));
         assert!(reach.is_cut(0, 2));
         assert!(reach.add_processes(1, 1, 1, 70) && !reach.add_processes(1, 1, 1, 80));
-        let joined = |a, b| reach.joins(reach.epoch(), a, b);
+        let joined = |a, b| reach.are_reconnected(reach.epoch(), a, b);
         assert!(!reach.is_cut(0, 2) && joined(0, 2) && !joined(0, 3));
     }
 

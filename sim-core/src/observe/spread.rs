@@ -48,8 +48,8 @@ pub struct SpreadKind {
     pub missed: &'static str,
 }
 
-/// Counts over all messages of a kind. Arrivals by push/pull within [`Spreads::gossiped_for`] count
-/// as if they had come by gossip.
+/// Counts over all messages of a kind. Arrivals by push/pull within [`Spreads::gossip_duration`]
+/// count as if they had come by gossip.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
     /// Number of messages.
@@ -79,7 +79,7 @@ pub struct Spread<K> {
     pub key: K,
     /// The live, reachable nodes, and when they got it.
     pub coverage: Coverage,
-    /// Those that got it first by push/pull, after [`Spreads::gossiped_for`].
+    /// Those that got it first by push/pull, after [`Spreads::gossip_duration`].
     pub heard_by_push_pull: SlotBits,
 }
 
@@ -115,14 +115,14 @@ pub struct Spreads<K> {
     tallies: BTreeMap<&'static str, Tally>,
     /// How long a message is gossiped. A node that gets it by push/pull within this time would have
     /// got it by gossip anyway. 0: all that come by push/pull count as such.
-    pub gossiped_for: Nanos,
+    pub gossip_duration: Nanos,
 }
 
 impl<K> Default for Spreads<K> {
     fn default() -> Self {
         let (open, by_key, complete) = Default::default();
         let (samples, curves, without_curve, tallies) = Default::default();
-        Self { open, by_key, complete, samples, curves, without_curve, tallies, gossiped_for: 0 }
+        Self { open, by_key, complete, samples, curves, without_curve, tallies, gossip_duration: 0 }
     }
 }
 
@@ -156,7 +156,7 @@ impl<K: SpreadKey> Spreads<K> {
             if let Some(spread) = &mut self.open[index as usize]
                 && spread.mark_heard(
                     slot,
-                    by_push_pull && now >= spread.began + self.gossiped_for,
+                    by_push_pull && now >= spread.began + self.gossip_duration,
                     now,
                 )
                 && spread.is_complete()

@@ -54,7 +54,7 @@ fn number(name: &str) -> usize {
 }
 
 fn query_number(payloads: &PayloadTable, params: QueryParamId) -> usize {
-    number(&payloads.text(payloads.query_param(params).text).name)
+    number(&payloads.body(payloads.query_param(params).body).name)
 }
 
 impl Watch for Logs {
@@ -79,8 +79,8 @@ impl Watch for Logs {
             serf::Event::Intent { member, leave: true, via: Via::Packet, .. } => {
                 LogLine::LeaveHeard(member)
             }
-            serf::Event::User { text, .. } => {
-                LogLine::EventHeard(number(&payloads.text(text).name))
+            serf::Event::User { body, .. } => {
+                LogLine::EventHeard(number(&payloads.body(body).name))
             }
             serf::Event::QuerySent { id, params, .. } => {
                 self.queries.push((id, query_number(payloads, params)));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use wavetank_protocol::{
     Time,
     belief::AddressId,
-    swim::{StreamAction, StreamEvent, StreamLoad},
+    swim::{StreamAction, StreamEvent, StreamKind},
     time::SECOND,
 };
 use wavetank_sim_core::{
@@ -68,7 +68,7 @@ impl Machine for Pinger {
                     out.stream_action(StreamAction::Dial {
                         token,
                         to: self.peer,
-                        load: StreamLoad::Ping,
+                        kind: StreamKind::Ping,
                     });
                 }
                 self.sent += 1;

@@ -242,7 +242,7 @@ fn scenarios_reach_every_corner() {
         "Reaped",
         "Conflict",
         "Health",
-        "ExchangeFailed",
+        "PushPullFailed",
         "LeaveReturned",
         "probe Late",
         "probe Stream",

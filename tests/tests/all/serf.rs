@@ -13,7 +13,7 @@ use wavetank_protocol::{
     serf::{
         Event, Status,
         event::{HandlerEvent, MemberEvent, QueueName},
-        payloads::MessageTextId,
+        payloads::MessageBodyId,
     },
     swim,
     time::SECOND,
@@ -313,8 +313,8 @@ fn surprise_21_small_local_clusters_miss_events() {
 /// change of a status begins with the last one. The keys of its sets begin with the slot.
 #[derive(Debug, Default)]
 struct AgentChecker {
-    heard: BTreeSet<(u32, u64, MessageTextId)>,
-    handled: BTreeSet<(u32, u64, MessageTextId)>,
+    heard: BTreeSet<(u32, u64, MessageBodyId)>,
+    handled: BTreeSet<(u32, u64, MessageBodyId)>,
     queries: BTreeSet<(u32, u64, u32)>,
     statuses: BTreeMap<(u32, MemberId), Status>,
     wrong: Vec<String>,
@@ -338,9 +338,9 @@ impl Watch for AgentChecker {
         let slot = context.slot;
         self.events += 1;
         let is_wrong = match *event {
-            Event::User { ltime, text, .. } => !self.heard.insert((slot, ltime, text)),
-            Event::HandlerFinished(HandlerEvent::User(ltime, text)) => {
-                !self.handled.insert((slot, ltime, text))
+            Event::User { ltime, body, .. } => !self.heard.insert((slot, ltime, body)),
+            Event::HandlerFinished(HandlerEvent::User(ltime, body)) => {
+                !self.handled.insert((slot, ltime, body))
             }
             Event::Query { ltime, id, .. } => !self.queries.insert((slot, ltime, id)),
             Event::Status { member, old, new } => {

@@ -59,9 +59,9 @@ fn tree(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 /// What one machine writes.
 fn whole(sweep: &Sweep, at: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let folder = SweepFolder::claim(at, sweep).unwrap();
-    let swept = sweep.run(Shard::WHOLE, Options::default(), Some(&folder)).unwrap();
+    let sweep_runs = sweep.run(Shard::WHOLE, Options::default(), Some(&folder)).unwrap();
     let png = false;
-    folder.write(&sweep.study(swept.runs), png).unwrap();
+    folder.write(&sweep.study(sweep_runs.runs), png).unwrap();
     tree(at)
 }
 
@@ -93,7 +93,7 @@ proptest! {
         let merged = merge_folders(&folders).unwrap();
         let folder = merged.write(&here.join("merged")).unwrap();
         let png = false;
-        folder.write(&merged.sweep.study(merged.swept.runs), png).unwrap();
+        folder.write(&merged.sweep.study(merged.sweep_runs.runs), png).unwrap();
         let (merged, whole) = (tree(&here.join("merged")), whole(&sweep, &here.join("whole")));
         prop_assert!(whole.keys().eq(merged.keys()));
         for (name, content) in &whole {

@@ -31,7 +31,7 @@ const PER_ANNOUNCEMENT: f64 = 26_000.0;
 /// Messages in a full packet, chosen so that estimates fit measured run times; really fewer fit.
 const MESSAGES_PER_PACKET: f64 = 42.0;
 /// How long the gossip about one change lasts.
-const SPREADING: Nanos = 25 * SECOND;
+const GOSSIP_DURATION: Nanos = 25 * SECOND;
 
 /// The time that one run of a plan takes on one processor, roughly: within a factor of two for the
 /// runs in `docs/scale.md`, with a release build on a processor like the one there.
@@ -62,7 +62,7 @@ pub fn estimate_time(plan: &Plan) -> Duration {
         let pairs = affected_pairs(plan, entry) as f64 * times as f64;
         if entry.action.restart().is_some() {
             // Whoever restarts broadcasts all members that it learns of.
-            messages += sent_by(pairs / nodes, 2.0 * pairs, SPREADING);
+            messages += sent_by(pairs / nodes, 2.0 * pairs, GOSSIP_DURATION);
             continue;
         }
         // Broadcasts for each pair of an observer and an affected member, and how many times gossip
@@ -73,7 +73,7 @@ pub fn estimate_time(plan: &Plan) -> Duration {
             action if causes_suspicions(action) => (3.0, 1),
             _ => (1.0, 1),
         };
-        messages += sent(broadcasts * pairs, SPREADING.saturating_mul(waves * times));
+        messages += sent(broadcasts * pairs, GOSSIP_DURATION.saturating_mul(waves * times));
     }
     if !matches!(plan.cluster.start, Start::Converged { .. }) {
         messages += sent(nodes * nodes, plan.duration);
@@ -85,7 +85,7 @@ pub fn estimate_time(plan: &Plan) -> Duration {
     let heartbeats = nodes * ring.map_or(0.0, |app| per_second(app.heartbeat_period));
     let node_second = PER_NODE_SECOND * powers_of_ten * serf + heartbeats * PER_HEARTBEAT;
     let idle = nodes * (PER_NODE + seconds(plan.duration) * node_second);
-    Duration::from_nanos((idle + messages * PER_MESSAGE + announcing(plan, config)) as u64)
+    Duration::from_nanos((idle + messages * PER_MESSAGE + announcement_nanos(plan, config)) as u64)
 }
 
 /// The number of batches in which members restart during a run; 1 if it is no rolling restart.
@@ -97,7 +97,7 @@ fn batches(plan: &Plan, entry: &Entry) -> u64 {
 }
 
 /// Nanoseconds for all that the timeline lets applications announce, and for its copies.
-fn announcing(plan: &Plan, config: &Config) -> f64 {
+fn announcement_nanos(plan: &Plan, config: &Config) -> f64 {
     let Some(app) = config.app else { return 0.0 };
     let slots = plan.cluster.slots();
     let (senders, mult) = match app.kind {

@@ -38,7 +38,7 @@ impl Log<'_> {
             }
             Some(KeyringError::NoKeyring) | None => return,
         };
-        let why = self.memberlist.error(why);
+        let why = self.memberlist.error_text(why);
         self.log_serf(now, Level::Err, format_args!("Failed to {what}: {why}"));
     }
 
@@ -46,7 +46,7 @@ impl Log<'_> {
     /// an error.
     pub(super) fn leave_timed_out(&mut self, now: Time, wait: LeaveWait) {
         let is_logged = self.memberlist.config.compat == Compat::Head;
-        self.gave_up |= !is_logged || wait == LeaveWait::Caller;
+        self.is_leave_incomplete |= !is_logged || wait == LeaveWait::Caller;
         let text = match wait {
             LeaveWait::Intent => "timeout while waiting for graceful leave",
             LeaveWait::Memberlist => {
@@ -88,7 +88,7 @@ impl Log<'_> {
                 self.log_serf(now, Level::Err, format_args!("failed to send ack: {why}"));
             }
             // The original uses the words of key queries for all internal queries.
-            SerfMessage::Response { response: Response::Key { list, .. }, .. } => {
+            SerfMessage::Response { response: Response::Key { lists_keys: list, .. }, .. } => {
                 let repeated = if list { "" } else { "failed to respond to key query: " };
                 let text = format_args!("Failed to respond to key query: {repeated}{why}");
                 self.log_serf(now, Level::Err, text);
@@ -121,7 +121,7 @@ impl Log<'_> {
                 }
             }
             _ => {
-                let text = self.memberlist.send_failed(context.interner, self.me, (to, packet));
+                let text = self.memberlist.send_failed(context.interner, self.me, to, packet);
                 self.log_memberlist(now, Level::Err, text);
             }
         }

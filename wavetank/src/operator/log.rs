@@ -13,7 +13,7 @@ use wavetank_protocol::{
     serf::{
         self,
         event::{HandlerEvent, MemberEvent, Receipt, ReceivedMessage},
-        payloads::{InternalQuery, MessageTextId, PayloadTable, QueryParamId},
+        payloads::{InternalQuery, MessageBodyId, PayloadTable, QueryParamId},
     },
     swim::{self, Source},
     time::SECOND,
@@ -119,7 +119,7 @@ pub(super) struct Log<'p> {
     /// is emitted for each of them, but logged once.
     last_member_event: Option<(Time, MemberEvent)>,
     /// Whether the leave returned before the node counted as left.
-    pub(super) gave_up: bool,
+    pub(super) is_leave_incomplete: bool,
     /// Whether the leave has returned.
     has_leave_returned: bool,
     /// The ack whose relaying has failed last, by its number.
@@ -147,7 +147,7 @@ impl<'p> Log<'p> {
             me,
             memberlist,
             last_member_event: None,
-            gave_up: false,
+            is_leave_incomplete: false,
             has_leave_returned: false,
             last_failed_relay: None,
             lines,
@@ -237,8 +237,8 @@ impl<'p> Log<'p> {
                 let (kind, name) = match message {
                     ReceivedMessage::Leave(member) => ("messageLeaveType", name(member)),
                     ReceivedMessage::Join(member) => ("messageJoinType", name(member)),
-                    ReceivedMessage::User(text) => {
-                        ("messageUserEventType", &*payloads.text(text).name)
+                    ReceivedMessage::User(body) => {
+                        ("messageUserEventType", &*payloads.body(body).name)
                     }
                     ReceivedMessage::Query(params) => {
                         ("messageQueryType", query_name(payloads, params))
@@ -249,8 +249,8 @@ impl<'p> Log<'p> {
             serf::Event::RefutingLeave { .. } => {
                 (Level::Debug, "Refuting an older leave intent".to_owned())
             }
-            serf::Event::OldEvent { ltime, current, text } => {
-                old("event", &payloads.text(text).name, [ltime, current])
+            serf::Event::OldEvent { ltime, current, body } => {
+                old("event", &payloads.body(body).name, [ltime, current])
             }
             serf::Event::OldQuery { ltime, current, params } => {
                 old("query", query_name(payloads, params), [ltime, current])
@@ -362,8 +362,8 @@ impl<'p> Log<'p> {
                         }
                         kind.name().to_owned()
                     }
-                    HandlerEvent::User(_, text) => {
-                        format!("user-event: {}", payloads.text(text).name)
+                    HandlerEvent::User(_, body) => {
+                        format!("user-event: {}", payloads.body(body).name)
                     }
                     HandlerEvent::Query(_, params) => {
                         format!("query: {}", query_name(payloads, params))
@@ -384,7 +384,7 @@ impl<'p> Log<'p> {
     /// Logs that the process ends after a leave.
     fn log_shutdown(&mut self, now: Time) {
         self.log_agent(now, Level::Info, "requesting serf shutdown");
-        if self.gave_up {
+        if self.is_leave_incomplete {
             self.log_serf(now, Level::Warn, "Shutdown without a Leave");
         }
         self.log_agent(now, Level::Info, "shutdown complete");
@@ -393,8 +393,8 @@ impl<'p> Log<'p> {
 
 /// The name of a query.
 pub(super) fn query_name(payloads: &PayloadTable, params: QueryParamId) -> &str {
-    let text: MessageTextId = payloads.query_param(params).text;
-    &payloads.text(text).name
+    let body: MessageBodyId = payloads.query_param(params).body;
+    &payloads.body(body).name
 }
 
 impl Watch for Log<'_> {
@@ -511,7 +511,7 @@ impl Watch for Log<'_> {
 
     fn leave_called(&mut self, context: EventContext<'_>) {
         if context.slot == self.slot {
-            (self.gave_up, self.has_leave_returned) = (false, false);
+            (self.is_leave_incomplete, self.has_leave_returned) = (false, false);
             self.log_agent(context.now, Level::Info, "requesting graceful leave from Serf");
         }
     }

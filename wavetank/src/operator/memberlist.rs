@@ -44,7 +44,7 @@ pub(super) struct MemberlistLog<'p> {
     /// The errors so far of the join that the application has called.
     join_errors: Vec<String>,
     /// How long the latest probe may take in all, indirect pings included.
-    probe_limit: Nanos,
+    scaled_probe_interval: Nanos,
     /// The sequence number of the latest probe.
     probe_seq: u32,
     /// The primary message of the packet that came last.
@@ -62,7 +62,7 @@ impl<'p> MemberlistLog<'p> {
             dials: Vec::new(),
             accepted: BTreeMap::new(),
             join_errors: Vec::new(),
-            probe_limit: 0,
+            scaled_probe_interval: 0,
             probe_seq: 0,
             last_primary: Primary::None,
             last_type: 0,
@@ -104,7 +104,7 @@ impl<'p> MemberlistLog<'p> {
     }
 
     /// The text of an error, which begins with a capital letter in v0.2.2.
-    pub(super) fn error(&self, text: impl fmt::Display) -> String {
+    pub(super) fn error_text(&self, text: impl fmt::Display) -> String {
         let text = text.to_string();
         if self.config.compat == Compat::Head {
             return text;
@@ -114,7 +114,7 @@ impl<'p> MemberlistLog<'p> {
     }
 
     fn reject_error(&self, reason: RejectReason) -> String {
-        self.error(match reason {
+        self.error_text(match reason {
             RejectReason::Key | RejectReason::Label(_) => {
                 "no installed keys could decrypt the message"
             }
@@ -124,7 +124,7 @@ impl<'p> MemberlistLog<'p> {
     }
 
     /// Where something came from, as `from=ADDRESS`.
-    fn from(&self, source: Source) -> String {
+    fn source_text(&self, source: Source) -> String {
         match source {
             Source::Packet(address) => format!("from={}", self.address_text(address)),
             Source::Stream(stream) => match self.accepted.get(&stream) {
@@ -165,12 +165,12 @@ impl<'p> MemberlistLog<'p> {
     pub(super) fn accepted(&mut self, stream: u32, from: AddressId, token: u32) -> Option<String> {
         // A frozen process reports a stream again when it thaws.
         let known = self.accepted.insert(stream, (from, token)) == Some((from, token));
-        (!known).then(|| format!("Stream connection {}", self.from(Source::Stream(stream))))
+        (!known).then(|| format!("Stream connection {}", self.source_text(Source::Stream(stream))))
     }
 
     /// The line for a packet or stream that the node cannot read.
     pub(super) fn unreadable(&self, source: Source, why: RejectReason) -> String {
-        let from = self.from(source);
+        let from = self.source_text(source);
         let what = if matches!(source, Source::Packet(_)) { "packet" } else { "stream" };
         match (why, source) {
             (RejectReason::Label(_), _) if self.config.skip_inbound_label_check => {
@@ -199,8 +199,8 @@ impl<'p> MemberlistLog<'p> {
             // The node takes the first byte, which is the type of a message, for the version of the
             // encryption.
             (RejectReason::Plaintext, _) if self.last_type > 1 => {
-                let why =
-                    self.error(format_args!("unsupported encryption version {}", self.last_type));
+                let why = self
+                    .error_text(format_args!("unsupported encryption version {}", self.last_type));
                 format!("Decrypt packet failed: {why} {from}")
             }
             _ => format!("Decrypt packet failed: {} {from}", self.reject_error(RejectReason::Key)),
@@ -220,7 +220,8 @@ impl<'p> MemberlistLog<'p> {
         &self,
         interner: &Interner,
         me: MemberId,
-        (to, packet): (AddressId, &Packet<'_>),
+        to: AddressId,
+        packet: &Packet<'_>,
     ) -> String {
         let (why, to) = (self.send_error(me, to, packet.len), self.address_text(to));
         let udp = if self.config.compat == Compat::Head { "UDP " } else { "" };
@@ -270,7 +271,7 @@ impl<'p> MemberlistLog<'p> {
                 return None;
             }
             Event::Probing { seq, score, .. } => {
-                (self.probe_limit, self.probe_seq) =
+                (self.scaled_probe_interval, self.probe_seq) =
                     (self.config.probe_interval * u64::from(score + 1), seq);
                 return None;
             }
@@ -308,7 +309,7 @@ impl<'p> MemberlistLog<'p> {
             }
             Event::Misaddressed { target, from } => {
                 let quote = if matches!(from, Source::Packet(_)) { "'" } else { "" };
-                let (target, from) = (name(target), self.from(from));
+                let (target, from) = (name(target), self.source_text(from));
                 (Level::Warn, format!("Got ping for unexpected node {quote}{target}{quote} {from}"))
             }
             Event::Conflict { member, claimed, held } => {
@@ -337,7 +338,7 @@ impl<'p> MemberlistLog<'p> {
                     MessageKind::Dead => MessageType::Dead,
                     MessageKind::User => MessageType::User,
                 };
-                let (kind, from) = (kind as u8, self.from(Source::Packet(from)));
+                let (kind, from) = (kind as u8, self.source_text(Source::Packet(from)));
                 (Level::Warn, format!("handler queue full, dropping message ({kind}) {from}"))
             }
             Event::Dialled { token, to, purpose } => {
@@ -366,7 +367,7 @@ impl<'p> MemberlistLog<'p> {
                 let to = self.address_text(to);
                 (Level::Debug, format!("Initiating push/pull sync with: {with} {to}"))
             }
-            Event::StreamPingFailed { token, why } | Event::ExchangeFailed { token, why } => {
+            Event::StreamPingFailed { token, why } | Event::PushPullFailed { token, why } => {
                 let i = self.dials.iter().position(|d| d.token == token)?;
                 let dial = self.dials.remove(i);
                 let error = self.stream_error(&dial, why, me);
@@ -379,7 +380,7 @@ impl<'p> MemberlistLog<'p> {
                     DialPurpose::Ping(_) => {
                         let timeout = match why {
                             StreamError::TimedOut => {
-                                format!("timeout {}: ", write_duration(self.probe_limit))
+                                format!("timeout {}: ", write_duration(self.scaled_probe_interval))
                             }
                             _ => String::new(),
                         };
@@ -390,7 +391,7 @@ impl<'p> MemberlistLog<'p> {
                     }
                     DialPurpose::Join(by) => {
                         let to = if is_head { self.address_text(dial.to) } else { dial.to.ip() };
-                        let text = self.error(format_args!("failed to join {to}: {error}"));
+                        let text = self.error_text(format_args!("failed to join {to}: {error}"));
                         if by == JoinInitiator::Application {
                             self.join_errors.push(text.clone());
                         }

@@ -13,7 +13,7 @@ pub(super) fn serf_members<W: Watch>(sim: &Simulation<'_, W>, slot: u32, port: u
     let (interner, payloads) = (sim.interner(), sim.payloads());
     let row = |(member, record): (MemberId, serf::members::Record)| {
         let status = record.status.name().to_owned();
-        row((interner, port), member, (record.attributes, status), |meta| tags(payloads, meta))
+        row(interner, port, member, record.attributes, status, |meta| tags(payloads, meta))
     };
     table(sim.serf_members(slot).into_iter().map(row).collect())
 }
@@ -24,16 +24,18 @@ pub(super) fn members<W: Watch>(sim: &Simulation<'_, W>, slot: u32, port: u16) -
     let rows = (0..interner.member_count()).map(MemberId).filter_map(|member| {
         let belief = sim.belief(slot, member)?;
         let status = status_name(belief.status).to_owned();
-        Some(row((interner, port), member, (belief.attributes, status), |_| String::new()))
+        Some(row(interner, port, member, belief.attributes, status, |_| String::new()))
     });
     table(rows.collect())
 }
 
 /// A member's name, address, status and tags.
 fn row(
-    (interner, port): (&Interner, u16),
+    interner: &Interner,
+    port: u16,
     member: MemberId,
-    (attributes, status): (AttributesId, String),
+    attributes: AttributesId,
+    status: String,
     tags: impl Fn(u32) -> String,
 ) -> [String; 4] {
     let name = interner.name(member).to_owned();

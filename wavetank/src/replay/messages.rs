@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use wavetank_protocol::{
     Nanos, Time,
     app::Event,
-    serf::{lamport::LTime, payloads::MessageTextId},
+    serf::{lamport::LTime, payloads::MessageBodyId},
 };
 use wavetank_reports::replay::{Change, Message};
 use wavetank_sim_core::{
@@ -23,15 +23,15 @@ const MAX_MESSAGES: usize = 1000;
 enum MessageKey {
     /// The number of an application's entry.
     Entry(u32),
-    /// The Lamport time and text of a user event.
-    UserEvent(LTime, MessageTextId),
+    /// The Lamport time and body of a user event.
+    UserEvent(LTime, MessageBodyId),
 }
 
 /// A message that spreads.
 #[derive(Debug)]
 struct SpreadingMessage {
     /// Its index in [`Messages::listed`].
-    number: u32,
+    index: u32,
     /// The version of the entry that the message is about: who has this or a newer one has it.
     version: u64,
     /// By slot: whether the process has it.
@@ -55,7 +55,7 @@ enum Content {
 #[derive(Debug)]
 struct Alerts {
     /// Its index in [`Messages::listed`].
-    number: u32,
+    index: u32,
     /// When the first notification was sent.
     first: Option<Time>,
 }
@@ -99,7 +99,7 @@ impl Messages {
             for spread in spreads {
                 spread.receivers[slot as usize] = false;
                 if matches!(spread.content, Content::Container(_, node) if node == slot) {
-                    changes.push(context.now, slot, spread.number, Change::Withdraws);
+                    changes.push(context.now, slot, spread.index, Change::Withdraws);
                     remains = false;
                 }
             }
@@ -112,7 +112,7 @@ impl Messages {
         if self.can_receive[context.slot as usize] {
             for spread in self.spreads.values().flatten() {
                 if spread.content == Content::Silence {
-                    changes.push(context.now, context.slot, spread.number, Change::Awaits);
+                    changes.push(context.now, context.slot, spread.index, Change::Awaits);
                 }
             }
         }
@@ -124,9 +124,10 @@ impl Messages {
         changes: &mut Changes,
         context: EventContext<'_>,
         name: &str,
-        (ltime, text): (LTime, MessageTextId),
+        ltime: LTime,
+        body: MessageBodyId,
     ) {
-        let key = MessageKey::UserEvent(ltime, text);
+        let key = MessageKey::UserEvent(ltime, body);
         if !self.spreads.contains_key(&key) {
             let recipients = self.recipients(None, None);
             self.begin(changes, context, name, (key, 0, Content::Other), recipients);
@@ -151,8 +152,8 @@ impl Messages {
                 let name = format!("{occurrence}{}", if firing { "" } else { " resolved" });
                 let message =
                     Message { name, at_ns: since, notifications: Some(u32::from(!silenced)) };
-                if let Some(number) = self.add_message(message) {
-                    self.alerts.insert((group, firing), Alerts { number, first: None });
+                if let Some(index) = self.add_message(message) {
+                    self.alerts.insert((group, firing), Alerts { index, first: None });
                 }
             }
             AppStep::Event(event) => match *event {
@@ -160,27 +161,27 @@ impl Messages {
                     self.learned(changes, context, MessageKey::Entry(entry.key), entry.version);
                 }
                 // From now on DNS at the node resolves the container's name.
-                Event::Endpoint { endpoint, given: true } => {
+                Event::DnsChanged { endpoint, in_dns: true } => {
                     self.learned(changes, context, MessageKey::Entry(endpoint), 0);
                 }
-                Event::Endpoint { endpoint, given: false } => {
+                Event::DnsChanged { endpoint, in_dns: false } => {
                     self.lost(changes, context, MessageKey::Entry(endpoint));
                 }
                 Event::ContainerGone { endpoint } => {
                     for spread in
                         self.spreads.remove(&MessageKey::Entry(endpoint)).into_iter().flatten()
                     {
-                        changes.push(context.now, context.slot, spread.number, Change::Withdraws);
+                        changes.push(context.now, context.slot, spread.index, Change::Withdraws);
                     }
                 }
-                Event::Attached { network, left: false } => {
+                Event::NetworkMembership { network, left: false } => {
                     self.attached.insert((network, context.slot));
                 }
-                Event::Attached { network, left: true } => {
+                Event::NetworkMembership { network, left: true } => {
                     self.attached.remove(&(network, context.slot));
                 }
                 Event::Notified { group, firing, sent, repeat_interval } => {
-                    self.notified(changes, context, (group, firing), (sent, repeat_interval));
+                    self.notified(changes, context, (group, firing), sent, repeat_interval);
                 }
                 _ => {}
             },
@@ -204,10 +205,10 @@ impl Messages {
 
     /// Lists a message and returns its index; `None` if there are too many.
     fn add_message(&mut self, message: Message) -> Option<u32> {
-        let number = self.listed.len();
-        (number < MAX_MESSAGES).then(|| {
+        let index = self.listed.len();
+        (index < MAX_MESSAGES).then(|| {
             self.listed.push(message);
-            number as u32
+            index as u32
         })
     }
 
@@ -221,17 +222,17 @@ impl Messages {
         recipients: Option<Vec<u32>>,
     ) {
         let message = Message { name: name.to_owned(), at_ns: context.now, notifications: None };
-        let Some(number) = self.add_message(message) else { return };
+        let Some(index) = self.add_message(message) else { return };
         match recipients {
-            None => changes.push(context.now, context.slot, number, Change::Spreads),
+            None => changes.push(context.now, context.slot, index, Change::Spreads),
             Some(slots) => {
                 for slot in slots {
-                    changes.push(context.now, slot, number, Change::Awaits);
+                    changes.push(context.now, slot, index, Change::Awaits);
                 }
             }
         }
         let receivers = vec![false; self.can_receive.len()];
-        let spread = SpreadingMessage { number, version, receivers, content };
+        let spread = SpreadingMessage { index, version, receivers, content };
         self.spreads.entry(key).or_default().push(spread);
         self.learned(changes, context, key, version);
     }
@@ -247,7 +248,7 @@ impl Messages {
             let has = &mut spread.receivers[context.slot as usize];
             if version >= spread.version && !*has {
                 *has = true;
-                changes.push(context.now, context.slot, spread.number, Change::Has);
+                changes.push(context.now, context.slot, spread.index, Change::Has);
             }
         }
     }
@@ -260,7 +261,7 @@ impl Messages {
             let had = std::mem::take(&mut spread.receivers[context.slot as usize]);
             let is_attached = self.attached.contains(&(network, context.slot));
             if had && is_attached && spread.receivers[node as usize] {
-                changes.push(context.now, context.slot, spread.number, Change::Awaits);
+                changes.push(context.now, context.slot, spread.index, Change::Awaits);
             }
         }
     }
@@ -270,17 +271,18 @@ impl Messages {
         changes: &mut Changes,
         context: EventContext<'_>,
         key: (u32, bool),
-        (sent, repeat_interval): (Time, Nanos),
+        sent: Time,
+        repeat_interval: Nanos,
     ) {
         let Some(mut alerts) = self.alerts.remove(&key) else { return };
         let first = *alerts.first.get_or_insert(sent);
         if sent >= first + repeat_interval {
             // After `repeat_interval` the next notification is no duplicate.
-            let message = Message { at_ns: sent, ..self.listed[alerts.number as usize].clone() };
-            let Some(number) = self.add_message(message) else { return };
-            alerts = Alerts { number, first: Some(sent) };
+            let message = Message { at_ns: sent, ..self.listed[alerts.index as usize].clone() };
+            let Some(index) = self.add_message(message) else { return };
+            alerts = Alerts { index, first: Some(sent) };
         }
-        changes.push(context.now, context.slot, alerts.number, Change::Notifies);
+        changes.push(context.now, context.slot, alerts.index, Change::Notifies);
         self.alerts.insert(key, alerts);
     }
 }

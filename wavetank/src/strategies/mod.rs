@@ -101,7 +101,8 @@ pub fn clusters() -> impl Strategy<Value = Cluster> {
         let mut text = String::from("{preset: memberlist-local, ");
         if start == "joining" {
             let first = if b == 0 { "node" } else { "a" };
-            let _ = write!(text, "start: joining, join: {{via: [{first}-{:0w$}]}}, ", 0, w = width(a));
+            let digits = index_digits(a);
+            let _ = write!(text, "start: joining, join: {{via: [{first}-{:0digits$}]}}, ", 0);
         }
         let _ = if b == 0 {
             write!(text, "nodes: {a}, ")
@@ -124,7 +125,7 @@ pub fn clusters() -> impl Strategy<Value = Cluster> {
 }
 
 /// Digits of the greatest index among `nodes`.
-fn width(nodes: u32) -> usize {
+fn index_digits(nodes: u32) -> usize {
     (nodes.max(1) - 1).to_string().len()
 }
 
@@ -188,12 +189,12 @@ fn fault(kinds: Vec<Fault>) -> impl Strategy<Value = (u32, String)> {
         1 => (5_u32..=40).prop_map(|share| format!("{{pick: {share}%}}")),
     ];
     let parts = (span, who, select(kinds), 1_u32..=40, any::<bool>());
-    parts.prop_map(|((at, duration), who, kind, n, flip)| {
+    parts.prop_map(|((at, duration), who, kind, n, coin_flip)| {
         let at_once = |verb: String| format!("{{at: {at}ms, {verb}}}");
         let during = |verb: String| format!("{{at: {at}ms, for: {duration}ms, {verb}}}");
         let text = match kind {
             Fault::Restart => {
-                let address = if flip { "new" } else { "same" };
+                let address = if coin_flip { "new" } else { "same" };
                 at_once(format!(
                     "restart: {{nodes: {who}, delay: {duration}ms, address: {address}}}"
                 ))
@@ -208,11 +209,11 @@ fn fault(kinds: Vec<Fault>) -> impl Strategy<Value = (u32, String)> {
             Fault::Delay => during(format!("delay: {{latency: {n}ms, jitter: {}ms}}", n / 2)),
             Fault::Duplicate => during(format!("duplicate: {{probability: {n}%}}")),
             Fault::Block => {
-                let protocol = if flip { "udp" } else { "tcp" };
+                let protocol = if coin_flip { "udp" } else { "tcp" };
                 during(format!("block: {{nodes: {who}, protocol: {protocol}}}"))
             }
             Fault::Partition => {
-                let direction = if flip { "both" } else { "to" };
+                let direction = if coin_flip { "both" } else { "to" };
                 during(format!("partition: {{groups: [{who}, rest], direction: {direction}}}"))
             }
         };

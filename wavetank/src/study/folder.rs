@@ -56,7 +56,7 @@ impl SweepFolder {
         let manifest = sweep.manifest();
         let text = fs::read_to_string(path.join(SWEEP)).unwrap_or_default();
         let why = match Manifest::read(&text) {
-            Ok(other) if other.plan != manifest.plan => {
+            Ok(other) if other.plan_hash != manifest.plan_hash => {
                 format!("it belongs to another sweep ({})", difference(&other, &manifest))
             }
             Err(why) if !text.is_empty() => format!("its {SWEEP} cannot be read ({why})"),
@@ -102,12 +102,12 @@ impl SweepFolder {
     }
 
     /// Number of files with runs of a shard, which may be damaged.
-    pub fn kept(&self, sweep: &Sweep, shard: Shard) -> usize {
-        let there = |&run: &usize| {
+    pub fn stored_run_count(&self, sweep: &Sweep, shard: Shard) -> usize {
+        let is_stored = |&run: &usize| {
             let job = sweep.job(run);
             shard.holds(run) && self.store().path(job.folder, job.seed).is_file()
         };
-        (0..sweep.run_count()).filter(there).count()
+        (0..sweep.run_count()).filter(is_stored).count()
     }
 
     /// Writes the results of the whole sweep. Errors: it cannot be written.

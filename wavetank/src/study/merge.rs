@@ -27,7 +27,7 @@ pub struct Merged {
     /// The sweep.
     pub sweep: Sweep,
     /// All its runs; for a damaged file, that of another folder.
-    pub swept: SweepRuns,
+    pub sweep_runs: SweepRuns,
 }
 
 /// Reads all runs of a sweep from several folders. Errors: folders of different sweeps, missing
@@ -39,7 +39,7 @@ pub fn merge_folders(folders: &[PathBuf]) -> Result<Merged, Error> {
     let manifest = Manifest::load(first)?;
     for other in &folders[1..] {
         let theirs = Manifest::load(other)?;
-        let why = if theirs.plan != manifest.plan {
+        let why = if theirs.plan_hash != manifest.plan_hash {
             difference(&theirs, &manifest)
         } else if theirs != manifest {
             "they were begun with different --figure, name or description".to_owned()
@@ -64,7 +64,7 @@ pub fn merge_folders(folders: &[PathBuf]) -> Result<Merged, Error> {
         return Err(Error::Runtime(missing_runs(&sweep, &missing, folders, &damaged)));
     }
     let wanted = runs.len();
-    Ok(Merged { sweep, swept: SweepRuns { runs, wanted, damaged } })
+    Ok(Merged { sweep, sweep_runs: SweepRuns { runs, wanted, damaged } })
 }
 
 impl Merged {
@@ -72,7 +72,7 @@ impl Merged {
     pub fn write(&self, out: &Path) -> Result<SweepFolder, Error> {
         let folder = SweepFolder::claim(out, &self.sweep)?;
         folder.set_shard(None, "")?;
-        for (i, run) in self.swept.runs.iter().flatten().enumerate() {
+        for (i, run) in self.sweep_runs.runs.iter().flatten().enumerate() {
             folder.store().put(&self.sweep.job(i), run)?;
         }
         Ok(folder)

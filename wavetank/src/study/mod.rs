@@ -31,7 +31,7 @@ pub use folder::SweepFolder;
 pub use knob::Knob;
 pub use merge::{Merged, merge_folders};
 pub use points::{Point, points};
-pub use shard::{Detected, Shard};
+pub use shard::{DetectedShard, Shard};
 pub use store::Store;
 pub(crate) use store::VERSION;
 pub use sweep::{Sweep, SweepRuns};
@@ -57,10 +57,10 @@ impl<'a> Job<'a> {
 }
 
 /// Runs all jobs. Those that `store` has are read instead, and new runs are stored as soon as they
-/// are finished. Returns slim runs ([`Run::slim`]), each with the index of its job, in the order of
-/// the jobs; runs that were stopped are missing. Messages about damaged files are added to
-/// `damaged`, and their runs are made again. Errors: a run cannot be read or stored, there is no
-/// memory for it, or the threads could not be started.
+/// are finished. Returns runs [without details](Run::without_details), each with the index of its
+/// job, in the order of the jobs; runs that were stopped are missing. Messages about damaged files
+/// are added to `damaged`, and their runs are made again. Errors: a run cannot be read or stored,
+/// there is no memory for it, or the threads could not be started.
 pub fn run_all(
     jobs: &[Job<'_>],
     options: Options<'_>,
@@ -79,8 +79,9 @@ pub(crate) fn run_all_or_abort(
     should_abort: Option<&AbortCheck<'_>>,
     damaged: &mut Vec<String>,
 ) -> Result<Vec<JobResult<Run>>, Error> {
-    let slim = |ran: FinishedRun| Ok(RunWithCurves::from(ran.into_outcome()?).run.slim());
-    let done = run_or_load(jobs, options, store, should_abort, damaged, slim)?;
+    let without_details =
+        |ran: FinishedRun| Ok(RunWithCurves::from(ran.into_outcome()?).run.without_details());
+    let done = run_or_load(jobs, options, store, should_abort, damaged, without_details)?;
     let stopped = options.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
     if !stopped && done.len() < jobs.len() {
         return Err(Error::Runtime(
@@ -112,7 +113,7 @@ pub(crate) fn run_or_load<T: Serialize + DeserializeOwned + Send>(
     }
     let plans: Vec<(&Plan, u64)> = missing.iter().map(|i| (jobs[*i].plan, jobs[*i].seed)).collect();
     let keep = |nth: usize, ran: FinishedRun| {
-        let store = store.filter(|_| ran.cut_short.is_none());
+        let store = store.filter(|_| ran.memory_limit_message.is_none());
         let run = result(ran)?;
         if let Some(store) = store {
             store.put(&jobs[missing[nth]], &run).map_err(|error| error.to_string())?;

@@ -77,8 +77,10 @@ fn check_with(
     base: &Scenario,
     settings: &[(String, String)],
 ) -> Result<wavetank_scenarios::CheckedScenario, Problems> {
-    let counts = |value: &str| value.parse().is_ok_and(|nodes: u32| nodes > 0);
-    if let Some((path, value)) = settings.iter().find(|(path, v)| path == "nodes" && !counts(v)) {
+    let is_node_count = |value: &str| value.parse().is_ok_and(|nodes: u32| nodes > 0);
+    if let Some((path, value)) =
+        settings.iter().find(|(path, v)| path == "nodes" && !is_node_count(v))
+    {
         let text = format!("{path}={value}");
         let message = "nodes: expected a number of nodes such as 64";
         return Err(Problems(vec![problem(&text, (path.len() + 1, text.len()), message)]));

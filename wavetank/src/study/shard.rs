@@ -17,7 +17,7 @@ pub struct Shard {
 
 /// A shard that was found in environment variables of a batch system.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Detected {
+pub struct DetectedShard {
     /// The shard.
     pub shard: Shard,
     /// The batch system.
@@ -32,9 +32,9 @@ struct BatchSystem {
     /// The variable with the index of a task.
     index: &'static str,
     /// The value of that variable outside of an array.
-    none: &'static str,
+    unset_value: &'static str,
     /// The first index, if no variable has it.
-    from: u32,
+    default_first: u32,
     /// Variables with the first index and the step, if there are any.
     first: &'static str,
     step: &'static str,
@@ -52,7 +52,7 @@ enum TaskCount {
 /// A system that counts from 0 and only has a variable with the index.
 const fn system(name: &'static str, index: &'static str) -> BatchSystem {
     let total = TaskCount::Count("");
-    BatchSystem { name, index, none: "", from: 0, first: "", step: "", total }
+    BatchSystem { name, index, unset_value: "", default_first: 0, first: "", step: "", total }
 }
 
 const SYSTEMS: [BatchSystem; 8] = [
@@ -65,7 +65,7 @@ const SYSTEMS: [BatchSystem; 8] = [
     system("a Kubernetes indexed job", "JOB_COMPLETION_INDEX"),
     system("a Nomad allocation", "NOMAD_ALLOC_INDEX"),
     BatchSystem {
-        from: 1,
+        default_first: 1,
         total: TaskCount::Count("CI_NODE_TOTAL"),
         ..system("GitLab's parallel", "CI_NODE_INDEX")
     },
@@ -75,15 +75,15 @@ const SYSTEMS: [BatchSystem; 8] = [
     },
     system("a PBS array", "PBS_ARRAY_INDEX"),
     BatchSystem {
-        none: "0",
-        from: 1,
+        unset_value: "0",
+        default_first: 1,
         step: "LSB_JOBINDEX_STEP",
         total: TaskCount::Last("LSB_JOBINDEX_END"),
         ..system("an LSF array", "LSB_JOBINDEX")
     },
     BatchSystem {
-        none: "undefined",
-        from: 1,
+        unset_value: "undefined",
+        default_first: 1,
         first: "SGE_TASK_FIRST",
         step: "SGE_TASK_STEPSIZE",
         total: TaskCount::Last("SGE_TASK_LAST"),
@@ -130,10 +130,10 @@ impl Shard {
     pub fn detect(
         variable: &dyn Fn(&str) -> Option<String>,
         total: Option<u32>,
-    ) -> Result<Option<Detected>, String> {
+    ) -> Result<Option<DetectedShard>, String> {
         let set = |name: &str| variable(name).filter(|v| !name.is_empty() && !v.trim().is_empty());
         for system in &SYSTEMS {
-            let Some(text) = set(system.index).filter(|v| v.trim() != system.none) else {
+            let Some(text) = set(system.index).filter(|v| v.trim() != system.unset_value) else {
                 continue;
             };
             // Every allocation of Nomad has an index; that of a job with a single one is 0.
@@ -141,7 +141,7 @@ impl Shard {
                 continue;
             }
             let shard = system.shard(&text, &set, total)?;
-            return Ok(Some(Detected { shard, system: system.name, variable: system.index }));
+            return Ok(Some(DetectedShard { shard, system: system.name, variable: system.index }));
         }
         Ok(None)
     }
@@ -160,9 +160,9 @@ impl BatchSystem {
         };
         let read_optional = |name: &str| set(name).map(|text| read(name, &text)).transpose();
         let index = read(self.index, text)?;
-        let (mut first, mut step) = (self.from, 1);
+        let (mut first, mut step) = (self.default_first, 1);
         if total.is_none() {
-            first = read_optional(self.first)?.unwrap_or(self.from);
+            first = read_optional(self.first)?.unwrap_or(self.default_first);
             step = read_optional(self.step)?.unwrap_or(1).max(1);
         }
         let count = match (total, &self.total) {

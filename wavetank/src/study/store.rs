@@ -119,20 +119,20 @@ impl Store {
         };
         let why = match serde_json::from_str::<StoreFile<String, T>>(&text) {
             Err(error) => json::describe_error(&error),
-            Ok(kept) if kept.schema != SCHEMA => {
-                format!("it has schema `{}`, not `{SCHEMA}`", json::known_schema(&kept.schema))
+            Ok(stored) if stored.schema != SCHEMA => {
+                format!("it has schema `{}`, not `{SCHEMA}`", json::known_schema(&stored.schema))
             }
-            Ok(kept) if kept.version != VERSION => {
-                format!("version {} of the program made it", kept.version)
+            Ok(stored) if stored.version != VERSION => {
+                format!("version {} of the program made it", stored.version)
             }
-            Ok(kept) if kept.scenario != job.hash => {
-                let is = kept.scenario;
+            Ok(stored) if stored.scenario != job.hash => {
+                let is = stored.scenario;
                 return foreign(format!("it is a run of the scenario {is}, not {}", job.hash));
             }
-            Ok(kept) if kept.seed != job.seed => {
-                return foreign(format!("it is a run with seed {}, not {}", kept.seed, job.seed));
+            Ok(stored) if stored.seed != job.seed => {
+                return foreign(format!("it is a run with seed {}, not {}", stored.seed, job.seed));
             }
-            Ok(kept) if kept.checksum == checksum(&kept.run) => return Ok(Some(kept.run)),
+            Ok(stored) if stored.checksum == checksum(&stored.run) => return Ok(Some(stored.run)),
             Ok(_) => "its checksum does not fit its content".to_owned(),
         };
         damaged.push(format!("{} is damaged: {why}", path.display()));
@@ -143,9 +143,9 @@ impl Store {
     pub fn put<T: Serialize>(&self, job: &Job<'_>, run: &T) -> Result<(), Error> {
         let Job { hash: scenario, folder, seed, .. } = *job;
         let checksum = checksum(run);
-        let kept = StoreFile { schema: SCHEMA, version: VERSION, scenario, seed, checksum, run };
+        let stored = StoreFile { schema: SCHEMA, version: VERSION, scenario, seed, checksum, run };
         let name = format!("{RUNS}/{folder}/{seed}.json");
-        let text = serde_json::to_string(&kept);
+        let text = serde_json::to_string(&stored);
         let written = text.map_err(io::Error::from).and_then(|text| {
             let path = make_path(&self.folder, &name)?;
             write_file(&path, format!("{text}\n").as_bytes(), !self.unsynced)
@@ -193,7 +193,7 @@ mod tests {
         let text =
             "version: 1\nname: x\nduration: 9s\ncluster: {preset: memberlist-local, nodes: 7}\n";
         let scenario = Scenario::parse(text).expect("a scenario");
-        let run = scenario.run().expect("a report").runs[0].clone().slim();
+        let run = scenario.run().expect("a report").runs[0].clone().without_details();
         let plan = scenario.check().expect("a plan").plan;
         let job = |hash| Job { plan: &plan, hash, folder: "0", seed: 1 };
         let store = Store::new(&folder);

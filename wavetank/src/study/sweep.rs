@@ -43,7 +43,8 @@ pub(super) struct Manifest {
     pub schema: String,
     pub version: String,
     /// Hash of everything that the runs depend on: equal in all folders with runs of one sweep.
-    pub plan: String,
+    #[serde(rename = "plan")]
+    pub plan_hash: String,
     pub scenario: BaseScenario,
     pub keys: OrderedMap<Vec<String>>,
     pub seeds: Seeds,
@@ -94,7 +95,7 @@ impl SweepRuns {
     }
 
     /// Whether all runs of the whole sweep are there.
-    pub fn is_whole(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         self.runs.iter().all(Option::is_some)
     }
 }
@@ -160,14 +161,14 @@ impl Sweep {
         let mut manifest = Manifest {
             schema: SCHEMA.to_owned(),
             version: VERSION.to_owned(),
-            plan: String::new(),
+            plan_hash: String::new(),
             scenario: self.base.clone(),
             keys,
             seeds: Seeds { first, count },
             figures: self.figures.iter().map(Figure::to_string).collect(),
             points: self.points.iter().map(point_folder).collect(),
         };
-        manifest.plan = manifest.hash();
+        manifest.plan_hash = manifest.hash();
         manifest
     }
 
@@ -243,8 +244,8 @@ impl Sweep {
         let usual = DEFAULT_FIGURES.iter().filter_map(|text| Figure::parse(text).ok());
         let mut figures: Vec<Figure> = Vec::new();
         for figure in judged.chain(usual) {
-            let there = || reports.iter().any(|r| figure.value(r).is_some());
-            if !figures.contains(&figure) && there() {
+            let is_measured = || reports.iter().any(|r| figure.value(r).is_some());
+            if !figures.contains(&figure) && is_measured() {
                 figures.push(figure);
             }
         }
@@ -285,7 +286,7 @@ fn run_cost(point: &Point) -> u128 {
 }
 
 impl Manifest {
-    /// The value of `plan`: a hash of everything that the runs depend on.
+    /// The value of `plan_hash`: a hash of everything that the runs depend on.
     pub fn hash(&self) -> String {
         let plan = (&self.version, &self.keys, self.seeds, &self.points);
         let text = serde_json::to_string(&plan).unwrap_or_default();

@@ -24,13 +24,13 @@ impl<O: Write> TraceWriter<'_, O> {
     /// Writes the keys of an application's step.
     pub(super) fn app_step(&mut self, interner: &Interner, step: AppStep<'_>) -> &mut Self {
         match step {
-            AppStep::Spreads { occurrence, what, entry, to, network, gossiped_for } => {
+            AppStep::Spreads { occurrence, what, entry, to, network, gossip_duration } => {
                 self.what("spreads")
                     .put("message", what)
                     .put("event", occurrence)
                     .put("number", entry.key)
                     .put("version", entry.version)
-                    .put("gossiped_ns", gossiped_for);
+                    .put("gossiped_ns", gossip_duration);
                 if let Some(network) = network {
                     self.put("network", network);
                 }
@@ -65,8 +65,8 @@ impl<O: Write> TraceWriter<'_, O> {
                     .put("version", entry.version)
                     .put("via", via)
             }
-            Event::Dropped => self.what("message dropped"),
-            Event::Unsent => self.what("message unsent"),
+            Event::MessageDropped => self.what("message dropped"),
+            Event::SendFailed => self.what("message unsent"),
             Event::Pruned(dropped) => self.what("broadcasts pruned").put("dropped", dropped),
             Event::Replaced => self.what("broadcast replaced"),
             Event::Notified { group, firing, sent, repeat_interval } => self
@@ -75,25 +75,27 @@ impl<O: Write> TraceWriter<'_, O> {
                 .put("firing", firing)
                 .put("sent_ns", sent)
                 .put("repeat_ns", repeat_interval),
-            Event::NotNotified { group } => self.what("notification given up").put("number", group),
-            Event::Unhealthy { instance, unhealthy } => self
+            Event::NotificationTimedOut { group } => {
+                self.what("notification given up").put("number", group)
+            }
+            Event::Unhealthy { instance, duration } => self
                 .what("instance held unhealthy")
                 .put("number", instance)
-                .put("after_ns", unhealthy),
-            Event::HeldThoughGone { instance } => {
+                .put("after_ns", duration),
+            Event::StaleInstance { instance } => {
                 self.what("instance of a gone process").put("number", instance)
             }
             Event::PacketDropped => self.what("packet dropped"),
-            Event::Endpoint { endpoint, given } => {
-                self.what("endpoint").put("number", endpoint).put("given", given)
+            Event::DnsChanged { endpoint, in_dns } => {
+                self.what("endpoint").put("number", endpoint).put("given", in_dns)
             }
             Event::ContainerGone { endpoint } => {
                 self.what("container gone").put("number", endpoint)
             }
-            Event::Attached { network, left } => self
+            Event::NetworkMembership { network, left } => self
                 .what(if left { "network left" } else { "network joined" })
                 .put("number", network),
-            Event::Synced { bytes } => self.what("endpoints synced").put("bytes", bytes),
+            Event::BulkSyncSent { bytes } => self.what("endpoints synced").put("bytes", bytes),
         }
     }
 }

@@ -113,7 +113,7 @@ impl Default for Filter {
 /// Runs a plan with a seed and returns its outcome and its trace.
 pub fn run(plan: &Plan, seed: u64, filter: Filter) -> (Outcome, String) {
     let write_error = Cell::new(None);
-    let writer = TraceWriter::new(Vec::new(), (plan, seed), filter, &write_error);
+    let writer = TraceWriter::new(Vec::new(), plan, seed, filter, &write_error);
     let (outcome, writer) = Simulation::run(plan, seed, writer);
     (outcome, String::from_utf8_lossy(&writer.into_inner()).into_owned())
 }

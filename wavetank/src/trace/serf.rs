@@ -8,7 +8,7 @@ use wavetank_protocol::{
         Event,
         event::{HandlerEvent, KeyringError, Receipt, ReceivedMessage},
         filter::Filter,
-        payloads::{MessageTextId, PayloadTable, QueryParamId},
+        payloads::{MessageBodyId, PayloadTable, QueryParamId},
     },
     swim::Via,
 };
@@ -40,14 +40,14 @@ impl<O: Write> TraceWriter<'_, O> {
                 .put("via", via_name(via))
                 .put("news", is_new),
             Event::RefutingLeave { ltime } => self.with_ltime("refuting leave", ltime),
-            Event::User { ltime, text, via } => {
-                self.with_ltime("user event", ltime).text(payloads, text).put("via", via_name(via))
+            Event::User { ltime, body, via } => {
+                self.with_ltime("user event", ltime).body(payloads, body).put("via", via_name(via))
             }
-            Event::OldEvent { ltime, current, text } => {
-                self.with_ltime("old event", ltime).put("clock", current).text(payloads, text)
+            Event::OldEvent { ltime, current, body } => {
+                self.with_ltime("old event", ltime).put("clock", current).body(payloads, body)
             }
-            Event::IgnoredEvent { ltime, text } => {
-                self.with_ltime("ignored event", ltime).text(payloads, text)
+            Event::IgnoredEvent { ltime, body } => {
+                self.with_ltime("ignored event", ltime).body(payloads, body)
             }
             Event::Query { ltime, id, params, source, accepted, via } => self
                 .query("query", (ltime, id), payloads, params)
@@ -57,7 +57,7 @@ impl<O: Write> TraceWriter<'_, O> {
             Event::OldQuery { ltime, current, params } => self
                 .with_ltime("old query", ltime)
                 .put("clock", current)
-                .text(payloads, payloads.query_param(params).text),
+                .body(payloads, payloads.query_param(params).body),
             Event::QuerySent { ltime, id, params, timeout, members } => self
                 .query("asked", (ltime, id), payloads, params)
                 .put("timeout_ns", timeout)
@@ -68,10 +68,10 @@ impl<O: Write> TraceWriter<'_, O> {
                 self.with_query_id("responded", (ltime, id)).put("sent", sent)
             }
             Event::AckReceived { ltime, id, from, receipt } => {
-                self.answer("ack", (ltime, id), (interner, from), receipt)
+                self.answer("ack", (ltime, id), interner, from, receipt)
             }
             Event::ResponseReceived { ltime, id, from, receipt } => {
-                self.answer("response", (ltime, id), (interner, from), receipt)
+                self.answer("response", (ltime, id), interner, from, receipt)
             }
             Event::QueryClosed { ltime, id, acks, responses } => self
                 .with_query_id("query closed", (ltime, id))
@@ -116,7 +116,7 @@ impl<O: Write> TraceWriter<'_, O> {
             Event::KeyQuery { operation, error } => {
                 self.what("key query").put("step", operation.name());
                 match error {
-                    Some(error) => self.put("refused", refusal(error)),
+                    Some(error) => self.put("refused", keyring_error_name(error)),
                     None => self,
                 }
             }
@@ -154,9 +154,9 @@ impl<O: Write> TraceWriter<'_, O> {
         let (kind, name) = match message {
             ReceivedMessage::Leave(member) => ("leave intent", interner.name(member)),
             ReceivedMessage::Join(member) => ("join intent", interner.name(member)),
-            ReceivedMessage::User(text) => ("user event", &*payloads.text(text).name),
+            ReceivedMessage::User(body) => ("user event", &*payloads.body(body).name),
             ReceivedMessage::Query(params) => {
-                ("query", &*payloads.text(payloads.query_param(params).text).name)
+                ("query", &*payloads.body(payloads.query_param(params).body).name)
             }
         };
         self.what("heard").put("message", kind).put("name", name)
@@ -173,13 +173,13 @@ impl<O: Write> TraceWriter<'_, O> {
             HandlerEvent::Member(kind, member) => {
                 self.about(what, interner, member).put("event", kind.name())
             }
-            HandlerEvent::User(ltime, text) => {
-                self.with_ltime(what, ltime).put("event", "user").text(payloads, text)
+            HandlerEvent::User(ltime, body) => {
+                self.with_ltime(what, ltime).put("event", "user").body(payloads, body)
             }
             HandlerEvent::Query(ltime, params) => self
                 .with_ltime(what, ltime)
                 .put("event", "query")
-                .text(payloads, payloads.query_param(params).text),
+                .body(payloads, payloads.query_param(params).body),
         }
     }
 
@@ -195,8 +195,8 @@ impl<O: Write> TraceWriter<'_, O> {
         self.with_ltime(what, ltime).put("id", id)
     }
 
-    fn text(&mut self, payloads: &PayloadTable, text: MessageTextId) -> &mut Self {
-        self.put("name", &*payloads.text(text).name).put("text", text.0)
+    fn body(&mut self, payloads: &PayloadTable, body: MessageBodyId) -> &mut Self {
+        self.put("name", &*payloads.body(body).name).put("text", body.0)
     }
 
     fn query(
@@ -206,7 +206,7 @@ impl<O: Write> TraceWriter<'_, O> {
         payloads: &PayloadTable,
         params: QueryParamId,
     ) -> &mut Self {
-        self.with_query_id(what, query_id).text(payloads, payloads.query_param(params).text)
+        self.with_query_id(what, query_id).body(payloads, payloads.query_param(params).body)
     }
 
     /// Writes the filters of a query.
@@ -232,7 +232,8 @@ impl<O: Write> TraceWriter<'_, O> {
         &mut self,
         what: &str,
         query_id: (u64, u32),
-        (interner, from): (&Interner, MemberId),
+        interner: &Interner,
+        from: MemberId,
         receipt: Receipt,
     ) -> &mut Self {
         self.with_query_id(what, query_id).member("by", interner, from);
@@ -251,7 +252,7 @@ impl<O: Write> TraceWriter<'_, O> {
     }
 }
 
-const fn refusal(error: KeyringError) -> &'static str {
+const fn keyring_error_name(error: KeyringError) -> &'static str {
     match error {
         KeyringError::NoKeyring => "no keyring",
         KeyringError::UnknownKey => "unknown key",

@@ -15,7 +15,7 @@ use wavetank_protocol::{
     belief::{AttributesId, Interner, MemberId, Status},
     message::{Message, MessageKind, Packet, Primary, Purpose},
     serf::event::QueueName,
-    swim::{Event, Node, ProbeEnd, StreamError, StreamLoad, Via},
+    swim::{Event, Node, ProbeEnd, StreamError, StreamKind, Via},
 };
 use wavetank_sim_core::{
     net::{DropReason, Net},
@@ -70,7 +70,8 @@ impl<'a, O: Write> TraceWriter<'a, O> {
     /// Begins the trace of a plan's run with a seed. An error of `out` is stored in `write_error`.
     pub fn new(
         out: O,
-        (plan, seed): (&'a Plan, u64),
+        plan: &'a Plan,
+        seed: u64,
         filter: Filter,
         write_error: &'a Cell<Option<ErrorKind>>,
     ) -> Self {
@@ -366,7 +367,7 @@ impl<'a, O: Write> TraceWriter<'a, O> {
                     .put("in_time", in_time)
             }
             Event::Merged { .. } => self.what("merged"),
-            Event::ExchangeFailed { why, .. } => {
+            Event::PushPullFailed { why, .. } => {
                 self.what("exchange failed").put("why", stream_error(why))
             }
             Event::StreamPingFailed { why, .. } => {
@@ -482,10 +483,10 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
     }
 
     fn stream(&mut self, context: EventContext<'_>, to: u32, step: StreamStep) {
-        let load = match step.load {
-            StreamLoad::Ping => "ping",
-            StreamLoad::State => "push/pull",
-            StreamLoad::Message => "gossip",
+        let load = match step.kind {
+            StreamKind::Ping => "ping",
+            StreamKind::State => "push/pull",
+            StreamKind::Message => "gossip",
         };
         if self.begin_at_node(context, LineKind::Stream) {
             self.slot("to", context.interner, to)

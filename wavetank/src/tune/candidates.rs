@@ -5,10 +5,10 @@ use wavetank_protocol::rng::{Rng, chacha};
 
 use super::{
     Knob,
-    scatter::normal_cdf,
     search::Contender,
     surrogate::{GoalEstimate, Prediction, SurrogateModel, normalized},
     trials::Evaluator,
+    variance::normal_cdf,
 };
 
 /// Search spaces of up to this many combinations are enumerated.
@@ -23,7 +23,7 @@ const MAX_PREDICTED: usize = 240;
 /// one that was chosen before.
 const CANDIDATE_SPACING: f64 = 0.12;
 /// Expected violation up to which settings that passed with all seeds still count as safe.
-const PROVEN_TOLERANCE: f64 = 0.12;
+const PASSED_ALL_SEEDS_TOLERANCE: f64 = 0.12;
 /// The purpose of the random stream from which combinations are drawn.
 const DRAW_PURPOSE: u64 = 0x7475_6e65;
 
@@ -36,23 +36,24 @@ pub(super) struct Race {
     /// goal.
     pub leaders: Vec<Contender>,
     /// By goal: the lowest value among the leaders, and the width of their range.
-    spans: Vec<(f64, f64)>,
+    goal_ranges: Vec<(f64, f64)>,
 }
 
 impl Race {
     /// Compares the trials that may lead. Each rejected winner makes the tolerance smaller.
     pub(super) fn new(contenders: Vec<Contender>, rejections: u32) -> Self {
-        let tolerance = PROVEN_TOLERANCE / f64::from(1 + rejections);
+        let tolerance = PASSED_ALL_SEEDS_TOLERANCE / f64::from(1 + rejections);
         // Settings that passed with all seeds, the hardest included, may be a little nearer to the
         // limit.
-        let is_safe =
-            |c: &&Contender| c.expected.violation <= if c.proven { tolerance } else { 0.0 };
+        let is_safe = |c: &&Contender| {
+            c.expected.violation <= if c.passed_all_seeds { tolerance } else { 0.0 }
+        };
         let safe: Vec<&Contender> = contenders.iter().filter(is_safe).collect();
         let expected = |c: &&Contender| c.expected.goals.iter().map(|goal| goal.mean).collect();
         let front = pareto_front(&safe.iter().map(expected).collect::<Vec<_>>());
         let leaders: Vec<Contender> = front.into_iter().map(|i| safe[i].clone()).collect();
         let goals = leaders.first().map_or(0, |c| c.expected.goals.len());
-        let spans = (0..goals).map(|g| {
+        let goal_ranges = (0..goals).map(|g| {
             let values = leaders.iter().map(|c| c.expected.goals[g].mean);
             let low = values.clone().fold(f64::INFINITY, f64::min);
             // With a single goal there is nothing to balance. A range is at least 0.2 wide, as a
@@ -60,14 +61,14 @@ impl Race {
             let span = if goals == 1 { 1.0 } else { values.fold(low, f64::max) - low };
             (low, span.max(0.2))
         });
-        Self { spans: spans.collect(), contenders, leaders }
+        Self { goal_ranges: goal_ranges.collect(), contenders, leaders }
     }
 
     /// The goals as one number, and its standard deviation: the greatest of the weighted goals
     /// (augmented Chebyshev scalarization).
     fn scalarize(&self, goals: &[GoalEstimate], weights: &[f64]) -> (f64, f64) {
         let (mut worst, mut deviation, mut sum) = (f64::NEG_INFINITY, 0.0, 0.0);
-        for ((goal, (low, span)), weight) in goals.iter().zip(&self.spans).zip(weights) {
+        for ((goal, (low, span)), weight) in goals.iter().zip(&self.goal_ranges).zip(weights) {
             // Measured from one range below the best value, so that the number stays positive for
             // settings that are better than all leaders.
             let value = weight * ((goal.mean - low) / span + 1.0);
@@ -93,7 +94,7 @@ impl Race {
     /// Trials that are not expected to pass, but whose expected improvement is worth more seeds;
     /// the most promising first.
     pub(super) fn promising_trials(&self, min_improvement: f64) -> Vec<usize> {
-        let goals = self.spans.len();
+        let goals = self.goal_ranges.len();
         let unsure = self.contenders.iter().filter(|c| c.expected.violation > 0.0);
         let improvement = |contender: &Contender| {
             let by_weight = (0..=goals)
@@ -131,7 +132,7 @@ impl<'a> CandidatePool<'a> {
         };
         // Above all the expected violation of the limits, then the goals; less is better.
         let score = |positions: &Vec<u16>| {
-            if !evaluator.has_time_for_relays(positions) {
+            if !evaluator.has_time_for_indirect_probes(positions) {
                 return f64::INFINITY;
             }
             let (goals, violation) = surrogate.predict_means(&normalized(positions, knobs));
@@ -164,7 +165,7 @@ impl<'a> CandidatePool<'a> {
             positions.sort_unstable();
             positions.dedup();
         }
-        positions.retain(|p| !evaluator.contains(p) && evaluator.has_time_for_relays(p));
+        positions.retain(|p| !evaluator.contains(p) && evaluator.has_time_for_indirect_probes(p));
         let mut scored: Vec<(f64, Vec<u16>)> =
             positions.into_iter().map(|p| (score(&p), p)).collect();
         scored.sort_by(|a, b| a.0.total_cmp(&b.0).then_with(|| a.1.cmp(&b.1)));
@@ -188,7 +189,7 @@ impl<'a> CandidatePool<'a> {
             .collect();
         let mut novelty = vec![1.0; self.candidates.len()];
         let mut chosen = Vec::new();
-        let goals = self.race.spans.len();
+        let goals = self.race.goal_ranges.len();
         // Each candidate is chosen for another weighting of the goals, until a whole cycle of
         // weightings in a row finds none.
         let (mut nth, mut skipped) = (round * most, 0);

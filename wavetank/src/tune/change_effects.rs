@@ -16,7 +16,7 @@ use super::{
     Knob, TuneRequest,
     confirm::Validation,
     evaluation::{Criteria, judged_report},
-    knob::number,
+    knob::as_number,
     search::GOAL_TOLERANCE,
     trials::Trial,
 };
@@ -111,7 +111,8 @@ pub(super) fn current_value(settings: &[(String, String)], knob: &Knob) -> Optio
     };
     let value = value_of(path).or_else(inherited)?;
     // The same value may be written in several ways, such as `1s` and `1000ms`.
-    let is_same = |other: &&String| number(value).is_some() && number(other) == number(value);
+    let is_same =
+        |other: &&String| as_number(value).is_some() && as_number(other) == as_number(value);
     Some(knob.values.iter().find(is_same).unwrap_or(value).clone())
 }
 

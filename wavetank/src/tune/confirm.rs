@@ -92,10 +92,14 @@ impl Validation<'_> {
             let completed = more.into_iter().enumerate();
             let completed =
                 completed.map_while(|(i, (nth, run))| Some((i, run.filter(|_| nth == i)?)));
-            let (kept_whole, done) = (FRESH_SEEDS_FACTOR * seeds, runs.len());
+            let (runs_with_all_metrics, done) = (FRESH_SEEDS_FACTOR * seeds, runs.len());
             // Small clusters need very many runs, so most keep only the metrics that are judged.
             runs.extend(completed.map(|(i, run)| {
-                if done + i < kept_whole { run } else { keep_judged_metrics(run, criteria) }
+                if done + i < runs_with_all_metrics {
+                    run
+                } else {
+                    keep_judged_metrics(run, criteria)
+                }
             }));
             // If it was stopped before the first fresh run, the runs of the search are evaluated.
             let judged = if runs.is_empty() { &trial.runs } else { &runs };
@@ -208,7 +212,7 @@ pub(super) fn provable_rate(runs: &[Run], proof_runs: usize) -> f64 {
 }
 
 /// The error message if even [`MAX_RUNS`] runs cannot prove that events are as rare as requested.
-pub(super) fn out_of_reach(
+pub(super) fn unprovable_rate_error(
     thresholds: &[Threshold],
     runs: &[Run],
     max_event_rate: f64,

@@ -4,7 +4,7 @@ use wavetank_scenarios::{parse_duration, write_duration};
 
 use super::{
     Knob,
-    knob::number,
+    knob::as_number,
     search::{GOAL_TOLERANCE, Search},
     surrogate::{Prediction, normalized},
 };
@@ -77,7 +77,7 @@ impl Search<'_> {
         if below && knob.path.ends_with(".suspicion_mult") && at_minimum(knob.values.first()?) {
             return None;
         }
-        let ascending = number(knob.values.first()?)? < number(knob.values.last()?)?;
+        let ascending = as_number(knob.values.first()?)? < as_number(knob.values.last()?)?;
         let end = if below { knob.values.first()? } else { knob.values.last()? };
         let farther = |n: u64, by: u64| if below { n / by } else { n * by };
         let farther = if let Ok(n) = end.parse::<u64>() {
@@ -88,7 +88,7 @@ impl Search<'_> {
         let valid = |value: &String| {
             let one = [(knob.path.clone(), value.clone())];
             value != end
-                && number(value) != Some(0.0)
+                && as_number(value) != Some(0.0)
                 && self.evaluator.base.clone().with_settings(&one).check().is_ok()
         };
         Some(farther).filter(|value| ascending && valid(value))

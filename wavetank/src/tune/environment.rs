@@ -9,7 +9,7 @@ pub enum EnvironmentChange {
     /// Multiplies all loss probabilities by this factor.
     Loss(f64),
     /// Adds loss with this probability to a network without any.
-    SomeLoss(f64),
+    AddedLoss(f64),
     /// Multiplies all latencies by this factor.
     Latency(f64),
 }
@@ -20,7 +20,7 @@ impl EnvironmentChange {
         let specs =
             || std::iter::once(&network.default).chain(network.links.iter().map(|l| &l.spec));
         let loss = if specs().all(|spec| spec.loss == Loss::None) {
-            vec![Self::SomeLoss(0.01)]
+            vec![Self::AddedLoss(0.01)]
         } else {
             vec![Self::Loss(0.5), Self::Loss(2.0)]
         };
@@ -36,7 +36,7 @@ impl EnvironmentChange {
         };
         match self {
             Self::Loss(factor) => format!("loss {}", times(factor)),
-            Self::SomeLoss(share) => format!("loss {}%", share * 100.0),
+            Self::AddedLoss(share) => format!("loss {}%", share * 100.0),
             Self::Latency(factor) => format!("latency {}", times(factor)),
         }
     }
@@ -59,12 +59,12 @@ impl EnvironmentChange {
     fn change(self, spec: &mut LinkSpec) {
         match self {
             Self::Loss(factor) => spec.loss = scaled_loss(spec.loss, factor),
-            Self::SomeLoss(share) => spec.loss = Loss::Independent(Probability::from_share(share)),
+            Self::AddedLoss(share) => spec.loss = Loss::Independent(Probability::from_share(share)),
             Self::Latency(factor) => {
                 spec.latency = scaled_latency(&spec.latency, factor);
                 if let Some(delay) = &mut spec.delay {
-                    delay.latency = times(delay.latency, factor);
-                    delay.jitter = times(delay.jitter, factor);
+                    delay.latency = scaled_duration(delay.latency, factor);
+                    delay.jitter = scaled_duration(delay.jitter, factor);
                 }
             }
         }
@@ -96,12 +96,12 @@ fn scaled_loss(loss: Loss, factor: f64) -> Loss {
     }
 }
 
-fn times(span: Nanos, factor: f64) -> Nanos {
+fn scaled_duration(span: Nanos, factor: f64) -> Nanos {
     (span as f64 * factor).round() as Nanos
 }
 
 fn scaled_latency(latency: &Latency, factor: f64) -> Latency {
-    let by = |span: Nanos| times(span, factor).max(1);
+    let by = |span: Nanos| scaled_duration(span, factor).max(1);
     let shape = match &latency.shape {
         LatencyShape::Fixed(at) => LatencyShape::Fixed(by(*at)),
         LatencyShape::Uniform { min, max } => {
@@ -155,7 +155,7 @@ mod tests {
             EnvironmentChange::standard(&lossless).iter().map(|c| c.name()).collect();
         assert_eq!(names, ["loss 1%", "latency halved", "latency doubled"]);
         assert_eq!(
-            EnvironmentChange::SomeLoss(0.01).apply(&lossless),
+            EnvironmentChange::AddedLoss(0.01).apply(&lossless),
             network("{latency: 1ms, loss: 1%}")
         );
     }

@@ -109,8 +109,8 @@ impl Evaluation {
     /// The sum of the thresholds' shortfalls, and of one for runs that ended early; 0 where all is
     /// well.
     pub(super) fn shortfall(&self) -> f64 {
-        let cut_short = if self.ended_early.is_some() { NEVER_SHORTFALL } else { 0.0 };
-        cut_short + self.threshold_results.iter().map(|r| r.shortfall).sum::<f64>()
+        let early_end = if self.ended_early.is_some() { NEVER_SHORTFALL } else { 0.0 };
+        early_end + self.threshold_results.iter().map(|r| r.shortfall).sum::<f64>()
     }
 
     /// The goals, each so that less is better.

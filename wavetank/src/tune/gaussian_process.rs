@@ -9,11 +9,11 @@
 /// Variance of the linear kernel, in units of the variance of the values.
 const LINEAR_VARIANCE: f64 = 4.0;
 /// Variance of the kernel of one knob.
-const CURVE_VARIANCE: f64 = 0.5;
+const ADDITIVE_VARIANCE: f64 = 0.5;
 /// 1 / `length_scale`^2 of the kernel of one knob.
-const CURVE_INVERSE_SQUARE: f64 = 4.0;
+const ADDITIVE_INVERSE_SQUARE_SCALE: f64 = 4.0;
 /// Variances that are tried for the kernel over all knobs.
-const SMOOTH_VARIANCES: [f64; 3] = [0.003, 0.05, 0.5];
+const JOINT_VARIANCES: [f64; 3] = [0.003, 0.05, 0.5];
 /// Length scales that are tried for it, as shares of a knob's range.
 const LENGTH_SCALES: [f64; 3] = [0.35, 0.8, 1.8];
 /// Variances that are tried for noise that is the same in all runs of a trial.
@@ -35,22 +35,24 @@ pub(super) struct Measurement {
 /// The covariance function and its parameters.
 #[derive(Clone, Debug, PartialEq)]
 struct Kernel {
-    smooth_variance: f64,
+    joint_variance: f64,
     /// By knob, 1 / `length_scale`^2.
-    inverse_squares: Vec<f64>,
+    inverse_square_scales: Vec<f64>,
     nugget: f64,
 }
 
 impl Kernel {
     fn covariance(&self, a: &[f64], b: &[f64]) -> f64 {
-        let (mut linear, mut curves, mut distance) = (0.0, 0.0, 0.0);
-        for ((a, b), inverse_square) in a.iter().zip(b).zip(&self.inverse_squares) {
+        let (mut linear, mut additive, mut distance) = (0.0, 0.0, 0.0);
+        for ((a, b), inverse_square) in a.iter().zip(b).zip(&self.inverse_square_scales) {
             let square = (a - b) * (a - b);
             linear += (a - 0.5) * (b - 0.5);
-            curves += 1.0 / (1.0 + CURVE_INVERSE_SQUARE * square);
+            additive += 1.0 / (1.0 + ADDITIVE_INVERSE_SQUARE_SCALE * square);
             distance += inverse_square * square;
         }
-        LINEAR_VARIANCE * linear + CURVE_VARIANCE * curves + self.smooth_variance / (1.0 + distance)
+        LINEAR_VARIANCE * linear
+            + ADDITIVE_VARIANCE * additive
+            + self.joint_variance / (1.0 + distance)
     }
 }
 
@@ -110,7 +112,7 @@ impl GaussianProcess {
         let mut covariances: Vec<f64> =
             self.points.iter().map(|p| self.kernel.covariance(p, point)).collect();
         let sum: f64 = covariances.iter().zip(&self.weights).map(|(c, weight)| c * weight).sum();
-        self.lower.solve(&mut covariances);
+        self.lower.forward_substitute(&mut covariances);
         let explained: f64 = covariances.iter().map(|x| x * x).sum();
         let variance = (self.kernel.covariance(point, point) - explained).max(1e-9);
         (self.mean + self.scale * sum, self.scale * variance.sqrt())
@@ -130,11 +132,11 @@ fn fit_kernel(measurements: &[Measurement], knobs: usize) -> Kernel {
         best.as_ref().map(|(_, kernel)| kernel.clone()).expect("there is one now")
     };
     let mut kernel = None;
-    for smooth_variance in SMOOTH_VARIANCES {
+    for joint_variance in JOINT_VARIANCES {
         for length_scale in LENGTH_SCALES {
             for nugget in NUGGETS {
-                let inverse_squares = vec![1.0 / (length_scale * length_scale); knobs];
-                kernel = Some(consider(Kernel { smooth_variance, inverse_squares, nugget }));
+                let inverse_square_scales = vec![1.0 / (length_scale * length_scale); knobs];
+                kernel = Some(consider(Kernel { joint_variance, inverse_square_scales, nugget }));
             }
         }
     }
@@ -142,7 +144,7 @@ fn fit_kernel(measurements: &[Measurement], knobs: usize) -> Kernel {
     for knob in 0..knobs {
         for factor in [0.1, 4.0] {
             let mut other = kernel.clone();
-            other.inverse_squares[knob] *= factor;
+            other.inverse_square_scales[knob] *= factor;
             kernel = consider(other);
         }
     }
@@ -157,11 +159,11 @@ fn solve_system(measurements: &[Measurement], kernel: &Kernel) -> (Cholesky, Vec
         kernel.covariance(&measurements[i].point, &measurements[j].point) + noise
     });
     let mut weights: Vec<f64> = measurements.iter().map(|p| p.value).collect();
-    lower.solve(&mut weights);
+    lower.forward_substitute(&mut weights);
     let misfit: f64 = weights.iter().map(|w| w * w).sum();
     let half_log_determinant: f64 =
         (0..measurements.len()).map(|i| libm::log(lower.row(i)[i])).sum();
-    lower.solve_back(&mut weights);
+    lower.back_substitute(&mut weights);
     (lower, weights, -0.5 * misfit - half_log_determinant)
 }
 
@@ -195,7 +197,7 @@ impl Cholesky {
     }
 
     /// Solves `L y = x` in place.
-    pub(super) fn solve(&self, x: &mut [f64]) {
+    pub(super) fn forward_substitute(&self, x: &mut [f64]) {
         for i in 0..x.len() {
             let row = self.row(i);
             let known: f64 = row.iter().zip(&x[..i]).map(|(a, b)| a * b).sum();
@@ -204,7 +206,7 @@ impl Cholesky {
     }
 
     /// Solves `L^T y = x` in place.
-    pub(super) fn solve_back(&self, x: &mut [f64]) {
+    pub(super) fn back_substitute(&self, x: &mut [f64]) {
         for i in (0..x.len()).rev() {
             let row = self.row(i);
             x[i] /= row[i];

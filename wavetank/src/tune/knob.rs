@@ -12,7 +12,7 @@ const MAX_CONSECUTIVE: u64 = 24;
 /// Steps into which a range of shares or decimals is divided.
 const LINEAR_STEPS: u64 = 10;
 /// Round values in a decade, in hundredths: each a tenth to a third above the one before.
-const PREFERRED: [u64; 12] = [100, 125, 150, 200, 250, 300, 400, 500, 600, 700, 800, 900];
+const PREFERRED_NUMBERS: [u64; 12] = [100, 125, 150, 200, 250, 300, 400, 500, 600, 700, 800, 900];
 
 impl Knob {
     /// Parses `KEY=LO..HI`, for which round values are chosen, or what [`Knob::parse_list`] takes:
@@ -44,8 +44,8 @@ impl Knob {
         if let Some(position) = self.values.iter().position(|v| v == value) {
             return position;
         }
-        let Some(wanted) = number(value) else { return 0 };
-        let distance = |v: &String| number(v).map_or(f64::INFINITY, |n| (n - wanted).abs());
+        let Some(wanted) = as_number(value) else { return 0 };
+        let distance = |v: &String| as_number(v).map_or(f64::INFINITY, |n| (n - wanted).abs());
         (0..self.values.len())
             .min_by(|a, b| distance(&self.values[*a]).total_cmp(&distance(&self.values[*b])))
             .unwrap_or(0)
@@ -53,7 +53,7 @@ impl Knob {
 }
 
 /// A value as a number, to compute distances.
-pub(super) fn number(value: &str) -> Option<f64> {
+pub(super) fn as_number(value: &str) -> Option<f64> {
     if let Ok(span) = parse_duration(value) {
         return Some(span as f64);
     }
@@ -70,7 +70,7 @@ fn round_values(low: &str, high: &str) -> Result<Vec<String>, String> {
         if b - a < MAX_CONSECUTIVE {
             return Ok((a..=b).map(|n| n.to_string()).collect());
         }
-        return Ok(preferred(a, b).iter().map(ToString::to_string).collect());
+        return Ok(preferred_numbers(a, b).iter().map(ToString::to_string).collect());
     }
     if let (Some(a), Some(b)) = (low.strip_suffix('%'), high.strip_suffix('%')) {
         return linear(a, b, "%").ok_or_else(|| EXPECTED.to_owned());
@@ -82,7 +82,7 @@ fn round_values(low: &str, high: &str) -> Result<Vec<String>, String> {
                 "a ladder of durations cannot begin at 0; list the values: 0s,100ms,...".to_owned()
             );
         }
-        return Ok(preferred(a, b).into_iter().map(write_duration).collect());
+        return Ok(preferred_numbers(a, b).into_iter().map(write_duration).collect());
     }
     linear(low, high, "").ok_or_else(|| EXPECTED.to_owned())
 }
@@ -92,11 +92,11 @@ fn ordered(low: u64, high: u64) -> Result<(), String> {
 }
 
 /// Both ends, and the preferred numbers between them that differ from each end by at least 8 %.
-fn preferred(low: u64, high: u64) -> Vec<u64> {
+fn preferred_numbers(low: u64, high: u64) -> Vec<u64> {
     let mut values = vec![low];
     let mut decade: u128 = 1;
     while decade <= u128::from(high) {
-        for step in PREFERRED {
+        for step in PREFERRED_NUMBERS {
             let value = decade * u128::from(step) / 100;
             let apart = |end: u64| {
                 let (a, b) = (value.min(u128::from(end)), value.max(u128::from(end)));
@@ -187,7 +187,7 @@ pub fn knobs_of(product: Product, config: &Config) -> Result<Vec<Knob>, String> 
 /// A knob with values around the current one.
 fn knob_around(name: &str, config: &Config) -> Option<Knob> {
     let span = |now: u64| {
-        let values = preferred((now / 4).max(1_000_000), (now * 4).max(8_000_000));
+        let values = preferred_numbers((now / 4).max(1_000_000), (now * 4).max(8_000_000));
         // The current value is always in the list.
         let mut values: Vec<u64> = values.into_iter().chain([now]).collect();
         values.sort_unstable();

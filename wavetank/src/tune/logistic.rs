@@ -11,7 +11,7 @@ use super::gaussian_process::Cholesky;
 /// Prior standard deviation of the change in log odds over the whole range of a knob.
 const SLOPE_PRIOR: f64 = 5.0;
 /// Prior standard deviation of the intercept.
-const LEVEL_PRIOR: f64 = 1.5;
+const INTERCEPT_PRIOR: f64 = 1.5;
 /// How far the prior mean of the intercept lies below the allowed log odds.
 const PRIOR_OFFSET: f64 = 0.5;
 /// The greatest change of a coefficient in one Newton step.
@@ -45,7 +45,7 @@ impl LogisticModel {
         let n = knobs + 1;
         let prior = |k: usize| {
             if k == 0 {
-                1.0 / (LEVEL_PRIOR * LEVEL_PRIOR)
+                1.0 / (INTERCEPT_PRIOR * INTERCEPT_PRIOR)
             } else {
                 1.0 / (SLOPE_PRIOR * SLOPE_PRIOR)
             }
@@ -70,8 +70,8 @@ impl LogisticModel {
             let lower = Cholesky::factor(n, |a, b| {
                 hessian[a * n + b] + if a == b { prior(a) } else { 0.0 }
             });
-            lower.solve(&mut gradient);
-            lower.solve_back(&mut gradient);
+            lower.forward_substitute(&mut gradient);
+            lower.back_substitute(&mut gradient);
             let longest = gradient.iter().fold(0.0_f64, |most, step| most.max(step.abs()));
             let damping = if longest > MAX_STEP { MAX_STEP / longest } else { 1.0 };
             for (coefficient, step) in coefficients.iter_mut().zip(&gradient) {

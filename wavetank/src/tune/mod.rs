@@ -23,10 +23,10 @@ mod evaluation;
 mod gaussian_process;
 mod knob;
 mod logistic;
-mod scatter;
 mod search;
 mod surrogate;
 mod trials;
+mod variance;
 
 use std::{path::Path, sync::atomic::Ordering};
 
@@ -292,7 +292,9 @@ pub fn tune(
         if let Some(proof) = request.max_proof_runs {
             search.criteria.max_event_rate =
                 search.criteria.max_event_rate.max(confirm::provable_rate(runs, proof));
-        } else if let Some(why) = confirm::out_of_reach(&thresholds, runs, request.max_event_rate) {
+        } else if let Some(why) =
+            confirm::unprovable_rate_error(&thresholds, runs, request.max_event_rate)
+        {
             return Err(Error::Usage(why));
         }
         search.evaluator.abort_limits = abort_limits(
@@ -300,7 +302,7 @@ pub fn tune(
             &thresholds,
             search.criteria.max_event_rate,
         );
-        ended = search.begin(today)?;
+        ended = search.run_initial_design(today)?;
     }
     let mut confirmation = None;
     let mut winner = None;
@@ -506,8 +508,9 @@ fn abort_limits(
         .unwrap_or(1000);
     let zero = thresholds.iter().filter(|t| evaluation::forbids_events(t));
     // Runs that ended early have too few effects to compare with.
-    let is_whole = today.runs.iter().all(|run| run.happened.is_empty());
-    let effects = today.runs.iter().map(|r| r.effects).max().filter(|_| is_whole).unwrap_or(0);
+    let none_ended_early = today.runs.iter().all(|run| run.happened.is_empty());
+    let effects =
+        today.runs.iter().map(|r| r.effects).max().filter(|_| none_ended_early).unwrap_or(0);
     trials::AbortLimits {
         counts: zero.map(|t| (t.metric.name, max_count)).collect(),
         effects: MAX_EFFECTS_FACTOR * effects,

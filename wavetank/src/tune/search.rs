@@ -26,7 +26,7 @@ const MAX_RACING: usize = 12;
 /// Least expected improvement, in logarithms, for which new settings are tried.
 const MIN_IMPROVEMENT: f64 = 0.004;
 /// After each such number of runs, that improvement grows by its initial value.
-const RUNS_PER_STEP: f64 = 100.0;
+const RUNS_PER_INCREMENT: f64 = 100.0;
 /// Settings that do not lead need an expected improvement greater by this factor to get more seeds.
 const MORE_SEEDS_FACTOR: f64 = 4.0;
 /// In this number of first attempts the finalist is the best trial that passed with all seeds;
@@ -83,13 +83,13 @@ pub(super) struct Contender {
     pub trial: usize,
     pub expected: Prediction,
     /// Whether it passed with all seeds.
-    pub proven: bool,
+    pub passed_all_seeds: bool,
 }
 
 impl Search<'_> {
     /// Runs the rest of the initial design, with one seed each: settings spread over the search
     /// space, and the knobs' values nearest to today's if those differ from today's.
-    pub(super) fn begin(&mut self, today: usize) -> Result<Option<EndReason>, Error> {
+    pub(super) fn run_initial_design(&mut self, today: usize) -> Result<Option<EndReason>, Error> {
         let knobs = self.evaluator.knobs;
         self.evaluator.seed_order = self.surrogate().seeds_by_difficulty(self.seeds);
         let mut first =
@@ -119,7 +119,7 @@ impl Search<'_> {
             let race = self.race(&surrogate);
             self.report_round(&race);
             self.rounds += 1;
-            let spent = 1.0 + self.evaluator.runner.runs as f64 / RUNS_PER_STEP;
+            let spent = 1.0 + self.evaluator.runner.runs as f64 / RUNS_PER_INCREMENT;
             let min_improvement = spent
                 * if race.leaders.is_empty() { MIN_PASS_PROBABILITY } else { MIN_IMPROVEMENT };
             let more = |trial: usize| {
@@ -148,7 +148,7 @@ impl Search<'_> {
                 wanted = self.cheaper_neighbours(&race, &surrogate);
             }
             // Settings that passed with all seeds are tested on fresh ones before that.
-            let passed = race.contenders.iter().any(|contender| contender.proven);
+            let passed = race.contenders.iter().any(|contender| contender.passed_all_seeds);
             if wanted.is_empty() && !passed && self.infeasible_rounds < MAX_INFEASIBLE_ROUNDS {
                 self.infeasible_rounds += 1;
                 wanted = self.least_violating(&race, &pool);
@@ -245,8 +245,8 @@ impl Search<'_> {
             (0..self.evaluator.trials.len()).filter(|i| self.may_lead(*i)).map(|trial| {
                 let point =
                     normalized(&self.evaluator.trials[trial].positions, self.evaluator.knobs);
-                let proven = self.evaluator.trials[trial].runs.len() >= self.seeds;
-                Contender { trial, expected: surrogate.predict(&point), proven }
+                let passed_all_seeds = self.evaluator.trials[trial].runs.len() >= self.seeds;
+                Contender { trial, expected: surrogate.predict(&point), passed_all_seeds }
             });
         Race::new(contenders.collect(), self.rejections.iter().sum())
     }
@@ -304,13 +304,13 @@ impl Search<'_> {
     /// rejection costs few runs; later, and where events that must not happen take many seeds to
     /// judge, the best one that is expected to pass. Nothing where there is none.
     pub(super) fn finalist(&mut self, attempt: usize) -> Result<Option<usize>, Error> {
-        let Some(safe) = self.with_all_seeds(|search| search.likeliest(1))? else {
+        let Some(safe) = self.with_all_seeds(|search| search.likeliest_winner(1))? else {
             return Ok(None);
         };
-        let cheap = !self.forbids_events();
+        let is_cheap_to_confirm = !self.forbids_events();
         let front = self.front();
         let best = front.iter().find(|i| self.keeps_other_goals(**i)).or(front.first()).copied();
-        let best = best.filter(|_| cheap && attempt <= OPTIMISTIC_ATTEMPTS);
+        let best = best.filter(|_| is_cheap_to_confirm && attempt <= OPTIMISTIC_ATTEMPTS);
         let is_better = |best: &usize| match (self.cost(*best), self.cost(safe)) {
             (Some(best), Some(safe)) => best < safe - GOAL_TOLERANCE * safe.abs(),
             _ => false,
@@ -366,7 +366,7 @@ impl Search<'_> {
 
     /// Among trials with at least this number of runs: the best one that is expected to pass on
     /// other seeds, or else the one with the least expected violation.
-    fn likeliest(&self, runs: usize) -> Option<usize> {
+    fn likeliest_winner(&self, runs: usize) -> Option<usize> {
         let surrogate = self.surrogate();
         let race = self.race(&surrogate);
         let enough =
@@ -392,7 +392,7 @@ impl Search<'_> {
     /// The best trial when no more runs can be made: if possible not today's settings, and one with
     /// more than one run.
     pub(super) fn best_so_far(&self) -> Option<usize> {
-        let likeliest = [2, 1].map(|runs| self.likeliest(runs));
+        let likeliest = [2, 1].map(|runs| self.likeliest_winner(runs));
         let other = likeliest.into_iter().flatten().find(|trial| *trial != TODAY);
         other.or(likeliest[0]).or_else(|| self.least_shortfall(1))
     }
@@ -449,7 +449,7 @@ impl Search<'_> {
             if !self.evaluator.run_seeds(&[(simpler, self.seeds)])? {
                 return Ok(best);
             }
-            if self.as_good(simpler, best) {
+            if self.is_as_good(simpler, best) {
                 return Ok(simpler);
             }
         }
@@ -457,7 +457,7 @@ impl Search<'_> {
     }
 
     /// Whether a simpler trial has not failed and costs no more than another.
-    fn as_good(&self, simpler: usize, best: usize) -> bool {
+    fn is_as_good(&self, simpler: usize, best: usize) -> bool {
         let (Some(a), Some(b)) = (self.objectives(simpler), self.objectives(best)) else {
             return false;
         };
@@ -485,7 +485,7 @@ impl Search<'_> {
         let new = simpler != best && simpler != TODAY;
         let holds = new
             && self.evaluator.run_seeds(&[(simpler, self.seeds)])?
-            && self.as_good(simpler, best);
+            && self.is_as_good(simpler, best);
         Ok(holds.then_some(simpler))
     }
 

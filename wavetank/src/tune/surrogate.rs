@@ -18,11 +18,11 @@ use super::{
     evaluation::{Criteria, forbids_events},
     gaussian_process::{GaussianProcess, Measurement},
     logistic::{EventCount, LogisticModel},
-    scatter::{
+    trials::Trial,
+    variance::{
         LimitDistances, RunDeviations, TrialValues, WINNERS_PER_REJECTION, allowed_tail, by_seed,
         normal_cdf,
     },
-    trials::Trial,
 };
 
 /// Share of a limit that is added to it and to its figures, so that 0 has a logarithm.
@@ -100,7 +100,7 @@ impl SurrogateModel {
         });
         let thresholds = context.criteria.thresholds.iter().zip(context.rejections);
         let thresholds = thresholds.map(|(threshold, rejections)| {
-            if has_magnitude(threshold) {
+            if has_distance_to_limit(threshold) {
                 fit_figure_threshold(threshold, *rejections, trials, &points, context)
             } else {
                 fit_event_threshold(threshold, trials, &points, context)
@@ -271,7 +271,7 @@ fn fit_event_threshold(
 }
 
 /// Whether a threshold's figure can be near the limit, rather than just keep or miss it.
-fn has_magnitude(threshold: &Threshold) -> bool {
+fn has_distance_to_limit(threshold: &Threshold) -> bool {
     !forbids_events(threshold)
         && threshold.value > 0.0
         && !matches!(threshold.op, Op::Equal | Op::NotEqual)

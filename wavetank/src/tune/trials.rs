@@ -116,8 +116,9 @@ pub(super) struct Evaluator<'a> {
     pub seed_order: Vec<usize>,
     pub trials: Vec<Trial>,
     by_positions: BTreeMap<Vec<u16>, usize>,
-    /// What [`Self::has_time_for_relays`] has found, by the positions of the knobs that decide it.
-    time_for_relays: RefCell<BTreeMap<Vec<u16>, bool>>,
+    /// What [`Self::has_time_for_indirect_probes`] has found, by the positions of the knobs that
+    /// decide it.
+    time_for_indirect_probes: RefCell<BTreeMap<Vec<u16>, bool>>,
     /// The limits for runs of settings other than today's.
     pub abort_limits: AbortLimits,
 }
@@ -138,7 +139,7 @@ impl<'a> Evaluator<'a> {
             seed_order: (0..seeds).collect(),
             trials: Vec::new(),
             by_positions: BTreeMap::new(),
-            time_for_relays: RefCell::default(),
+            time_for_indirect_probes: RefCell::default(),
             abort_limits: AbortLimits::default(),
         }
     }
@@ -150,7 +151,7 @@ impl<'a> Evaluator<'a> {
         }
         let settings = self.settings_at(positions);
         let checked = self.base.clone().with_settings(&settings).check().ok();
-        let checked = checked.filter(|c| leaves_time_for_relays(&c.plan, self.knobs));
+        let checked = checked.filter(|c| leaves_time_for_indirect_probes(&c.plan, self.knobs));
         self.add(positions.to_vec(), settings, checked.map(Box::new), true)
     }
 
@@ -183,16 +184,16 @@ impl<'a> Evaluator<'a> {
 
     /// Whether indirect probes have time at these positions. Others are never run, so they are no
     /// candidates.
-    pub(super) fn has_time_for_relays(&self, positions: &[u16]) -> bool {
+    pub(super) fn has_time_for_indirect_probes(&self, positions: &[u16]) -> bool {
         let decides = |knob: &Knob| {
             ["probe_interval", "probe_timeout", "preset"].iter().any(|key| knob.path.ends_with(key))
         };
         let deciding = || self.knobs.iter().zip(positions).filter(|(knob, _)| decides(knob));
         let key: Vec<u16> = deciding().map(|(_, position)| *position).collect();
-        *self.time_for_relays.borrow_mut().entry(key).or_insert_with(|| {
+        *self.time_for_indirect_probes.borrow_mut().entry(key).or_insert_with(|| {
             let settings: Vec<(String, String)> = deciding().map(setting).collect();
             let checked = self.base.clone().with_settings(&settings).check();
-            checked.ok().is_none_or(|c| leaves_time_for_relays(&c.plan, self.knobs))
+            checked.ok().is_none_or(|c| leaves_time_for_indirect_probes(&c.plan, self.knobs))
         })
     }
 
@@ -244,7 +245,7 @@ fn setting((knob, position): (&Knob, &u16)) -> (String, String) {
 /// `probe_interval`, a single lost packet leads to a suspicion. In memberlist's profiles it is
 /// between a fifth and three fifths of the interval, so values that the search chooses stay below
 /// three fifths. A timeout that is no knob only has to end before the next probe.
-fn leaves_time_for_relays(plan: &Plan, knobs: &[Knob]) -> bool {
+fn leaves_time_for_indirect_probes(plan: &Plan, knobs: &[Knob]) -> bool {
     let is_knob = knobs.iter().any(|knob| knob.path.ends_with("probe_timeout"));
     let (numerator, denominator) = if is_knob { (3, 5) } else { (1, 1) };
     let fits = |c: &Config| {

@@ -40,9 +40,12 @@ pub fn read_sides(args: &Args, screen: &Screen) -> Result<[Side; 2], Failure> {
     if args.a == "-" && args.b.as_deref() == Some("-") {
         return Err(Failure::Usage("standard input can be A or B, not both".to_owned()));
     }
-    let a = read_input(&args.a, args.b.as_deref(), &args.which, screen)?;
-    let b =
-        args.b.as_deref().map(|b| read_input(b, Some(&args.a), &args.which, screen)).transpose()?;
+    let a = read_input(&args.a, args.b.as_deref(), &args.product_choice, screen)?;
+    let b = args
+        .b
+        .as_deref()
+        .map(|b| read_input(b, Some(&args.a), &args.product_choice, screen))
+        .transpose()?;
     let is_product = |side: &Input| matches!(side, Input::Product(_));
     if args.scenario.is_some() && !is_product(&a) && !b.as_ref().is_some_and(is_product) {
         return Err(Failure::Usage(
@@ -83,7 +86,7 @@ pub fn read_sides(args: &Args, screen: &Screen) -> Result<[Side; 2], Failure> {
 fn read_input(
     argument: &str,
     other: Option<&str>,
-    which: &ProductChoice,
+    product_choice: &ProductChoice,
     screen: &Screen,
 ) -> Result<Input, Failure> {
     let path = Path::new(argument);
@@ -97,7 +100,8 @@ fn read_input(
         };
         // A folder with a report is a run folder, and so is any other unless it is a product's; for
         // a file its content decides.
-        let is_of_product = || which.product.is_some() || product::guess_product(path).is_some();
+        let is_of_product =
+            || product_choice.product.is_some() || product::guess_product(path).is_some();
         if is_run_folder
             || (is_json && text.contains("\"schema\""))
             || (path.is_dir() && !is_of_product())
@@ -116,18 +120,18 @@ fn read_input(
             path.extension().is_some_and(|e| e == "hcl" || e == "go") || is_json;
         if path.is_dir()
             || (!is_scenario
-                && (which.product.is_some()
+                && (product_choice.product.is_some()
                     || has_configuration_extension
                     || guess(&[file]).is_ok()))
         {
-            let mut which = which.clone();
-            if which.product.is_none() && product::guess_product(path).is_none() {
-                which.product = other.and_then(product_of);
-                if let (Some(product), Some(other)) = (which.product, other) {
+            let mut product_choice = product_choice.clone();
+            if product_choice.product.is_none() && product::guess_product(path).is_none() {
+                product_choice.product = other.and_then(product_of);
+                if let (Some(product), Some(other)) = (product_choice.product, other) {
                     screen.note(&format!("{argument}: taken for {product}, as {other} is"));
                 }
             }
-            let imported = product::read(&[path.to_owned()], None, &which)?;
+            let imported = product::read(&[path.to_owned()], None, &product_choice)?;
             product::warn_of_unread(&imported, screen);
             return Ok(Input::Product(Box::new(imported)));
         }
@@ -170,7 +174,7 @@ fn side(
         }
         Input::Product(imported) => {
             let nodes = args.nodes.unwrap_or(imported.nodes);
-            let default = || lookup::default(imported.preset, nodes, None, None);
+            let default = || lookup::default_scenario(imported.preset, nodes, None, None);
             base.cloned().unwrap_or_else(default).with_config(&imported)
         }
         Input::Scenario(scenario) => *scenario,

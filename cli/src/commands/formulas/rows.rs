@@ -165,7 +165,7 @@ fn packets(config: &Config, address_bytes: u8, meta_bytes: u32, name_bytes: u32)
     let budget = config
         .udp_buffer_size
         .saturating_sub(2 + config.label_overhead() + config.encrypt_overhead());
-    let (alive, accused) = (
+    let (alive, suspect) = (
         len::alive_len(1, address_bytes, meta_bytes, name_bytes),
         len::accusation_len(1, name_bytes, name_bytes),
     );
@@ -182,7 +182,7 @@ fn packets(config: &Config, address_bytes: u8, meta_bytes: u32, name_bytes: u32)
             "udp_buffer_size - headers",
         ),
         count("alives_per_packet", "alive messages a packet", fit(alive), alive),
-        count("suspects_per_packet", "suspect or dead messages", fit(accused), accused),
+        count("suspects_per_packet", "suspect or dead messages", fit(suspect), suspect),
     ];
     if config.gossip_interval > 0 {
         let rate = f64::from(config.gossip_nodes) * SECOND as f64 / config.gossip_interval as f64;
@@ -198,7 +198,7 @@ fn packets(config: &Config, address_bytes: u8, meta_bytes: u32, name_bytes: u32)
 }
 
 /// A typical sequence number of a ping.
-const SEQUENCE: u32 = 1000;
+const TYPICAL_SEQ_NO: u32 = 1000;
 
 fn load(config: &Config, n: u32, address_bytes: u8, meta_bytes: u16, name_bytes: u32) -> Vec<Row> {
     let mut rows = Vec::new();
@@ -212,11 +212,11 @@ fn load(config: &Config, n: u32, address_bytes: u8, meta_bytes: u16, name_bytes:
             _ => 1.0,
         };
         let probes = probing_share * SECOND as f64 / config.probe_interval as f64;
-        let ping = len::ping_len(SEQUENCE, address_bytes, name_bytes, name_bytes);
+        let ping = len::ping_len(TYPICAL_SEQ_NO, address_bytes, name_bytes, name_bytes);
         let ping = config.packet_len(ping, false);
         let coordinates = config.serf.is_some_and(|s| s.has_coordinates(config.quirks.dead_config));
         let payload = if coordinates { COORDINATE } else { 0 };
-        let ack = config.packet_len(len::ack_len(SEQUENCE, payload), false);
+        let ack = config.packet_len(len::ack_len(TYPICAL_SEQ_NO, payload), false);
         let sent = probes * f64::from(ping + ack);
         rows.push(measure_row(
             "packets_per_second",
@@ -312,7 +312,7 @@ fn serf_state(serf: &serf_layer::Config, n: u32, name_bytes: u32) -> StateLen {
     StateLen {
         members: n,
         member_bytes,
-        ring: serf.event_buffer,
+        event_buffer: serf.event_buffer,
         clock: n.into(),
         event_clock: 1,
         query_clock: 1,

@@ -65,7 +65,7 @@ struct Answers {
 pub fn ask(screen: &Screen) -> Result<(String, String), Failure> {
     let mut prompt = Prompt { screen, is_terminal: io::stdin().is_terminal() };
     if prompt.is_terminal {
-        screen.say("Press Enter to take the answer in brackets.\n");
+        screen.print_status("Press Enter to take the answer in brackets.\n");
     }
     let name = prompt.ask("name of the scenario", "my-cluster", name)?;
     let preset = prompt.ask(

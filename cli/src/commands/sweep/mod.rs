@@ -133,19 +133,19 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         ));
     }
     let largest = &sweep.largest().checked.plan;
-    let jobs_and_memory =
+    let (jobs, memory) =
         args.resources.jobs_and_memory(None, largest, sweep.run_count(), screen)?;
     let folder = args.out.as_deref().map(|out| claim(out, &sweep, shard, screen)).transpose()?;
 
     let stop = interrupt::listen();
-    let swept = progress::with_bar(screen, jobs_and_memory, |options| {
+    let sweep_runs = progress::with_bar(screen, jobs, memory, |options| {
         sweep.run(shard.unwrap_or(Shard::WHOLE), options, folder.as_ref())
     })?;
-    for words in &swept.damaged {
+    for words in &sweep_runs.damaged {
         screen.warning(&format!("{words}; its run was made again"));
     }
 
-    let (finished, all) = (swept.finished(), swept.wanted);
+    let (finished, all) = (sweep_runs.finished(), sweep_runs.wanted);
     if stop.load(Ordering::Relaxed) && finished < all {
         let kept = match &args.out {
             Some(out) => format!(
@@ -157,11 +157,11 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         };
         screen.warning(&format!("interrupted: {finished} of {all} runs; {kept}"));
         if shard.is_none() && finished > 0 {
-            let study = sweep.study_so_far(swept.runs);
+            let study = sweep.study_so_far(sweep_runs.runs);
             let (shown, points) = (study.points.len(), sweep.points.len());
             let seeds = study.points.iter().map(|point| point.report.runs.len()).min().unwrap_or(0);
             let seeds = plural(seeds, "seed");
-            screen.say(&if shown == points {
+            screen.print_status(&if shown == points {
                 format!("what {seeds} of each setting say so far:")
             } else {
                 format!("what {shown} of {points} settings say so far, and the others have no run:")
@@ -170,16 +170,16 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         }
         return Ok(Exit::Interrupted);
     }
-    if !swept.is_whole() {
+    if !sweep_runs.is_complete() {
         if let (Some(shard), Some(out)) = (shard, &args.out) {
-            screen.say(&format!(
+            screen.print_status(&format!(
                 "shard {shard}: {all} runs in {}; join all shards with: wavetank merge DIR... --out DIR",
                 out.display()
             ));
         }
         return Ok(Exit::Passed);
     }
-    let study = sweep.study(swept.runs);
+    let study = sweep.study(sweep_runs.runs);
     show_results(
         &study,
         args.print_options,
@@ -187,11 +187,11 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         args.png,
         screen,
     )?;
-    Ok(exit(&study, args.strict))
+    Ok(exit_status(&study, args.strict))
 }
 
 /// The exit code after all runs; thresholds count only with `--strict`.
-pub(super) fn exit(study: &Study, strict: bool) -> Exit {
+pub(super) fn exit_status(study: &Study, strict: bool) -> Exit {
     let failed = study.points.iter().any(|p| p.passed == Some(false));
     if strict && failed { Exit::Failed } else { Exit::Passed }
 }
@@ -253,14 +253,14 @@ fn shard(args: &Args, screen: &Screen) -> Result<Option<Shard>, Failure> {
     if found.shard.count == 1 {
         return Ok(None);
     }
-    let which = format!("shard {} of {} ({})", found.shard, found.system, found.variable);
+    let shard_name = format!("shard {} of {} ({})", found.shard, found.system, found.variable);
     if args.out.is_none() {
         return Err(Failure::Usage(format!(
-            "this is {which}, which needs a folder of its own to be merged later: add --out DIR; \
-             or run everything with --shard 0/1 --out DIR"
+            "this is {shard_name}, which needs a folder of its own to be merged later: \
+             add --out DIR; or run everything with --shard 0/1 --out DIR"
         )));
     }
-    screen.note(&format!("running {which}"));
+    screen.note(&format!("running {shard_name}"));
     Ok(Some(found.shard))
 }
 
@@ -273,7 +273,7 @@ fn claim(
 ) -> Result<SweepFolder, Failure> {
     let folder = SweepFolder::claim(out, sweep)?;
     folder.set_shard(shard, &shell::command_line(&shell::command_without(&[])))?;
-    let kept = folder.kept(sweep, shard.unwrap_or(Shard::WHOLE));
+    let kept = folder.stored_run_count(sweep, shard.unwrap_or(Shard::WHOLE));
     if kept > 0 {
         screen.note(&format!("going on: {kept} runs are in {} already", out.display()));
     }

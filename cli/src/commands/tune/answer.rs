@@ -61,18 +61,18 @@ impl ThresholdChange {
     /// Events that must not happen are told by their rate, since the runs may be more after than
     /// before.
     pub fn values(&self) -> ([String; 2], &'static str) {
-        let pair = self.pair();
-        match pair.map(|result| result.event_rate) {
+        let before_and_after = self.before_and_after();
+        match before_and_after.map(|result| result.event_rate) {
             [Some(before), Some(after)] if before.count + after.count > 0 => {
                 let rate = |r: EventRate| units::human(r.count as f64 / r.exposure, Unit::Count);
                 ([before, after].map(rate), "per node-hour")
             }
-            _ => (pair.map(judged_value), ""),
+            _ => (before_and_after.map(judged_value), ""),
         }
     }
 
     /// Before and after. On fresh seeds if both ran with them, else only the latter if it did.
-    pub fn pair(&self) -> [&ThresholdResult; 2] {
+    pub fn before_and_after(&self) -> [&ThresholdResult; 2] {
         match (&self.fresh_before, &self.fresh) {
             (Some(before), Some(after)) => [before, after],
             _ => [&self.before, self.fresh.as_ref().unwrap_or(&self.after)],
@@ -89,7 +89,7 @@ pub struct Answer<'a> {
     /// The words of the command that repeats the search.
     pub command: Vec<String>,
     /// The words of the command that writes today's configuration; empty if there is none.
-    pub export: Vec<String>,
+    pub export_command: Vec<String>,
     pub target: Target<'a>,
     /// The recommended settings, or those that miss the thresholds least.
     pub best: Option<&'a TrialResult>,
@@ -103,14 +103,16 @@ pub struct Answer<'a> {
     pub robustness: Vec<RobustnessTable>,
     pub configuration: Option<Exported>,
     /// The configuration with reasons as comments, where the syntax has them.
-    pub explained: Option<String>,
+    pub commented_configuration: Option<String>,
 }
 
 impl<'a> Answer<'a> {
     pub fn new(
         tuned: &'a TuneResult,
-        (request, plan): (&'a TuneRequest, &'a Plan),
-        [command, export]: [Vec<String>; 2],
+        request: &'a TuneRequest,
+        plan: &'a Plan,
+        command: Vec<String>,
+        export_command: Vec<String>,
         target: Target<'a>,
         configuration: Option<Exported>,
     ) -> Self {
@@ -122,7 +124,7 @@ impl<'a> Answer<'a> {
             request,
             plan,
             command,
-            export,
+            export_command,
             target,
             best,
             effect: Effect::of(tuned, &changes),
@@ -132,7 +134,7 @@ impl<'a> Answer<'a> {
             front: ParetoFront::default(),
             robustness: Vec::new(),
             configuration,
-            explained: None,
+            commented_configuration: None,
         };
         if let (Some(best), Some(today)) = (best, today) {
             answer.goals = tuned
@@ -141,8 +143,8 @@ impl<'a> Answer<'a> {
                 .map(|goal| goal_change(*goal, &today.runs, &best.runs))
                 .collect();
             answer.thresholds = threshold_changes(tuned, today, best);
-            answer.front = front(tuned, answer.binding());
-            answer.robustness = robustness(tuned, best, answer.binding());
+            answer.front = front(tuned, answer.binding_threshold());
+            answer.robustness = robustness(tuned, best, answer.binding_threshold());
         }
         answer
     }
@@ -156,7 +158,7 @@ impl<'a> Answer<'a> {
             Some(alone) => format!("instead of {}; alone: {alone}", t.before),
             None => format!("instead of {}", t.before),
         };
-        let each = self.settings.iter().map(|t| (show::short(&t.key), reason(t)));
+        let each = self.settings.iter().map(|t| (show::short_key(&t.key), reason(t)));
         (export::header_lines(Some(&summary), &self.command), each.collect())
     }
 
@@ -185,8 +187,8 @@ impl<'a> Answer<'a> {
     }
 
     /// The threshold with the least margin.
-    pub fn binding(&self) -> Option<&ThresholdResult> {
-        self.thresholds.iter().find(|l| l.is_binding).map(|l| &l.after)
+    pub fn binding_threshold(&self) -> Option<&ThresholdResult> {
+        self.thresholds.iter().find(|t| t.is_binding).map(|t| &t.after)
     }
 }
 
@@ -246,8 +248,8 @@ fn threshold_changes(
             is_binding: false,
         })
         .collect();
-    let margin = |l: &ThresholdChange| l.fresh.as_ref().unwrap_or(&l.after).margin();
-    let least = changes.iter().enumerate().filter_map(|(i, l)| Some((margin(l)?, i)));
+    let margin = |t: &ThresholdChange| t.fresh.as_ref().unwrap_or(&t.after).margin();
+    let least = changes.iter().enumerate().filter_map(|(i, t)| Some((margin(t)?, i)));
     let least = least.min_by(|a, b| a.0.total_cmp(&b.0));
     if let Some((_, i)) = least {
         changes[i].is_binding = true;

@@ -8,7 +8,7 @@ use std::{
 
 use indicatif::ProgressBar;
 use wavetank::{
-    reports::{compare::rarity, units},
+    reports::{compare::rate_in_words, units},
     tune::{TuneProgress, TuneRequest},
 };
 
@@ -26,7 +26,7 @@ pub struct Bar<'a> {
     request: &'a TuneRequest,
     /// When the fresh runs began, how many suffice if no forbidden event happens, and the rate of
     /// such events that they can show. `None` once their time was estimated.
-    fresh_start: Cell<Option<(Instant, usize, f64)>>,
+    confirmation_start: Cell<Option<(Instant, usize, f64)>>,
 }
 
 impl<'a> Bar<'a> {
@@ -35,7 +35,7 @@ impl<'a> Bar<'a> {
             progress: progress::bar(screen, "{msg}  {bar:18}  {pos}/{len} runs  {elapsed}"),
             screen,
             request,
-            fresh_start: Cell::new(None),
+            confirmation_start: Cell::new(None),
         }
     }
 
@@ -63,7 +63,11 @@ impl<'a> Bar<'a> {
                         "favourite {attempt} runs with about {expected_runs} seeds that the search never saw"
                     ));
                 }
-                self.fresh_start.set(Some((Instant::now(), *expected_runs, *max_event_rate)));
+                self.confirmation_start.set(Some((
+                    Instant::now(),
+                    *expected_runs,
+                    *max_event_rate,
+                )));
                 self.progress.set_length(*expected_runs as u64);
                 self.progress.set_position(0);
                 self.progress.set_message(format!("favourite {attempt} on fresh seeds"));
@@ -84,18 +88,18 @@ impl<'a> Bar<'a> {
     /// Estimates once how long the fresh runs take, and notes it if that is long.
     fn note_if_long(&self, runs_done: usize) {
         let Some((begun, expected_runs, max_event_rate)) =
-            self.fresh_start.get().filter(|(begun, ..)| begun.elapsed() >= ESTIMATE_AFTER)
+            self.confirmation_start.get().filter(|(begun, ..)| begun.elapsed() >= ESTIMATE_AFTER)
         else {
             return;
         };
-        self.fresh_start.set(None);
+        self.confirmation_start.set(None);
         let total = begun.elapsed().mul_f64(expected_runs as f64 / runs_done as f64);
         if total >= MIN_ESTIMATE {
             self.note(&format!(
                 "the fresh runs take about {} min, to show that forbidden events, such as false deaths, are rarer \
                  than {}; a higher --fp-rate takes less, and so do more nodes",
                 total.as_secs().div_ceil(60),
-                rarity(max_event_rate)
+                rate_in_words(max_event_rate)
             ));
         }
     }

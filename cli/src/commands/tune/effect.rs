@@ -4,15 +4,15 @@ use wavetank::{
     reports::{
         Report,
         answers::Tone,
-        compare::{CompareOptions, Comparison, SettingDifference, noun, rarity},
+        compare::{CompareOptions, Comparison, SettingDifference, noun, rate_in_words},
     },
     tune::{EndReason, EventRate, ThresholdResult, TuneResult},
 };
 
 use super::answer::{Answer, SettingChange, judged_value, threshold_text};
 
-/// The most differences that are named for a single change, and of the price of all together.
-const MAX_CLAIMS: usize = 2;
+/// The most differences that are named for a single change, or as side effects of all together.
+const MAX_NAMED_DIFFERENCES: usize = 2;
 
 /// The effect of changes, measured on the same seeds with and without them.
 #[derive(Clone, Debug)]
@@ -20,7 +20,7 @@ pub struct Effect {
     /// All changes together.
     pub combined: Comparison,
     /// What they make worse that neither a goal nor a threshold is about.
-    pub price: Option<String>,
+    pub side_effects: Option<String>,
     /// By key, the effect of that change by itself; empty where there is only one.
     pub single_changes: Vec<(String, String)>,
 }
@@ -49,7 +49,7 @@ impl Effect {
         };
         let single_changes = effects.single_changes.iter().map(|change| {
             let text = match &change.report {
-                Some(report) => compared(report, &[]).briefly(MAX_CLAIMS),
+                Some(report) => compared(report, &[]).briefly(MAX_NAMED_DIFFERENCES),
                 None => "impossible without the others".to_owned(),
             };
             (change.key.clone(), text)
@@ -59,7 +59,7 @@ impl Effect {
         Some(Self {
             single_changes: single_changes.collect(),
             combined: compared(&effects.all, &changed),
-            price: usual.losses_besides(&asked, MAX_CLAIMS),
+            side_effects: usual.regressions_besides(&asked, MAX_NAMED_DIFFERENCES),
         })
     }
 
@@ -79,9 +79,10 @@ pub fn sentence(answer: &Answer<'_>) -> (Tone, String) {
     let summary = answer.effect.as_ref().map_or_else(
         || format!("today's settings are the best of {tried} that were tried"),
         |effect| {
-            let price = effect.price.as_ref();
-            let price = price.map_or_else(String::new, |price| format!("; the price: {price}"));
-            effect.combined.summary.clone() + &price
+            let side_effects = effect.side_effects.as_ref();
+            let side_effects = side_effects
+                .map_or_else(String::new, |side_effects| format!("; the price: {side_effects}"));
+            effect.combined.summary.clone() + &side_effects
         },
     );
     match (tuned.winner, tuned.ended) {
@@ -104,15 +105,15 @@ pub fn sentence(answer: &Answer<'_>) -> (Tone, String) {
 /// runs, fewer than one in 57 node-hours`. If any of them happened, how often.
 fn rare_events(answer: &Answer<'_>) -> String {
     let runs = answer.tuned.confirmation.as_ref().map_or(0, |fresh| fresh.runs);
-    let fresh = answer.thresholds.iter().filter_map(|limit| limit.fresh.as_ref());
+    let fresh = answer.thresholds.iter().filter_map(|threshold| threshold.fresh.as_ref());
     let mut rates: Vec<(&ThresholdResult, EventRate)> =
         fresh.filter_map(|result| Some((result, result.event_rate?))).collect();
     rates.sort_by_key(|(_, rate)| rate.count == 0);
     let Some((result, rate)) = rates.first() else { return String::new() };
     let what = noun(&result.figure());
     match rate.count {
-        0 => format!("; no {what} in {runs} runs, fewer than {}", rarity(rate.interval[1])),
-        n => format!("; {what}: {n} in {runs} runs, {}", rarity(n as f64 / rate.exposure)),
+        0 => format!("; no {what} in {runs} runs, fewer than {}", rate_in_words(rate.interval[1])),
+        n => format!("; {what}: {n} in {runs} runs, {}", rate_in_words(n as f64 / rate.exposure)),
     }
 }
 
@@ -121,8 +122,8 @@ fn worst_threshold(answer: &Answer<'_>) -> String {
     if let Some(why) = answer.ended_early() {
         return format!("with the nearest, {why}");
     }
-    let limits = answer.thresholds.iter().map(|l| l.fresh.as_ref().unwrap_or(&l.after));
-    let worst = limits.max_by(|a, b| a.shortfall.total_cmp(&b.shortfall));
+    let thresholds = answer.thresholds.iter().map(|t| t.fresh.as_ref().unwrap_or(&t.after));
+    let worst = thresholds.max_by(|a, b| a.shortfall.total_cmp(&b.shortfall));
     worst.map_or_else(String::new, |worst| {
         format!("the nearest have {} for {}", judged_value(worst), threshold_text(worst))
     })

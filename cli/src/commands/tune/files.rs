@@ -22,7 +22,7 @@ pub fn write(
     results.put("answer.md", document.markdown().as_bytes())?;
     results.put("answer.json", json.as_bytes())?;
     let configuration = answer.file_name();
-    if let Some(text) = &answer.explained {
+    if let Some(text) = &answer.commented_configuration {
         results.put(&configuration, text.as_bytes())?;
     }
     results.plots(&all, png)?;

@@ -220,10 +220,12 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         let written = best.map(|best| configuration(target, &request, &best.settings, remarks));
         written.transpose()
     };
-    let commands = [shell::command_without(&shell::OUTPUT_OPTIONS), export_command(args, target)];
-    let mut answer = Answer::new(&tuned, (&request, &checked.plan), commands, target, write(None)?);
+    let command = shell::command_without(&shell::OUTPUT_OPTIONS);
+    let export_command = export_command(args, target);
+    let mut answer =
+        Answer::new(&tuned, &request, &checked.plan, command, export_command, target, write(None)?);
     let (header, per_setting) = answer.reasons();
-    answer.explained =
+    answer.commented_configuration =
         write(Some(Remarks { header: &header, per_setting: &per_setting }))?.map(|it| it.text);
     // The folder is written first, so that the summary is the last output. The answer is printed
     // even if writing failed.
@@ -243,7 +245,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         Format::Text => show::text(&answer, &options),
         Format::Markdown => show::document(&answer).markdown(),
         Format::Json => show::json(&answer),
-        Format::Config => answer.explained.clone().unwrap_or_default(),
+        Format::Config => answer.commented_configuration.clone().unwrap_or_default(),
     })?;
     written.transpose()?;
     if stopped {
@@ -281,10 +283,12 @@ fn base(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), Fa
     };
     let (mut scenario, imported) =
         args.source.scenario_or(args.scenario.as_deref(), default, screen)?;
-    let existing = scenario.check().map(|checked| checked.thresholds).unwrap_or_default();
+    let existing_thresholds =
+        scenario.check().map(|checked| checked.thresholds).unwrap_or_default();
     for (metric, _) in &args.require {
         // The scenario's own thresholds stay.
-        let own = existing.iter().filter(|t| t.metric.name == *metric).map(|t| &t.expression);
+        let own =
+            existing_thresholds.iter().filter(|t| t.metric.name == *metric).map(|t| &t.expression);
         let more = args.require.iter().filter(|(m, _)| m == metric).map(|(_, e)| e);
         let mut all: Vec<String> = Vec::new();
         for expression in own.chain(more).map(|expression| format!("\"{expression}\"")) {
@@ -310,10 +314,10 @@ fn target<'a>(args: &Args, imported: Option<&'a Imported>, preset: &str) -> Targ
     }
     let (product, pool) =
         export::product_of_preset(preset).unwrap_or((Product::Memberlist, Pool::Lan));
-    let which = &args.source.config.which;
+    let product_choice = &args.source.config.product_choice;
     Target {
-        product: which.product.unwrap_or(product),
-        pool: which.pool.unwrap_or(pool),
+        product: product_choice.product.unwrap_or(product),
+        pool: product_choice.pool.unwrap_or(pool),
         form: Form::Usual,
         defaults: None,
     }
@@ -413,7 +417,7 @@ fn export_command(args: &Args, target: Target<'_>) -> Vec<String> {
     match (&source.config.config[..], &args.scenario) {
         ([file], _) if !file.contains('=') => {
             words.push(file.clone());
-            if let Some(product) = source.config.which.product {
+            if let Some(product) = source.config.product_choice.product {
                 words.extend(["--from-product".to_owned(), product.name().to_owned()]);
             }
         }
@@ -430,11 +434,11 @@ fn export_command(args: &Args, target: Target<'_>) -> Vec<String> {
         }
         _ => return Vec::new(),
     }
-    if let Some(pool) = source.config.which.pool {
+    if let Some(pool) = source.config.product_choice.pool {
         words.extend(["--pool".to_owned(), pool_name(pool).to_owned()]);
     }
     for (key, value) in &source.changes.set {
-        words.extend(["--set".to_owned(), format!("{}={value}", show::short(key))]);
+        words.extend(["--set".to_owned(), format!("{}={value}", show::short_key(key))]);
     }
     words
 }

@@ -5,7 +5,7 @@ use wavetank::{
     RenderOptions,
     reports::{
         answers::Tone,
-        compare::rarity,
+        compare::rate_in_words,
         document::{Block, Cell, Document, Table, Visibility},
         format::TextPage,
         units::{human, human_or_never, plural},
@@ -18,7 +18,7 @@ use super::{
     answer::{Answer, GoalChange, ThresholdChange, judged_value, missed_by, threshold_text},
     effect, end_reason, terminal,
 };
-use crate::screen::pretty;
+use crate::screen::pretty_json;
 
 /// The answer as on a small terminal; with `full`, preceded by the whole document.
 pub fn text(answer: &Answer<'_>, options: &RenderOptions) -> String {
@@ -34,7 +34,7 @@ pub fn text(answer: &Answer<'_>, options: &RenderOptions) -> String {
 pub fn document(answer: &Answer<'_>) -> Document {
     let tuned = answer.tuned;
     let (tone, verdict) = effect::sentence(answer);
-    let which = answer_label(answer);
+    let label = answer_label(answer);
     let mut document = Document {
         title: answer.plan.name.clone(),
         tone,
@@ -53,7 +53,7 @@ pub fn document(answer: &Answer<'_>) -> Document {
         let (before, after) = (t.before.as_str().into(), Cell::new(&t.after, tone));
         vec![t.key.as_str().into(), before, after, alone.unwrap_or_default().into()]
     });
-    let settings = Table::new(&["setting", "today", which, "this change alone"], settings);
+    let settings = Table::new(&["setting", "today", label, "this change alone"], settings);
     let ends = terminal::range_ends(answer).into_iter().collect();
     document.add(
         Visibility::NotInText,
@@ -64,7 +64,7 @@ pub fn document(answer: &Answer<'_>) -> Document {
         let value = |value| Cell::estimate(value, [None, None], c.figure.unit());
         vec![c.figure.to_string().into(), value(c.before), value(c.after), change(c).into()]
     });
-    let heads = [format!(">{which}"), ">fresh seeds".to_owned()];
+    let heads = [format!(">{label}"), ">fresh seeds".to_owned()];
     let goals = Table::new(&["", ">today", &heads[0], ">change (95 %)"], goals);
     document.add(
         Visibility::Everywhere,
@@ -75,14 +75,14 @@ pub fn document(answer: &Answer<'_>) -> Document {
         let passed = Cell::passed(Some(r.passed));
         Cell { text: format!("{} {}", judged_value(r), passed.text), ..passed }
     };
-    let thresholds = answer.thresholds.iter().map(|l| {
-        let fresh = l.fresh.as_ref().map(result_cell).unwrap_or_default();
+    let thresholds = answer.thresholds.iter().map(|t| {
+        let fresh = t.fresh.as_ref().map(result_cell).unwrap_or_default();
         vec![
-            threshold_text(&l.after).into(),
-            result_cell(&l.before),
-            result_cell(&l.after),
+            threshold_text(&t.after).into(),
+            result_cell(&t.before),
+            result_cell(&t.after),
             fresh,
-            margin(l).into(),
+            margin(t).into(),
         ]
     });
     let head = ["", ">today", heads[0].as_str(), heads[1].as_str(), ">margin"];
@@ -98,7 +98,7 @@ pub fn document(answer: &Answer<'_>) -> Document {
         let figure = format!("{}{}", rows.figure, wanted.unwrap_or_default());
         [Block::Text(figure), Block::Table(rows.table())]
     });
-    let weak = Block::Notes(weak_points(answer).into_iter().collect());
+    let weak = Block::Notes(failing_environments(answer).into_iter().collect());
     let environments = environments.chain([weak]).collect();
     document.add(Visibility::Folded, "If the environment changes", environments);
     let candidates = &answer.front.candidates;
@@ -106,7 +106,7 @@ pub fn document(answer: &Answer<'_>) -> Document {
     let front = format!("{on_front} of {} candidates are on the front.", candidates.len());
     let blocks = vec![Block::Text(front), Block::Table(answer.front.table())];
     document.add(Visibility::Folded, "Front", blocks);
-    document.add(Visibility::Folded, "How it was found", vec![Block::Notes(effort(answer))]);
+    document.add(Visibility::Folded, "How it was found", vec![Block::Notes(search_effort(answer))]);
     document
 }
 
@@ -159,16 +159,16 @@ fn failing_thresholds(answer: &Answer<'_>) -> Vec<String> {
                 judged_value(nearest),
                 missed_by(nearest)
             )),
-            (true, _, Some(limit)) if !limit.after.passed => lines.push(format!(
+            (true, _, Some(threshold)) if !threshold.after.passed => lines.push(format!(
                 "{} holds {}: {}, {}",
-                threshold_text(&limit.after),
+                threshold_text(&threshold.after),
                 if tuned.tried.iter().any(|t| t.evaluation.holds()) {
                     "on the search's seeds alone, and not on fresh ones"
                 } else {
                     "with other settings, and not together with the rest"
                 },
-                judged_value(&limit.after),
-                missed_by(&limit.after)
+                judged_value(&threshold.after),
+                missed_by(&threshold.after)
             )),
             _ => {}
         }
@@ -203,24 +203,24 @@ fn failing_thresholds(answer: &Answer<'_>) -> Vec<String> {
 /// For thresholds of zero events: the upper bound of the rate that the runs show.
 fn rare_event_bounds(answer: &Answer<'_>) -> Vec<String> {
     let tuned = answer.tuned;
-    let line = |l: &ThresholdChange| {
-        let result = l.fresh.as_ref().unwrap_or(&l.after);
+    let line = |t: &ThresholdChange| {
+        let result = t.fresh.as_ref().unwrap_or(&t.after);
         let (rate, fresh) =
-            (result.event_rate?, tuned.confirmation.as_ref().filter(|_| l.fresh.is_some()));
+            (result.event_rate?, tuned.confirmation.as_ref().filter(|_| t.fresh.is_some()));
         let runs = fresh.map_or_else(String::new, |c| format!(", {} runs of fresh seeds", c.runs));
         Some(format!(
             "{}: {} in {} node-hours{runs}: at most {} with 95 % certainty",
             result.threshold.metric.name,
             rate.count,
             human(rate.exposure, Unit::Count),
-            rarity(rate.interval[1]),
+            rate_in_words(rate.interval[1]),
         ))
     };
     answer.thresholds.iter().filter_map(line).collect()
 }
 
 /// Names the environments in which thresholds fail; nothing if there are none.
-pub fn weak_points(answer: &Answer<'_>) -> Option<String> {
+pub fn failing_environments(answer: &Answer<'_>) -> Option<String> {
     let environments = &answer.tuned.robustness;
     let failing = |holds: &dyn Fn(usize) -> bool| -> Vec<String> {
         (0..environments.len())
@@ -236,7 +236,7 @@ pub fn weak_points(answer: &Answer<'_>) -> Option<String> {
 }
 
 /// How many settings and runs the search needed.
-fn effort(answer: &Answer<'_>) -> Vec<String> {
+fn search_effort(answer: &Answer<'_>) -> Vec<String> {
     let tuned = answer.tuned;
     let (tried, knobs) = (tuned.tried.len() as u128, &answer.request.knobs);
     let combinations: u128 = knobs.iter().map(|knob| knob.values.len() as u128).product();
@@ -333,11 +333,11 @@ pub fn json(answer: &Answer<'_>) -> String {
         "ended": format!("{:?}", tuned.ended).to_lowercase(),
         "product": answer.target.product.name(),
         "settings": answer.best.map(|b| map(&b.settings)),
-        "configuration": answer.explained,
+        "configuration": answer.commented_configuration,
         "today": tuned.tried.first().map(|t| evaluation_json(&t.evaluation)),
         "recommended": best.clone().filter(|_| has_winner),
         "nearest": best.filter(|_| !has_winner),
-        "binding": answer.binding().map(threshold_json),
+        "binding": answer.binding_threshold().map(threshold_json),
         "changes": changes.collect::<Vec<_>>(),
         "alone": answer.effect.as_ref().map(|effect| map(&effect.single_changes)),
         "edges": tuned.edges.iter().map(|e| json!({
@@ -364,11 +364,11 @@ pub fn json(answer: &Answer<'_>) -> String {
         "first_seed": tuned.first_seed,
         "seeds": tuned.seeds,
     });
-    pretty(&value)
+    pretty_json(&value)
 }
 
 /// The name of a setting without the path of the cluster's settings.
-pub fn short(key: &str) -> String {
+pub fn short_key(key: &str) -> String {
     key.strip_prefix("cluster.config.").unwrap_or(key).to_owned()
 }
 
@@ -389,8 +389,8 @@ fn change(goal: &GoalChange) -> String {
     }
 }
 
-fn margin(limit: &ThresholdChange) -> String {
-    let result = limit.fresh.as_ref().unwrap_or(&limit.after);
+fn margin(threshold: &ThresholdChange) -> String {
+    let result = threshold.fresh.as_ref().unwrap_or(&threshold.after);
     let margin = result.margin().map(percent).unwrap_or_default();
-    if limit.is_binding { format!("{margin} binds") } else { margin }
+    if threshold.is_binding { format!("{margin} binds") } else { margin }
 }

@@ -16,7 +16,7 @@ use wavetank::{
 use super::{
     answer::{Answer, ThresholdChange, threshold_text},
     effect,
-    show::{self, answer_label, percent, short},
+    show::{self, answer_label, percent, short_key},
 };
 
 /// The longest name of a figure or threshold.
@@ -49,7 +49,7 @@ pub fn write(page: &mut TextPage, answer: &Answer<'_>, options: &RenderOptions) 
             block(&|page| configuration_file(page, answer, options)),
         ],
         vec![block(&|page| remarks(page, answer)), String::new()],
-        [true, false].map(|whole| block(&|page| edges(page, answer, whole))).into(),
+        [true, false].map(|whole| block(&|page| widen_command(page, answer, whole))).into(),
         vec![block(&|page| {
             page.paragraph(0, style::FAINT, &hint(answer, options));
             page.verdict(tone, &summary);
@@ -86,14 +86,14 @@ fn changes(page: &mut TextPage, answer: &Answer<'_>, all: bool) {
         if changed.iter().any(|t| alone(&t.key).is_some()) { "this change alone" } else { "" };
     let rows = changed.iter().map(|t| {
         let alone = alone(&t.key).unwrap_or_default();
-        [short(&t.key), t.before.clone(), t.after.clone(), alone.to_owned()]
+        [short_key(&t.key), t.before.clone(), t.after.clone(), alone.to_owned()]
     });
     if !changed.is_empty() {
         table(page, ["", ">today", &format!(">{}", answer_label(answer)), head], rows);
     }
     if all && !same.is_empty() {
         let same: Vec<String> =
-            same.iter().map(|t| format!("{} {}", short(&t.key), t.after)).collect();
+            same.iter().map(|t| format!("{} {}", short_key(&t.key), t.after)).collect();
         page.paragraph(2, style::FAINT, &format!("as today: {}", same.join(", ")));
     }
 }
@@ -111,16 +111,16 @@ fn results(page: &mut TextPage, answer: &Answer<'_>, most: usize) {
             c.change.filter(|_| changed).map(|c| percent(c.0)).unwrap_or_default(),
         ]
     });
-    let judged = |l: &&ThresholdChange| l.pair()[1].clone();
-    let mut limits: Vec<&ThresholdChange> = answer.thresholds.iter().collect();
-    limits.sort_by_key(|l| (judged(l).passed, !l.is_binding && judged(l).event_rate.is_none()));
-    let failing = limits.iter().filter(|l| !judged(l).passed).count();
-    let (shown, more) = limits.split_at(most.max(failing).min(limits.len()));
-    let limits = shown.iter().map(|l| {
-        let now = judged(l);
+    let judged = |t: &&ThresholdChange| t.before_and_after()[1].clone();
+    let mut thresholds: Vec<&ThresholdChange> = answer.thresholds.iter().collect();
+    thresholds.sort_by_key(|t| (judged(t).passed, !t.is_binding && judged(t).event_rate.is_none()));
+    let failing = thresholds.iter().filter(|t| !judged(t).passed).count();
+    let (shown, more) = thresholds.split_at(most.max(failing).min(thresholds.len()));
+    let thresholds = shown.iter().map(|t| {
+        let now = judged(t);
         let mark = if now.passed { "✓" } else { "✗" };
-        let margin = now.margin().filter(|_| l.is_binding && now.passed);
-        let ([before, after], unit) = l.values();
+        let margin = now.margin().filter(|_| t.is_binding && now.passed);
+        let ([before, after], unit) = t.values();
         let note = margin.map(|margin| format!("{:.0} % left", 100.0 * margin));
         [
             format!("{mark} {}", clip(&threshold_text(&now), MAX_NAME)),
@@ -130,7 +130,7 @@ fn results(page: &mut TextPage, answer: &Answer<'_>, most: usize) {
         ]
     });
     let answer = format!(">{}", answer_label(answer));
-    table(page, ["", ">today", &answer, ""], goals.chain(limits));
+    table(page, ["", ">today", &answer, ""], goals.chain(thresholds));
     match (more.len(), shown.len()) {
         (0, _) => {}
         (1, 0) => page.line("  ✓ the threshold holds"),
@@ -142,7 +142,7 @@ fn results(page: &mut TextPage, answer: &Answer<'_>, most: usize) {
 
 /// Warnings about the answer.
 fn remarks(page: &mut TextPage, answer: &Answer<'_>) {
-    for line in show::caveats(answer).into_iter().chain(show::weak_points(answer)) {
+    for line in show::caveats(answer).into_iter().chain(show::failing_environments(answer)) {
         page.paragraph(0, style::YELLOW, &format!("! {line}"));
     }
 }
@@ -151,7 +151,8 @@ fn remarks(page: &mut TextPage, answer: &Answer<'_>) {
 pub fn range_ends(answer: &Answer<'_>) -> Option<String> {
     let end = |least: bool| {
         let named = answer.tuned.edges.iter().filter(|e| e.is_lowest == least);
-        let named: Vec<String> = named.map(|e| format!("{} {}", short(&e.key), e.value)).collect();
+        let named: Vec<String> =
+            named.map(|e| format!("{} {}", short_key(&e.key), e.value)).collect();
         let end = if least { "least" } else { "greatest" };
         let is = if named.len() == 1 { "is" } else { "are" };
         (!named.is_empty()).then(|| format!("{} {is} the {end}", named.join(", ")))
@@ -163,11 +164,11 @@ pub fn range_ends(answer: &Answer<'_>) -> Option<String> {
 
 /// The command that searches beyond the ends of ranges at which the answer lies; only its
 /// additional options unless `whole`.
-fn edges(page: &mut TextPage, answer: &Answer<'_>, whole: bool) {
+fn widen_command(page: &mut TextPage, answer: &Answer<'_>, whole: bool) {
     let Some(ends) = range_ends(answer) else { return };
     let widened = answer.tuned.edges.iter();
     let widened =
-        widened.flat_map(|e| ["--widen".to_owned(), format!("{}={}", short(&e.key), e.wider)]);
+        widened.flat_map(|e| ["--widen".to_owned(), format!("{}={}", short_key(&e.key), e.wider)]);
     let before = if whole { answer.command.clone() } else { Vec::new() };
     let why = if whole { format!("{ends}. To go on there:") } else { format!("{ends}:") };
     let step = Step { why, command: before.into_iter().chain(widened).collect() };
@@ -192,9 +193,10 @@ fn configuration(page: &mut TextPage, answer: &Answer<'_>) {
 fn configuration_file(page: &mut TextPage, answer: &Answer<'_>, options: &RenderOptions) {
     const WHY: &str = "The file to paste:";
     let changed = answer.settings.iter().filter(|t| t.before != t.after);
-    let set = changed.flat_map(|t| ["--set".to_owned(), format!("{}={}", short(&t.key), t.after)]);
-    let command: Vec<String> = answer.export.iter().cloned().chain(set).collect();
-    let known = !answer.export.is_empty() || options.folder.is_some();
+    let set =
+        changed.flat_map(|t| ["--set".to_owned(), format!("{}={}", short_key(&t.key), t.after)]);
+    let command: Vec<String> = answer.export_command.iter().cloned().chain(set).collect();
+    let known = !answer.export_command.is_empty() || options.folder.is_some();
     if !known || answer.effect.is_none() || answer.configuration.is_none() {
         return;
     }

@@ -105,7 +105,7 @@ pub fn assert_files_set(product: Product, expected: &[Expected<'_>]) {
         let base = wavetank_scenarios::presets::get(preset).map(|p| &p.config);
         assert!(base.is_some(), "{preset}");
         let own: Vec<(&str, &str)> = imported
-            .own_settings()
+            .preset_overrides()
             .filter(|s| matches!(s.origin, Origin::File { .. }) || s.name == "udp_buffer_size")
             .map(|s| (s.name, s.value.as_str()))
             .collect();

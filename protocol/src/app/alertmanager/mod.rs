@@ -15,7 +15,7 @@ use crate::{
     view::View,
 };
 use notify::Group;
-pub use notify::Receiver;
+pub use notify::{GroupSize, Receiver};
 use peers::{Peers, Settling};
 
 /// Channel of the silences.
@@ -31,7 +31,7 @@ const RETENTION: Nanos = 120 * HOUR;
 
 /// The newest time of entries that a peer has dropped from its notification log: they expire after
 /// twice the `repeat_interval` (`notify/set_notifies_stage.go`, `nflog/nflog.go: GC`).
-pub(super) fn log_dropped_until(config: &Config, started: Time, now: Time) -> Time {
+pub(super) fn log_gc_cutoff(config: &Config, started: Time, now: Time) -> Time {
     let last_maintenance = now - (now - started) % MAINTENANCE_INTERVAL;
     last_maintenance.saturating_sub((2 * config.repeat_interval).min(RETENTION))
 }
@@ -63,10 +63,10 @@ fn timestamp_bytes_saved(rng: &mut impl Rng) -> u32 {
 }
 
 /// Random length of an entry in the notification log for a group of `alerts` alerts, where the
-/// message with an entry for one alert has `with_one` bytes on average. When the entry grows to 128
-/// bytes or more, three length fields take a byte more each.
-fn notification_len(alerts: u32, with_one: u32, rng: &mut impl Rng) -> u32 {
-    let (first, more) = (data_len(with_one), alerts.saturating_sub(1));
+/// message with an entry for one alert has `one_alert_len` bytes on average. When the entry grows
+/// to 128 bytes or more, three length fields take a byte more each.
+fn notification_len(alerts: u32, one_alert_len: u32, rng: &mut impl Rng) -> u32 {
+    let (first, more) = (data_len(one_alert_len), alerts.saturating_sub(1));
     let numbers = more * ALERT_LEN + (0..alerts).map(|_| rng.below(2)).sum::<u32>();
     let len = (first + numbers).saturating_sub(timestamp_bytes_saved(rng)).max(1);
     len + if first < 1 << 7 && len >= 1 << 7 { 3 } else { 0 }
@@ -88,7 +88,7 @@ pub struct Alertmanager {
 impl Alertmanager {
     /// That of a peer that has long been ready.
     pub(super) fn converged(config: &Config, now: Time, rng: &mut CounterRng) -> Self {
-        let peers = Peers::new(config, |period| now + 1 + rng.span(period));
+        let peers = Peers::new(config, |period| now + 1 + rng.below_u64(period));
         Self { peers, ..Self::default() }
     }
 
@@ -129,7 +129,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                 if !self.app.store_if_newer(entry) {
                     continue;
                 }
-                self.tell_learned(entry, ReceivedVia::PushPull);
+                self.emit_learned(entry, ReceivedVia::PushPull);
                 if bytes <= self.config.stream_above {
                     let id = message_id.unwrap_or_else(|| self.add_message(part.clone()));
                     message_id = Some(id);

@@ -2,7 +2,7 @@
 //! has notified (`dispatch/dispatch.go`, `notify/`).
 //!
 //! ```text
-//! group_wait ─► flush ─► settled? ─► muted? ─► position x peer-timeout ─► in the log? ─► send ─► log
+//! group_wait ─► flush ─► settled? ─► muted? ─► position x peer-timeout ─► in log? ─► send ─► log
 //!                 ▲──────────────────────── group_interval ────────────────────────┘
 //! ```
 //!
@@ -22,27 +22,35 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Receiver {
     /// How long it takes to accept a notification.
-    pub takes: Nanos,
+    pub latency: Nanos,
     /// Chance that it fails.
-    pub fails: Probability,
+    pub failure_probability: Probability,
 }
 
 impl Default for Receiver {
     fn default() -> Self {
-        Self { takes: 100 * MILLISECOND, fails: Probability::ZERO }
+        Self { latency: 100 * MILLISECOND, failure_probability: Probability::ZERO }
     }
 }
 
-/// Pause after the first failed attempt to send a notification (`backoff.NewExponentialBackOff`).
-const FIRST_PAUSE: Nanos = 500 * MILLISECOND;
-/// Longest pause between two attempts.
-const LONGEST_PAUSE: Nanos = 60 * SECOND;
+/// Backoff after the first failed attempt to send a notification (`backoff.NewExponentialBackOff`).
+const INITIAL_BACKOFF: Nanos = 500 * MILLISECOND;
+/// Longest backoff between two attempts.
+const MAX_BACKOFF: Nanos = 60 * SECOND;
+
+/// The size of a group of alerts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GroupSize {
+    /// Number of alerts.
+    pub alerts: u32,
+    /// Length of the message with the group's log entry if it had one alert, in bytes.
+    pub one_alert_len: u32,
+}
 
 /// A group of alerts at one peer.
 #[derive(Clone, Copy, Debug)]
 pub struct Group {
-    /// The number of alerts, and the length of the message with its log entry if it had one alert.
-    size: (u32, u32),
+    size: GroupSize,
     firing: bool,
     next_flush: Time,
     flush: Option<Flush>,
@@ -69,11 +77,11 @@ enum Step {
     /// It waits for the peers before it.
     Wait,
     /// It has sent the notification at the time `sent` and waits for the answer. If the receiver
-    /// fails, the next attempt follows after about `pause`.
-    Send { sent: Time, fails: bool, pause: Nanos },
+    /// fails, the next attempt follows after about `backoff`.
+    Send { sent: Time, fails: bool, backoff: Nanos },
     /// The receiver failed, and the peer waits before it sends the notification again. If that
-    /// fails too, the next pause is `pause`.
-    Pause { pause: Nanos },
+    /// fails too, the next backoff is `backoff`.
+    Backoff { backoff: Nanos },
 }
 
 impl Group {
@@ -84,24 +92,23 @@ impl Group {
 }
 
 impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
-    /// Prometheus tells the peer that the alerts of a group fire, or that they are resolved. `size`
-    /// is their number, and the length of the message with the group's log entry for one alert.
-    pub fn alert(&mut self, key: u32, size: (u32, u32), firing: bool) {
+    /// Prometheus tells the peer that the alerts of a group fire, or that they are resolved.
+    pub fn alert(&mut self, key: u32, size: GroupSize, firing: bool) {
         self.update_group(key, size, firing, self.config.group_wait);
     }
 
-    /// Prometheus will tell the peer, which has just started, after the time `until_told` that the
-    /// alerts of a group fire. They have done so for the time `age`. By then most groups are older
-    /// than `group_wait`, and are flushed at once (`dispatch/dispatch.go: groupAlert`).
-    pub fn alert_again(&mut self, key: u32, size: (u32, u32), age: Nanos, until_told: Nanos) {
-        let is_old = age + until_told > self.config.group_wait;
+    /// Prometheus will tell the peer, which has just started, after the time `resend_delay` that
+    /// the alerts of a group fire. They have done so for the time `age`. By then most groups are
+    /// older than `group_wait`, and are flushed at once (`dispatch/dispatch.go: groupAlert`).
+    pub fn alert_again(&mut self, key: u32, size: GroupSize, age: Nanos, resend_delay: Nanos) {
+        let is_old = age + resend_delay > self.config.group_wait;
         let wait = if is_old { 0 } else { self.config.group_wait };
-        self.update_group(key, size, true, until_told + wait);
+        self.update_group(key, size, true, resend_delay + wait);
     }
 
-    /// Sets whether the alerts of a group fire. If the peer does not know the group, its first flush
-    /// follows after the time `first_flush`.
-    fn update_group(&mut self, key: u32, size: (u32, u32), firing: bool, first_flush: Nanos) {
+    /// Sets whether the alerts of a group fire. If the peer does not know the group, its first
+    /// flush follows after the time `first_flush`.
+    fn update_group(&mut self, key: u32, size: GroupSize, firing: bool, first_flush: Nanos) {
         let next_flush = self.env.now + first_flush;
         let alertmanager = &mut self.app.alertmanager;
         let group = alertmanager.groups.entry(key).or_insert_with(|| {
@@ -157,22 +164,22 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             return true;
         };
         if flush.deadline <= now {
-            self.env.out.emit_app(Event::NotNotified { group: key });
+            self.env.out.emit_app(Event::NotificationTimedOut { group: key });
             return true;
         }
         match flush.step {
-            Step::Settle if self.is_muted(key) => return !Self::is_over(group, flush),
+            Step::Settle if self.is_muted(key) => return !Self::is_resolved(group, flush),
             Step::Settle => (flush.step, flush.until) = (Step::Wait, now + self.cluster_wait()),
             Step::Wait if !self.needs_notification(key, flush) => {
-                return !Self::is_over(group, flush);
+                return !Self::is_resolved(group, flush);
             }
-            Step::Wait => self.send_notification(&mut flush, FIRST_PAUSE),
-            Step::Pause { pause } => self.send_notification(&mut flush, pause),
-            Step::Send { sent, fails: true, pause } => {
+            Step::Wait => self.send_notification(&mut flush, INITIAL_BACKOFF),
+            Step::Backoff { backoff } => self.send_notification(&mut flush, backoff),
+            Step::Send { sent, fails: true, backoff } => {
                 let mut rng = self.app.rng(self.env.world.rng_keys);
-                flush.until = now.max(sent + pause / 2 + rng.span(pause));
+                flush.until = now.max(sent + backoff / 2 + rng.below_u64(backoff));
                 self.app.store_rng(&rng);
-                flush.step = Step::Pause { pause: (pause * 3 / 2).min(LONGEST_PAUSE) };
+                flush.step = Step::Backoff { backoff: (backoff * 3 / 2).min(MAX_BACKOFF) };
             }
             Step::Send { sent, fails: false, .. } => {
                 let (firing, repeat_interval) = (flush.firing, self.config.repeat_interval);
@@ -181,12 +188,17 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                 let held = self.app.entry(key).map_or(0, |entry| entry.version);
                 if held <= now {
                     let mut rng = self.app.rng(self.env.world.rng_keys);
-                    let (alerts, with_one) = group.size;
-                    let len = notification_len(alerts, with_one, &mut rng);
+                    let GroupSize { alerts, one_alert_len } = group.size;
+                    let len = notification_len(alerts, one_alert_len, &mut rng);
                     self.app.store_rng(&rng);
-                    self.spread(Entry { key, version: now, value: u32::from(flush.firing), len });
+                    self.store_and_broadcast(Entry {
+                        key,
+                        version: now,
+                        value: u32::from(flush.firing),
+                        len,
+                    });
                 }
-                return !Self::is_over(group, flush);
+                return !Self::is_resolved(group, flush);
             }
         }
         group.flush = Some(flush);
@@ -194,13 +206,13 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     }
 
     /// Whether the alerts of a group are resolved and that was notified, or needed no notification.
-    fn is_over(group: &Group, flush: Flush) -> bool {
+    fn is_resolved(group: &Group, flush: Flush) -> bool {
         !flush.firing && !group.firing
     }
 
     /// Whether the peer knows a silence that mutes a group (`notify/mute.go`).
     fn is_muted(&mut self, key: u32) -> bool {
-        let silence = shared(&mut self.env.world.delegates).silenced.get(&key).copied();
+        let silence = shared(&mut self.env.world.delegates).silence_of_group.get(&key).copied();
         silence.is_some_and(|silence| self.app.entry(silence).is_some())
     }
 
@@ -215,13 +227,14 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Sends the notification; `pause` is the pause after it if the receiver fails.
-    fn send_notification(&mut self, flush: &mut Flush, pause: Nanos) {
+    /// Sends the notification; `backoff` is the backoff after it if the receiver fails.
+    fn send_notification(&mut self, flush: &mut Flush, backoff: Nanos) {
         let mut rng = self.app.rng(self.env.world.rng_keys);
-        let Receiver { takes, fails } = shared(&mut self.env.world.delegates).receiver;
-        let fails = fails.hit(rng.word());
+        let Receiver { latency, failure_probability } =
+            shared(&mut self.env.world.delegates).receiver;
+        let fails = failure_probability.hit(rng.word());
         self.app.store_rng(&rng);
-        flush.step = Step::Send { sent: self.env.now, fails, pause };
-        flush.until = self.env.now + takes;
+        flush.step = Step::Send { sent: self.env.now, fails, backoff };
+        flush.until = self.env.now + latency;
     }
 }

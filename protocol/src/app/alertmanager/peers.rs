@@ -127,8 +127,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                 return self.application_joined();
             }
             swim::Event::Joined { by, .. } => {
-                let of_refresh = by == JoinInitiator::Rejoin;
-                self.app.alertmanager.peers.joining[usize::from(of_refresh)] = false;
+                let is_refresh = by == JoinInitiator::Rejoin;
+                self.app.alertmanager.peers.joining[usize::from(is_refresh)] = false;
                 return;
             }
             swim::Event::BeliefChanged { member, .. } if member != self.app.me => member,

@@ -1,6 +1,6 @@
 //! Nodes that fail, come back or are replaced (`nodemgmt.go`), and joining them again.
 
-use super::{AppNode, AppOutbox, Event, Network, REAP_ENTRY_INTERVAL, View, is_given, shared};
+use super::{AppNode, AppOutbox, Event, Network, REAP_ENTRY_INTERVAL, View, is_serving, shared};
 use crate::{
     belief::{AddressId, MemberId, Status},
     rng::Rng,
@@ -105,10 +105,10 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let networks = self.app.networkdb.networks.iter_mut();
         let attachments = networks.flat_map(|network| &mut network.attachments);
         attachments.filter(|a| a.member == member).for_each(|a| a.failed = failed);
-        for endpoint in self.endpoints(|place| place.node == member) {
+        for endpoint in self.endpoints(|location| location.node == member) {
             let is_watched = shared(&mut self.env.world.delegates).keys[endpoint as usize].watched;
-            if is_watched && is_given(&self.app.store[endpoint as usize]) {
-                self.env.out.emit_app(Event::Endpoint { endpoint, given: !failed });
+            if is_watched && is_serving(&self.app.store[endpoint as usize]) {
+                self.env.out.emit_app(Event::DnsChanged { endpoint, in_dns: !failed });
             }
         }
     }
@@ -118,7 +118,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         for network in &mut self.app.networkdb.networks {
             network.attachments.retain(|a| a.member != member);
         }
-        self.forget_endpoints(|place| place.node == member);
+        self.forget_endpoints(|location| location.node == member);
     }
 
     /// Whether memberlist holds a node alive or suspect, and nobody else has its address.
@@ -157,14 +157,14 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                 self.forget_node(member);
             } else if has_endpoints && now >= since + Nanos::from(REAP_ENTRY_INTERVAL) * SECOND {
                 failed.has_endpoints = false;
-                self.forget_endpoints(|place| place.node == member);
+                self.forget_endpoints(|location| location.node == member);
             }
         }
         self.app.networkdb.failed.retain(|failed| failed.since + NODE_REAP_INTERVAL > now);
     }
 
-    /// Whether a node failed so long ago that its endpoints are dropped. Others that have not dropped
-    /// them yet would bring them back.
+    /// Whether a node failed so long ago that its endpoints are dropped. Others that have not
+    /// dropped them yet would bring them back.
     pub(super) fn has_dropped_endpoints(&self, member: MemberId) -> bool {
         let failed = &self.app.networkdb.failed;
         failed.iter().any(|failed| failed.member == member && !failed.has_endpoints)

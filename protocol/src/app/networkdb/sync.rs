@@ -1,7 +1,7 @@
 //! Bulk syncs: two nodes give each other all endpoints of the networks that they share, by stream.
 
 use super::{
-    AppNode, AppOutbox, Entries, Entry, Event, FRAMING, Presence, TOMBSTONE, View, shared,
+    AppNode, AppOutbox, Entries, Entry, Event, FRAMING, JoinState, TOMBSTONE, View, shared,
 };
 use crate::{
     belief::{AddressId, MemberId},
@@ -18,13 +18,13 @@ const NETWORK_LEN: u32 = 27;
 /// How long an answer is waited for.
 const ANSWER_TIMEOUT: Nanos = 30 * SECOND;
 /// While more events than this wait to be passed on, those of bulk syncs are not passed on.
-pub(super) const CROWDED: u32 = 500;
+pub(super) const MAX_QUEUE_LEN_ON_SYNC: u32 = 500;
 
 /// A series of bulk syncs, one after another.
 #[derive(Debug, Default)]
 pub struct BulkSyncs {
     /// The network that the node joins: it syncs with all of its members.
-    joined: Option<u16>,
+    joining_network: Option<u16>,
     /// These are the periodic syncs, with one member of each network.
     is_periodic: bool,
     /// For periodic syncs: the networks that are still to be synced.
@@ -34,7 +34,7 @@ pub struct BulkSyncs {
     /// The number of the message that was sent last.
     message_id: u32,
     /// The member whose answer is awaited.
-    with: Option<MemberId>,
+    awaited: Option<MemberId>,
     /// Until when it is awaited.
     pub(super) until: Time,
 }
@@ -42,8 +42,12 @@ pub struct BulkSyncs {
 impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// Begins bulk syncs with all other members of a network that the node is joining.
     pub(super) fn sync_with_all(&mut self, network: u16) {
-        let members = self.some_members(network, usize::MAX).into_vec();
-        self.next_sync(BulkSyncs { joined: Some(network), members, ..BulkSyncs::default() });
+        let members = self.random_members(network, usize::MAX).into_vec();
+        self.next_sync(BulkSyncs {
+            joining_network: Some(network),
+            members,
+            ..BulkSyncs::default()
+        });
     }
 
     /// Begins bulk syncs with one member of each network, unless the last such series is still
@@ -53,7 +57,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             return;
         }
         let all = (0..).zip(&self.app.networkdb.networks);
-        let own = all.filter(|(_, network)| network.presence != Presence::Out);
+        let own = all.filter(|(_, network)| network.join_state != JoinState::NotJoined);
         let mut networks: Vec<u16> = own.map(|(number, _)| number).collect();
         let mut rng = self.app.rng(self.env.world.rng_keys);
         crate::rng::Rng::shuffle(&mut rng, &mut networks);
@@ -75,35 +79,35 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                 let shared = self.shared_networks(member);
                 let address = self.env.view.address(&self.env.world.interner, member);
                 let Some(to) = address.filter(|_| !shared.is_empty()) else { continue };
-                self.forget_waiting(member);
+                self.stop_awaiting_answer(member);
                 let wants_answer = true;
                 sync.message_id = self.send_sync(to, &shared, wants_answer);
-                (sync.with, sync.until) = (Some(member), self.env.now + ANSWER_TIMEOUT);
+                (sync.awaited, sync.until) = (Some(member), self.env.now + ANSWER_TIMEOUT);
                 return self.app.networkdb.syncs.push(sync);
             }
-            if let Some(network) = sync.joined {
+            if let Some(network) = sync.joining_network {
                 return self.finish_joining(network);
             }
             let Some(network) = sync.networks.pop() else { return };
             // The second is asked if the first cannot be reached.
-            sync.members = self.some_members(network, 2).into_vec();
+            sync.members = self.random_members(network, 2).into_vec();
         }
     }
 
     /// Up to Docker 28 a node can await only one answer of another node. So when it sends `member`
     /// a bulk sync or an answer, an earlier sync with it no longer ends by an answer but by its
     /// time-out.
-    fn forget_waiting(&mut self, member: MemberId) {
+    fn stop_awaiting_answer(&mut self, member: MemberId) {
         let syncs = self.app.networkdb.syncs.iter_mut().filter(|_| self.config.before_29);
-        syncs.filter(|sync| sync.with == Some(member)).for_each(|sync| sync.with = None);
+        syncs.filter(|sync| sync.awaited == Some(member)).for_each(|sync| sync.awaited = None);
     }
 
     /// Ends the joining of a network after all of its members were asked, and starts the containers
     /// that waited for it.
     fn finish_joining(&mut self, number: u16) {
         let network = self.app.networkdb.network(number);
-        if network.presence == Presence::Joining {
-            network.presence = Presence::In;
+        if network.join_state == JoinState::Joining {
+            network.join_state = JoinState::Joined;
             for endpoint in std::mem::take(&mut network.starting) {
                 self.write_endpoint(endpoint, super::SERVING);
             }
@@ -113,7 +117,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// The networks that a node and another are in.
     fn shared_networks(&self, member: MemberId) -> Vec<u16> {
         let all = (0..).zip(&self.app.networkdb.networks);
-        let own = all.filter(|(_, network)| network.presence != Presence::Out);
+        let own = all.filter(|(_, network)| network.join_state != JoinState::NotJoined);
         own.filter(|(_, network)| network.has(member)).map(|(number, _)| number).collect()
     }
 
@@ -128,7 +132,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                 Entry { key, version: 0, value, len: NETWORK_LEN }
             })
             .collect();
-        for endpoint in self.endpoints(|place| networks.contains(&place.network)) {
+        for endpoint in self.endpoints(|location| networks.contains(&location.network)) {
             let mut entry = self.app.store[endpoint as usize];
             if entry.value & TOMBSTONE != 0 {
                 let rest = self.remaining_seconds(&entry);
@@ -143,7 +147,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let world = &mut *self.env.world;
         let message_id =
             shared(&mut world.delegates).messages.add(&mut world.interner, entries, bytes);
-        self.env.out.emit_app(Event::Synced { bytes });
+        self.env.out.emit_app(Event::BulkSyncSent { bytes });
         self.send_by_stream(to, message_id, None);
         message_id
     }
@@ -161,9 +165,10 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
         let (from, wants_answer) = (MemberId(first.key & !SYNC), first.value & 1 == 1);
         if wants_answer {
-            self.forget_waiting(from);
+            self.stop_awaiting_answer(from);
         }
-        while let Some(i) = self.app.networkdb.syncs.iter().position(|sync| sync.with == Some(from))
+        while let Some(i) =
+            self.app.networkdb.syncs.iter().position(|sync| sync.awaited == Some(from))
         {
             self.end_sync(i);
         }
@@ -200,7 +205,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     fn end_sync(&mut self, i: usize) {
         let mut sync = self.app.networkdb.syncs.remove(i);
         if sync.is_periodic {
-            let done = sync.with.map_or_else(Vec::new, |with| self.shared_networks(with));
+            let done = sync.awaited.map_or_else(Vec::new, |awaited| self.shared_networks(awaited));
             sync.networks.retain(|network| !done.contains(network));
             sync.members.clear();
         }

@@ -2,9 +2,9 @@
 //! (`coordinate/client.go: latencyFilter`; serf 10.3).
 //!
 //! Their number grows with the square of the cluster, and each probe reads an entry that is in no
-//! cache. Up to [`MAX_PAIRED`] members there is one array with an entry for each pair, on huge
-//! pages to avoid TLB misses. In larger clusters a node probes only few of the members in a run, so
-//! each node has a hash table.
+//! cache. Up to [`MAX_MATRIX_MEMBERS`] members there is one array with an entry for each pair, on
+//! huge pages to avoid TLB misses. In larger clusters a node probes only few of the members in a
+//! run, so each node has a hash table.
 
 use crate::{
     belief::MemberId,
@@ -13,25 +13,25 @@ use crate::{
 };
 
 /// Greatest number of members with an entry for each pair, which take 400 MB then.
-const MAX_PAIRED: u32 = 5120;
+const MAX_MATRIX_MEMBERS: u32 = 5120;
 /// Bits that a round trip in nanoseconds takes; the longest one has 10^10.
-const TIME_BITS: u32 = 34;
-const MAX_TIME: u64 = (1 << TIME_BITS) - 1;
+const RTT_BITS: u32 = 34;
+const RTT_MASK: u64 = (1 << RTT_BITS) - 1;
 
-/// The last three round trips to a member in [`TIME_BITS`] each, the newest in the lowest bits. A
+/// The last three round trips to a member in [`RTT_BITS`] each, the newest in the lowest bits. A
 /// round trip of `n` nanoseconds is stored as `n + 1`, and 0 stands for none.
-type Times = u128;
+type PackedRtts = u128;
 
 /// An entry of a node's table.
 #[derive(Clone, Copy, Debug)]
 #[repr(C, packed(4))]
-struct Probed {
+struct MemberRtts {
     member: u32,
-    times: Times,
+    rtts: PackedRtts,
 }
 
-impl TableRecord for Probed {
-    const VACANT: Self = Self { member: u32::MAX, times: 0 };
+impl TableRecord for MemberRtts {
+    const VACANT: Self = Self { member: u32::MAX, rtts: 0 };
 
     #[inline]
     fn key(&self) -> u32 {
@@ -43,29 +43,29 @@ impl TableRecord for Probed {
 #[derive(Clone, Debug)]
 pub(super) struct LatencyFilters {
     /// Nodes and members below this number have an entry for each pair.
-    paired: usize,
+    matrix_members: usize,
     /// The entries of pairs, by node and member.
-    pairs: Vec<Times>,
+    matrix: Vec<PackedRtts>,
     /// The entries of other nodes and members, by node.
-    tables: Vec<Table<Probed>>,
+    tables: Vec<Table<MemberRtts>>,
 }
 
 /// Memory in bytes for a node that has probed `probed` of `members`.
 pub(super) fn memory(members: u64, probed: u64) -> u64 {
-    if members <= u64::from(MAX_PAIRED) {
-        members * size_of::<Times>() as u64
+    if members <= u64::from(MAX_MATRIX_MEMBERS) {
+        members * size_of::<PackedRtts>() as u64
     } else {
         // On average a third of a table is vacant.
-        probed * size_of::<Probed>() as u64 * 3 / 2
+        probed * size_of::<MemberRtts>() as u64 * 3 / 2
     }
 }
 
 /// Adds a round trip and returns the median of the last three, or the larger of two.
 #[inline]
-fn push(times: &mut Times, nanoseconds: u64) -> u64 {
-    *times = *times << TIME_BITS | Times::from(nanoseconds + 1);
+fn push(rtts: &mut PackedRtts, nanoseconds: u64) -> u64 {
+    *rtts = *rtts << RTT_BITS | PackedRtts::from(nanoseconds + 1);
     // A missing round trip becomes `u64::MAX`.
-    let time = |i: u32| ((*times >> (i * TIME_BITS)) as u64 & MAX_TIME).wrapping_sub(1);
+    let time = |i: u32| ((*rtts >> (i * RTT_BITS)) as u64 & RTT_MASK).wrapping_sub(1);
     let (a, b, c) = (time(0), time(1), time(2));
     let median = a.min(b).max(a.max(b).min(c));
     if median == u64::MAX { a } else { median }
@@ -74,41 +74,41 @@ fn push(times: &mut Times, nanoseconds: u64) -> u64 {
 impl LatencyFilters {
     /// The empty filters of a cluster of `members` members.
     pub(super) fn new(members: u32) -> Self {
-        let paired = if members > MAX_PAIRED { 0 } else { members as usize };
-        let pairs = vec![0; paired * paired];
-        advise_huge_pages(&pairs);
-        Self { paired, pairs, tables: Vec::new() }
+        let matrix_members = if members > MAX_MATRIX_MEMBERS { 0 } else { members as usize };
+        let matrix = vec![0; matrix_members * matrix_members];
+        advise_huge_pages(&matrix);
+        Self { matrix_members, matrix, tables: Vec::new() }
     }
 
-    /// The index in `pairs` of a node and a member, if they have an entry there.
+    /// The index in `matrix` of a node and a member, if they have an entry there.
     #[inline]
-    fn pair(&self, slot: u32, member: MemberId) -> Option<usize> {
+    fn matrix_index(&self, slot: u32, member: MemberId) -> Option<usize> {
         let (slot, member) = (slot as usize, member.index());
-        (slot.max(member) < self.paired).then_some(slot * self.paired + member)
+        (slot.max(member) < self.matrix_members).then_some(slot * self.matrix_members + member)
     }
 
     /// Adds a round trip of a node to a member, at most 10 s long. Returns the median of the last
     /// three in nanoseconds, or the larger of two.
     #[inline]
     pub(super) fn push(&mut self, slot: u32, member: MemberId, nanoseconds: u64) -> u64 {
-        if let Some(pair) = self.pair(slot, member) {
-            return push(&mut self.pairs[pair], nanoseconds);
+        if let Some(index) = self.matrix_index(slot, member) {
+            return push(&mut self.matrix[index], nanoseconds);
         }
         let slot = slot as usize;
         if self.tables.len() <= slot {
             self.tables.resize_with(slot + 1, Table::default);
         }
-        let mut times = self.tables[slot].get(member.0).map_or(0, |probed| probed.times);
-        let median = push(&mut times, nanoseconds);
-        self.tables[slot].insert(Probed { member: member.0, times });
+        let mut rtts = self.tables[slot].get(member.0).map_or(0, |entry| entry.rtts);
+        let median = push(&mut rtts, nanoseconds);
+        self.tables[slot].insert(MemberRtts { member: member.0, rtts });
         median
     }
 
     /// Prefetches a node's entry of a member.
     #[inline]
     pub(super) fn prefetch(&self, slot: u32, member: MemberId) {
-        if let Some(pair) = self.pair(slot, member) {
-            prefetch(&self.pairs, pair, 1);
+        if let Some(index) = self.matrix_index(slot, member) {
+            prefetch(&self.matrix, index, 1);
         } else if let Some(table) = self.tables.get(slot as usize) {
             table.prefetch(member.0);
         }
@@ -116,8 +116,8 @@ impl LatencyFilters {
 
     /// Removes a node's entry of a member.
     pub(super) fn remove(&mut self, slot: u32, member: MemberId) {
-        if let Some(pair) = self.pair(slot, member) {
-            self.pairs[pair] = 0;
+        if let Some(index) = self.matrix_index(slot, member) {
+            self.matrix[index] = 0;
         } else if let Some(table) = self.tables.get_mut(slot as usize) {
             table.remove(member.0);
         }
@@ -126,8 +126,8 @@ impl LatencyFilters {
     /// Removes all entries of a node.
     pub(super) fn clear(&mut self, slot: u32) {
         let slot = slot as usize;
-        if slot < self.paired {
-            self.pairs[slot * self.paired..][..self.paired].fill(0);
+        if slot < self.matrix_members {
+            self.matrix[slot * self.matrix_members..][..self.matrix_members].fill(0);
         }
         if let Some(table) = self.tables.get_mut(slot) {
             *table = Table::default();
@@ -177,10 +177,10 @@ mod tests {
                         model.remove(&(slot, member));
                     }
                     _ => {
-                        let rtt = rng.span(10_000_000_001);
-                        let times = model.entry((slot, member)).or_default();
-                        times.push(rtt);
-                        let mut newest = times[times.len().saturating_sub(3)..].to_vec();
+                        let rtt = rng.below_u64(10_000_000_001);
+                        let rtts = model.entry((slot, member)).or_default();
+                        rtts.push(rtt);
+                        let mut newest = rtts[rtts.len().saturating_sub(3)..].to_vec();
                         newest.sort_unstable();
                         let median = newest[newest.len() / 2];
                         assert_eq!(filters.push(slot, MemberId(member), rtt), median);

@@ -208,7 +208,9 @@ impl CoordinateStore {
         &mut self,
         now: Time,
         slot: u32,
-        (payload, member, rtt): (AckPayload, MemberId, Nanos),
+        payload: AckPayload,
+        member: MemberId,
+        rtt: Nanos,
     ) -> Result<Option<i64>, Rejected> {
         if self.is_disabled
             || !self.statuses.get(slot as usize).is_some_and(|status| status.is_in_use)
@@ -341,7 +343,7 @@ impl CoordinateStore {
         let other = *other.get(&self.clients);
         let client = &mut self.clients[*slot as usize];
         let number = u64::from(client.rng_stream) << 8 | crate::serf::RngPurpose::Coordinate as u64;
-        let mut rng = self.keys.stream(number).from_draw(u64::from(client.draws));
+        let mut rng = self.keys.stream(number).with_counter(u64::from(client.draws));
         let history = &mut self.histories[*slot as usize];
         let estimate = client.update(history, &other, seconds(rtt as i64), &mut rng);
         client.draws = rng.drawn() as u32;

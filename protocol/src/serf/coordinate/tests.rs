@@ -25,7 +25,7 @@ impl Client {
 
     fn update(&mut self, node: MemberId, other: &Coordinate, rtt: i64) -> Result<i64, Rejected> {
         let payload = self.0.payload_with(0, other);
-        let estimate = self.0.update(0, 0, (payload, node, rtt as u64))?;
+        let estimate = self.0.update(0, 0, payload, node, rtt as u64)?;
         Ok(estimate.expect("updates are not deferred"))
     }
 
@@ -251,7 +251,7 @@ fn histories_agree_with_the_plain_algorithm_to_the_bit() {
                 height: if share() < 0.95 { 1e-5 } else { share() * height },
             };
             let who = MemberId(probe.below(40));
-            let rtt = probe.span(longest as u64 + 1) as i64;
+            let rtt = probe.below_u64(longest as u64 + 1) as i64;
             let estimate = client.own().distance(&other);
             assert_eq!(client.update(who, &other, rtt), Ok(estimate));
             plain.update(who, &other, rtt, &mut theirs);
@@ -391,7 +391,7 @@ fn deferred_updates_are_equal_to_immediate_ones() {
         let mut in_flight = Vec::new();
         let (mut now, mut late, mut compared) = (0, 0, 0);
         for step in 0..60_000u32 {
-            now += rng.span(4_000_000);
+            now += rng.below_u64(4_000_000);
             let (a, b) = (rng.below(nodes), rng.below(nodes));
             in_flight.push((
                 now,
@@ -411,10 +411,10 @@ fn deferred_updates_are_equal_to_immediate_ones() {
                 if now - sent <= LONGEST_RTT as u64 {
                     late += u32::from(version != plain.version(b));
                     let longest = if world == 4 { 3_000_000_000 } else { 30_000_000 };
-                    let rtt = if step % 101 == 0 { 0 } else { rng.span(longest) };
+                    let rtt = if step % 101 == 0 { 0 } else { rng.below_u64(longest) };
                     let carried = plain.payload_with(now, &coordinate);
-                    plain.update(now, a, (carried, MemberId(b), rtt)).expect("accepted");
-                    store.update(now, a, (payload, MemberId(b), rtt)).expect("accepted");
+                    plain.update(now, a, carried, MemberId(b), rtt).expect("accepted");
+                    store.update(now, a, payload, MemberId(b), rtt).expect("accepted");
                 }
             }
             if rng.below(5_000) == 0 {
@@ -462,11 +462,11 @@ fn updates_made_together_are_equal_to_single_ones() {
             }
         };
         for node in 0..16 {
-            let other = random_coordinate(rng.from_draw(u64::from(node) << 32 | round as u64));
-            let rtt = rng.span(900_000_000);
+            let other = random_coordinate(rng.with_counter(u64::from(node) << 32 | round as u64));
+            let rtt = rng.below_u64(900_000_000);
             for store in [&mut alone, &mut together] {
                 let payload = store.payload_with(round as u64 * SECOND, &other);
-                store.update(round as u64 * SECOND, node, (payload, NODE, rtt)).expect("accepted");
+                store.update(round as u64 * SECOND, node, payload, NODE, rtt).expect("accepted");
             }
         }
         together.apply_pending();

@@ -7,7 +7,7 @@ mod tests;
 
 use super::{
     Agent, SerfOutbox, Shared,
-    payloads::{InternalQuery, MessageTextId, PayloadTable, Response, SerfMessage},
+    payloads::{InternalQuery, MessageBodyId, PayloadTable, Response, SerfMessage},
     wire::{self, FLAG_ACK, StateLen, len},
 };
 use crate::{
@@ -88,13 +88,13 @@ fn encode(
             wire::Leave { ltime, node: name(member), prune }.encode(out);
         }
         SerfMessage::Join { ltime, member } => wire::Join { ltime, node: name(member) }.encode(out),
-        SerfMessage::Event { ltime, text, coalesce } => {
-            packets::event(payloads.text(text), ltime, coalesce, out);
+        SerfMessage::Event { ltime, body, coalesce } => {
+            packets::event(payloads.body(body), ltime, coalesce, out);
         }
         SerfMessage::Query { ltime, id, params, source, timeout, .. } => {
             let params = payloads.query_param(params);
             let payload = match params.internal {
-                None | Some(InternalQuery::Ping) => payloads.text(params.text).payload.clone(),
+                None | Some(InternalQuery::Ping) => payloads.body(params.body).payload.clone(),
                 Some(InternalQuery::Conflict(member)) => Some(interner.name(member).into()),
                 Some(InternalQuery::ListKeys) => Some(key_request(0)),
                 Some(
@@ -155,16 +155,16 @@ fn response_payload(
             let meta_len = contents.interner.attributes(known.attributes).meta_len;
             out.resize(out.len() - 1 + usize::from(meta_len.max(2) - 1), 0);
         }
-        Response::Key { done, list } => {
-            let keyring = config.encryption.filter(|_| list);
+        Response::Key { success, lists_keys } => {
+            let keyring = config.encryption.filter(|_| lists_keys);
             let installed = keyring.map_or(0, |keyring| keyring.keys.count_ones());
-            let message: &[u8] = if done { &[] } else { REFUSAL };
-            let primary_key: &[u8] = if list { KEY_BASE64 } else { &[] };
+            let message: &[u8] = if success { &[] } else { REFUSAL };
+            let primary_key: &[u8] = if lists_keys { KEY_BASE64 } else { &[] };
             let mut encode_with = |keys: u32| {
                 out.clear();
                 let (message, primary_key) = (message.into(), primary_key.into());
                 let keys = Some(vec![KEY_BASE64.into(); keys as usize]);
-                wire::KeyResponse { result: done, message, keys, primary_key }.encode(&mut out);
+                wire::KeyResponse { result: success, message, keys, primary_key }.encode(&mut out);
                 out.len() as u32
             };
             // As many keys as fit into a response. The original tries at most one for each 25 bytes
@@ -179,13 +179,13 @@ fn response_payload(
 }
 
 /// The lengths of the name and the payload of a user event or query.
-pub(super) fn text_len(payloads: &PayloadTable, text: MessageTextId) -> (u32, Option<u32>) {
-    let text = payloads.text(text);
-    (text.name.len() as u32, text.payload.as_ref().map(|p| p.len() as u32))
+pub(super) fn body_lens(payloads: &PayloadTable, body: MessageBodyId) -> (u32, Option<u32>) {
+    let body = payloads.body(body);
+    (body.name.len() as u32, body.payload.as_ref().map(|p| p.len() as u32))
 }
 
 /// Encoded length of a user event in the state of a push/pull.
-pub(super) fn slot_event_len(payloads: &PayloadTable, text: MessageTextId) -> u32 {
-    let (name, payload) = text_len(payloads, text);
+pub(super) fn slot_event_len(payloads: &PayloadTable, body: MessageBodyId) -> u32 {
+    let (name, payload) = body_lens(payloads, body);
     len::slot_event(name, payload)
 }

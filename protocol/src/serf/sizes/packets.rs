@@ -14,7 +14,7 @@ use crate::{
     serf::{
         Shared,
         filter::Filter,
-        payloads::{MessageText, MessageTextId, QueryParam, QueryParamId, Response, SerfMessage},
+        payloads::{MessageBody, MessageBodyId, QueryParam, QueryParamId, Response, SerfMessage},
         wire as serf,
     },
     sizes::{
@@ -25,27 +25,27 @@ use crate::{
 };
 
 /// Greatest number of user events, and of queries, whose contents are part of a shape.
-const MAX_EXACT_TEXTS: usize = 2;
+const MAX_EXACT_BODIES: usize = 2;
 
 const CLASS_ACK: u8 = 0;
 const CLASS_RELAY: u8 = 4;
 
 /// The user events or the queries of a packet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-struct Texts {
+struct Bodies {
     /// Their number.
     count: u8,
-    /// The ids of their contents, ascending, if there are no more than [`MAX_EXACT_TEXTS`]. Else
+    /// The ids of their contents, ascending, if there are no more than [`MAX_EXACT_BODIES`]. Else
     /// the first element is the number of contents that were sent so far, rounded down to a power
     /// of two.
-    ids: [u32; MAX_EXACT_TEXTS],
-    /// The [`width`] of their longest Lamport time.
-    width: u8,
+    ids: [u32; MAX_EXACT_BODIES],
+    /// The [`ltime_width`] of their longest Lamport time.
+    ltime_width: u8,
 }
 
-impl Texts {
+impl Bodies {
     fn add(&mut self, id: u32, ltime: u64) {
-        self.width = self.width.max(width(ltime));
+        self.ltime_width = self.ltime_width.max(ltime_width(ltime));
         match self.count {
             0 => self.ids[0] = id,
             1 => self.ids = [self.ids[0].min(id), self.ids[0].max(id)],
@@ -56,7 +56,7 @@ impl Texts {
 
     /// Must be called after the last [`Self::add`].
     fn finish(&mut self) {
-        if usize::from(self.count) > MAX_EXACT_TEXTS {
+        if usize::from(self.count) > MAX_EXACT_BODIES {
             // Ids are consecutive, so all up to the greatest exist.
             let sent = u64::from(self.ids[1]) + 1;
             self.ids = [1 << sent.ilog2(), 0];
@@ -65,7 +65,7 @@ impl Texts {
 
     /// The id of the content at an index in a sample packet.
     fn pick(&self, i: usize, rng: &mut CounterRng) -> u32 {
-        if usize::from(self.count) <= MAX_EXACT_TEXTS {
+        if usize::from(self.count) <= MAX_EXACT_BODIES {
             self.ids[i]
         } else {
             rng.below(self.ids[0])
@@ -80,14 +80,14 @@ pub struct SerfShape {
     leaves: u8,
     /// Number of names in intents that no other message of the packet contains.
     new_names: u8,
-    /// The [`width`] of the longest Lamport time of the intents.
-    width: u8,
+    /// The [`ltime_width`] of the longest Lamport time of the intents.
+    ltime_width: u8,
     /// Bits of the difference between the least and greatest Lamport time of the intents.
-    spread: u8,
+    ltime_range_bits: u8,
     /// These two times, until the shape is finished.
     times: Option<(u64, u64)>,
-    queries: Texts,
-    events: Texts,
+    queries: Bodies,
+    events: Bodies,
 }
 
 impl MessageData for Shared {
@@ -111,7 +111,7 @@ impl MessageData for Shared {
 
     /// The class of a message that is alone in its packet: an ack, a response by its kind, or a
     /// relay message.
-    fn single_class(&self, message_id: u32) -> Option<u8> {
+    fn standalone_class(&self, message_id: u32) -> Option<u8> {
         match self.payloads.message(message_id) {
             SerfMessage::Response { response: Response::Ack, .. } => Some(CLASS_ACK),
             SerfMessage::Response { response: Response::Answer { .. }, .. } => Some(1),
@@ -124,10 +124,11 @@ impl MessageData for Shared {
 
     /// Appends a typical message of a class, `len` bytes long. The first pass finds how many bytes
     /// of payload are missing, the second adds them.
-    fn make_single(
+    fn make_standalone(
         class: u8,
         len: u32,
-        (from, to): (NodeInfo<'_>, NodeInfo<'_>),
+        from: NodeInfo<'_>,
+        to: NodeInfo<'_>,
         rng: &mut CounterRng,
         out: &mut Vec<u8>,
     ) {
@@ -174,7 +175,7 @@ impl MessageData for Shared {
                 let (least, greatest) = shape.times.unwrap_or((ltime, ltime));
                 shape.times = Some((least.min(ltime), greatest.max(ltime)));
             }
-            SerfMessage::Event { ltime, text, .. } => shape.events.add(text.0, ltime),
+            SerfMessage::Event { ltime, body, .. } => shape.events.add(body.0, ltime),
             SerfMessage::Query { ltime, params, .. } => shape.queries.add(params.0, ltime),
             SerfMessage::Foreign | SerfMessage::Response { .. } | SerfMessage::Relay { .. } => {
                 return false;
@@ -188,8 +189,8 @@ impl MessageData for Shared {
             return None;
         }
         if let Some((least, greatest)) = shape.times.take() {
-            shape.width = width(greatest);
-            shape.spread = (u64::BITS - (greatest - least).leading_zeros()) as u8;
+            shape.ltime_width = ltime_width(greatest);
+            shape.ltime_range_bits = (u64::BITS - (greatest - least).leading_zeros()) as u8;
         }
         shape.queries.finish();
         shape.events.finish();
@@ -212,9 +213,9 @@ impl MessageData for Shared {
             messages: messages.map(u32::from).iter().sum(),
             new_names,
             names: new_names + usize::from(shape.queries.count > 0),
-            // The shape does not say which texts these are, so typical packets contain others than
+            // The shape does not say which bodies these are, so typical packets contain others than
             // the real one.
-            is_sample: shape.queries.count.max(shape.events.count) as usize > MAX_EXACT_TEXTS,
+            is_sample: shape.queries.count.max(shape.events.count) as usize > MAX_EXACT_BODIES,
         }
     }
 
@@ -223,7 +224,8 @@ impl MessageData for Shared {
     fn make_messages(
         contents: Contents<'_, Self>,
         shape: &SerfShape,
-        (named, drawn): (&[MemberId], &[MemberId]),
+        named: &[MemberId],
+        drawn: &[MemberId],
         rng: &mut CounterRng,
         parts: &mut Vec<Vec<u8>>,
     ) {
@@ -236,7 +238,10 @@ impl MessageData for Shared {
         let base = u64::from(rng.below(20_000));
         let intents = usize::from(shape.joins) + usize::from(shape.leaves);
         for i in 0..intents {
-            let ltime = ltime(shape.width, base + u64::from(rng.below(1 << shape.spread.min(20))));
+            let ltime = ltime(
+                shape.ltime_width,
+                base + u64::from(rng.below(1 << shape.ltime_range_bits.min(20))),
+            );
             let mut part = vec![MessageType::User as u8];
             if i < shape.joins.into() {
                 serf::Join { ltime, node: name(i) }.encode(&mut part);
@@ -246,20 +251,20 @@ impl MessageData for Shared {
             parts.push(part);
         }
         let payloads = &contents.delegates.payloads;
-        for (texts, is_query) in [(&shape.queries, true), (&shape.events, false)] {
+        for (bodies, is_query) in [(&shape.queries, true), (&shape.events, false)] {
             let base = u64::from(rng.below(20_000));
-            for i in 0..usize::from(texts.count) {
-                let ltime = ltime(texts.width, base + i as u64);
-                let id = texts.pick(i, rng);
+            for i in 0..usize::from(bodies.count) {
+                let ltime = ltime(bodies.ltime_width, base + i as u64);
+                let id = bodies.pick(i, rng);
                 let mut part = vec![MessageType::User as u8];
                 if is_query {
                     let params = payloads.query_param(QueryParamId(id));
-                    let payload = payloads.text(params.text).payload.as_deref();
+                    let payload = payloads.body(params.body).payload.as_deref();
                     let header = (ltime, rng.word() as u32 >> 1, 16_000_000_000);
                     let source = drawn[new_names];
                     query(contents, params, payload, header, source, Compat::Head, &mut part);
                 } else {
-                    event(payloads.text(MessageTextId(id)), ltime, true, &mut part);
+                    event(payloads.body(MessageBodyId(id)), ltime, true, &mut part);
                 }
                 parts.push(part);
             }
@@ -268,13 +273,13 @@ impl MessageData for Shared {
 }
 
 /// Bytes of an encoded Lamport time after the first.
-const fn width(ltime: u64) -> u8 {
+const fn ltime_width(ltime: u64) -> u8 {
     (serf::len::ltime(ltime) - 1) as u8
 }
 
-/// A Lamport time of this [`width`].
-const fn ltime(width: u8, number: u64) -> u64 {
-    match width {
+/// A Lamport time of this [`ltime_width`].
+const fn ltime(ltime_width: u8, number: u64) -> u64 {
+    match ltime_width {
         0 => 1 + number % 127,
         1 => 128 + number % 128,
         2 => 256 + number % 65_000,
@@ -284,9 +289,9 @@ const fn ltime(width: u8, number: u64) -> u64 {
 }
 
 /// Appends a user event.
-pub fn event(text: &MessageText, ltime: u64, coalesce: bool, out: &mut Vec<u8>) {
-    let name = text.name.as_bytes().into();
-    let payload = text.payload.as_deref().map(Into::into);
+pub fn event(body: &MessageBody, ltime: u64, coalesce: bool, out: &mut Vec<u8>) {
+    let name = body.name.as_bytes().into();
+    let payload = body.payload.as_deref().map(Into::into);
     serf::UserEvent { ltime, name, payload, coalesce }.encode(out);
 }
 
@@ -313,7 +318,7 @@ pub fn query(
         flags: if params.ack { serf::FLAG_ACK } else { 0 },
         relay_factor: params.relay_factor,
         timeout,
-        name: contents.delegates.payloads.text(params.text).name.as_bytes().into(),
+        name: contents.delegates.payloads.body(params.body).name.as_bytes().into(),
         payload: payload.map(Into::into),
     };
     query.encode(compat, out);

@@ -14,7 +14,7 @@ use crate::{
     rng::{CounterRng, Rng, RngKeys},
     serf::{
         Shared,
-        payloads::{MessageTextId, PayloadTable},
+        payloads::{MessageBodyId, PayloadTable},
         wire::{BufferedEvent, EventsAtTime, State, StateLen, len as serf_len},
     },
     sizes::{
@@ -35,7 +35,7 @@ const SEED: u64 = 0xab07e;
 /// Number of sample lists of which the mean is taken.
 const SAMPLES: u32 = 4;
 /// The events in a sample are drawn from the latest ones, up to this number.
-const LATEST_TEXTS: u32 = 512;
+const LATEST_BODIES: u32 = 512;
 
 /// The measured lengths of states.
 #[derive(Debug)]
@@ -58,7 +58,7 @@ impl Default for SerfStates {
 }
 
 /// States with equal shapes are estimated from the same samples. Counts and lengths are rounded
-/// ([`quantize`]) except `ring`.
+/// ([`quantize`]) except `event_buffer`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct Shape {
     /// Number of members.
@@ -66,7 +66,7 @@ struct Shape {
     /// Bytes of metadata of each member.
     meta: u16,
     /// Number of slots in the event buffer.
-    ring: u32,
+    event_buffer: u32,
     /// The status times are below 2 to this power.
     time_bits: u8,
     /// Number of members that left.
@@ -76,7 +76,7 @@ struct Shape {
     /// Bytes of each filled slot.
     slot_len: u16,
     /// Number of different user events that were sent so far.
-    texts: u16,
+    bodies: u16,
 }
 
 /// The lengths of states of a shape, summed over all samples.
@@ -114,7 +114,7 @@ impl SerfStates {
         let shape = Shape {
             members: quantize(members),
             meta: quantize(meta as u32),
-            ring: state.ring,
+            event_buffer: state.event_buffer,
             time_bits: time_bits(state, name_len),
             ..Shape::default()
         };
@@ -135,7 +135,7 @@ impl SerfStates {
             let shape = Shape {
                 slots: quantize(state.slots),
                 slot_len: quantize((state.slot_bytes / u64::from(state.slots)) as u32),
-                texts: quantize(contents.delegates.payloads.text_count()),
+                bodies: quantize(contents.delegates.payloads.body_count()),
                 ..baseline
             };
             let (without, with) =
@@ -227,7 +227,7 @@ fn measure(
             status_ltimes: Vec::new(),
             left_members: left,
             event_ltime: 1 + u64::from(bucket_middle(shape.slots)),
-            events: ring(&contents.delegates.payloads, shape, &mut rng),
+            events: event_buffer(&contents.delegates.payloads, shape, &mut rng),
             query_ltime: 1,
         };
         let slots = state.events.iter().flatten().map(|slot| {
@@ -261,23 +261,23 @@ fn measure(
 }
 
 /// The event buffer of a sample, with events drawn from the latest ones.
-fn ring<'a>(
+fn event_buffer<'a>(
     payloads: &'a PayloadTable,
     shape: Shape,
     rng: &mut CounterRng,
 ) -> Vec<Option<EventsAtTime<'a>>> {
-    let mut events = vec![None; shape.ring as usize];
-    let slots = bucket_middle(shape.slots).min(shape.ring);
-    let texts = bucket_min(shape.texts);
+    let mut events = vec![None; shape.event_buffer as usize];
+    let slots = bucket_middle(shape.slots).min(shape.event_buffer);
+    let bodies = bucket_min(shape.bodies);
     let mut latest: Vec<_> =
-        (texts.saturating_sub(LATEST_TEXTS)..texts).map(MessageTextId).collect();
+        (bodies.saturating_sub(LATEST_BODIES)..bodies).map(MessageBodyId).collect();
     rng.shuffle(&mut latest);
     let mut latest = latest.iter().cycle();
     for ltime in 1..=u64::from(slots) {
-        let event = if let Some(&text) = latest.next() {
-            let text = payloads.text(text);
-            let payload = text.payload.as_deref().map(Into::into);
-            BufferedEvent { name: text.name.as_bytes().into(), payload }
+        let event = if let Some(&body) = latest.next() {
+            let body = payloads.body(body);
+            let payload = body.payload.as_deref().map(Into::into);
+            BufferedEvent { name: body.name.as_bytes().into(), payload }
         } else {
             let mut payload = Vec::new();
             // A slot has some 40 bytes beside the payload.
@@ -285,7 +285,7 @@ fn ring<'a>(
             content::text_payload(rng.word() as u32, len, &mut payload);
             BufferedEvent { name: b"deploy"[..].into(), payload: Some(payload.into()) }
         };
-        let slot = (ltime % u64::from(shape.ring)) as usize;
+        let slot = (ltime % u64::from(shape.event_buffer)) as usize;
         events[slot] = Some(EventsAtTime { ltime, events: vec![event] });
     }
     events

@@ -7,7 +7,7 @@ use crate::{
     rng::{CounterRng, Rng, RngKeys},
     serf::{
         filter::Filter,
-        payloads::{Answer, MessageText, QueryParam},
+        payloads::{Answer, MessageBody, QueryParam},
         wire::{BufferedEvent, EventsAtTime, Join, Leave, QueryResponse, State},
     },
     sizes::{
@@ -33,12 +33,12 @@ fn encode_content(contents: Contents<'_, Shared>, message_id: u32, out: &mut Vec
         SerfMessage::Leave { ltime, member, prune } => {
             Leave { ltime, node: name(member), prune }.encode(out);
         }
-        SerfMessage::Event { ltime, text, coalesce } => {
-            packets::event(payloads.text(text), ltime, coalesce, out);
+        SerfMessage::Event { ltime, body, coalesce } => {
+            packets::event(payloads.body(body), ltime, coalesce, out);
         }
         SerfMessage::Query { ltime, id, params, source, timeout, .. } => {
             let params = payloads.query_param(params);
-            let payload = payloads.text(params.text).payload.as_deref();
+            let payload = payloads.body(params.body).payload.as_deref();
             let header = (ltime, id, timeout as i64);
             packets::query(contents, params, payload, header, source, Compat::Head, out);
         }
@@ -95,7 +95,7 @@ impl SerfCluster {
 
     /// The name and payload of a user event: `text_kind` 0 has versions, 1 longer texts, 2 random
     /// bytes as payloads.
-    fn text(&mut self, i: u32, text_kind: u32) -> MessageTextId {
+    fn body(&mut self, i: u32, text_kind: u32) -> MessageBodyId {
         let mut payload = Vec::new();
         match text_kind {
             0 => payload = format!("v1.{i}").into_bytes(),
@@ -105,23 +105,23 @@ impl SerfCluster {
         let name = ["deploy", "service-restart", "cache-flush"][(text_kind * i % 3) as usize];
         self.serf
             .payloads
-            .intern_text(MessageText { name: name.to_owned(), payload: Some(payload) })
+            .intern_body(MessageBody { name: name.to_owned(), payload: Some(payload) })
     }
 
     fn event(&mut self, text_kind: u32, clock: u64) -> Message {
         let (i, late) = (self.rng.below(40), self.rng.below(5));
-        let text = self.text(i, text_kind);
-        self.user(SerfMessage::Event { ltime: clock + u64::from(late), text, coalesce: true })
+        let body = self.body(i, text_kind);
+        self.user(SerfMessage::Event { ltime: clock + u64::from(late), body, coalesce: true })
     }
 
     fn query(&mut self, clock: u64) -> Message {
         let (i, source) = (self.rng.below(6), self.member());
-        let text = MessageText {
+        let body = MessageBody {
             name: ["load", "uptime"][i as usize % 2].to_owned(),
             payload: (i > 3).then(|| b"now".to_vec()),
         };
         let params = QueryParam {
-            text: self.serf.payloads.intern_text(text),
+            body: self.serf.payloads.intern_body(body),
             filters: if i % 3 == 0 { vec![Filter::tag("role", "^web")] } else { vec![] },
             ack: i % 2 == 0,
             relay_factor: 0,
@@ -253,9 +253,14 @@ impl SerfCluster {
         }
         let clock = u64::from(of.clock);
         let event_clock = 1 + u64::from(of.events);
-        let mut len =
-            StateLen { ring: 512, clock, event_clock, query_clock: 1, ..StateLen::default() };
-        let texts: Vec<MessageTextId> = (0..of.events).map(|i| self.text(i, text_kind)).collect();
+        let mut len = StateLen {
+            event_buffer: 512,
+            clock,
+            event_clock,
+            query_clock: 1,
+            ..StateLen::default()
+        };
+        let bodies: Vec<MessageBodyId> = (0..of.events).map(|i| self.body(i, text_kind)).collect();
         self.rng.shuffle(&mut order);
         let mut state = State {
             ltime: clock,
@@ -264,15 +269,15 @@ impl SerfCluster {
             query_ltime: 1,
             ..State::default()
         };
-        for (ltime, text) in (1..).zip(texts) {
-            let text = self.serf.payloads.text(text);
-            let payload = text.payload.as_deref();
-            let name_len = text.name.len() as u32;
+        for (ltime, body) in (1..).zip(bodies) {
+            let body = self.serf.payloads.body(body);
+            let payload = body.payload.as_deref();
+            let name_len = body.name.len() as u32;
             let event = len::slot_event(name_len, payload.map(|p| p.len() as u32));
             len.slots += 1;
             len.slot_bytes += u64::from(len::slot(ltime, 1, event));
             let event = BufferedEvent {
-                name: text.name.as_bytes().into(),
+                name: body.name.as_bytes().into(),
                 payload: payload.map(Into::into),
             };
             state.events[ltime as usize] = Some(EventsAtTime { ltime, events: vec![event] });

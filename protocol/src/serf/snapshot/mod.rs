@@ -335,7 +335,7 @@ impl Replay {
             [(b"clock: ", member), (b"event-clock: ", event), (b"query-clock: ", query)];
         for (prefix, clock) in clocks {
             // The last line of a clock counts, even if an earlier one has a greater time.
-            if let Some(ltime) = line.strip_prefix(prefix).and_then(number) {
+            if let Some(ltime) = line.strip_prefix(prefix).and_then(parse_uint) {
                 *clock = ltime;
             }
         }
@@ -343,7 +343,7 @@ impl Replay {
 }
 
 /// A number as Go's `ParseUint` reads it: digits alone.
-fn number(digits: &[u8]) -> Option<LTime> {
+fn parse_uint(digits: &[u8]) -> Option<LTime> {
     if !digits.iter().all(u8::is_ascii_digit) {
         return None;
     }

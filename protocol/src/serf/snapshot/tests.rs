@@ -305,7 +305,7 @@ fn each_process_continues_from_what_was_flushed() {
         let (mut clock, mut event) = (snapshotter.written.member + 1, snapshotter.written.event);
         for _ in 0..2_000 {
             let before = snapshotter.text.len();
-            now += rng.span(SECOND / 50);
+            now += rng.below_u64(SECOND / 50);
             let (name, address) =
                 (format!("node {}", rng.below(200)), format!("10.0.0.{}:1", rng.below(9)));
             match rng.below(5) {

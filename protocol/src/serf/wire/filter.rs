@@ -1,7 +1,7 @@
 //! The filters of a query. Each is a byte string of a type byte and a msgpack value
 //! (`serf/messages.go: filterType`).
 
-use super::{Text, record_of};
+use super::{Text, decode_record};
 use crate::{
     config::Compat,
     wire::{
@@ -38,7 +38,7 @@ impl<'a> Filter<'a> {
         let (&first, body) = bytes.split_first().ok_or(Malformed::Truncated)?;
         match first {
             0 => Reader::new(body).array().map(Self::Nodes),
-            1 => record_of(body).map(Self::Tag),
+            1 => decode_record(body).map(Self::Tag),
             other => Err(Malformed::Kind(other)),
         }
     }

@@ -21,7 +21,7 @@ pub struct StateLen {
     /// Bytes of their names.
     pub left_bytes: u64,
     /// Number of slots in the event buffer, filled or not.
-    pub ring: u32,
+    pub event_buffer: u32,
     /// Number of filled slots.
     pub slots: u32,
     /// Bytes of the filled slots.
@@ -44,8 +44,8 @@ impl StateLen {
             + ltime(self.query_clock)
             + header(self.members)
             + header(self.left)
-            + header(self.ring)
-            + (self.ring - self.slots)
+            + header(self.event_buffer)
+            + (self.event_buffer - self.slots)
             + bytes as u32
     }
 }

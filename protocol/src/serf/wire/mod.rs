@@ -37,13 +37,14 @@ pub use state::State;
 use crate::{
     config::Compat,
     wire::{
-        Malformed, first_bytes,
-        message::{Bytes, Text, record_of},
+        Malformed,
+        message::{Bytes, Text, decode_record},
+        message_types,
         msgpack::Reader,
     },
 };
 
-first_bytes! {
+message_types! {
     /// The first byte of each of Serf's messages (`serf/messages.go: messageType`).
     pub enum MessageType {
         /// A leave intent.
@@ -100,12 +101,12 @@ impl<'a> Message<'a> {
     pub fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
         let (&first, body) = bytes.split_first().ok_or(Malformed::Truncated)?;
         Ok(match MessageType::from_byte(first).ok_or(Malformed::Kind(first))? {
-            MessageType::Leave => Self::Leave(record_of(body)?),
-            MessageType::Join => Self::Join(record_of(body)?),
-            MessageType::PushPull => Self::PushPull(record_of(body)?),
-            MessageType::UserEvent => Self::UserEvent(record_of(body)?),
-            MessageType::Query => Self::Query(record_of(body)?),
-            MessageType::QueryResponse => Self::QueryResponse(record_of(body)?),
+            MessageType::Leave => Self::Leave(decode_record(body)?),
+            MessageType::Join => Self::Join(decode_record(body)?),
+            MessageType::PushPull => Self::PushPull(decode_record(body)?),
+            MessageType::UserEvent => Self::UserEvent(decode_record(body)?),
+            MessageType::Query => Self::Query(decode_record(body)?),
+            MessageType::QueryResponse => Self::QueryResponse(decode_record(body)?),
             MessageType::ConflictResponse => {
                 let mut reader = Reader::new(body);
                 Self::ConflictResponse(if reader.take_nil() {
@@ -114,8 +115,8 @@ impl<'a> Message<'a> {
                     Some(reader.record()?)
                 })
             }
-            MessageType::KeyRequest => Self::KeyRequest(record_of(body)?),
-            MessageType::KeyResponse => Self::KeyResponse(record_of(body)?),
+            MessageType::KeyRequest => Self::KeyRequest(decode_record(body)?),
+            MessageType::KeyResponse => Self::KeyResponse(decode_record(body)?),
             MessageType::Relay => Self::Relay(Relay::decode(body)?),
         })
     }

@@ -16,7 +16,7 @@ pub const MAGIC: u8 = 0xff;
 pub fn encode(tags: &[(Text<'_>, Text<'_>)], out: &mut Vec<u8>) {
     let mut writer = Writer::new(out, Compat::Head);
     writer.byte(MAGIC);
-    writer.pairs(tags.len());
+    writer.map_header(tags.len());
     for text in tags.iter().flat_map(|(key, value)| [key, value]) {
         writer.text(text);
     }
@@ -26,7 +26,7 @@ pub fn encode(tags: &[(Text<'_>, Text<'_>)], out: &mut Vec<u8>) {
 /// the tag `role`.
 pub fn decode(meta: &[u8]) -> Result<Vec<(Text<'_>, Text<'_>)>, Malformed> {
     match meta.split_first() {
-        Some((&MAGIC, body)) => Reader::new(body).pairs(),
+        Some((&MAGIC, body)) => Reader::new(body).map_entries(),
         _ => Ok(vec![(b"role"[..].into(), meta.into())]),
     }
 }

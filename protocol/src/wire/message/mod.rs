@@ -94,15 +94,15 @@ impl<'a> Message<'a> {
     pub fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
         let (&first, body) = bytes.split_first().ok_or(Malformed::Truncated)?;
         Ok(match MessageType::from_byte(first) {
-            Some(MessageType::Ping) => Self::Ping(record_of(body)?),
-            Some(MessageType::IndirectPing) => Self::IndirectPing(record_of(body)?),
-            Some(MessageType::Ack) => Self::Ack(record_of(body)?),
-            Some(MessageType::Nack) => Self::Nack(record_of(body)?),
-            Some(MessageType::Suspect) => Self::Suspect(record_of(body)?),
-            Some(MessageType::Alive) => Self::Alive(record_of(body)?),
-            Some(MessageType::Dead) => Self::Dead(record_of(body)?),
+            Some(MessageType::Ping) => Self::Ping(decode_record(body)?),
+            Some(MessageType::IndirectPing) => Self::IndirectPing(decode_record(body)?),
+            Some(MessageType::Ack) => Self::Ack(decode_record(body)?),
+            Some(MessageType::Nack) => Self::Nack(decode_record(body)?),
+            Some(MessageType::Suspect) => Self::Suspect(decode_record(body)?),
+            Some(MessageType::Alive) => Self::Alive(decode_record(body)?),
+            Some(MessageType::Dead) => Self::Dead(decode_record(body)?),
             Some(MessageType::User) => Self::User(body),
-            Some(MessageType::Err) => Self::Err(record_of(body)?),
+            Some(MessageType::Err) => Self::Err(decode_record(body)?),
             Some(
                 MessageType::PushPull
                 | MessageType::Compound
@@ -134,6 +134,6 @@ impl<'a> Message<'a> {
 }
 
 /// Reads the record after a type byte.
-pub(crate) fn record_of<'a, R: Record<'a>>(body: &'a [u8]) -> Result<R, Malformed> {
+pub(crate) fn decode_record<'a, R: Record<'a>>(body: &'a [u8]) -> Result<R, Malformed> {
     Reader::new(body).record()
 }

@@ -338,7 +338,7 @@ fn a_run_that_ended_early_passes_in_no_format() {
     let wanted = thresholds(&[("false_deaths.episodes", "count == 0")]);
     let report = Report::new(scenario_info(), vec![run, outcome(2, None, 0)], &wanted);
     assert!(!report.passed && report.thresholds[0].passed);
-    let slim = report.runs.iter().cloned().map(crate::report::Run::slim).collect();
+    let slim = report.runs.iter().cloned().map(crate::report::Run::without_details).collect();
     assert_eq!(Report::from_runs(scenario_info(), slim, &wanted).unfinished, report.unfinished);
     let options = RenderOptions::default();
     let text = |format| render(&report, format, &options);

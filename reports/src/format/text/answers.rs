@@ -17,22 +17,22 @@ use crate::{
 };
 
 /// From this terminal width on, histograms are shown beside the answers.
-const MIN_SHAPE_WIDTH: usize = 116;
+const MIN_WIDTH_FOR_HISTOGRAMS: usize = 116;
 /// Width of a histogram without its least and greatest value.
-const SHAPE_COLUMNS: usize = 20;
+const HISTOGRAM_COLUMNS: usize = 20;
 /// Largest number of lines of a sentence, which is reached only with long names.
 const SENTENCE_LINES: usize = 3;
 
 /// An answer as lines.
-struct Part<'a> {
+struct AnswerLines<'a> {
     answer: &'a Answer<'a>,
     text: Vec<String>,
-    shape: String,
+    histogram: String,
     /// Number of lines for all its cases.
     case_lines: usize,
 }
 
-impl Part<'_> {
+impl AnswerLines<'_> {
     /// Least number of lines: the text, and for a trouble the worst case.
     fn min_lines(&self) -> usize {
         self.text.len() + self.case_lines.min(1)
@@ -44,13 +44,18 @@ impl TextPage {
     pub(super) fn answers(&self, answers: &[Answer<'_>], limit: usize, full: bool) -> Vec<String> {
         let label_width =
             answers.iter().map(|answer| columns(answer.subject)).max().unwrap_or(0) + 2;
-        let shapes = answers
-            .iter()
-            .map(|a| if self.width < MIN_SHAPE_WIDTH { String::new() } else { shape(&a.samples) });
-        let shapes: Vec<String> = shapes.collect();
-        let shape_width = shapes.iter().map(|shape| columns(shape)).max().unwrap_or(0);
-        let width = self.width - 2 - label_width - shape_width;
-        let parts = answers.iter().zip(shapes).map(|(answer, shape)| {
+        let histograms = answers.iter().map(|a| {
+            if self.width < MIN_WIDTH_FOR_HISTOGRAMS {
+                String::new()
+            } else {
+                histogram(&a.samples)
+            }
+        });
+        let histograms: Vec<String> = histograms.collect();
+        let histogram_width =
+            histograms.iter().map(|histogram| columns(histogram)).max().unwrap_or(0);
+        let width = self.width - 2 - label_width - histogram_width;
+        let parts = answers.iter().zip(histograms).map(|(answer, histogram)| {
             let Answer { sentences, trouble, .. } = answer;
             let shown = if full { &sentences[..] } else { &sentences[..1] };
             let text = wrap_to(
@@ -58,24 +63,29 @@ impl TextPage {
                 width,
                 if full { NO_LIMIT } else { SENTENCE_LINES },
             );
-            Part { answer, text, shape, case_lines: trouble.as_ref().map_or(0, case_lines) }
+            AnswerLines {
+                answer,
+                text,
+                histogram,
+                case_lines: trouble.as_ref().map_or(0, case_lines),
+            }
         });
-        let mut parts: Vec<Part<'_>> = parts.collect();
+        let mut parts: Vec<AnswerLines<'_>> = parts.collect();
         let folded = fold(&mut parts, limit);
 
         // Some cases are enough on a small screen; a wider one shows more.
         let most = if full { NO_LIMIT } else { 3 + self.width.saturating_sub(80) / 20 };
         let wanted: Vec<usize> =
             parts.iter().map(|p| p.case_lines.saturating_sub(1).min(most)).collect();
-        let taken =
-            parts.iter().map(Part::min_lines).sum::<usize>() + usize::from(!folded.is_empty());
+        let taken = parts.iter().map(AnswerLines::min_lines).sum::<usize>()
+            + usize::from(!folded.is_empty());
         let given = fit::distribute(limit.saturating_sub(taken), &wanted);
 
         let mut out = Vec::new();
         for (part, more) in parts.iter().zip(given) {
             let color = if part.answer.tone == Tone::Bad { style::RED } else { style::NONE };
             let subject = self.style(color, &pad(part.answer.subject, label_width));
-            out.push(format!("  {subject}{}{}", pad(&part.text[0], width), part.shape));
+            out.push(format!("  {subject}{}{}", pad(&part.text[0], width), part.histogram));
             let trouble = part.answer.trouble.as_ref();
             let cases =
                 trouble.map_or(Vec::new(), |t| worst(t, more + part.case_lines.min(1), width));
@@ -92,10 +102,10 @@ impl TextPage {
 
 /// Removes answers that do not fit and returns their subjects: first those that are no bad news,
 /// from the last one on.
-fn fold(parts: &mut Vec<Part<'_>>, limit: usize) -> Vec<String> {
+fn fold(parts: &mut Vec<AnswerLines<'_>>, limit: usize) -> Vec<String> {
     let mut folded = Vec::new();
     while parts.len() > 1
-        && parts.iter().map(Part::min_lines).sum::<usize>() + usize::from(!folded.is_empty())
+        && parts.iter().map(AnswerLines::min_lines).sum::<usize>() + usize::from(!folded.is_empty())
             > limit
     {
         let fact = parts.iter().rposition(|part| part.answer.tone != Tone::Bad);
@@ -117,7 +127,7 @@ fn worst(trouble: &TroubleCases<'_>, lines: usize, width: usize) -> Vec<String> 
     let (shown, others) = trouble.cases.split_at(shown);
     let mut out = table(shown, width);
     if lines > 1 && all > shown.len() {
-        out.push(clip(&cases::others(others, trouble.unlisted), width));
+        out.push(clip(&cases::summary_of_others(others, trouble.unlisted), width));
     } else if let [only] = &mut out[..]
         && all > 1
     {
@@ -149,11 +159,11 @@ fn table(cases: &[Case<'_>], width: usize) -> Vec<String> {
 }
 
 /// A histogram of samples between their least and greatest.
-fn shape(samples: &[u64]) -> String {
+fn histogram(samples: &[u64]) -> String {
     let (Some(&low), Some(&high)) = (samples.first(), samples.last()) else { return String::new() };
     if samples.len() < 8 || low == high {
         return String::new();
     }
     let [low, high] = [low, high].map(|v| brief(v as f64, Unit::Nanoseconds));
-    format!("  {low} {} {high}", bars(samples, bins(samples.len()).min(SHAPE_COLUMNS)))
+    format!("  {low} {} {high}", bars(samples, bins(samples.len()).min(HISTOGRAM_COLUMNS)))
 }

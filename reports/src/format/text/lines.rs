@@ -24,9 +24,9 @@ pub fn clip(text: &str, width: usize) -> String {
     }
     let mut room = width.saturating_sub(1);
     let fits = |c: &char| {
-        let wide = c.width().unwrap_or(0);
-        let fits = wide <= room;
-        room = room.saturating_sub(wide);
+        let char_width = c.width().unwrap_or(0);
+        let fits = char_width <= room;
+        room = room.saturating_sub(char_width);
         fits
     };
     text.chars().take_while(fits).chain(['…']).collect()

@@ -31,7 +31,7 @@ pub(super) fn write(page: &mut TextPage, report: &Report, options: &RenderOption
     let answers = answers::all(report);
     let (tone, verdict) = verdict::sentence(report, &answers);
     let title = vec![page.style(style::BOLD, &page.title(report))];
-    let next = page.next(report, &answers, options);
+    let next = page.next_step_lines(report, &answers, options);
     let mut end = TextPage::new(page.width, page.color);
     end.verdict(tone, &verdict);
     // The answers and the thresholds, in at most so many lines each.
@@ -68,7 +68,7 @@ impl TextPage {
         let fact = |name| report.scenario.facts.get(name);
         let mut parts = Vec::new();
         parts.extend(fact("nodes").map(|n| plural(n, "node")));
-        parts.extend(report.runs.iter().map(|run| run.simulated_ns).max().map(simulated));
+        parts.extend(report.runs.iter().map(|run| run.simulated_ns).max().map(duration_in_words));
         parts.push(document::runs_and_seeds(report));
         parts.extend(fact("loss").map(|loss| format!("{loss} of datagrams lost")));
         let facts = without_controls(&format!(": {}", parts.join(", ")));
@@ -80,7 +80,7 @@ impl TextPage {
     }
 
     /// Commands to be pasted, and where metrics and pictures are.
-    fn next(
+    fn next_step_lines(
         &self,
         report: &Report,
         answers: &[Answer<'_>],
@@ -139,9 +139,9 @@ fn wrap_command(words: &[String], width: usize) -> Vec<String> {
     }
     let mut lines: Vec<String> = Vec::new();
     for (i, part) in parts.iter().enumerate() {
-        let sign = if i + 1 < parts.len() { 2 } else { 0 };
+        let backslash_width = if i + 1 < parts.len() { 2 } else { 0 };
         match lines.last_mut() {
-            Some(line) if columns(line) + 1 + columns(part) + sign <= width => {
+            Some(line) if columns(line) + 1 + columns(part) + backslash_width <= width => {
                 *line = format!("{line} {part}");
             }
             Some(line) => {
@@ -155,7 +155,7 @@ fn wrap_command(words: &[String], width: usize) -> Vec<String> {
 }
 
 /// `90 s`, `4 minutes`.
-fn simulated(ns: u64) -> String {
+fn duration_in_words(ns: u64) -> String {
     const HOUR: u64 = 3_600_000_000_000;
     const MINUTE: u64 = 60_000_000_000;
     if ns >= HOUR && ns.is_multiple_of(HOUR) {

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Largest width of a condition; longer ones are cut.
-const MAX_CONDITION: usize = 24;
+const MAX_CONDITION_WIDTH: usize = 24;
 
 struct Row {
     passed: bool,
@@ -30,7 +30,7 @@ impl TextPage {
         };
         let widths = [
             widest(|v| v.metric.clone()),
-            widest(|v| v.expression.clone()).min(MAX_CONDITION),
+            widest(|v| v.expression.clone()).min(MAX_CONDITION_WIDTH),
             widest(ThresholdVerdict::found),
         ];
         let mut rows: Vec<Row> = all.iter().map(|v| self.row(report, v, widths)).collect();

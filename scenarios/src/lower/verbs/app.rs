@@ -27,8 +27,8 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "broadcast",
         help: "a program of one's own: nodes broadcast a message to all",
-        instead_of_for: "use `every` to send it again",
-        layer: Layer::Own,
+        duration_error_help: "use `every` to send it again",
+        layer: Layer::UserProgram,
         parameters: &[WHO, keys! { "bytes" default "100": BYTES, "length of the message"; }],
         read: |v| v.app_message(|bytes| AppAction::Broadcast { bytes }),
         ..CHANGE
@@ -36,8 +36,8 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "send",
         help: "a program of one's own: nodes send others a message directly",
-        instead_of_for: "use `every` to send it again",
-        layer: Layer::Own,
+        duration_error_help: "use `every` to send it again",
+        layer: Layer::UserProgram,
         parameters: &[
             WHO,
             keys! {
@@ -52,7 +52,7 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "silence",
         help: "Alertmanager: a silence is set",
-        instead_of_for: "use `every` for more of them",
+        duration_error_help: "use `every` for more of them",
         layer: Layer::Alertmanager,
         parameters: &[
             WHO,
@@ -91,7 +91,7 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "ring-change",
         help: "dskit: instances write something else of themselves into the ring",
-        instead_of_for: "the next heartbeat says it again",
+        duration_error_help: "the next heartbeat says it again",
         layer: Layer::Ring,
         parameters: &[WHO],
         read: |v| Some(Action::App { who: v.who()?, what: AppAction::RingChange }),
@@ -100,7 +100,7 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "forget",
         help: "dskit: instances are written out of the ring, as with the button on its page",
-        instead_of_for: "an instance that runs comes back with its next heartbeat",
+        duration_error_help: "an instance that runs comes back with its next heartbeat",
         layer: Layer::Ring,
         parameters: &[WHO],
         read: |v| Some(Action::App { who: v.who()?, what: AppAction::Forget }),
@@ -112,7 +112,7 @@ pub(super) static VERBS: &[Verb] = &[
         layer: Layer::NetworkDb,
         parameters: &[WHO, NETWORK],
         read: |v| v.network(NetworkChange::Start),
-        instead_of_for: "",
+        duration_error_help: "",
         ..CHANGE
     },
     Verb {
@@ -134,7 +134,7 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "join-network",
         help: "Docker: nodes join a network",
-        instead_of_for: "use `leave-network`",
+        duration_error_help: "use `leave-network`",
         layer: Layer::NetworkDb,
         is_gossiped: false,
         parameters: &[WHO, NETWORK],
@@ -143,7 +143,7 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "leave-network",
         help: "Docker: nodes leave a network, where their containers stop",
-        instead_of_for: "use `join-network`",
+        duration_error_help: "use `join-network`",
         layer: Layer::NetworkDb,
         is_gossiped: false,
         parameters: &[WHO, NETWORK],
@@ -176,13 +176,14 @@ impl VerbReader<'_> {
         let silenced = self.or_default("silenced");
         let alerts =
             Alerts { groups, size, entry_bytes, over, servers, evaluation_interval, silenced };
-        self.at_all(AppAction::Alert(alerts))
+        self.on_all_nodes(AppAction::Alert(alerts))
     }
 
     fn receiver(&mut self) -> Action {
         let (Duration(takes), Share(fails)) = (self.or_default("takes"), self.or_default("fails"));
-        let receiver = Receiver { takes, fails: Probability::from_share(fails) };
-        self.at_all(AppAction::Receiver(receiver))
+        let receiver =
+            Receiver { latency: takes, failure_probability: Probability::from_share(fails) };
+        self.on_all_nodes(AppAction::Receiver(receiver))
     }
 
     fn network(&mut self, change: NetworkChange) -> Option<Action> {
@@ -190,7 +191,7 @@ impl VerbReader<'_> {
         Some(Action::App { who: who?, what: AppAction::Network { name, change } })
     }
 
-    fn at_all(&self, what: AppAction) -> Action {
+    fn on_all_nodes(&self, what: AppAction) -> Action {
         Action::App { who: Selector::all(self.scope.all_slots()), what }
     }
 }

@@ -32,7 +32,7 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "crash",
         help: "processes die without a word",
-        instead_of_for: "bring it back with `restart`",
+        duration_error_help: "bring it back with `restart`",
         parameters: &[
             WHO,
             keys! { "kind": ValueType::Word(&["process", "host"]), "what dies: the host of a `process` refuses streams, a `host` is silent"; },
@@ -46,7 +46,7 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "restart",
         help: "processes are killed and start again",
-        instead_of_for: "use `delay` for the time down",
+        duration_error_help: "use `delay` for the time down",
         parameters: &[
             WHO,
             keys! { "delay" default "0s": DURATION, "time between the kill and the start"; },
@@ -64,7 +64,7 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "rolling-restart",
         help: "processes restart one after another",
-        instead_of_for: "use `down` for the time down",
+        duration_error_help: "use `down` for the time down",
         parameters: &[
             WHO,
             keys! {
@@ -101,7 +101,7 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "leave",
         help: "nodes leave and stop",
-        instead_of_for: "bring it back with `join`",
+        duration_error_help: "bring it back with `join`",
         parameters: &[
             WHO,
             keys! {
@@ -130,7 +130,7 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "force-leave",
         help: "Serf: a failed member is made to leave",
-        instead_of_for: "bring it back with `join`",
+        duration_error_help: "bring it back with `join`",
         layer: Layer::Serf,
         is_gossiped: false,
         parameters: &[
@@ -335,7 +335,7 @@ impl VerbReader<'_> {
         };
         let Some(index) = cluster.groups.iter().position(|g| g.name == group) else {
             let names = cluster.groups.iter().map(|g| g.name.as_str());
-            self.fields.at("group").no_such("there is no such group", &group, names);
+            self.fields.at("group").unknown_word_error("there is no such group", &group, names);
             return None;
         };
         let size = cluster.groups[index].nodes;
@@ -343,7 +343,7 @@ impl VerbReader<'_> {
             let help = "give the group all nodes that it will ever have; \
                         those that come later may be a group with `start: stopped`";
             let message = format!("the group has {size} nodes in all");
-            self.fields.at("to").error_with(message, "", help);
+            self.fields.at("to").error_with_help(message, "", help);
             return None;
         }
         Some(Action::Scale { group: index as u16, to })
@@ -353,9 +353,9 @@ impl VerbReader<'_> {
         let who = self.who();
         let live = self.word("by", [false, true]);
         let value = self.fields.required_value("config")?;
-        let before = value.cx.errors();
+        let errors_before = value.cx.error_count();
         let patch = config::read(&value);
-        if patch.resolved.is_empty() && value.cx.errors() == before {
+        if patch.resolved.is_empty() && value.cx.error_count() == errors_before {
             value.error("no setting changes", "name one");
         }
         self.fields.put("config", ResolvedValue::Map(patch.resolved.clone()));
@@ -377,7 +377,7 @@ impl VerbReader<'_> {
         }
         let service = service.map_or(0, |Duration(t)| t);
         let handling_time = CPU_TIME_PER_MESSAGE * 1_000_000 / u64::from(cpu_ppm.max(1));
-        if cpu_ppm > 0 && handling_time.max(service) <= self.unnoticed_delay() {
+        if cpu_ppm > 0 && handling_time.max(service) <= self.max_harmless_delay() {
             let message = format!(
                 "a message takes {} instead of {} to handle, which nobody will notice",
                 write_duration(handling_time),
@@ -392,7 +392,7 @@ impl VerbReader<'_> {
 
     /// How long handling a message may take without failing a probe. A slow node falls behind when
     /// it needs a good part of the time between probes or between rounds of gossip.
-    fn unnoticed_delay(&self) -> u64 {
+    fn max_harmless_delay(&self) -> u64 {
         let configs = self.scope.cluster.into_iter().flat_map(|cluster| &cluster.configs);
         let delays = configs.flat_map(|c| [c.probe_interval / 20, c.gossip_interval / 4]);
         // An interval of 0 is none.
@@ -405,7 +405,7 @@ impl VerbReader<'_> {
         let drift = self.fields.optional("drift").map(|Drift(drift)| drift);
         if !self.fields.has("offset") && !self.fields.has("drift") {
             let help = "add `offset: 5s` or `drift: 100ppm`";
-            self.fields.whole.error_with("the clock stays right", "", help);
+            self.fields.whole.error_with_help("the clock stays right", "", help);
         }
         if offset != 0 && self.fields.whole.cx.missing_layer(Layer::Alertmanager).is_none() {
             let help = "a real one tells by its wall clock which alerts are resolved and which \

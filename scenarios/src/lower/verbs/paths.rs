@@ -10,7 +10,7 @@ use crate::{
     keys::{Key, ValueType, keys},
     lower::{
         faults::{self, BANDWIDTH, DELAY, LOSS, PROBABILITY, REORDER},
-        network::pair,
+        network::endpoint_pair,
         selector::{PickRules, fixed_slots},
     },
     read::{Fields, Value},
@@ -110,7 +110,7 @@ pub(super) static VERBS: &[Verb] = &[
             }
             if v.has_ring() {
                 if transport == Some(Transport::Udp) {
-                    v.doubt_datagrams("protocol", "write `protocol: tcp`");
+                    v.warn_ring_uses_tcp("protocol", "write `protocol: tcp`");
                 } else {
                     // Their probes, which are datagrams here, are streams too.
                     transport = None;
@@ -123,7 +123,7 @@ pub(super) static VERBS: &[Verb] = &[
 ];
 
 /// Whether all nodes that a selector may match are among those of another.
-fn is_part(one: &Selector, other: &Selector) -> bool {
+fn is_subset(one: &Selector, other: &Selector) -> bool {
     let Candidates::Set(candidates) = &one.candidates else { return false };
     fixed_slots(other).is_some_and(|all| candidates.is_within(all))
 }
@@ -145,7 +145,7 @@ impl<'t> VerbReader<'t> {
         } else if between {
             let (scope, deferred) = (self.scope, &mut self.deferred);
             let mut end = |end: &Value<'_>| deferred.select(scope, end, PickRules::Unnamed);
-            let [from, to] = self.fields.read("between", |ends| pair(ends, &mut end))?;
+            let [from, to] = self.fields.read("between", |ends| endpoint_pair(ends, &mut end))?;
             PathSelector { from, to, both: true }
         } else {
             let [from, to] = ["from", "to"].map(|key| self.endpoint(key));
@@ -169,14 +169,14 @@ impl<'t> VerbReader<'t> {
     }
 
     /// Warns that members of a ring do not notice what stops datagrams alone, as this key says.
-    fn doubt_datagrams(&self, key: &str, help: &str) {
+    fn warn_ring_uses_tcp(&self, key: &str, help: &str) {
         let message = "Mimir, Loki and Tempo send all by TCP and would not notice; here their \
                        probes are datagrams and fail";
         self.fields.at(key).warn(message, help);
     }
 
     fn partition(&mut self) -> Option<Action> {
-        let before = self.fields.whole.cx.errors();
+        let errors_before = self.fields.whole.cx.error_count();
         let (groups, rest) = match (self.fields.value("nodes"), self.fields.value("groups")) {
             (Some(nodes), None) => {
                 let who = self.who();
@@ -199,15 +199,15 @@ impl<'t> VerbReader<'t> {
         let direction = self.word("direction", [Direction::Both, Direction::To, Direction::From]);
         let streams_open = self.word("streams", [false, true]);
         if streams_open && self.has_ring() {
-            self.doubt_datagrams("streams", "write `streams: cut`");
+            self.warn_ring_uses_tcp("streams", "write `streams: cut`");
         }
         let partition = Action::Partition { groups, rest, direction, streams_open };
-        (self.fields.whole.cx.errors() == before).then_some(partition)
+        (self.fields.whole.cx.error_count() == errors_before).then_some(partition)
     }
 
     /// The groups of a partition, and whether `rest` is one of them.
     fn partition_groups(&mut self, list: &Value<'t>) -> (Vec<Selector>, bool) {
-        let before = list.cx.errors();
+        let errors_before = list.cx.error_count();
         let items = list.items("a list such as `[{zone: west}, rest]`");
         if items.len() > MAX_PARTITION_GROUPS {
             let label = format!("at most {MAX_PARTITION_GROUPS}");
@@ -234,7 +234,7 @@ impl<'t> VerbReader<'t> {
             let message = "`rest` comes last: directions are seen from the first group";
             list.with(&items[0]).error(message, "put it behind the others");
         }
-        if list.cx.errors() == before && groups.len() + usize::from(rest) < 2 {
+        if list.cx.error_count() == errors_before && groups.len() + usize::from(rest) < 2 {
             list.error("a partition needs two groups", "add `rest`");
         }
         let named: Option<Vec<&SlotSet>> = groups.iter().map(fixed_slots).collect();
@@ -245,7 +245,7 @@ impl<'t> VerbReader<'t> {
             }
         }
         if let ([one, other], false, Some(_)) = (groups.as_slice(), rest, self.scope.cluster)
-            && (is_part(one, other) || is_part(other, one))
+            && (is_subset(one, other) || is_subset(other, one))
         {
             let message = "nobody is cut off: one group is a part of the other, and who is in both \
                            reaches all";

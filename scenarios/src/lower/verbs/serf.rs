@@ -48,7 +48,7 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "user-event",
         help: "Serf: an event to all members",
-        instead_of_for: "use `every` to send it again",
+        duration_error_help: "use `every` to send it again",
         layer: Layer::Serf,
         parameters: &[
             WHO,
@@ -62,7 +62,7 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "query",
         help: "Serf: a question to all members",
-        instead_of_for: "use `timeout` for how long answers count",
+        duration_error_help: "use `timeout` for how long answers count",
         layer: Layer::Serf,
         parameters: &[
             WHO,
@@ -114,7 +114,7 @@ pub(super) static VERBS: &[Verb] = &[
 ];
 
 /// Longest name of an event or query, in bytes.
-const LONGEST_NAME: usize = 1024;
+const MAX_NAME_BYTES: usize = 1024;
 /// Most names of a filter: a query with more would be too long.
 const MAX_FILTER_NAMES: u32 = 65_536;
 /// The version of Serf's protocol that introduced queries.
@@ -163,7 +163,7 @@ impl VerbReader<'_> {
 
     fn set_tags(&mut self) -> Option<Action> {
         let who = self.who();
-        let before = self.fields.whole.cx.errors();
+        let errors_before = self.fields.whole.cx.error_count();
         let set = self.fields.read("tags", |value| {
             let tags = tags::read_tags(value)?;
             let resolved = tags::resolved(&tags);
@@ -176,9 +176,12 @@ impl VerbReader<'_> {
             Some((names, resolved))
         });
         let (set, delete) = (set.unwrap_or_default(), delete.unwrap_or_default());
-        if set.is_empty() && delete.is_empty() && self.fields.whole.cx.errors() == before {
+        if set.is_empty()
+            && delete.is_empty()
+            && self.fields.whole.cx.error_count() == errors_before
+        {
             let help = "add `tags: {role: web}` or `delete: [role]`";
-            self.fields.whole.error_with("no tag changes", "", help);
+            self.fields.whole.error_with_help("no tag changes", "", help);
         }
         let who = who?;
         self.warn_tags(&who, &set, &delete);
@@ -213,7 +216,7 @@ impl VerbReader<'_> {
     /// The `name` of an event or a query.
     fn event_name(&mut self) -> Option<String> {
         let name: String = self.fields.required("name")?;
-        if name.is_empty() || name.len() > LONGEST_NAME || name.chars().any(char::is_control) {
+        if name.is_empty() || name.len() > MAX_NAME_BYTES || name.chars().any(char::is_control) {
             let message = "a name is 1 to 1024 bytes without control characters";
             return self.fields.at("name").reject(message, "such as `deploy`");
         }
@@ -228,7 +231,7 @@ impl VerbReader<'_> {
             let message = format!("names that start with `{INTERNAL_PREFIX}` are Serf's own");
             let help =
                 format!("only `{PING}` may be asked, without a payload; for keys use `rotate-key`");
-            self.fields.at("name").error_with(message, "", help);
+            self.fields.at("name").error_with_help(message, "", help);
         }
     }
 
@@ -239,18 +242,19 @@ impl VerbReader<'_> {
         if let Some((Group { name, .. }, ..)) = groups.iter().find(|(_, config, _)| old(config)) {
             let message = format!("a node of the group `{name}` cannot ask: its Serf is too old");
             let help = format!("queries need `serf_protocol_version: {MIN_QUERY_PROTOCOL}` or 5");
-            self.fields.whole.error_with(message, "", help);
+            self.fields.whole.error_with_help(message, "", help);
         }
     }
 
     /// Reports or warns that nodes have no keyring.
     fn check_encryption(&self) {
         let groups = self.scope.groups_of(&Selector::all(self.scope.all_slots()));
-        let bare = groups.iter().filter(|(_, config, _)| config.encryption.is_none()).count();
+        let unencrypted =
+            groups.iter().filter(|(_, config, _)| config.encryption.is_none()).count();
         let help = "add `encryption: v1` to `cluster`";
-        if bare > 0 && bare == groups.len() {
-            self.fields.whole.error_with("there are no keys without encryption", "", help);
-        } else if bare > 0 {
+        if unencrypted > 0 && unencrypted == groups.len() {
+            self.fields.whole.error_with_help("there are no keys without encryption", "", help);
+        } else if unencrypted > 0 {
             let message = "some groups are without encryption: their nodes answer with a failure";
             self.fields.whole.warn(message, help);
         }
@@ -286,7 +290,7 @@ impl VerbReader<'_> {
     fn at_payload(&self) -> Value<'_> {
         let given = |key: &&str| self.fields.pairs().iter().any(|pair| pair.key == *key);
         let key = ["payload", "payload_bytes"].into_iter().find(given).unwrap_or("name");
-        self.fields.whole.marked(self.fields.at(key).span)
+        self.fields.whole.with_span(self.fields.at(key).span)
     }
 
     /// Warns if a message of `len` bytes is above the limit `key` of some of its senders. `what`
@@ -339,7 +343,7 @@ impl VerbReader<'_> {
             let message = format!(
                 "nothing is relayed: a relay_factor of {factor} takes more than {factor} members"
             );
-            let at = self.fields.whole.marked(self.fields.at("relay_factor").span);
+            let at = self.fields.whole.with_span(self.fields.at("relay_factor").span);
             at.warn(message, "lower it");
         }
         let Some(answer) = &query.answer else { return };

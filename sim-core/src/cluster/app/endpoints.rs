@@ -76,7 +76,7 @@ pub struct Endpoints {
     all: BTreeMap<u32, ContainerEndpoint>,
     /// By endpoint and slot: how the DNS of the slot is wrong about the endpoint now, and since
     /// when.
-    wrong: BTreeMap<(u32, u32), (DnsError, Time)>,
+    errors: BTreeMap<(u32, u32), (DnsError, Time)>,
     /// Incidents that have not ended, by error and endpoint.
     open: BTreeMap<(DnsError, u32), DnsIncident>,
     /// Those that have.
@@ -92,17 +92,19 @@ impl Endpoints {
     /// Handles an event of the application on a slot.
     pub fn on_event(&mut self, slot: u32, event: &Event, now: Time, cuts: &Reachability) {
         match *event {
-            Event::Attached { network, left: false } => _ = self.attached.insert((network, slot)),
-            Event::Attached { network, .. } => {
+            Event::NetworkMembership { network, left: false } => {
+                self.attached.insert((network, slot));
+            }
+            Event::NetworkMembership { network, .. } => {
                 self.attached.remove(&(network, slot));
                 let of_network = self.all.values_mut().filter(|e| e.network == network);
                 of_network.for_each(|endpoint| _ = endpoint.known_by.remove(slot));
                 self.end_all(slot, now, |endpoint| endpoint.network == network);
             }
-            Event::Endpoint { endpoint: key, given } => {
+            Event::DnsChanged { endpoint: key, in_dns } => {
                 let Some(endpoint) = self.all.get_mut(&key) else { return };
                 let own = endpoint.slot;
-                if given {
+                if in_dns {
                     endpoint.listed_by.insert(slot);
                     endpoint.known_by.insert(slot);
                 } else {
@@ -177,12 +179,12 @@ impl Endpoints {
             (false, true) if should_list => Some(DnsError::Lost),
             _ => None,
         };
-        if self.wrong.get(&(key, slot)).map(|wrong| wrong.0) == error {
+        if self.errors.get(&(key, slot)).map(|&(error, _)| error) == error {
             return;
         }
         self.end(key, slot, now);
         if let Some(error) = error {
-            self.wrong.insert((key, slot), (error, now));
+            self.errors.insert((key, slot), (error, now));
             let new = DnsIncident {
                 error,
                 endpoint: key,
@@ -201,8 +203,8 @@ impl Endpoints {
     /// Ends the errors of a slot's DNS about the endpoints for which `applies` returns true.
     fn end_all(&mut self, slot: u32, now: Time, applies: impl Fn(&ContainerEndpoint) -> bool) {
         let own =
-            self.wrong.keys().filter(|(key, other)| *other == slot && applies(&self.all[key]));
-        let own: Vec<u32> = own.map(|wrong| wrong.0).collect();
+            self.errors.keys().filter(|(key, other)| *other == slot && applies(&self.all[key]));
+        let own: Vec<u32> = own.map(|&(endpoint, _)| endpoint).collect();
         for endpoint in own {
             self.end(endpoint, slot, now);
         }
@@ -210,7 +212,7 @@ impl Endpoints {
 
     /// Ends the error of a slot's DNS about an endpoint, if there is one.
     fn end(&mut self, endpoint: u32, slot: u32, now: Time) {
-        let Some((error, since)) = self.wrong.remove(&(endpoint, slot)) else { return };
+        let Some((error, since)) = self.errors.remove(&(endpoint, slot)) else { return };
         let Some(incident) = self.open.get_mut(&(error, endpoint)) else { return };
         incident.wrong_now -= 1;
         incident.held += now - since;
@@ -223,7 +225,7 @@ impl Endpoints {
     /// Ends all measurements and adds their results to the outcome. Returns the counters
     /// `endpoints.stale` and `endpoints.lost`.
     pub fn finish(&mut self, end: &RunEnd<'_>, outcome: &mut Outcome) -> [u64; 2] {
-        for ((endpoint, _), (error, since)) in &self.wrong {
+        for ((endpoint, _), (error, since)) in &self.errors {
             if let Some(incident) = self.open.get_mut(&(*error, *endpoint)) {
                 incident.held += end.cluster.now - since;
             }
@@ -271,13 +273,14 @@ impl MetricsCollector {
         &mut self,
         occurrence: Occurrence,
         slot: u32,
-        (endpoint, network): (u32, u16),
+        endpoint: u32,
+        network: u16,
         cluster: &ClusterRef<'_>,
     ) {
         let Some(app) = &self.delegates.app else { return };
         let key = EntryKey(EntryKind::Endpoint, endpoint);
-        let listens = |other| app.endpoints.attached.contains(&(network, other));
-        let spread = self.new_spread(occurrence, slot, key, listens, cluster);
+        let is_recipient = |other| app.endpoints.attached.contains(&(network, other));
+        let spread = self.new_spread(occurrence, slot, key, is_recipient, cluster);
         let nobody = SlotBits::new(cluster.hosts.len());
         let new = ContainerEndpoint {
             occurrence: spread.occurrence_name.clone(),

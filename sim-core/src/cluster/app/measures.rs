@@ -109,21 +109,21 @@ pub struct AppMeasures {
     /// Length of the application's broadcast queue, by slot.
     queues: SlotLevels,
     /// Instances that some ring has at the end though their processes are gone.
-    gone: BTreeSet<u32>,
+    stale_instances: BTreeSet<u32>,
     /// The notifications that are expected, by group of alerts and whether it fires (else it is
     /// resolved).
-    notifications: BTreeMap<(u32, bool), Notification>,
+    notifications: BTreeMap<(u32, bool), ExpectedNotification>,
     /// How long after alerts begin to fire the last peer's turn to notify has come; after that a
     /// notification that nobody has sent is missed.
     notify_within: Nanos,
     samples: Vec<Sample>,
     /// The notifications that receivers have taken, in the order of their answers.
-    taken: Vec<Taken>,
+    delivered: Vec<DeliveredNotification>,
 }
 
 /// A notification that is expected because the alerts of a group fire or are resolved.
 #[derive(Debug)]
-struct Notification {
+struct ExpectedNotification {
     /// The name of the occurrence that let them fire.
     occurrence: String,
     /// When they began to fire or were resolved.
@@ -140,7 +140,7 @@ struct Notification {
 
 /// A notification that a receiver has taken.
 #[derive(Debug)]
-struct Taken {
+struct DeliveredNotification {
     /// The key of its notification in [`AppMeasures::notifications`].
     key: (u32, bool),
     /// The peer that sent it.
@@ -172,7 +172,7 @@ impl AppMeasures {
         let mut spreads = Spreads::default();
         if first.kind == Kind::Alertmanager {
             let copies = retransmit_limit(memberlist.gossip_nodes, peers as u32);
-            spreads.gossiped_for = u64::from(copies) * memberlist.gossip_interval;
+            spreads.gossip_duration = u64::from(copies) * memberlist.gossip_interval;
         }
         Some(Box::new(Self {
             kind: first.kind,
@@ -183,11 +183,11 @@ impl AppMeasures {
             instance_changes: 0,
             queues: SlotLevels::new(has_app.len(), plan.duration),
             has_app,
-            gone: BTreeSet::new(),
+            stale_instances: BTreeSet::new(),
             notifications: BTreeMap::new(),
             notify_within: first.group_wait + peers * first.peer_timeout,
             samples: Vec::new(),
-            taken: Vec::new(),
+            delivered: Vec::new(),
         }))
     }
 
@@ -197,17 +197,17 @@ impl AppMeasures {
 
     /// Counts and measures the notifications that receivers have taken, in the order in which they
     /// were sent. A receiver may answer to a later one first.
-    fn judge_notifications(&mut self) {
-        let mut taken = std::mem::take(&mut self.taken);
-        taken.sort_by_key(|one| one.sent);
-        for one in &taken {
-            self.judge_notification(one);
+    fn count_notifications(&mut self) {
+        let mut delivered = std::mem::take(&mut self.delivered);
+        delivered.sort_by_key(|one| one.sent);
+        for one in &delivered {
+            self.count_notification(one);
         }
     }
 
-    fn judge_notification(&mut self, taken: &Taken) {
-        let sent = taken.sent;
-        let Some(notification) = self.notifications.get_mut(&taken.key) else { return };
+    fn count_notification(&mut self, delivered: &DeliveredNotification) {
+        let sent = delivered.sent;
+        let Some(notification) = self.notifications.get_mut(&delivered.key) else { return };
         if notification.silenced {
             self.counts.notifications_silenced += 1;
             return;
@@ -216,14 +216,14 @@ impl AppMeasures {
             self.samples.push(Sample {
                 metric,
                 occurrence: notification.occurrence.clone(),
-                subject: taken.peer.clone(),
+                subject: delivered.peer.clone(),
                 observer: String::new(),
                 time,
                 value: Some(sent.abs_diff(time)),
             });
         };
         let last_sent = notification.last_sent;
-        if let Some(last_sent) = last_sent.filter(|last| sent < last + taken.repeat_interval) {
+        if let Some(last_sent) = last_sent.filter(|last| sent < last + delivered.repeat_interval) {
             if !std::mem::replace(&mut notification.sent_twice, true) {
                 self.counts.notifications_duplicates += 1;
                 sample("notifications.duplicates.after", last_sent);
@@ -231,7 +231,7 @@ impl AppMeasures {
             return;
         }
         // How soon a notification of resolved alerts comes depends on `group_interval` alone.
-        let (_, firing) = taken.key;
+        let (_, firing) = delivered.key;
         if last_sent.is_none() && firing {
             sample("notifications.time", notification.since);
         }
@@ -261,16 +261,16 @@ impl Measures for AppMeasures {
         self.endpoints.cuts_changed(now, cuts);
     }
 
-    fn take_known(&mut self) -> Vec<EntryIndex> {
+    fn take_known_entries(&mut self) -> Vec<EntryIndex> {
         self.spreads.take_complete()
     }
 
     fn finish(&mut self, end: &RunEnd<'_>, outcome: &mut Outcome) {
         let tally = self.spreads.finish(end, outcome);
-        self.judge_notifications();
+        self.count_notifications();
         outcome.samples.append(&mut self.samples);
         let [endpoints_stale, endpoints_lost] = self.endpoints.finish(end, outcome);
-        let is_missed = |notification: &&Notification| {
+        let is_missed = |notification: &&ExpectedNotification| {
             let is_due = notification.due.is_some_and(|due| due < end.cluster.now);
             is_due && notification.last_sent.is_none()
         };
@@ -282,7 +282,7 @@ impl Measures for AppMeasures {
             silences_late: tally("silence").late,
             silences_missed: tally("silence").missed,
             ring_missed: tally("ring").missed,
-            ring_gone: self.gone.len() as u64,
+            ring_gone: self.stale_instances.len() as u64,
             endpoints_missed: tally("endpoint").missed,
             endpoints_stale,
             endpoints_lost,
@@ -299,10 +299,10 @@ impl Measures for AppMeasures {
         let counters = self.counts.list().map(Counter::from).into_iter();
         let applies = |c: &Counter| prefixes.iter().any(|prefix| c.metric.starts_with(prefix));
         outcome.counters.extend(counters.filter(applies));
-        let ran = |slot| if self.has_app(slot) { end.levels.ran(slot) } else { 0 };
-        let means = self.queues.means(end.cluster.now, ran);
+        let uptime = |slot| if self.has_app(slot) { end.levels.uptime(slot) } else { 0 };
+        let means = self.queues.means(end.cluster.now, uptime);
         outcome.gauges.push(gauge("queue.broadcast.depth", means));
-        outcome.gauges.push(gauge("queue.broadcast.depth.max", self.queues.maxima(ran)));
+        outcome.gauges.push(gauge("queue.broadcast.depth.max", self.queues.maxima(uptime)));
     }
 }
 
@@ -322,23 +322,30 @@ impl MetricsCollector {
                     self.record_known_spreads();
                 }
             }
-            Event::Dropped => counts.messages_dropped += 1,
-            Event::Unsent => counts.messages_unsent += 1,
+            Event::MessageDropped => counts.messages_dropped += 1,
+            Event::SendFailed => counts.messages_unsent += 1,
             Event::Pruned(dropped) => counts.messages_pruned += u64::from(dropped),
             Event::Replaced => self.counts.queue_replaced += 1,
             Event::Unhealthy { .. } => counts.ring_unhealthy += 1,
-            Event::HeldThoughGone { instance } => _ = app.gone.insert(instance),
+            Event::StaleInstance { instance } => _ = app.stale_instances.insert(instance),
             Event::PacketDropped => counts.ring_dropped += 1,
             Event::Notified { group, firing, sent, repeat_interval } => {
                 let peer = cluster.interner.name(cluster.hosts[slot as usize].member()).to_owned();
-                app.taken.push(Taken { key: (group, firing), peer, sent, repeat_interval });
+                app.delivered.push(DeliveredNotification {
+                    key: (group, firing),
+                    peer,
+                    sent,
+                    repeat_interval,
+                });
             }
-            Event::NotNotified { .. } => {}
-            Event::Synced { bytes } => counts.bulk_sync_bytes += u64::from(bytes),
-            Event::Endpoint { .. } | Event::ContainerGone { .. } | Event::Attached { .. } => {
+            Event::NotificationTimedOut { .. } => {}
+            Event::BulkSyncSent { bytes } => counts.bulk_sync_bytes += u64::from(bytes),
+            Event::DnsChanged { .. }
+            | Event::ContainerGone { .. }
+            | Event::NetworkMembership { .. } => {
                 app.endpoints.on_event(slot, event, cluster.now, &self.reachability);
                 match *event {
-                    Event::Endpoint { endpoint, given: true } => {
+                    Event::DnsChanged { endpoint, in_dns: true } => {
                         let key = EntryKey(EntryKind::Endpoint, endpoint);
                         // Endpoints spread by gossip and bulk syncs, not by memberlist's push/pull.
                         let by_push_pull = false;
@@ -350,7 +357,7 @@ impl MetricsCollector {
                     Event::ContainerGone { endpoint } => {
                         app.spreads.withdraw(EntryKey(EntryKind::Endpoint, endpoint));
                     }
-                    Event::Attached { network, left: true } => {
+                    Event::NetworkMembership { network, left: true } => {
                         let endpoints = &app.endpoints;
                         app.spreads.exclude(slot, |key| endpoints.is_in(key.1, network));
                         self.record_known_spreads();
@@ -375,8 +382,8 @@ impl MetricsCollector {
     }
 
     /// How long a message of the application may be gossiped, from its first copy to its last.
-    pub fn gossiped_for(&self) -> Nanos {
-        self.delegates.app.as_ref().map_or(0, |app| app.spreads.gossiped_for)
+    pub fn gossip_duration(&self) -> Nanos {
+        self.delegates.app.as_ref().map_or(0, |app| app.spreads.gossip_duration)
     }
 
     /// How long the first notification of an alert may take.
@@ -389,18 +396,20 @@ impl MetricsCollector {
     pub fn begin_entry(
         &mut self,
         occurrence: Occurrence,
-        (slot, to): (u32, Option<u32>),
-        (kind, entry): (EntryKind, Entry),
+        slot: u32,
+        to: Option<u32>,
+        kind: EntryKind,
+        entry: Entry,
         cluster: &ClusterRef<'_>,
     ) {
-        let listens = |other| {
+        let is_recipient = |other| {
             let has_app = self.delegates.app.as_ref().is_some_and(|app| app.has_app(other));
             has_app && to.is_none_or(|to| to == other)
         };
         let changes = self.delegates.app.as_ref().map_or(0, |app| app.instance_changes);
         let number = if kind == EntryKind::Instance { changes } else { entry.key };
         let key = EntryKey(kind, number);
-        let spread = self.new_spread(occurrence, slot, key, listens, cluster);
+        let spread = self.new_spread(occurrence, slot, key, is_recipient, cluster);
         if let Some(app) = &mut self.delegates.app {
             app.instance_changes += u32::from(kind == EntryKind::Instance);
             app.watched.entry(entry.key).or_default().push((key, entry.version));
@@ -415,7 +424,8 @@ impl MetricsCollector {
         &mut self,
         occurrence: Occurrence,
         key: (u32, bool),
-        (since, notify_within): (Time, Option<Nanos>),
+        since: Time,
+        notify_within: Option<Nanos>,
         silenced: bool,
     ) {
         let due = notify_within.map(|within| since + within);
@@ -423,7 +433,7 @@ impl MetricsCollector {
         if let Some(app) = &mut self.delegates.app {
             let (last_sent, sent_twice) = (None, false);
             let notification =
-                Notification { occurrence, since, due, silenced, last_sent, sent_twice };
+                ExpectedNotification { occurrence, since, due, silenced, last_sent, sent_twice };
             app.notifications.insert(key, notification);
         }
     }

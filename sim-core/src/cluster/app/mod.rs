@@ -209,7 +209,7 @@ impl<W: Watch> Simulation<'_, W> {
         let in_packets = self.kernel.arena.words().iter().map(|word| Message::from_word(*word));
         let in_packets = in_packets.chain(in_nodes).filter(|m| m.kind() == MessageKind::User);
         let in_streams = self.kernel.connections.user_messages();
-        let used = in_apps.chain(in_packets.map(|m| m.belief().0)).chain(in_streams);
+        let used = in_apps.chain(in_packets.map(|m| m.user_message_id())).chain(in_streams);
         let interner = &mut self.world.interner;
         self.world.delegates.app.messages.sweep(interner, |mark| used.for_each(mark));
     }
@@ -248,8 +248,8 @@ impl<W: Watch> Simulation<'_, W> {
         for slot in 0..self.delegates.len() as u32 {
             let Delegate::App(app) = self.delegate(slot) else { continue };
             let wrong = app.instances().filter_map(|instance| match *instances.get(&instance)? {
-                None => Some(Event::HeldThoughGone { instance }),
-                Some(other) => self.unhealthy_instance((slot, other), app.entry(instance)?),
+                None => Some(Event::StaleInstance { instance }),
+                Some(other) => self.unhealthy_instance(slot, other, app.entry(instance)?),
             });
             let wrong: Vec<_> = wrong.collect();
             self.kernel.delegates.app.extend(wrong);
@@ -269,7 +269,7 @@ impl<W: Watch> Simulation<'_, W> {
         let Delegate::App(app) = self.delegate(slot) else { return BTreeMap::new() };
         let unhealthy = |(member, key)| {
             let other = self.running_slot(member)?;
-            Some((key, self.unhealthy_instance((slot, other), app.entry(key)?)?))
+            Some((key, self.unhealthy_instance(slot, other, app.entry(key)?)?))
         };
         self.world.delegates.app.instances().filter_map(unhealthy).collect()
     }
@@ -284,7 +284,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// now, and who held it so.
     pub(super) fn end_unhealthy(&mut self, slot: u32) {
         let is_ring = self.config(slot).app.is_some_and(|app| app.kind == Kind::Ring);
-        if !is_ring || !self.is_staying(slot) {
+        if !is_ring || !self.is_active(slot) {
             return;
         }
         let held = self.unhealthy_instances(slot);
@@ -293,7 +293,7 @@ impl<W: Watch> Simulation<'_, W> {
         let key = self.world.delegates.app.instance_key(member);
         for observer in 0..self.delegates.len() as u32 {
             let held = self.app(observer).and_then(|app| app.entry(key));
-            let event = held.and_then(|held| self.unhealthy_instance((observer, slot), held));
+            let event = held.and_then(|held| self.unhealthy_instance(observer, slot, held));
             if let Some(event) = event {
                 self.report_unhealthy(observer, BTreeMap::from([(key, event)]));
             }
@@ -303,15 +303,15 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// The event that the node on a slot holds the instance on another one unhealthy, if it does.
     /// Nodes that leave do not count: that was reported when they began to.
-    fn unhealthy_instance(&self, (slot, other): (u32, u32), held: Entry) -> Option<Event> {
-        if slot == other || !self.is_staying(slot) || !self.is_staying(other) {
+    fn unhealthy_instance(&self, slot: u32, other: u32, held: Entry) -> Option<Event> {
+        if slot == other || !self.is_active(slot) || !self.is_active(other) {
             return None;
         }
         let now = super::local_time(&self.kernel, slot);
-        let clocks = (now, self.kernel.wall_time(slot, now));
+        let wall_time = self.kernel.wall_time(slot, now);
         let timeout = self.config(slot).app?.heartbeat_timeout;
-        let unhealthy = self.world.delegates.app.unhealthy_for(held, timeout, clocks)?;
-        Some(Event::Unhealthy { instance: held.key, unhealthy })
+        let duration = self.world.delegates.app.unhealthy_for(held, timeout, now, wall_time)?;
+        Some(Event::Unhealthy { instance: held.key, duration })
     }
 
     /// Lets the applications of a converged cluster know each other: each node has the whole dskit
@@ -340,7 +340,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
         for &slot in slots {
             if let Some(Delegate::App(app)) = self.delegates.get_mut(slot as usize) {
-                app.learn(instances.iter().copied());
+                app.preload(instances.iter().copied());
             }
         }
     }
@@ -354,21 +354,21 @@ fn digest_words(event: &Event) -> Option<(u64, u64)> {
         Event::Notified { group, firing, sent, .. } => {
             Some((2 << 56 | u64::from(group) << 1 | u64::from(firing), sent))
         }
-        Event::NotNotified { group } => Some((3 << 56 | u64::from(group), 0)),
-        Event::Unhealthy { instance, unhealthy } => {
-            Some((4 << 56 | u64::from(instance), unhealthy))
-        }
-        Event::Endpoint { endpoint, given } => {
-            Some((5 << 56 | u64::from(endpoint), u64::from(given)))
+        Event::NotificationTimedOut { group } => Some((3 << 56 | u64::from(group), 0)),
+        Event::Unhealthy { instance, duration } => Some((4 << 56 | u64::from(instance), duration)),
+        Event::DnsChanged { endpoint, in_dns } => {
+            Some((5 << 56 | u64::from(endpoint), u64::from(in_dns)))
         }
         Event::ContainerGone { endpoint } => Some((6 << 56 | u64::from(endpoint), 0)),
-        Event::Attached { network, left } => Some((7 << 56 | u64::from(network), u64::from(left))),
-        Event::HeldThoughGone { instance } => Some((8 << 56 | u64::from(instance), 0)),
+        Event::NetworkMembership { network, left } => {
+            Some((7 << 56 | u64::from(network), u64::from(left)))
+        }
+        Event::StaleInstance { instance } => Some((8 << 56 | u64::from(instance), 0)),
         Event::PacketDropped
-        | Event::Dropped
-        | Event::Unsent
+        | Event::MessageDropped
+        | Event::SendFailed
         | Event::Pruned(_)
         | Event::Replaced
-        | Event::Synced { .. } => None,
+        | Event::BulkSyncSent { .. } => None,
     }
 }

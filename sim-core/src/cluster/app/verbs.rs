@@ -6,8 +6,8 @@ use wavetank_protocol::{
     Nanos, Time,
     app::{
         Entry,
-        alertmanager::{NOTIFICATIONS, SILENCES},
-        networkdb::Place,
+        alertmanager::{GroupSize, NOTIFICATIONS, SILENCES},
+        networkdb::Location,
         ring::{self, InstanceState},
     },
     rng::Rng,
@@ -45,18 +45,18 @@ impl<W: Watch> Simulation<'_, W> {
         let Action::App { who, what } = &plan.timeline[occurrence.entry as usize].action else {
             return;
         };
-        let (mut slots, ring_pages) = if matches!(what, AppAction::Forget) {
+        let (mut slots, admin_slots) = if matches!(what, AppAction::Forget) {
             let slots = self.select(occurrence, 0, who);
-            let ring_pages = self.ring_pages(&slots);
-            (slots, ring_pages)
+            let admin_slots = self.admin_slots(&slots);
+            (slots, admin_slots)
         } else {
             (self.select_running(occurrence, who), Vec::new())
         };
         slots.retain(|&slot| match what {
             // Who is not in the ring, or forgotten already, is not written again.
-            AppAction::Forget => self.remover(slot, &ring_pages).is_some(),
+            AppAction::Forget => self.find_admin_slot(slot, &admin_slots).is_some(),
             // Who leaves the ring writes nothing else of itself any more.
-            AppAction::RingChange => self.app(slot).is_some() && self.is_staying(slot),
+            AppAction::RingChange => self.app(slot).is_some() && self.is_active(slot),
             _ => self.app(slot).is_some(),
         });
         self.record_action(occurrence, what.verb(), &slots);
@@ -64,7 +64,7 @@ impl<W: Watch> Simulation<'_, W> {
             AppAction::Broadcast { bytes } => {
                 for slot in slots {
                     let entry = self.new_entry(*bytes);
-                    self.begin_entry(occurrence, (slot, None), (EntryKind::Broadcast, entry));
+                    self.begin_entry(occurrence, slot, None, EntryKind::Broadcast, entry);
                     self.with_app(slot, |node| node.publish(entry));
                 }
             }
@@ -73,7 +73,7 @@ impl<W: Watch> Simulation<'_, W> {
                 for slot in slots {
                     for &to in to.iter().filter(|&&to| to != slot) {
                         let entry = self.new_entry(*bytes);
-                        self.begin_entry(occurrence, (slot, Some(to)), (EntryKind::Direct, entry));
+                        self.begin_entry(occurrence, slot, Some(to), EntryKind::Direct, entry);
                         let address = self.kernel.hosts[to as usize].address;
                         self.with_app(slot, |node| node.send(address, entry, *by_stream));
                     }
@@ -83,7 +83,7 @@ impl<W: Watch> Simulation<'_, W> {
                 for slot in slots {
                     let entry = self.new_entry(*bytes);
                     self.script.last_silence = Some(entry.key);
-                    self.begin_entry(occurrence, (slot, None), (EntryKind::Silence, entry));
+                    self.begin_entry(occurrence, slot, None, EntryKind::Silence, entry);
                     self.with_app(slot, |node| node.silence(entry.key, *bytes));
                 }
             }
@@ -95,13 +95,15 @@ impl<W: Watch> Simulation<'_, W> {
             }
             AppAction::Forget => {
                 for slot in slots {
-                    let Some((remover, key)) = self.remover(slot, &ring_pages) else { continue };
-                    let now = local_time(&self.kernel, remover);
-                    let wall_time = self.kernel.wall_time(remover, now);
+                    let Some((admin_slot, key)) = self.find_admin_slot(slot, &admin_slots) else {
+                        continue;
+                    };
+                    let now = local_time(&self.kernel, admin_slot);
+                    let wall_time = self.kernel.wall_time(admin_slot, now);
                     self.world.delegates.app.watch(key);
                     let entry = ring::instance(key, 0, InstanceState::Left, wall_time);
-                    self.begin_entry(occurrence, (remover, None), (EntryKind::Instance, entry));
-                    self.with_app(remover, |node| node.forget_instance(key));
+                    self.begin_entry(occurrence, admin_slot, None, EntryKind::Instance, entry);
+                    self.with_app(admin_slot, |node| node.forget_instance(key));
                 }
             }
             AppAction::Network { name, change } => {
@@ -117,38 +119,38 @@ impl<W: Watch> Simulation<'_, W> {
                     let held = self.app(slot).and_then(|app| app.entry(key));
                     let version = held.map_or(1, |held| held.version + 1);
                     let entry = Entry { key, version, value: 0, len: 0 };
-                    self.begin_entry(occurrence, (slot, None), (EntryKind::Instance, entry));
+                    self.begin_entry(occurrence, slot, None, EntryKind::Instance, entry);
                     self.with_app(slot, |node| node.change_instance(InstanceState::Leaving));
                 }
             }
         }
     }
 
-    /// The slots whose pages of the ring serve to forget the instances on others, in the order in
-    /// which an operator tries them: those that reach fewer others come later, and the frozen last.
-    fn ring_pages(&self, forgotten: &[u32]) -> Vec<u32> {
+    /// The slots on whose admin page of the ring an operator can forget the instances on others, in
+    /// the order in which they are tried: those that reach fewer others later, the frozen last.
+    fn admin_slots(&self, forgotten: &[u32]) -> Vec<u32> {
         let (net, hosts) = (&self.kernel.net, &self.kernel.hosts);
         let all = 0..self.delegates.len() as u32;
         let serves = |slot: &u32| self.app(*slot).is_some() && !forgotten.contains(slot);
-        let mut pages: Vec<u32> = all.clone().filter(serves).collect();
+        let mut slots: Vec<u32> = all.clone().filter(serves).collect();
         let has_cuts = net.has_cuts();
-        pages.sort_by_cached_key(|&slot| {
+        slots.sort_by_cached_key(|&slot| {
             let is_reached = |other: &u32| has_cuts && net.can_exchange(slot, *other);
             (hosts[slot as usize].is_frozen(), Reverse(all.clone().filter(is_reached).count()))
         });
-        pages
+        slots
     }
 
     /// The first of these slots whose ring has the instance on another one, and the instance's key.
-    fn remover(&self, slot: u32, ring_pages: &[u32]) -> Option<(u32, u32)> {
+    fn find_admin_slot(&self, slot: u32, admin_slots: &[u32]) -> Option<(u32, u32)> {
         let member = self.kernel.hosts[slot as usize].member();
         let mut instances = self.world.delegates.app.instances();
         let (_, key) = instances.find(|(other, _)| *other == member)?;
-        let has_instance = |page: &&u32| {
-            let held = self.app(**page).and_then(|app| app.entry(key));
+        let has_instance = |admin: &&u32| {
+            let held = self.app(**admin).and_then(|app| app.entry(key));
             held.is_some_and(|held| held.value < InstanceState::Left as u32)
         };
-        ring_pages.iter().find(has_instance).map(|&remover| (remover, key))
+        admin_slots.iter().find(has_instance).map(|&admin_slot| (admin_slot, key))
     }
 
     /// Starts or stops a container on each of these slots, or lets them join or leave a Docker
@@ -166,13 +168,19 @@ impl<W: Watch> Simulation<'_, W> {
             let member = self.kernel.hosts[slot as usize].member();
             let mut endpoint = 0;
             if change == NetworkChange::Start {
-                endpoint = self.world.delegates.app.add_endpoint(Place { network, node: member });
+                endpoint =
+                    self.world.delegates.app.add_endpoint(Location { network, node: member });
                 let entry = Entry { key: endpoint, ..Entry::default() };
-                let what = (EntryKind::Endpoint, entry);
-                self.report_spread(occurrence, (slot, None), what, Some(network));
+                self.report_spread(
+                    occurrence,
+                    slot,
+                    None,
+                    EntryKind::Endpoint,
+                    entry,
+                    Some(network),
+                );
                 let cluster = cluster_ref!(self);
-                let started = (endpoint, network);
-                self.kernel.metrics.begin_endpoint(occurrence, slot, started, &cluster);
+                self.kernel.metrics.begin_endpoint(occurrence, slot, endpoint, network, &cluster);
             }
             self.with_app(slot, |node| match change {
                 NetworkChange::Start => node.start_container(endpoint, duration),
@@ -195,16 +203,18 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Tells the watcher of an entry that a slot sends, and begins to measure how it spreads.
-    /// `between` is the sender's slot and, if the entry is for one member only, the receiver's.
+    /// `to` is the receiver's slot, if the entry is for one member only.
     fn begin_entry(
         &mut self,
         occurrence: Occurrence,
-        between: (u32, Option<u32>),
-        what: (EntryKind, Entry),
+        slot: u32,
+        to: Option<u32>,
+        kind: EntryKind,
+        entry: Entry,
     ) {
-        self.report_spread(occurrence, between, what, None);
+        self.report_spread(occurrence, slot, to, kind, entry, None);
         let cluster = cluster_ref!(self);
-        self.kernel.metrics.begin_entry(occurrence, between, what, &cluster);
+        self.kernel.metrics.begin_entry(occurrence, slot, to, kind, entry, &cluster);
     }
 
     /// Tells the watcher that a slot begins to spread an entry: to one other slot, to the members
@@ -212,20 +222,22 @@ impl<W: Watch> Simulation<'_, W> {
     fn report_spread(
         &mut self,
         occurrence: Occurrence,
-        between: (u32, Option<u32>),
-        what: (EntryKind, Entry),
+        slot: u32,
+        to: Option<u32>,
+        kind: EntryKind,
+        entry: Entry,
         network: Option<u16>,
     ) {
         if W::SPREADS {
             let step = AppStep::Spreads {
                 occurrence: &self.kernel.metrics.occurrence_name(occurrence),
-                what: what.0.curve(),
-                entry: what.1,
-                to: between.1,
+                what: kind.curve(),
+                entry,
+                to,
                 network,
-                gossiped_for: self.kernel.metrics.gossiped_for(),
+                gossip_duration: self.kernel.metrics.gossip_duration(),
             };
-            self.watch.app(event_context!(self, between.0), step);
+            self.watch.app(event_context!(self, slot), step);
         }
     }
 
@@ -237,18 +249,19 @@ impl<W: Watch> Simulation<'_, W> {
         for i in 0..alerts.groups {
             let group = self.world.delegates.app.add_key(NOTIFICATIONS);
             let silence = self.script.last_silence.filter(|_| alerts.silenced);
-            self.world.delegates.app.silenced.extend(silence.map(|silence| (group, silence)));
+            let silence_of_group = &mut self.world.delegates.app.silence_of_group;
+            silence_of_group.extend(silence.map(|silence| (group, silence)));
             let within = alerts.over * u64::from(i) / u64::from(alerts.groups);
             let fires = self.kernel.now + within;
             let resolved = duration.map(|duration| fires + duration);
-            let is_needed = silence.is_none() && self.is_notified(alerts, (fires, resolved));
+            let is_needed = silence.is_none() && self.needs_notification(alerts, fires, resolved);
             let resolved = resolved.map(|at| (at, false));
             // A server evaluates its rules an interval later at most.
             let notify_within = self.kernel.metrics.notify_within() + alerts.evaluation_interval;
             for (at, firing) in std::iter::once((fires, true)).chain(resolved) {
                 let notify_within = (firing && is_needed).then_some(notify_within);
-                let span = (at, notify_within);
-                self.begin_notification(occurrence, (group, firing), span, silence.is_some());
+                let silenced = silence.is_some();
+                self.begin_notification(occurrence, group, firing, at, notify_within, silenced);
                 let task = AlertTask { group, alerts, firing };
                 self.schedule(
                     self.first_evaluation(at, &alerts),
@@ -260,12 +273,12 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Whether alerts still fire when the first peer looks at them, after its `group_wait`. If they
     /// do not, nobody notifies of them.
-    fn is_notified(&self, alerts: Alerts, (fires, resolved): (Time, Option<Time>)) -> bool {
+    fn needs_notification(&self, alerts: Alerts, fires: Time, resolved: Option<Time>) -> bool {
         let Some(resolved) = resolved else { return true };
-        let [told, over] = [fires, resolved].map(|at| self.first_evaluation(at, &alerts));
+        let [fires, resolved] = [fires, resolved].map(|at| self.first_evaluation(at, &alerts));
         (0..self.delegates.len() as u32).any(|slot| {
             let app = self.config(slot).app;
-            app.is_some_and(|app| told + app.group_wait < over)
+            app.is_some_and(|app| fires + app.group_wait < resolved)
         })
     }
 
@@ -275,8 +288,10 @@ impl<W: Watch> Simulation<'_, W> {
     fn begin_notification(
         &mut self,
         occurrence: Occurrence,
-        (group, firing): (u32, bool),
-        (since, notify_within): (Time, Option<Nanos>),
+        group: u32,
+        firing: bool,
+        since: Time,
+        notify_within: Option<Nanos>,
         silenced: bool,
     ) {
         if W::SPREADS {
@@ -285,8 +300,8 @@ impl<W: Watch> Simulation<'_, W> {
                 AppStep::Alerts { occurrence, group, firing, silenced, since, notify_within };
             self.watch.app(event_context!(self, 0), step);
         }
-        let span = (since, notify_within);
-        self.kernel.metrics.begin_notification(occurrence, (group, firing), span, silenced);
+        let key = (group, firing);
+        self.kernel.metrics.begin_notification(occurrence, key, since, notify_within, silenced);
     }
 
     /// When a Prometheus server evaluates its rules for the first time from `at` on. Each server
@@ -296,7 +311,7 @@ impl<W: Watch> Simulation<'_, W> {
             return at;
         }
         let stream = self.world.rng_keys.stream(purpose::EVALUATIONS);
-        let phase = stream.from_draw(u64::from(server)).span(interval);
+        let phase = stream.with_counter(u64::from(server)).below_u64(interval);
         phase + at.saturating_sub(phase).div_ceil(interval) * interval
     }
 
@@ -316,7 +331,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
         for slot in 0..self.delegates.len() as u32 {
             if matches!(self.delegate(slot), Delegate::App(_)) {
-                let size = (alerts.size, alerts.entry_bytes);
+                let size = GroupSize { alerts: alerts.size, one_alert_len: alerts.entry_bytes };
                 self.with_app(slot, |node| node.alert(group, size, firing));
             }
         }
@@ -331,13 +346,13 @@ impl<W: Watch> Simulation<'_, W> {
         let now = self.kernel.now;
         let firing: Vec<_> = self.script.firing.iter().map(|(&group, &f)| (group, f)).collect();
         for (group, (alerts, since)) in firing {
-            let told_again = |server| {
+            let next_resend = |server| {
                 let first = self.next_evaluation(since, server, alerts.evaluation_interval);
                 next_tick(first, resend_interval(&alerts), now)
             };
-            let until_told = (0..alerts.servers).map(told_again).min().unwrap_or(now) - now;
-            let size = (alerts.size, alerts.entry_bytes);
-            self.with_app(slot, |node| node.alert_again(group, size, now - since, until_told));
+            let resend_delay = (0..alerts.servers).map(next_resend).min().unwrap_or(now) - now;
+            let size = GroupSize { alerts: alerts.size, one_alert_len: alerts.entry_bytes };
+            self.with_app(slot, |node| node.alert_again(group, size, now - since, resend_delay));
         }
     }
 }

@@ -30,7 +30,7 @@ const APP_STATE: u32 = 1 << 31;
 impl DelegateData {
     /// The id that an application gave to its state; 0 if the state is Serf's.
     pub fn app_state_id(id: u32) -> u32 {
-        <Self as Includes<app::Shared>>::part_state(id)
+        <Self as Includes<app::Shared>>::unwrap_state_id(id)
     }
 }
 
@@ -45,11 +45,11 @@ impl Includes<serf::Shared> for DelegateData {
         &mut self.serf
     }
 
-    fn include_state(UserState { id, len }: UserState<serf::Shared>) -> UserState<Self> {
+    fn wrap_state(UserState { id, len }: UserState<serf::Shared>) -> UserState<Self> {
         UserState { id, len: StateLen::Serf(len) }
     }
 
-    fn part_state(id: u32) -> u32 {
+    fn unwrap_state_id(id: u32) -> u32 {
         if id & APP_STATE == 0 { id } else { 0 }
     }
 }
@@ -65,11 +65,11 @@ impl Includes<app::Shared> for DelegateData {
         &mut self.app
     }
 
-    fn include_state(UserState { id, len }: UserState<app::Shared>) -> UserState<Self> {
+    fn wrap_state(UserState { id, len }: UserState<app::Shared>) -> UserState<Self> {
         UserState { id: id | APP_STATE, len: StateLen::App(len) }
     }
 
-    fn part_state(id: u32) -> u32 {
+    fn unwrap_state_id(id: u32) -> u32 {
         if id & APP_STATE == 0 { 0 } else { id & !APP_STATE }
     }
 }

@@ -23,7 +23,7 @@ use super::{
     ReferenceModes, Simulation,
     app::{self, measures::AppMeasures},
     outbox::NodeOutbox,
-    serf::{self, ConvergedSerfs, measures::SerfMeasures},
+    serf::{self, ConvergedSerfState, measures::SerfMeasures},
 };
 use crate::{
     observe::{
@@ -169,7 +169,7 @@ impl<W: Watch> Simulation<'_, W> {
         slot: u32,
         identity: Identity,
         start: ConvergedStart,
-        serfs: &mut ConvergedSerfs,
+        serfs: &mut ConvergedSerfState,
     ) {
         if self.config(slot).serf.is_some() {
             self.create_converged_serf(slot, identity, start, serfs);

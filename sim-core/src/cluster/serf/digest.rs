@@ -12,7 +12,7 @@ pub fn words(event: &Event) -> Option<(u64, u64, u64)> {
         Event::Member { kind, member, forced, .. } => {
             (2, u64::from(member.0), (kind as u64) << 8 | u64::from(forced))
         }
-        Event::User { ltime, text, via } => (3, ltime, u64::from(text.0) << 8 | via as u64),
+        Event::User { ltime, body, via } => (3, ltime, u64::from(body.0) << 8 | via as u64),
         Event::Query { ltime, id, accepted, .. } => {
             (4, ltime, u64::from(id) << 1 | u64::from(accepted))
         }
@@ -30,7 +30,7 @@ pub fn words(event: &Event) -> Option<(u64, u64, u64)> {
         Event::HandlerFinished(HandlerEvent::Member(kind, member)) => {
             (10, u64::from(member.0), kind as u64)
         }
-        Event::HandlerFinished(HandlerEvent::User(ltime, text)) => (11, ltime, u64::from(text.0)),
+        Event::HandlerFinished(HandlerEvent::User(ltime, body)) => (11, ltime, u64::from(body.0)),
         Event::HandlerFinished(HandlerEvent::Query(ltime, params)) => {
             (12, ltime, u64::from(params.0))
         }

@@ -34,7 +34,7 @@ use super::{
     EffectKind, ReferenceModes, Simulation,
     delegate::{ApplicationCall, Delegate},
     outbox::NodeOutbox,
-    start::{cycle, purpose},
+    start::{purpose, ticker_cycle},
 };
 use crate::{
     digest::hash_words,
@@ -47,7 +47,7 @@ pub use measures::SerfCounts;
 pub use metrics::{EVENT_TIMES, METRICS, QUERY_TIMES};
 
 /// The random stream for the order of tags (serf 8); a node's own streams have lower numbers.
-const MAP_ORDER: u64 = 48;
+const TAG_ORDER_STREAM: u64 = 48;
 
 /// What the kernel keeps for Serf nodes.
 #[derive(Debug)]
@@ -88,7 +88,7 @@ pub fn needs_no_snapshots(plan: &Plan) -> bool {
 }
 
 /// The common state from which the Serf nodes of a converged cluster are created.
-pub struct ConvergedSerfs {
+pub struct ConvergedSerfState {
     members: MemberSummary,
     /// Draws how long ago each node was created.
     ages: ChaCha12Rng,
@@ -132,11 +132,17 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Updates the coordinate of an idle node after its ping was answered
-    /// (`PingDelegate.NotifyPingComplete`). `ack` has the payload, the member and the round trip.
+    /// (`PingDelegate.NotifyPingComplete`).
     #[inline]
-    pub(super) fn ping_completed(&mut self, slot: u32, ack: (AckPayload, MemberId, Nanos)) {
+    pub(super) fn ping_completed(
+        &mut self,
+        slot: u32,
+        payload: AckPayload,
+        member: MemberId,
+        rtt: Nanos,
+    ) {
         let Stores { coordinates, pending_events, .. } = &mut self.kernel.delegates.serf;
-        if coordinates.update(self.kernel.now, slot, ack).is_err() {
+        if coordinates.update(self.kernel.now, slot, payload, member, rtt).is_err() {
             pending_events.push(Event::CoordinateRejected);
             self.handle_serf_events(slot);
         }
@@ -148,10 +154,10 @@ impl<W: Watch> Simulation<'_, W> {
         &mut self,
         slots: &[u32],
         attributes: &[AttributesId],
-    ) -> ConvergedSerfs {
+    ) -> ConvergedSerfState {
         let ages = chacha(self.seed, purpose::SERF_PHASES);
         if self.delegates.is_empty() {
-            return ConvergedSerfs { members: MemberSummary::default(), ages };
+            return ConvergedSerfState { members: MemberSummary::default(), ages };
         }
         let World { interner, delegates, .. } = &mut self.world;
         let (members, record_ids) =
@@ -159,7 +165,7 @@ impl<W: Watch> Simulation<'_, W> {
         let mut serf_slots = slots.to_vec();
         serf_slots.retain(|&slot| self.config(slot).serf.is_some());
         self.kernel.delegates.serf.views.converge(record_ids, &serf_slots, None);
-        ConvergedSerfs { members, ages }
+        ConvergedSerfState { members, ages }
     }
 
     /// Starts a Serf node of a converged cluster.
@@ -168,9 +174,9 @@ impl<W: Watch> Simulation<'_, W> {
         slot: u32,
         identity: Identity,
         start: ConvergedStart,
-        ConvergedSerfs { members, ages }: &mut ConvergedSerfs,
+        ConvergedSerfState { members, ages }: &mut ConvergedSerfState,
     ) {
-        let cycle = cycle(self.config(slot));
+        let cycle = ticker_cycle(self.config(slot));
         let Some(config) = self.config(slot).serf else { return };
         // `start.ticker_age` is the node's age modulo `cycle`, after which memberlist's tickers
         // repeat. Serf's tickers have longer intervals, so a number of cycles is added.
@@ -178,11 +184,10 @@ impl<W: Watch> Simulation<'_, W> {
         let longest = longest.max(config.queue_check_interval);
         let cycles = longest.div_ceil(cycle.max(1)).max(1);
         // It is the same number for members that were started together.
-        let elapsed = start.cluster_age.map_or_else(|| ages.span(cycles), |age| age / cycle);
+        let elapsed = start.cluster_age.map_or_else(|| ages.below_u64(cycles), |age| age / cycle);
         let ticker_age = start.ticker_age + elapsed * cycle;
         self.create_node(slot, |env| {
-            let (node, serf) =
-                Serf::converged(env, &config, identity, start, (members, ticker_age));
+            let (node, serf) = Serf::converged(env, &config, identity, start, members, ticker_age);
             (node, Delegate::Serf(Box::new(serf)))
         });
     }
@@ -270,9 +275,9 @@ impl<W: Watch> Simulation<'_, W> {
         // Go iterates over a small map from a random one of eight positions on.
         let map_order = if is_order_random && tags.len() > 1 {
             let host = &self.kernel.hosts[slot as usize];
-            let stream = u64::from(slot) << 8 | MAP_ORDER;
+            let stream = u64::from(slot) << 8 | TAG_ORDER_STREAM;
             let draw = u64::from(host.generation) << 32 | u64::from(host.hot.datagrams_sent);
-            let from = self.world.rng_keys.stream(stream).from_draw(draw).below(8);
+            let from = self.world.rng_keys.stream(stream).with_counter(draw).below(8);
             if (from as usize) < tags.len() { from as u8 } else { 0 }
         } else {
             0
@@ -343,7 +348,8 @@ impl<W: Watch> Simulation<'_, W> {
             }
             let is_blocked =
                 self.nodes[slot as usize].as_ref().is_some_and(Node::is_delegate_blocked);
-            self.kernel.hosts[slot as usize].set(SlowPathReason::DelegateBlocked, is_blocked);
+            self.kernel.hosts[slot as usize]
+                .set_slow_path(SlowPathReason::DelegateBlocked, is_blocked);
         }
         if !self.kernel.delegates.serf.pending_events.is_empty() {
             self.handle_serf_events(slot);

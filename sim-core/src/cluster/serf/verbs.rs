@@ -7,7 +7,7 @@ use wavetank_protocol::{
     serf::{
         Status,
         filter::Filter,
-        payloads::{InternalQuery, MessageText, MessageTextId, QueryParam, QueryParamId, Tags},
+        payloads::{InternalQuery, MessageBody, MessageBodyId, QueryParam, QueryParamId, Tags},
         tags,
     },
 };
@@ -22,19 +22,19 @@ use crate::{
 
 impl<W: Watch> Simulation<'_, W> {
     /// The id of a name with its payload.
-    fn intern_text(&mut self, name: &str, payload: Option<&Vec<u8>>) -> MessageTextId {
-        let text = MessageText { name: name.to_owned(), payload: payload.cloned() };
-        self.world.delegates.serf.payloads.intern_text(text)
+    fn intern_body(&mut self, name: &str, payload: Option<&Vec<u8>>) -> MessageBodyId {
+        let body = MessageBody { name: name.to_owned(), payload: payload.cloned() };
+        self.world.delegates.serf.payloads.intern_body(body)
     }
 
     /// Adds the parameters of a query of the plan to the shared ones.
     fn add_query_param(&mut self, query: &plan::Query) -> QueryParamId {
-        let text = self.intern_text(&query.name, query.payload.as_ref());
+        let body = self.intern_body(&query.name, query.payload.as_ref());
         let nodes = query.nodes.iter().cloned().map(Filter::Nodes);
         let tags = query.tags.iter().map(|(tag, expression)| Filter::tag(tag, expression));
         let internal = (query.name == InternalQuery::Ping.name()).then_some(InternalQuery::Ping);
         let params = QueryParam {
-            text,
+            body,
             filters: nodes.chain(tags).collect(),
             ack: query.ack,
             relay_factor: query.relay_factor,
@@ -59,13 +59,13 @@ impl<W: Watch> Simulation<'_, W> {
                     if let (Some(payload), true) = (&mut payload, *unique_payload) {
                         // The payload gets a unique number, because equal events of one Lamport
                         // time are one event (serf S8).
-                        let number = self.world.delegates.serf.payloads.text_count().to_string();
+                        let number = self.world.delegates.serf.payloads.body_count().to_string();
                         for (byte, digit) in payload.iter_mut().zip(number.bytes().rev()) {
                             *byte = digit;
                         }
                     }
-                    let text = self.intern_text(name, payload.as_ref());
-                    self.send_event(occurrence, slot, (text, *coalesce));
+                    let body = self.intern_body(name, payload.as_ref());
+                    self.send_event(occurrence, slot, body, *coalesce);
                 }
             }
             SerfAction::Query(query) => {
@@ -86,7 +86,7 @@ impl<W: Watch> Simulation<'_, W> {
                 let targets = slots.into_iter().filter_map(|slot| {
                     let agent = match &chosen {
                         Some(chosen) => chosen.iter().copied().find(|&s| self.serf(s).is_some()),
-                        None => self.default_operator(slot),
+                        None => self.default_force_leave_agent(slot),
                     };
                     Some((slot, agent?))
                 });
@@ -123,10 +123,10 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// At which agent a slot is forced to leave if the entry does not say: the first other one that
     /// runs. A frozen or leaving one might not tell the others, and is taken only if it is alone.
-    fn default_operator(&self, slot: u32) -> Option<u32> {
+    fn default_force_leave_agent(&self, slot: u32) -> Option<u32> {
         let all = 0..self.kernel.hosts.len() as u32;
         let mut others = all.filter(|&s| s != slot && self.serf(s).is_some());
-        let is_able = |&s: &u32| self.is_staying(s) && !self.kernel.hosts[s as usize].is_frozen();
+        let is_able = |&s: &u32| self.is_active(s) && !self.kernel.hosts[s as usize].is_frozen();
         others.clone().find(is_able).or_else(|| others.next())
     }
 
@@ -151,14 +151,15 @@ impl<W: Watch> Simulation<'_, W> {
         &mut self,
         occurrence: Occurrence,
         slot: u32,
-        (text, coalesce): (MessageTextId, bool),
+        body: MessageBodyId,
+        coalesce: bool,
     ) {
         // The measurement begins before the call, in which the sender receives its own event.
         let Some(ltime) = self.serf(slot).map(|serf| serf.clocks()[1]) else { return };
         let cluster = cluster_ref!(self);
-        let key = MessageKey::Event(ltime, text);
+        let key = MessageKey::Event(ltime, body);
         self.kernel.metrics.begin_spread(occurrence, slot, key, &cluster);
-        let sent = self.call_agent(slot, |agent| agent.user_event(text, coalesce));
+        let sent = self.call_agent(slot, |agent| agent.user_event(body, coalesce));
         // The event was too long.
         if sent == Some(None)
             && let Some(measures) = &mut self.kernel.metrics.delegates.serf

@@ -142,7 +142,7 @@ pub fn perform(
             if !std::fs::read(file).is_ok_and(|existing| existing == text.as_bytes()) {
                 crate::folder::write_new(file, text.as_bytes())?;
             }
-            screen.say(&format!("wrote {} ({shards} shards)", file.display()));
+            screen.print_status(&format!("wrote {} ({shards} shards)", file.display()));
         }
     }
     Ok(Exit::Passed)

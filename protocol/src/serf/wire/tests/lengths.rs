@@ -182,8 +182,9 @@ proptest! {
         ),
         (clock, event_clock, query_clock) in (ltime(), ltime(), ltime()),
     ) {
+        let event_buffer = ring as u32;
         let mut len =
-            StateLen { ring: ring as u32, clock, event_clock, query_clock, ..StateLen::default() };
+            StateLen { event_buffer, clock, event_clock, query_clock, ..StateLen::default() };
         let mut state = State {
             ltime: clock,
             event_ltime: event_clock,

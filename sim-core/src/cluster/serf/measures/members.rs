@@ -52,7 +52,8 @@ impl Members {
     /// The status of a member has changed from `old` to `new` at the node `observer` on a slot.
     pub fn change_status(
         &mut self,
-        (slot, observer): (u32, MemberId),
+        slot: u32,
+        observer: MemberId,
         member: MemberId,
         (old, new): (Status, Status),
         now: Time,
@@ -176,13 +177,7 @@ mod tests {
 
     fn failed_at(members: &mut Members, slots: &[u32]) {
         for &slot in slots {
-            members.change_status(
-                (slot, MemberId(slot)),
-                M,
-                (Status::Alive, Status::Failed),
-                10,
-                64,
-            );
+            members.change_status(slot, MemberId(slot), M, (Status::Alive, Status::Failed), 10, 64);
         }
     }
 
@@ -192,8 +187,8 @@ mod tests {
         failed_at(&mut members, &[0, 1]);
         members.cut_ended("cut", 100, |_, _| Some(3));
         members.cut_ended("other", 150, |_, _| Some(3));
-        members.change_status((1, MemberId(1)), M, (Status::Failed, Status::Alive), 130, 64);
-        members.change_status((0, MemberId(0)), M, (Status::Failed, Status::Alive), 170, 64);
+        members.change_status(1, MemberId(1), M, (Status::Failed, Status::Alive), 130, 64);
+        members.change_status(0, MemberId(0), M, (Status::Failed, Status::Alive), 170, 64);
         let all = members.finish();
         assert_eq!(all.len(), 1);
         assert_eq!((all[0].0, all[0].1, all[0].2.value), (M, Some(MemberId(1)), Some(30)));
@@ -211,7 +206,8 @@ mod tests {
                 1 => members.cuts_changed(|observer, slot| (observer, slot) == (0, 3)),
                 2 => members.stopped(3, M, 110),
                 3 => members.change_status(
-                    (0, MemberId(0)),
+                    0,
+                    MemberId(0),
                     M,
                     (Status::Failed, Status::Left),
                     120,
@@ -229,8 +225,8 @@ mod tests {
         let mut members = Members::new(8);
         failed_at(&mut members, &[0, 1]);
         assert!(members.flap(M, 20));
-        members.change_status((0, MemberId(0)), M, (Status::Failed, Status::Alive), 20, 64);
-        members.change_status((1, MemberId(1)), M, (Status::Failed, Status::Alive), 30, 64);
+        members.change_status(0, MemberId(0), M, (Status::Failed, Status::Alive), 20, 64);
+        members.change_status(1, MemberId(1), M, (Status::Failed, Status::Alive), 30, 64);
         assert!(!members.flap(M, 30));
         failed_at(&mut members, &[0]);
         assert!(members.flap(M, 40));
@@ -241,14 +237,15 @@ mod tests {
         let mut members = Members::new(8);
         for slot in [0, 1] {
             members.change_status(
-                (slot, MemberId(slot)),
+                slot,
+                MemberId(slot),
                 M,
                 (Status::Alive, Status::Leaving),
                 10,
                 64,
             );
         }
-        members.change_status((0, MemberId(0)), M, (Status::Leaving, Status::Alive), 20, 64);
+        members.change_status(0, MemberId(0), M, (Status::Leaving, Status::Alive), 20, 64);
         assert!(members.leaving.has_observer(M, 1) && !members.leaving.has_observer(M, 0));
         members.stopped(1, MemberId(1), 30);
         assert!(members.leaving.finish_open(40, |_| true).0.is_empty());

@@ -16,7 +16,7 @@ use wavetank_protocol::{
         Event, Status,
         event::{HandlerEvent, MemberEvent, Receipt},
         lamport::LTime,
-        payloads::{MessageTextId, PayloadTable, QueryParamId},
+        payloads::{MessageBodyId, PayloadTable, QueryParamId},
     },
     swim::Via,
 };
@@ -44,7 +44,7 @@ use queries::{Queries, Query};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MessageKey {
     /// A user event, by Lamport time and content.
-    Event(LTime, MessageTextId),
+    Event(LTime, MessageBodyId),
     /// A query, by Lamport time and random number.
     Query(LTime, u32),
 }
@@ -114,8 +114,8 @@ impl SerfMeasures {
         let counts = &mut self.counts;
         match *event {
             Event::Status { member, old, new } => {
-                let observer = (slot, cluster.hosts[slot as usize].member());
-                self.members.change_status(observer, member, (old, new), now, cluster.hosts.len());
+                let (observer, slot_count) = (cluster.member(slot), cluster.hosts.len());
+                self.members.change_status(slot, observer, member, (old, new), now, slot_count);
             }
             Event::Member { kind, forced, .. } => match kind {
                 MemberEvent::Join => counts.serf_member_join += 1,
@@ -129,9 +129,9 @@ impl SerfMeasures {
                 counts.serf_member_flap += 1;
                 counts.member_flap += u64::from(self.members.flap(member, now));
             }
-            Event::User { ltime, text, via } => {
+            Event::User { ltime, body, via } => {
                 counts.serf_events += 1;
-                let key = MessageKey::Event(ltime, text);
+                let key = MessageKey::Event(ltime, body);
                 self.spreads.heard(key, slot, via == Via::PushPull, now);
             }
             Event::Query { ltime, id, via, .. } => {
@@ -152,7 +152,7 @@ impl SerfMeasures {
                     (Receipt::Duplicate, false) => counts.serf_query_duplicate_responses += 1,
                     (Receipt::Late, _) => {}
                 }
-                self.queries.received((ltime, id), (slot, from), (is_ack, receipt), now, counts);
+                self.queries.received((ltime, id), (slot, from), is_ack, receipt, now, counts);
             }
             Event::QueryClosed { ltime, id, .. } => self.queries.closed((ltime, id), slot),
             Event::HandlerStarted(HandlerEvent::Member(..)) => counts.serf_handler_member += 1,
@@ -174,7 +174,7 @@ impl Measures for SerfMeasures {
     }
 
     /// Where Serf runs, its member table decides whether a leave was recorded as a failure.
-    fn judges_failures(&self, slot: u32) -> bool {
+    fn decides_failures(&self, slot: u32) -> bool {
         self.has_serf(slot)
     }
 
@@ -194,12 +194,12 @@ impl Measures for SerfMeasures {
             let slot = cluster.slot_of[member.index()];
             let host = &cluster.hosts[slot as usize];
             let runs = host.is_running() && host.member() == member;
-            (runs && cuts.joins(cuts.epoch(), observer, slot)).then_some(slot)
+            (runs && cuts.are_reconnected(cuts.epoch(), observer, slot)).then_some(slot)
         });
         self.members.cuts_changed(|observer, slot| cuts.is_cut(observer, slot));
     }
 
-    fn take_known(&mut self) -> Vec<EntryIndex> {
+    fn take_known_entries(&mut self) -> Vec<EntryIndex> {
         self.spreads.take_complete()
     }
 
@@ -224,8 +224,8 @@ impl Measures for SerfMeasures {
         outcome.unlisted.troubles += more;
         outcome.curves.extend(self.periodic.curves());
         outcome.counters.extend(counts.list().map(Counter::from));
-        let ran = |slot| if self.has_serf(slot) { end.levels.ran(slot) } else { 0 };
-        outcome.gauges.extend(self.periodic.gauges(cluster.now, ran));
+        let uptime = |slot| if self.has_serf(slot) { end.levels.uptime(slot) } else { 0 };
+        outcome.gauges.extend(self.periodic.gauges(cluster.now, uptime));
     }
 }
 

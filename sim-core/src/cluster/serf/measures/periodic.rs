@@ -30,7 +30,7 @@ const QUEUES: [[&str; 3]; 3] = [
     ["queue.event.depth", "queue.event.depth.max", "queue.event"],
 ];
 /// Counters whose values so far are part of a sample.
-const COUNTED: [&str; 3] = ["member.flap", "left_as_failed", "queue.pruned"];
+const SAMPLED_COUNTERS: [&str; 3] = ["member.flap", "left_as_failed", "queue.pruned"];
 
 /// One periodic sample.
 #[derive(Clone, Copy, Debug)]
@@ -40,7 +40,7 @@ struct PeriodicSample {
     skew: [u64; 3],
     /// The greatest depth of each queue.
     depths: [u32; 3],
-    /// The values of [`COUNTED`].
+    /// The values of [`SAMPLED_COUNTERS`].
     counts: [u64; 3],
     /// Median and 90th percentile of the coordinates' relative errors.
     error: Option<[f64; 2]>,
@@ -131,8 +131,9 @@ impl PeriodicSamples {
         self.depths.iter().map(SlotLevels::sum).sum()
     }
 
-    /// Takes a sample of all running nodes. `counts` are the values of [`COUNTED`], `coordinate`
-    /// returns the coordinate of a slot, and `true_round_trip` the round trip between two slots.
+    /// Takes a sample of all running nodes. `counts` are the values of [`SAMPLED_COUNTERS`],
+    /// `coordinate` returns the coordinate of a slot, and `true_round_trip` the round trip between
+    /// two slots.
     pub fn sample(
         &mut self,
         now: Time,
@@ -202,12 +203,12 @@ impl PeriodicSamples {
     }
 
     /// The gauges, in the order of the catalogue. Those of queues have a value for each node, for
-    /// which `ran` says how long it ran; the others have a value for each sample or pair.
-    pub fn gauges(&self, end: Time, ran: impl Fn(u32) -> Nanos + Copy) -> Vec<Gauge> {
+    /// which `uptime` says how long it ran; the others have a value for each sample or pair.
+    pub fn gauges(&self, end: Time, uptime: impl Fn(u32) -> Nanos + Copy) -> Vec<Gauge> {
         let mut gauges = Vec::new();
         for i in [0, 2, 1] {
-            gauges.push(gauge(QUEUES[i][0], self.depths[i].means(end, ran)));
-            gauges.push(gauge(QUEUES[i][1], self.depths[i].maxima(ran)));
+            gauges.push(gauge(QUEUES[i][0], self.depths[i].means(end, uptime)));
+            gauges.push(gauge(QUEUES[i][1], self.depths[i].maxima(uptime)));
         }
         gauges.extend(self.skew);
         if !self.errors.is_empty() {
@@ -236,7 +237,7 @@ impl PeriodicSamples {
         for (i, clock) in CLOCKS.into_iter().enumerate() {
             curves.push(curve(clock, &|p| Some(p.skew[i] as f64)));
         }
-        for (i, count) in COUNTED.into_iter().enumerate() {
+        for (i, count) in SAMPLED_COUNTERS.into_iter().enumerate() {
             let mut curve = curve(count, &|p| Some(p.counts[i] as f64));
             // A count is constant for most of a run.
             curve.points.dedup_by_key(|p| p.1);

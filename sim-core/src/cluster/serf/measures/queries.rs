@@ -121,7 +121,8 @@ impl Queries {
         &mut self,
         key: (LTime, u32),
         (asker, from): (u32, MemberId),
-        (is_ack, receipt): (bool, Receipt),
+        is_ack: bool,
+        receipt: Receipt,
         now: Time,
         counts: &mut SerfCounts,
     ) {
@@ -234,7 +235,7 @@ mod tests {
         let key = (7, 99);
         queries.begin(Query::new("ask".to_owned(), (1, MemberId(1)), 100, key, acks));
         let mut ack = |queries: &mut Queries, asker, from: u32, receipt, now| {
-            queries.received(key, (asker, MemberId(from)), (true, receipt), now, &mut counts);
+            queries.received(key, (asker, MemberId(from)), true, receipt, now, &mut counts);
         };
         ack(&mut queries, 1, 1, Receipt::InTime, 110);
         ack(&mut queries, 1, 2, Receipt::InTime, 120);

@@ -427,7 +427,7 @@ mod tests {
             let mut plain: Vec<Plain> = Vec::new();
             let (mut now, mut expired) = (0, 0);
             for _ in 0..6000 {
-                now += rng.span(1_000_000_000);
+                now += rng.below_u64(1_000_000_000);
                 plain.sort_by_key(|p| Reverse((p.deadline, p.member)));
                 non_alive.advance_horizon(&timeouts, now);
                 while let Some(due) = plain.pop_if(|p| p.deadline <= now) {

@@ -115,6 +115,9 @@ pub struct Belief {
     pub attributes: AttributesId,
 }
 
+/// Number of entries in the cache of beliefs.
+const RECENT_BELIEFS: usize = 4096;
+
 /// All members' names, attributes and beliefs, and the lengths of user messages.
 #[derive(Clone, Debug, Default)]
 pub struct Interner {
@@ -125,6 +128,8 @@ pub struct Interner {
     attributes_index: FxHashMap<Attributes, AttributesId>,
     beliefs: Vec<Belief>,
     belief_index: FxHashMap<Belief, BeliefId>,
+    /// A cache for [`Self::intern_accepted`].
+    recent: Vec<BeliefId>,
     user_message_lens: Vec<u32>,
     free_user_messages: Vec<u32>,
     last_meta: u32,
@@ -197,6 +202,22 @@ impl Interner {
             self.beliefs.push(belief);
         }
         id
+    }
+
+    /// The same for the belief of a node that has accepted an accusation. Usually that is the belief
+    /// of the last node that did, which is not looked up again.
+    #[inline]
+    pub fn intern_accepted(&mut self, accusation: BeliefId, belief: Belief) -> BeliefId {
+        let place = accusation.index() % RECENT_BELIEFS;
+        match self.recent.get(place) {
+            Some(&id) if self.belief(id) == belief => id,
+            _ => {
+                let id = self.intern_belief(belief);
+                self.recent.resize(RECENT_BELIEFS, id);
+                self.recent[place] = id;
+                id
+            }
+        }
     }
 
     /// The id of an accusation, which is added if it is new: the member is suspect or dead at this

@@ -301,6 +301,14 @@ impl Queue {
         Some((near.class(), near.payload))
     }
 
+    /// The payloads of events that come soon after `ahead` others, for prefetching: of a sorted one,
+    /// and of one that was pushed into the present window.
+    #[inline]
+    pub fn coming_soon(&self, ahead: usize) -> impl Iterator<Item = u64> {
+        let events = [self.sorted.get(self.next + ahead + 1), self.fifo.get(ahead)];
+        events.into_iter().flatten().map(|near| near.payload)
+    }
+
     /// Whether the last popped event was the first of its window.
     #[inline]
     pub fn has_just_opened_window(&self) -> bool {

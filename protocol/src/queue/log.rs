@@ -16,7 +16,7 @@
 //! After the ids have restarted (memberlist B1), older items have greater ids than new ones. They
 //! wait behind the gap, and cross it when the ids have caught up.
 
-use std::ops::Range;
+use std::{collections::BTreeMap, ops::Range};
 
 use smallvec::SmallVec;
 
@@ -45,12 +45,11 @@ impl Bitmap {
     }
 }
 
-/// The id, name and call of an item, as in a [`Broadcast`].
+/// The id and name of an item, as in a [`Broadcast`].
 #[derive(Clone, Copy, Debug, Default)]
 struct Entry {
     id: u32,
     name: u32,
-    notify: u32,
 }
 
 /// The position of the last item with a name, which may have left the queue.
@@ -88,6 +87,19 @@ struct Sent {
     items: u64,
 }
 
+impl Sent {
+    /// The positions of the items, newest first.
+    #[inline]
+    fn positions(&self) -> impl Iterator<Item = usize> + use<> {
+        let (first, mut items) = (self.word as usize * WORD, self.items);
+        std::iter::from_fn(move || {
+            let bit = items.checked_ilog2()?;
+            items ^= 1 << bit;
+            Some(first + bit as usize)
+        })
+    }
+}
+
 /// An item that left the queue when a packet was filled, if a call waits for it or it was replaced.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Removal {
@@ -103,6 +115,8 @@ pub(super) struct Log {
     /// By position; apart from `entries`, which filling a packet rarely reads.
     messages: Vec<Message>,
     entries: Vec<Entry>,
+    /// By position: the calls that wait for items.
+    calls: BTreeMap<usize, u32>,
     /// The vacant positions; a new item takes the first.
     gap: Range<usize>,
     /// Number of queued items.
@@ -119,29 +133,64 @@ pub(super) struct Log {
 }
 
 impl Log {
-    /// A log of these items, ascending by id, whose next item will have the id `next_id`.
-    pub fn new(items: &[Broadcast], next_id: u32) -> Self {
+    /// A log of these items, ascending by id, whose keys all differ.
+    pub fn new(items: &[Broadcast]) -> Self {
         let mut log = Self::default();
-        log.rewrite(items, next_id);
+        log.rewrite(0, items.len() * 3 / 2);
+        for item in items {
+            log.insert(*item);
+        }
         log
     }
 
-    /// Writes the log anew, with room for half as many items again.
-    #[cold]
-    fn rewrite(&mut self, items: &[Broadcast], next_id: u32) {
-        let room = items.len() / 2 + 16;
-        let before_gap = items.partition_point(|item| item.id <= next_id);
-        self.messages = vec![Message::user(0); items.len() + room];
-        self.entries = vec![Entry::default(); items.len() + room];
-        (self.gap, self.len) = (before_gap..before_gap + room, 0);
-        self.positions.clear();
-        self.bitmaps.clear();
-        self.by_len.clear();
-        self.tiers.clear();
-        (_, self.exceptional) = (self.new_bitmap(), self.new_bitmap());
-        for (i, item) in items.iter().enumerate() {
-            self.write(if i < before_gap { i } else { i + room }, *item);
+    /// Writes the log anew without the items that have left, and with a gap of `room` positions
+    /// before the first id above `next_id`.
+    #[inline(never)]
+    fn rewrite(&mut self, next_id: u32, room: usize) {
+        let capacity = self.len as usize + room;
+        let mut positions = std::mem::take(&mut self.positions);
+        positions.clear();
+        let mut messages = vec![Message::user(0); capacity];
+        let mut entries = vec![Entry::default(); capacity];
+        let (mut moved_to, mut count, mut before_gap) = (vec![0; self.entries.len()], 0, 0);
+        self.for_each(QUEUED, |from| {
+            let entry = self.entries[from];
+            let to = if entry.id <= next_id { count } else { count + room };
+            (messages[to], entries[to], moved_to[from]) = (self.messages[from], entry, to as u32);
+            if entry.name != UNIQUE {
+                positions.insert(Position { name: entry.name, position: to as u32 });
+            }
+            before_gap += usize::from(entry.id <= next_id);
+            count += 1;
+        });
+        let (mut by_len, mut tiers) = (self.by_len.clone(), self.tiers.clone());
+        let stride = capacity.div_ceil(WORD);
+        let mut bitmaps = Vec::with_capacity(stride * (2 + by_len.len() + tiers.len()));
+        // Returns the new bitmap, and its words that have items.
+        let mut copy = |bitmap| {
+            let (first, mut words) = (bitmaps.len(), NO_WORDS);
+            bitmaps.resize(first + stride, 0);
+            self.for_each(bitmap, |from| {
+                let word = moved_to[from] / u64::BITS;
+                bitmaps[first + word as usize] |= 1 << (moved_to[from] % u64::BITS);
+                words = words.start.min(word)..word + 1;
+            });
+            (Bitmap(first as u32), words)
+        };
+        copy(QUEUED);
+        let exceptional = copy(self.exceptional).0;
+        by_len.retain(|(_, items)| {
+            let words;
+            (*items, words) = copy(*items);
+            !words.is_empty()
+        });
+        for tier in &mut tiers {
+            (tier.items, tier.words) = copy(tier.items);
         }
+        let calls = self.calls.iter().filter(|(from, _)| self.contains(QUEUED, **from));
+        let calls = calls.map(|(from, call)| (moved_to[*from] as usize, *call)).collect();
+        let (gap, len) = (before_gap..before_gap + room, self.len);
+        *self = Self { messages, entries, calls, gap, len, positions, bitmaps, exceptional, by_len, tiers };
     }
 
     /// Adds a bitmap without items.
@@ -180,31 +229,24 @@ impl Log {
     }
 
     /// All queued items, ascending by id.
-    pub fn items(&self) -> Vec<Broadcast> {
-        let mut keys = vec![(0, 0); self.entries.len()];
-        for &(len, items) in &self.by_len {
-            self.for_each(items, |position| keys[position].0 = len);
-        }
-        for (transmits, tier) in (0..).zip(&self.tiers) {
-            self.for_each(tier.items, |position| keys[position].1 = transmits);
-        }
-        let mut items = Vec::with_capacity(self.len as usize);
-        self.for_each(QUEUED, |position| {
-            let (Entry { id, name, notify }, (len, transmits)) =
-                (self.entries[position], keys[position]);
-            let message = self.messages[position];
-            items.push(Broadcast { message, id, name, len, transmits, notify });
-        });
-        items
+    pub fn items(&self) -> impl Iterator<Item = Broadcast> {
+        (0..self.entries.len()).filter_map(|position| self.item(position))
     }
 
     /// The item at a position, if it is queued.
     fn item(&self, position: usize) -> Option<Broadcast> {
         let has_item = |bitmap| self.contains(bitmap, position);
-        let Entry { id, name, notify } = has_item(QUEUED).then(|| self.entries[position])?;
+        let Entry { id, name } = has_item(QUEUED).then(|| self.entries[position])?;
         let len = self.by_len.iter().find(|(_, items)| has_item(*items))?.0;
         let transmits = self.tiers.iter().position(|tier| has_item(tier.items))? as u16;
-        Some(Broadcast { message: self.messages[position], id, name, len, transmits, notify })
+        let (message, notify) = (self.messages[position], self.call(position));
+        Some(Broadcast { message, id, name, len, transmits, notify })
+    }
+
+    /// The number of the call that waits for an item, or [`NOBODY`].
+    #[inline]
+    fn call(&self, position: usize) -> u32 {
+        self.calls.get(&position).copied().unwrap_or(NOBODY)
     }
 
     /// Puts an item at a position whose bits are all clear.
@@ -212,7 +254,7 @@ impl Log {
     fn write(&mut self, position: usize, item: Broadcast) {
         let Broadcast { message, id, name, len, transmits, notify } = item;
         self.messages[position] = message;
-        self.entries[position] = Entry { id, name, notify };
+        self.entries[position] = Entry { id, name };
         if name != UNIQUE {
             self.positions.insert(Position { name, position: position as u32 });
         }
@@ -228,7 +270,9 @@ impl Log {
         if position > 0 && self.entries[position - 1].id == id {
             self.set(self.exceptional, position - 1);
             self.set(self.exceptional, position);
-        } else if notify != NOBODY {
+        }
+        if notify != NOBODY {
+            self.calls.insert(position, notify);
             self.set(self.exceptional, position);
         }
     }
@@ -257,7 +301,7 @@ impl Log {
     pub fn insert(&mut self, item: Broadcast) -> Option<Broadcast> {
         let have_ids_restarted = self.gap.start > 0 && self.entries[self.gap.start - 1].id > item.id;
         if self.gap.is_empty() || have_ids_restarted {
-            self.rewrite(&self.items(), item.id);
+            self.rewrite(item.id, self.len as usize / 2 + 16);
         }
         while self.entries.get(self.gap.end).is_some_and(|entry| entry.id <= item.id) {
             self.cross_gap();
@@ -277,6 +321,7 @@ impl Log {
         for word in self.bitmaps.iter_mut().skip(position / WORD).step_by(stride) {
             *word &= !(1 << (position % WORD));
         }
+        self.calls.remove(&position);
         self.gap.end += 1;
         if let Some(item) = item {
             self.len -= 1;
@@ -309,8 +354,7 @@ impl Log {
             return None;
         }
         self.remove(position);
-        let may_have_call = self.contains(self.exceptional, position);
-        Some(if may_have_call { self.entries[position].notify } else { NOBODY })
+        Some(self.call(position))
     }
 
     /// Deletes the item with a key, whatever its name is.
@@ -329,12 +373,27 @@ impl Log {
         self.positions.prefetch(name);
     }
 
-    /// Prefetches the bitmaps and the newest messages, which most packets begin with.
-    #[inline]
-    pub fn prefetch(&self) {
-        prefetch_all(&self.bitmaps[..self.bitmaps.len().min(1024)]);
-        prefetch_all(&self.messages[self.gap.start.saturating_sub(WORD)..self.gap.start]);
+    /// Prefetches where the next item will be, and the bitmaps that say whether others are queued.
+    pub fn prefetch_for_insert(&self) {
+        prefetch_all(&self.bitmaps[..2 * self.exceptional.word(0)]);
+        prefetch(&self.messages, self.gap.start, 1);
         prefetch(&self.entries, self.gap.start, 1);
+        let first_tier = self.tiers.first().map(|tier| tier.items);
+        for items in self.by_len.iter().take(4).map(|(_, items)| *items).chain(first_tier) {
+            prefetch(&self.bitmaps, items.word(self.gap.start / WORD), 1);
+        }
+    }
+
+    /// Prefetches the bitmaps, unless they are very many, and the newest messages of the first
+    /// tiers.
+    pub fn prefetch_for_fill(&self) {
+        prefetch_all(&self.bitmaps[..self.bitmaps.len().min(512)]);
+        let mut before = u32::MAX;
+        let words = self.tiers.iter().map(|tier| tier.words.end).filter(|end| *end > 0);
+        for end in words.filter(|end| std::mem::replace(&mut before, *end) != *end).take(3) {
+            let end = self.messages.len().min(end as usize * WORD);
+            prefetch_all(&self.messages[end.saturating_sub(WORD)..end]);
+        }
     }
 
     /// Calls `take` with each item that fits, in order, and counts a transmit for it. Appends to
@@ -344,10 +403,11 @@ impl Log {
         &mut self,
         budget: Budget,
         removed: &mut SmallVec<[Removal; 2]>,
-        take: impl FnMut(Message),
+        mut take: impl FnMut(Message),
     ) -> u32 {
         let mut all_sent = SmallVec::new();
-        let used = self.select(budget, &mut all_sent, take);
+        let used = self.select(budget, &mut all_sent);
+        all_sent.iter().flat_map(Sent::positions).for_each(|position| take(self.messages[position]));
         // Transmits are counted at the end, so that no item is taken twice.
         let mut any_exceptional = false;
         for &Sent { transmits, word, items } in &all_sent {
@@ -361,12 +421,10 @@ impl Log {
             }
         }
         for sent in all_sent.iter().filter(|_| any_exceptional) {
-            let mut items = sent.items & self.bitmaps[self.exceptional.word(sent.word as usize)];
-            while let Some(bit) = items.checked_ilog2() {
-                items ^= 1 << bit;
-                let position = sent.word as usize * WORD + bit as usize;
+            let items = sent.items & self.bitmaps[self.exceptional.word(sent.word as usize)];
+            for position in (Sent { items, ..*sent }).positions() {
                 if !self.contains(QUEUED, position) {
-                    removed.push(Removal::Finished(self.entries[position].notify));
+                    removed.push(Removal::Finished(self.call(position)));
                 } else if let Some(old) = self.remove_equal(position) {
                     removed.extend(self.item(position).map(|by| Removal::Replaced(old, by)));
                 }
@@ -375,14 +433,12 @@ impl Log {
         used
     }
 
-    /// Calls `take` with each item that fits, in order, and appends it to `sent`. Returns the bytes
-    /// used, with overheads.
+    /// Appends each item that fits, in order, to `sent`. Returns the bytes used, with overheads.
     #[inline]
     fn select(
         &mut self,
         budget: Budget,
         sent: &mut SmallVec<[Sent; 64]>,
-        mut take: impl FnMut(Message),
     ) -> u32 {
         let (bitmaps, by_len) = (&self.bitmaps[..], &self.by_len[..]);
         let shortest = by_len.last().map_or(0, |(len, _)| *len);
@@ -405,23 +461,25 @@ impl Log {
             tier.words = oldest.0..newest.0 + 1;
             for &(len, of_len) in by_len {
                 for &(word, of_tier) in &words {
-                    if !budget.fits(used, len) {
-                        break;
-                    }
-                    let items = of_tier & bitmaps[of_len.word(word as usize)];
+                    let Some(spare) = budget.spare(used, len) else { break };
+                    let mut items = of_tier & bitmaps[of_len.word(word as usize)];
                     if items == 0 {
                         continue;
                     }
-                    let (messages, mut left) = (&self.messages[word as usize * WORD..], items);
-                    while left != 0 && budget.fits(used, len) {
-                        take(messages[left.ilog2() as usize]);
-                        left ^= 1 << left.ilog2();
-                        used += budget.overhead + len;
+                    // The newest go first, so the oldest are left out until the last one fits.
+                    let mut count = items.count_ones();
+                    let each = u64::from(budget.overhead + len);
+                    while u64::from(count - 1) * each > spare.into() {
+                        (items, count) = (items & (items - 1), count - 1);
                     }
-                    sent.push(Sent { transmits, word, items: items ^ left });
+                    used += count * each as u32;
+                    sent.push(Sent { transmits, word, items });
+                    let first = word as usize * WORD;
+                    prefetch(&self.messages, first + items.ilog2() as usize, 1);
+                    prefetch(&self.messages, first + items.trailing_zeros() as usize, 1);
                 }
             }
-            if !budget.fits(used, shortest) {
+            if budget.spare(used, shortest).is_none() {
                 break;
             }
         }

@@ -20,7 +20,7 @@ use std::cmp::Reverse;
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
-use crate::{belief::MemberId, message::Message};
+use crate::{belief::MemberId, message::Message, prefetch::prefetch_all};
 use log::{Log, Removal};
 
 /// The name of a broadcast. A new broadcast invalidates an earlier one of the same name
@@ -124,10 +124,34 @@ enum Items {
 struct ColdState {
     /// Names in the original's index whose broadcast was replaced or deleted, with its key.
     stale_names: FxHashMap<u32, SortKey>,
+    /// Bit `name % 64` is set for each of these names; most others need not be looked up.
+    stale_filter: u64,
     /// Calls to be notified that their broadcast was finished.
     finished_calls: Vec<u32>,
     /// Number of broadcasts that were replaced.
     replaced: u32,
+}
+
+impl ColdState {
+    fn add_stale_name(&mut self, name: u32, key: SortKey) {
+        self.stale_filter |= 1 << (name % u64::BITS);
+        self.stale_names.insert(name, key);
+    }
+
+    #[inline]
+    fn take_stale_name(&mut self, name: u32) -> Option<SortKey> {
+        if self.stale_names.is_empty() {
+            self.stale_filter = 0;
+        }
+        (self.stale_filter >> (name % u64::BITS) & 1 == 1).then(|| self.stale_names.remove(&name))?
+    }
+}
+
+/// A broadcast is finished: its call, if there is one, is to be notified.
+fn finish(cold: &mut Option<Box<ColdState>>, notify: u32) {
+    if notify != NOBODY {
+        cold.get_or_insert_default().finished_calls.push(notify);
+    }
 }
 
 /// A broadcast queue (`queue.go: TransmitLimitedQueue`).
@@ -157,11 +181,11 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// Whether a message of length `len` fits when `used` bytes are taken. An empty one needs a
-    /// byte of room, too.
+    /// The bytes that are left beside a message of length `len` when `used` are taken; none if it
+    /// does not fit. An empty one needs a byte of room, too.
     #[inline]
-    fn fits(&self, used: u32, len: u32) -> bool {
-        used + self.overhead + len.max(1) <= self.limit
+    fn spare(&self, used: u32, len: u32) -> Option<u32> {
+        self.limit.checked_sub(used + self.overhead + len.max(1))
     }
 }
 
@@ -208,9 +232,9 @@ impl BroadcastQueue {
             Items::Log(log) => log.invalidate(name),
         };
         if let Some(notify) = invalidated {
-            self.finish(notify);
+            finish(&mut self.cold, notify);
         } else {
-            let stale = self.cold.as_mut().and_then(|cold| cold.stale_names.remove(&name));
+            let stale = self.cold.as_mut().and_then(|cold| cold.take_stale_name(name));
             let Some(key) = stale else { return };
             let other = match &mut self.items {
                 Items::Sorted(items) => {
@@ -220,7 +244,7 @@ impl BroadcastQueue {
                 Items::Log(log) => log.delete(key),
             };
             if let Some(other) = other.filter(|other| other.name != UNIQUE) {
-                self.cold().stale_names.insert(other.name, key);
+                self.cold().add_stale_name(other.name, key);
             }
         }
         self.restart_ids(id_reset);
@@ -237,21 +261,28 @@ impl BroadcastQueue {
         let items = match &mut self.items {
             Items::Sorted(items) => items,
             Items::Log(log) if log.len() < MIN_IN_LOG => {
-                let mut items = log.items();
+                let mut items: SmallVec<[Broadcast; 2]> = log.items().collect();
                 items.sort_unstable_by_key(Broadcast::key);
-                self.items = Items::Sorted(items.into());
+                self.items = Items::Sorted(items);
                 return self.fill(budget, id_reset, take);
             }
             Items::Log(_) => return self.fill_from_log(budget, id_reset, take),
         };
         let all: u64 = items.iter().map(|item| u64::from(budget.overhead + item.len)).sum();
-        let stays = |item: &Broadcast| u32::from(item.transmits) + 1 < budget.transmit_limit;
-        if all < budget.limit.into() && items.first().is_some_and(stays) {
-            // All fit and stay queued, in their order. The original removes them and inserts them
-            // again. In between, the queue is empty, which restarts the ids.
+        if all < budget.limit.into() && !items.is_empty() {
+            // All fit, and keep their order. The original removes them and inserts them again. In
+            // between, the queue is empty, which restarts the ids.
+            let mut finished = 0;
             for item in items.iter_mut().rev() {
                 take(item.message);
                 item.transmits += 1;
+                if u32::from(item.transmits) >= budget.transmit_limit {
+                    finished += 1;
+                    finish(&mut self.cold, item.notify);
+                }
+            }
+            if finished > 0 {
+                items.drain(..finished);
             }
             if id_reset {
                 self.id = 0;
@@ -264,7 +295,7 @@ impl BroadcastQueue {
         // Among broadcasts with equal transmits the longest come first, and the room only shrinks.
         // So one that did not fit will not fit later, and one pass is enough.
         for item in items.iter_mut().rev() {
-            if budget.fits(used, item.len) {
+            if budget.spare(used, item.len).is_some() {
                 used += budget.overhead + item.len();
                 take(item.message);
                 taken.push(*item);
@@ -280,7 +311,7 @@ impl BroadcastQueue {
             item.transmits += 1;
             let is_finished = u32::from(item.transmits) >= budget.transmit_limit;
             if is_finished {
-                self.finish(item.notify);
+                finish(&mut self.cold, item.notify);
             }
             !is_finished
         });
@@ -307,7 +338,7 @@ impl BroadcastQueue {
         }
         for removal in removed {
             match removal {
-                Removal::Finished(notify) => self.finish(notify),
+                Removal::Finished(notify) => finish(&mut self.cold, notify),
                 Removal::Replaced(old, by) => self.note_replaced(old, by),
             }
         }
@@ -350,11 +381,29 @@ impl BroadcastQueue {
         }
     }
 
-    /// Prefetches what is needed to queue broadcasts and to fill a packet.
+    /// Prefetches what the other ways to prefetch read.
     #[inline]
-    pub fn prefetch(&self) {
+    pub fn prefetch_header(&self) {
+        match &self.items {
+            Items::Sorted(items) => prefetch_all(items),
+            Items::Log(log) => prefetch_all(std::slice::from_ref(&**log)),
+        }
+        prefetch_all(self.cold.as_deref().map_or(&[], std::slice::from_ref));
+    }
+
+    /// Prefetches what is needed to queue broadcasts.
+    #[inline]
+    pub fn prefetch_for_push(&self) {
         if let Items::Log(log) = &self.items {
-            log.prefetch();
+            log.prefetch_for_insert();
+        }
+    }
+
+    /// Prefetches what is needed to fill a packet.
+    #[inline]
+    pub fn prefetch_for_fill(&self) {
+        if let Items::Log(log) = &self.items {
+            log.prefetch_for_fill();
         }
     }
 
@@ -382,7 +431,7 @@ impl BroadcastQueue {
     pub fn items(&self) -> impl Iterator<Item = (u32, Broadcast)> + '_ {
         let mut items: Vec<Broadcast> = match &self.items {
             Items::Sorted(items) => items.to_vec(),
-            Items::Log(log) => log.items(),
+            Items::Log(log) => log.items().collect(),
         };
         items.sort_unstable_by_key(|item| Reverse(item.key()));
         items.into_iter().map(|item| (item.transmits.into(), item))
@@ -412,7 +461,7 @@ impl BroadcastQueue {
         let dropped = self.len().saturating_sub(keep);
         if dropped > 0 {
             let mut items: Vec<Broadcast> = self.items().map(|(_, item)| item).collect();
-            items.drain(keep as usize..).rev().for_each(|item| self.finish(item.notify));
+            items.drain(keep as usize..).rev().for_each(|item| finish(&mut self.cold, item.notify));
             self.items = Items::Sorted(items.into_iter().rev().collect());
             self.restart_ids(id_reset);
         }
@@ -421,13 +470,6 @@ impl BroadcastQueue {
 
     fn cold(&mut self) -> &mut ColdState {
         self.cold.get_or_insert_default()
-    }
-
-    /// A broadcast is finished: its call, if there is one, is to be notified.
-    fn finish(&mut self, notify: u32) {
-        if notify != NOBODY {
-            self.cold().finished_calls.push(notify);
-        }
     }
 
     /// Inserts a broadcast. It silently replaces one with an equal key.
@@ -443,7 +485,7 @@ impl BroadcastQueue {
                     items.insert(index, item);
                     if items.len() > MAX_SORTED {
                         items.sort_unstable_by_key(|item| item.id);
-                        self.items = Items::Log(Box::new(Log::new(items, self.id + 1)));
+                        self.items = Items::Log(Box::new(Log::new(items)));
                     }
                     None
                 }
@@ -460,7 +502,7 @@ impl BroadcastQueue {
         let cold = self.cold();
         cold.replaced += 1;
         if old.name != UNIQUE && old.name != by.name {
-            cold.stale_names.insert(old.name, old.key());
+            cold.add_stale_name(old.name, old.key());
         }
     }
 

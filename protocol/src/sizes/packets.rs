@@ -59,8 +59,9 @@ pub struct Packets<D: MessageData> {
     /// uncompressed length.
     single_user_lens: FxHashMap<(u8, u32), u32>,
     keys: RngKeys,
-    /// By member: the number of the last packet that contained its name.
-    last_packet_with: Vec<u32>,
+    /// By member: the number of the last packet that contained its name, and below that the name's
+    /// weight ([`ONE_NAME`]).
+    names: Vec<u64>,
     /// The number of the present packet.
     packet: u32,
 }
@@ -79,7 +80,7 @@ impl<D: MessageData> Default for Packets<D> {
             user_shapes: FxHashMap::default(),
             single_user_lens: FxHashMap::default(),
             keys: RngKeys::new(SEED),
-            last_packet_with: Vec::new(),
+            names: Vec::new(),
             packet: 0,
         }
     }
@@ -270,50 +271,31 @@ impl<D: MessageData> Packets<D> {
         let interner = contents.interner;
         self.packet = self.packet.wrapping_add(1);
         if self.packet == 0 {
-            self.last_packet_with.fill(0);
+            self.names.clear();
             self.packet = 1;
         }
-        let members = interner.member_count() as usize;
-        if self.last_packet_with.len() < members {
-            self.last_packet_with.resize(members.next_power_of_two(), 0);
-        }
-        let (last_packet_with, packet) = (&mut self.last_packet_with[..], self.packet);
-        let mut names = Names { interner, last_packet_with, packet, count: 0, bytes: 0 };
+        let new_members = (self.names.len() as u32..interner.member_count()).map(MemberId);
+        let name = |member| u64::from(ONE_NAME + interner.name_len(member));
+        self.names.extend(new_members.map(name));
+        let mut names = Names { all: &mut self.names, packet: self.packet, weight: 0 };
         if let Primary::Ping { target, .. } | Primary::IndirectPing { target, .. } = primary {
             names.add(target);
             names.add(me);
         }
-        let mut bytes = ByteCounts::default();
-        let (mut alive, mut suspect, mut dead, mut longest) = (0, 0, 0, 0);
-        // The bits that are set in all incarnations, and in any.
-        let (mut in_all, mut in_any) = (u32::MAX, 0);
-        // User messages come last.
-        for message in messages.iter().take_while(|message| message.kind() != MessageKind::User) {
-            let belief = interner.belief(message.belief());
-            (in_all, in_any) = (in_all & belief.incarnation, in_any | belief.incarnation);
-            names.add(belief.member);
-            if message.kind() == MessageKind::Alive {
-                let meta = u32::from(interner.attributes(belief.attributes).meta_len);
-                (alive, bytes.meta, longest) = (alive + 1, bytes.meta + meta, longest.max(meta));
-            } else {
-                names.add(message.from());
-                dead += u32::from(message.kind() == MessageKind::Dead);
-                suspect += 1;
-            }
-        }
-        suspect -= dead;
-        let claims = alive + suspect + dead;
-        let (mut user_shape, mut user, own_names) = (D::Shape::default(), 0, names.count);
-        let mut user_names = names;
+        let Claims { alive, mut suspect, mut dead, meta, longest_meta, has_mixed_incarnations } =
+            Claims::count(interner, messages, &mut names);
+        let (claims, own_names) = (alive + suspect + dead, names.weight / ONE_NAME);
+        let mut bytes = ByteCounts { meta, ..ByteCounts::default() };
+        let (mut user_shape, mut user) = (D::Shape::default(), 0);
         for message in &messages[claims as usize..] {
-            let message_id = message.belief().0;
-            let is_new = |member| user_names.add(member);
+            let message_id = message.user_message_id();
+            let is_new = |member| names.add(member);
             if !contents.delegates.add_to_shape(&mut user_shape, message_id, is_new) {
                 user += 1;
                 bytes.user += interner.user_message_len(message_id);
             }
         }
-        bytes.names = user_names.bytes;
+        bytes.names = names.weight % ONE_NAME;
         let mut names = own_names;
         if claims > MAX_DETAILED {
             // The number of accusers is rounded to a multiple of four. If there are suspect and
@@ -328,9 +310,9 @@ impl<D: MessageData> Packets<D> {
             primary: primary_index(primary),
             kinds: [alive, suspect, dead, user].map(|n| rounded(n).min(255) as u8),
             names: rounded(names).min(255) as u8,
-            has_mixed_incarnations: in_any & !in_all != 0,
-            meta: longest as u16,
-            metas: rounded((bytes.meta + longest / 2).checked_div(longest).unwrap_or(0)).min(255)
+            has_mixed_incarnations,
+            meta: longest_meta as u16,
+            metas: rounded((meta + longest_meta / 2).checked_div(longest_meta).unwrap_or(0)).min(255)
                 as u8,
             user: quantize(bytes.user),
         };
@@ -370,28 +352,68 @@ impl<D: MessageData> Packets<D> {
     }
 }
 
+/// What the alive, suspect and dead messages of a packet add to its shape.
+struct Claims {
+    alive: u32,
+    suspect: u32,
+    dead: u32,
+    /// Length of all metadata.
+    meta: u32,
+    longest_meta: u32,
+    has_mixed_incarnations: bool,
+}
+
+impl Claims {
+    /// Counts the messages before the first user message, and their names.
+    #[inline(never)]
+    fn count(interner: &Interner, messages: &[Message], counted: &mut Names<'_>) -> Self {
+        // A copy stays in registers.
+        let mut names = Names { all: counted.all, ..*counted };
+        let (mut alive, mut accusations, mut dead, mut meta, mut longest_meta) = (0, 0, 0, 0, 0);
+        // The bits that are set in all incarnations, and in any.
+        let (mut in_all, mut in_any) = (u32::MAX, 0);
+        for message in messages.iter().take_while(|message| message.kind() != MessageKind::User) {
+            let belief = interner.belief(message.belief());
+            (in_all, in_any) = (in_all & belief.incarnation, in_any | belief.incarnation);
+            names.add(belief.member);
+            if message.kind() == MessageKind::Alive {
+                let len = u32::from(interner.attributes(belief.attributes).meta_len);
+                (alive, meta, longest_meta) = (alive + 1, meta + len, len.max(longest_meta));
+            } else {
+                names.add(message.from());
+                dead += u32::from(message.kind() == MessageKind::Dead);
+                accusations += 1;
+            }
+        }
+        counted.weight = names.weight;
+        let (suspect, has_mixed_incarnations) = (accusations - dead, in_any & !in_all != 0);
+        Self { alive, suspect, dead, meta, longest_meta, has_mixed_incarnations }
+    }
+}
+
+/// What a name weighs beside its bytes, so that one sum has the number of names and their length.
+const ONE_NAME: u32 = 1 << 24;
+
 /// Counts the different names in a packet.
 struct Names<'a> {
-    interner: &'a Interner,
-    last_packet_with: &'a mut [u32],
+    /// As [`Packets::names`].
+    all: &'a mut [u64],
     packet: u32,
-    count: u32,
-    /// Their length.
-    bytes: u32,
+    /// The sum of their weights.
+    weight: u32,
 }
 
 impl Names<'_> {
     /// Counts a name; returns whether it is new in the packet.
     #[inline]
     fn add(&mut self, member: MemberId) -> bool {
-        if self.count >= MAX_NAMES {
+        if self.weight >= MAX_NAMES * ONE_NAME {
             return false;
         }
-        let last_packet = &mut self.last_packet_with[member.index()];
-        let is_new = std::mem::replace(last_packet, self.packet) != self.packet;
-        // Without a branch, which the processor would often mispredict.
-        self.count += u32::from(is_new);
-        self.bytes += u32::from(is_new) * self.interner.name_len(member);
+        let name = &mut self.all[member.index()];
+        let (is_new, weight) = ((*name >> 32) as u32 != self.packet, *name as u32);
+        *name = u64::from(self.packet) << 32 | u64::from(weight);
+        self.weight += std::hint::select_unpredictable(is_new, weight, 0);
         is_new
     }
 }

@@ -1,11 +1,12 @@
 //! The handlers of alive, suspect and dead, and refutation
 //! (`state.go: aliveNode, suspectNode, deadNode, refute`; memberlist 6).
 
-use super::{Env, Event, Node, Outbox, RngPurpose, Via, lifecycle::LEAVE, timeouts::StageTimeout};
+use super::{Env, Event, Node, Outbox, RngPurpose, Via, lifecycle::LEAVE, non_alive::MemberFilter, timeouts::StageTimeout};
 use crate::{
     belief::{Belief, BeliefId, Interner, MemberId, Status},
     formulas,
     message::{Message, MessageKind},
+    prefetch::prefetch_all,
     queue::{BroadcastName, Notify},
     view::View,
 };
@@ -30,12 +31,13 @@ pub fn is_redundant(interner: &Interner, held: Option<BeliefId>, message: Messag
         _ if kind == MessageKind::User => false,
         // By far the most frequent case.
         Some(held) if held == message.belief() => kind == MessageKind::Alive,
-        Some(held) if kind != MessageKind::Alive => {
-            let record = interner.belief(held);
-            record.status.is_dead_or_left()
-                || interner.belief(message.belief()).incarnation < record.incarnation
+        Some(held) => {
+            let (record, claim) = (interner.belief(held), interner.belief(message.belief()));
+            let is_known = (claim.attributes == record.attributes)
+                & (claim.incarnation <= record.incarnation);
+            let is_moot = record.status.is_dead_or_left() | (claim.incarnation < record.incarnation);
+            if kind == MessageKind::Alive { is_known } else { is_moot }
         }
-        Some(_) => false,
         None => kind != MessageKind::Alive,
     }
 }
@@ -53,11 +55,52 @@ impl Node {
         self.non_alive.prefetch(member);
     }
 
-    /// Prefetches what a message about a member needs.
+    /// Prefetches what a node in trouble points to.
     #[inline]
-    pub fn prefetch_member(&self, member: MemberId) {
-        self.non_alive.prefetch(member);
-        self.queue.prefetch_member(member);
+    pub fn prefetch_indirect(&self) {
+        self.queue.prefetch_header();
+        self.non_alive.prefetch_header();
+        prefetch_all(self.relayed_pings.as_slices().0);
+    }
+
+    /// Handles the messages of a packet: the alive ones first, and each kind from the last on.
+    ///
+    /// Most change nothing. They are left out first, while what the others need is fetched from
+    /// memory. Only an alive message can make a later one matter that did not: an accusation of a
+    /// member that it brings back.
+    pub(super) fn handle_messages<V: View, O: Outbox>(
+        &mut self,
+        env: &mut Env<'_, V, O>,
+        messages: &[Message],
+    ) {
+        self.queue.prefetch_for_push();
+        let mut news = std::mem::take(&mut env.world.scratch.news);
+        news.clear();
+        let interner = &env.world.interner;
+        let mut revived = MemberFilter::default();
+        for are_alive in [true, false] {
+            let is_next = |message: &&Message| (message.kind() == MessageKind::Alive) == are_alive;
+            for &message in messages.iter().rev().filter(is_next) {
+                if message.kind() != MessageKind::User {
+                    let member = interner.belief(message.belief()).member;
+                    if is_redundant(interner, env.view.get(member), message)
+                        && (are_alive || !revived.may_have(member))
+                    {
+                        continue;
+                    }
+                    if are_alive {
+                        revived.insert(member);
+                    }
+                    self.non_alive.prefetch(member);
+                    self.queue.prefetch_member(member);
+                }
+                news.push(message);
+            }
+        }
+        for &message in &news {
+            self.handle_message(env, message);
+        }
+        env.world.scratch.news = news;
     }
 
     /// Handles a gossiped message.
@@ -216,7 +259,7 @@ impl Node {
         }
         self.broadcast(env, BroadcastName::Member(s.member), message, Notify::None);
         let new = Belief { status: Status::Suspect, incarnation: s.incarnation, ..record };
-        let new = env.world.interner.intern_belief(new);
+        let new = env.world.interner.intern_accepted(claim, new);
         let limits = formulas::suspicion_limits(env.config, self.order.len());
         let stage = env.world.timeouts.first_stage(limits);
         self.non_alive.start_suspicion(&env.world.timeouts, env.now, s.member, from, stage);
@@ -261,7 +304,7 @@ impl Node {
         self.broadcast(env, BroadcastName::Member(d.member), Message::dead(claim, from), notify);
         let status = if from == d.member { Status::Left } else { Status::Dead };
         let new = Belief { status, incarnation: d.incarnation, ..record };
-        let new = env.world.interner.intern_belief(new);
+        let new = env.world.interner.intern_accepted(claim, new);
         self.non_alive.set_dead_or_left(&env.world.timeouts, d.member, Some(env.now), status);
         self.non_alive_filter.insert(d.member);
         self.update_record(env, Some(old), new, from, via);

@@ -71,6 +71,7 @@ pub struct World<D: SharedDelegateData = ()> {
 #[derive(Debug, Default)]
 struct Scratch {
     messages: Vec<Message>,
+    news: Vec<Message>,
     selected: Vec<MemberId>,
     shuffle: Vec<MemberId>,
     differences: Vec<(MemberId, BeliefId)>,
@@ -481,7 +482,6 @@ impl Node {
         // messages first, and the last message of each queue first (memberlist 11.2, S12). A queue
         // drops what is beyond its depth.
         let depth = env.config.handoff_queue_depth as usize;
-        let is_alive = |m: &&Message| m.kind() == MessageKind::Alive;
         if packet.messages.len() > depth {
             self.hand_off(env, from, packet.messages);
             while self.handoff_depth() > 0 {
@@ -489,11 +489,9 @@ impl Node {
             }
             return;
         }
-        for message in packet.messages.iter().rev().filter(is_alive) {
-            self.handle_message(env, *message);
-        }
-        for message in packet.messages.iter().rev().filter(|message| !is_alive(message)) {
-            self.handle_message(env, *message);
+        match packet.messages {
+            &[message] => self.handle_message(env, message),
+            messages => self.handle_messages(env, messages),
         }
     }
 

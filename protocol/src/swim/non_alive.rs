@@ -16,6 +16,7 @@ use super::{
 };
 use crate::{
     belief::{MemberId, Status},
+    prefetch::prefetch_all,
     table::{Table, TableRecord},
     time::{NEVER, Nanos, Time},
 };
@@ -172,6 +173,12 @@ impl NonAliveMembers {
         self.records.prefetch(member.0);
     }
 
+    /// Prefetches what is kept beside the records.
+    #[inline]
+    pub(super) fn prefetch_header(&self) {
+        prefetch_all(self.cold.as_deref().map_or(&[], std::slice::from_ref));
+    }
+
     /// The record of a member, unless it is alive or unknown.
     #[inline]
     pub(super) fn get(&self, member: MemberId) -> Option<&NonAliveMember> {
@@ -194,6 +201,9 @@ impl NonAliveMembers {
         to_the_dead: Nanos,
         now: Time,
     ) -> bool {
+        if matches!(candidates, Candidates::Gossip) && self.dead_or_left() == 0 {
+            return true;
+        }
         self.get(member).is_none_or(|record| match record.status() {
             Status::Suspect => matches!(candidates, Candidates::Gossip),
             Status::Dead => {
@@ -320,10 +330,12 @@ impl NonAliveMembers {
             (self.horizon, self.next_deadline) = (NEVER, NEVER);
         }
         let Some(cold) = &mut self.cold else { return };
-        if !cold.more_accusers.is_empty() {
+        let stage = timeouts.get(old.stage);
+        if stage.expected > 2 {
             cold.more_accusers.remove(&old.member);
         }
-        if self.suspects > 0 && self.next_deadline == self.horizon {
+        if old.since() + stage.timeout > self.next_deadline {
+            // It did not have the first timer.
             return;
         }
         while let Some(&Reverse((at, member))) = cold.timers.peek() {

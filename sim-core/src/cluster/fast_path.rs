@@ -31,6 +31,8 @@ const PREFETCH_DISTANCE: usize = 12;
 const SLOT_PREFETCH_DISTANCE: usize = 28;
 /// How many events ahead a node's record of an accused member is prefetched.
 const RECORD_PREFETCH_DISTANCE: usize = 5;
+/// Queues are long if they hold more broadcasts than this on average.
+const LONG_QUEUE: u64 = 8;
 
 impl<W: Watch> Simulation<'_, W> {
     /// Takes the next event before a time from the queue or the FIFO of probe time-outs.
@@ -103,6 +105,9 @@ impl<W: Watch> Simulation<'_, W> {
                 self.prefetch_host(event);
             }
         }
+        if self.kernel.metrics.levels.queued() > LONG_QUEUE * self.nodes.len() as u64 {
+            return self.prefetch_in_trouble();
+        }
         if let Some(event) = queue.upcoming(SLOT_PREFETCH_DISTANCE) {
             self.prefetch_host(event);
         }
@@ -126,6 +131,27 @@ impl<W: Watch> Simulation<'_, W> {
             }
         } else {
             self.prefetch_node(slot);
+        }
+    }
+
+    /// Where queues are long, each event reads much of its node and takes longer than memory does
+    /// to answer. So the whole node is prefetched two events ahead, and what it points to one.
+    #[inline(never)]
+    fn prefetch_in_trouble(&self) {
+        let queue = &self.kernel.queue;
+        let slot_of = |payload| Endpoint::from_payload(payload).slot() as usize;
+        let first = (0..2).filter(|_| queue.has_just_opened_window());
+        let first = first.filter_map(|ahead| Some(queue.upcoming(ahead)?.1));
+        for slot in first.chain(queue.coming_soon(1)).map(slot_of) {
+            prefetch(&self.kernel.hosts, slot, usize::MAX);
+            prefetch(&self.nodes, slot, usize::MAX);
+            self.kernel.metrics.levels.prefetch(slot);
+            self.views.prefetch(slot as u32);
+        }
+        for slot in queue.coming_soon(0).map(slot_of) {
+            if let Some(Some(node)) = self.nodes.get(slot) {
+                node.prefetch_indirect();
+            }
         }
     }
 

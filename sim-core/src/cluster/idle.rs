@@ -34,7 +34,7 @@ use crate::host::{HotState, NO_MEMBER};
 use crate::{arena::Block, watch::Watch};
 
 /// A packet with more messages than this always goes to the node.
-const MAX_MESSAGES: usize = 64;
+const MAX_MESSAGES: usize = 8;
 
 impl<W: Watch> Simulation<'_, W> {
     /// Takes over the probe loop of the node on a slot, if the node does nothing else.
@@ -150,14 +150,6 @@ impl<W: Watch> Simulation<'_, W> {
         let interner = &self.world.interner;
         // Most messages are judged by the view alone; the node may not be in the cache.
         let node = &self.nodes[slot as usize];
-        if messages.len() > 2
-            && let Some(node) = node
-        {
-            self.views.prefetch(slot);
-            for message in messages.clone().filter(|m| m.kind() != MessageKind::User) {
-                node.prefetch_member(interner.belief(message.belief()).member);
-            }
-        }
         let is_redundant = |message: &Message| {
             let member = match message.kind() {
                 MessageKind::User => return false,

@@ -515,6 +515,7 @@ impl Outbox for NodeOutbox<'_> {
             Event::Replaced => counts.queue_replaced += 1,
             Event::PushPullFailed { .. } => counts.streams_failed += 1,
             Event::Merged { .. }
+            | Event::Confirmed { .. }
             | Event::Dialled { .. }
             | Event::Connected { .. }
             | Event::StreamPingFailed { .. }

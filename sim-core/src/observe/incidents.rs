@@ -5,8 +5,6 @@
 //! and ends when the last one gives it up. Of very many incidents the worst are kept and the others
 //! counted.
 
-use std::collections::BTreeMap;
-
 use wavetank_protocol::{Nanos, Time, belief::MemberId};
 
 use super::{
@@ -19,7 +17,8 @@ use crate::outcome::Incident;
 #[derive(Debug, Default)]
 pub struct Incidents {
     metric: &'static str,
-    open: BTreeMap<MemberId, OpenIncident>,
+    /// By member; only as long as the incidents so far needed.
+    open: Vec<Option<Box<OpenIncident>>>,
     worst: WorstIncidents,
 }
 
@@ -139,7 +138,7 @@ impl OpenIncident {
 impl Incidents {
     /// Incidents of a metric; at most `max` are kept.
     pub const fn new(metric: &'static str, max: usize) -> Self {
-        Self { metric, open: BTreeMap::new(), worst: WorstIncidents::new(max) }
+        Self { metric, open: Vec::new(), worst: WorstIncidents::new(max) }
     }
 
     /// An observer holds a wrong belief about a member from now on. Returns whether an incident
@@ -151,11 +150,13 @@ impl Incidents {
         now: Time,
         slot_count: usize,
     ) -> bool {
-        let mut begins = false;
-        let incident = self.open.entry(member).or_insert_with(|| {
-            begins = true;
+        if self.open.len() <= member.index() {
+            self.open.resize_with(member.index() + 1, || None);
+        }
+        let begins = self.open[member.index()].is_none();
+        let incident = self.open[member.index()].get_or_insert_with(|| {
             let (all_observers, observers) = (SlotBits::new(slot_count), SlotBits::new(slot_count));
-            OpenIncident { from: now, all_observers, observers, held: 0, held_until: now }
+            Box::new(OpenIncident { from: now, all_observers, observers, held: 0, held_until: now })
         });
         incident.count_held_time(now);
         incident.all_observers.insert(observer);
@@ -166,13 +167,7 @@ impl Incidents {
     /// An observer gives it up. The last one ends the incident.
     #[inline]
     pub fn remove_observer(&mut self, member: MemberId, observer: u32, now: Time) {
-        if !self.open.is_empty() {
-            self.remove_from(member, observer, now);
-        }
-    }
-
-    fn remove_from(&mut self, member: MemberId, observer: u32, now: Time) {
-        let Some(incident) = self.open.get_mut(&member) else { return };
+        let Some(Some(incident)) = self.open.get_mut(member.index()) else { return };
         incident.count_held_time(now);
         if incident.observers.remove(observer) && incident.observers.len() == 0 {
             self.close(member, now);
@@ -181,17 +176,17 @@ impl Incidents {
 
     /// The observers for which `holds` is false give up what they hold about a member.
     pub fn retain_observers(&mut self, member: MemberId, now: Time, holds: impl Fn(u32) -> bool) {
-        let Some(incident) = self.open.get(&member) else { return };
+        let Some(Some(incident)) = self.open.get(member.index()) else { return };
         let given_up: Vec<u32> =
             incident.observers.iter().filter(|&observer| !holds(observer)).collect();
         for observer in given_up {
-            self.remove_from(member, observer, now);
+            self.remove_observer(member, observer, now);
         }
     }
 
     /// Ends the incident about a member.
     pub fn close(&mut self, member: MemberId, now: Time) {
-        if let Some(mut incident) = self.open.remove(&member) {
+        if let Some(mut incident) = self.open.get_mut(member.index()).and_then(Option::take) {
             incident.count_held_time(now);
             self.keep(member, &incident, Some(now));
         }
@@ -199,19 +194,16 @@ impl Incidents {
 
     /// An observer has stopped, and its beliefs with it.
     pub fn stopped(&mut self, observer: u32, now: Time) {
-        let held = |(&member, incident): (&MemberId, &OpenIncident)| {
-            incident.observers.contains(observer).then_some(member)
-        };
-        let members: Vec<MemberId> = self.open.iter().filter_map(held).collect();
-        for member in members {
-            self.remove_from(member, observer, now);
+        for member in (0..self.open.len() as u32).map(MemberId) {
+            if self.has_observer(member, observer) {
+                self.remove_observer(member, observer, now);
+            }
         }
     }
 
     /// Whether an observer is in the incident about a member.
-    #[cfg(test)]
     pub fn has_observer(&self, member: MemberId, observer: u32) -> bool {
-        self.open.get(&member).is_some_and(|incident| incident.observers.contains(observer))
+        matches!(self.open.get(member.index()), Some(Some(open)) if open.observers.contains(observer))
     }
 
     fn keep(&mut self, member: MemberId, incident: &OpenIncident, until: Option<Time>) {
@@ -235,13 +227,16 @@ impl Incidents {
         is_wanted: impl Fn(MemberId) -> bool,
     ) -> (Vec<RawIncident>, u64) {
         self.worst = WorstIncidents::new(self.worst.max);
-        self.open.retain(|&member, _| is_wanted(member));
+        for (member, incident) in (0..).map(MemberId).zip(&mut self.open) {
+            incident.take_if(|_| !is_wanted(member));
+        }
         self.finish(end)
     }
 
     /// All incidents, and how many more there were.
     pub fn finish(&mut self, end: Time) -> (Vec<RawIncident>, u64) {
-        for (member, mut incident) in std::mem::take(&mut self.open) {
+        for (member, incident) in (0..).map(MemberId).zip(std::mem::take(&mut self.open)) {
+            let Some(mut incident) = incident else { continue };
             incident.count_held_time(end);
             self.keep(member, &incident, None);
         }

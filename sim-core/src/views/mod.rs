@@ -259,9 +259,14 @@ impl Views {
     #[inline]
     fn belief_id(&self, slot: u32, member: MemberId) -> BeliefId {
         if !self.private_tables.is_empty() && !self.has_row(slot) {
-            return self.private_tables[&slot].table.get(member).unwrap_or(UNKNOWN);
+            return self.private_belief(slot, member);
         }
         self.belief_with_bits(self.baseline(member), |column| self.has_bit(slot, column))
+    }
+
+    #[inline(never)]
+    fn private_belief(&self, slot: u32, member: MemberId) -> BeliefId {
+        self.private_tables[&slot].table.get(member).unwrap_or(UNKNOWN)
     }
 
     /// What a row says about the member of this baseline; `has_bit` tells whether the row's bit of
@@ -274,7 +279,8 @@ impl Views {
 
     #[inline]
     fn has_bit(&self, slot: u32, column: u32) -> bool {
-        self.row(slot)[(column / TILE_COLUMNS) as usize] >> (column % TILE_COLUMNS) & 1 == 1
+        let word = slot as usize * self.tiles_per_row + (column / TILE_COLUMNS) as usize;
+        self.words[word] >> (column % TILE_COLUMNS) & 1 == 1
     }
 
     /// The row of a slot: a word for each tile.

@@ -190,7 +190,18 @@ impl Log {
         let calls = self.calls.iter().filter(|(from, _)| self.contains(QUEUED, **from));
         let calls = calls.map(|(from, call)| (moved_to[*from] as usize, *call)).collect();
         let (gap, len) = (before_gap..before_gap + room, self.len);
-        *self = Self { messages, entries, calls, gap, len, positions, bitmaps, exceptional, by_len, tiers };
+        *self = Self {
+            messages,
+            entries,
+            calls,
+            gap,
+            len,
+            positions,
+            bitmaps,
+            exceptional,
+            by_len,
+            tiers,
+        };
     }
 
     /// Adds a bitmap without items.
@@ -299,7 +310,8 @@ impl Log {
     /// Inserts an item. Returns the one that it replaced because their keys are equal.
     #[inline]
     pub fn insert(&mut self, item: Broadcast) -> Option<Broadcast> {
-        let have_ids_restarted = self.gap.start > 0 && self.entries[self.gap.start - 1].id > item.id;
+        let have_ids_restarted =
+            self.gap.start > 0 && self.entries[self.gap.start - 1].id > item.id;
         if self.gap.is_empty() || have_ids_restarted {
             self.rewrite(item.id, self.len as usize / 2 + 16);
         }
@@ -407,7 +419,10 @@ impl Log {
     ) -> u32 {
         let mut all_sent = SmallVec::new();
         let used = self.select(budget, &mut all_sent);
-        all_sent.iter().flat_map(Sent::positions).for_each(|position| take(self.messages[position]));
+        all_sent
+            .iter()
+            .flat_map(Sent::positions)
+            .for_each(|position| take(self.messages[position]));
         // Transmits are counted at the end, so that no item is taken twice.
         let mut any_exceptional = false;
         for &Sent { transmits, word, items } in &all_sent {
@@ -435,11 +450,7 @@ impl Log {
 
     /// Appends each item that fits, in order, to `sent`. Returns the bytes used, with overheads.
     #[inline]
-    fn select(
-        &mut self,
-        budget: Budget,
-        sent: &mut SmallVec<[Sent; 64]>,
-    ) -> u32 {
+    fn select(&mut self, budget: Budget, sent: &mut SmallVec<[Sent; 64]>) -> u32 {
         let (bitmaps, by_len) = (&self.bitmaps[..], &self.by_len[..]);
         let shortest = by_len.last().map_or(0, |(len, _)| *len);
         let mut used = 0;

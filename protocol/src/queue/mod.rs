@@ -143,7 +143,8 @@ impl ColdState {
         if self.stale_names.is_empty() {
             self.stale_filter = 0;
         }
-        (self.stale_filter >> (name % u64::BITS) & 1 == 1).then(|| self.stale_names.remove(&name))?
+        (self.stale_filter >> (name % u64::BITS) & 1 == 1)
+            .then(|| self.stale_names.remove(&name))?
     }
 }
 

@@ -312,8 +312,8 @@ impl<D: MessageData> Packets<D> {
             names: rounded(names).min(255) as u8,
             has_mixed_incarnations,
             meta: longest_meta as u16,
-            metas: rounded((meta + longest_meta / 2).checked_div(longest_meta).unwrap_or(0)).min(255)
-                as u8,
+            metas: rounded((meta + longest_meta / 2).checked_div(longest_meta).unwrap_or(0))
+                .min(255) as u8,
             user: quantize(bytes.user),
         };
         (shape, D::finish_shape(user_shape, rounded), bytes)

@@ -1,7 +1,10 @@
 //! The handlers of alive, suspect and dead, and refutation
 //! (`state.go: aliveNode, suspectNode, deadNode, refute`; memberlist 6).
 
-use super::{Env, Event, Node, Outbox, RngPurpose, Via, lifecycle::LEAVE, non_alive::MemberFilter, timeouts::StageTimeout};
+use super::{
+    Env, Event, Node, Outbox, RngPurpose, Via, lifecycle::LEAVE, non_alive::MemberFilter,
+    timeouts::StageTimeout,
+};
 use crate::{
     belief::{Belief, BeliefId, Interner, MemberId, Status},
     formulas,
@@ -33,9 +36,10 @@ pub fn is_redundant(interner: &Interner, held: Option<BeliefId>, message: Messag
         Some(held) if held == message.belief() => kind == MessageKind::Alive,
         Some(held) => {
             let (record, claim) = (interner.belief(held), interner.belief(message.belief()));
-            let is_known = (claim.attributes == record.attributes)
-                & (claim.incarnation <= record.incarnation);
-            let is_moot = record.status.is_dead_or_left() | (claim.incarnation < record.incarnation);
+            let is_known =
+                (claim.attributes == record.attributes) & (claim.incarnation <= record.incarnation);
+            let is_moot =
+                record.status.is_dead_or_left() | (claim.incarnation < record.incarnation);
             if kind == MessageKind::Alive { is_known } else { is_moot }
         }
         None => kind != MessageKind::Alive,
@@ -338,7 +342,8 @@ impl Node {
     /// The earliest suspicion timed out: declares the suspect dead (`state.go: suspectNode`;
     /// memberlist 5.5).
     pub(super) fn expire_suspicion<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
-        let suspicion = self.non_alive.next_to_expire().expect("a deadline that is due has a timer");
+        let suspicion =
+            self.non_alive.next_to_expire().expect("a deadline that is due has a timer");
         let (member, since) = (suspicion.member, suspicion.since());
         let StageTimeout { confirmations, expected, .. } = env.world.timeouts.get(suspicion.stage);
         let record = env.world.interner.belief(env.view.get(member).expect("a suspect is known"));

@@ -125,6 +125,8 @@ pub(super) struct NonAliveMembers {
     horizon: Time,
     /// The earlier one of the horizon and the first timer.
     next_deadline: Time,
+    /// No member has been dead for longer than since this time; 0 if one has left.
+    earliest_death: Time,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -139,7 +141,14 @@ struct ColdState {
 impl Default for NonAliveMembers {
     fn default() -> Self {
         let records = Table::default();
-        Self { records, cold: None, suspects: 0, horizon: NEVER, next_deadline: NEVER }
+        Self {
+            records,
+            cold: None,
+            suspects: 0,
+            horizon: NEVER,
+            next_deadline: NEVER,
+            earliest_death: NEVER,
+        }
     }
 }
 
@@ -201,7 +210,9 @@ impl NonAliveMembers {
         to_the_dead: Nanos,
         now: Time,
     ) -> bool {
-        if matches!(candidates, Candidates::Gossip) && self.dead_or_left() == 0 {
+        let are_deaths_recent = self.dead_or_left() == 0
+            || self.earliest_death > 0 && now - self.earliest_death <= to_the_dead;
+        if matches!(candidates, Candidates::Gossip) && are_deaths_recent {
             return true;
         }
         self.get(member).is_none_or(|record| match record.status() {
@@ -311,6 +322,9 @@ impl NonAliveMembers {
         since: Option<Time>,
         status: Status,
     ) {
+        let death = since.filter(|_| status == Status::Dead).unwrap_or(0);
+        let is_first = self.dead_or_left() == 0;
+        self.earliest_death = if is_first { death } else { death.min(self.earliest_death) };
         let old = self.records.insert(NonAliveMember::new(member, status, since.unwrap_or(NEVER)));
         self.end_suspicion(timeouts, old);
     }

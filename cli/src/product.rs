@@ -14,6 +14,7 @@ use wavetank::{
         Layer,
         files::{MAX_FILE_BYTES, read_text, read_text_from},
     },
+    sim_core::plan::{Cluster, Group},
 };
 
 use crate::{
@@ -125,6 +126,19 @@ impl ConfigFiles {
                     preset.name,
                     imported.preset
                 )));
+            }
+            // A group has all settings written out. Its files may be for it or for the cluster.
+            let is_other_size = |cluster: &Cluster| {
+                let is_meant = |g: &Group| g.name == group && g.nodes == imported.nodes;
+                cluster.slots() != imported.nodes && !cluster.groups.iter().any(is_meant)
+            };
+            if imported.product == Product::Alertmanager
+                && checked.as_ref().is_some_and(|checked| is_other_size(&checked.plan.cluster))
+            {
+                screen.warning(&other_size_warning(
+                    &imported,
+                    &format!("cluster.groups.{group}.config."),
+                ));
             }
             scenario = scenario.with_group_config(group, &imported);
         }
@@ -270,6 +284,32 @@ pub fn warn_of_unread(imported: &Imported, screen: &Screen) {
             screen.warning(&note_line(note));
         }
     }
+}
+
+/// Warns if Alertmanager's `gossip_nodes` is that of the files in a cluster of another size than
+/// theirs.
+pub fn warn_of_other_size<'a>(
+    imported: &Imported,
+    clusters: impl IntoIterator<Item = &'a Cluster>,
+    screen: &Screen,
+) {
+    let is_fixed = imported.product == Product::Alertmanager && !imported.names_each_peer_once;
+    let is_other_size = |cluster: &Cluster| {
+        cluster.slots() != imported.nodes
+            && cluster.configs[0].gossip_nodes == imported.config.gossip_nodes
+    };
+    if is_fixed && clusters.into_iter().any(is_other_size) {
+        screen.warning(&other_size_warning(imported, ""));
+    }
+}
+
+/// `path` is what `--set` needs before the name of a setting.
+fn other_size_warning(imported: &Imported, path: &str) -> String {
+    format!(
+        "gossip_nodes stays {}, as the peers named in the files make it, although there are not {} nodes; \
+         if you would name others, say half their number: --set {path}gossip_nodes=N",
+        imported.config.gossip_nodes, imported.nodes
+    )
 }
 
 /// A note on one line, with its file and line.

@@ -8,7 +8,7 @@ use crate::{
     args::{self, Changes, Seeds},
     exit::Failure,
     lookup,
-    product::{ConfigFiles, pool_name},
+    product::{ConfigFiles, pool_name, warn_of_other_size},
     screen::Screen,
 };
 
@@ -40,6 +40,21 @@ impl Source {
 
     /// The scenario of this argument, or else the default one, with all changes.
     pub fn scenario(&self, name: Option<&str>, screen: &Screen) -> Result<Scenario, Failure> {
+        let (scenario, imported) = self.scenario_and_import(name, screen)?;
+        if let Some(imported) = imported
+            && let Ok(checked) = scenario.check()
+        {
+            warn_of_other_size(&imported, [&checked.plan.cluster], screen);
+        }
+        Ok(scenario)
+    }
+
+    /// The same with the imported settings, if there are any, and no warning about their size.
+    pub fn scenario_and_import(
+        &self,
+        name: Option<&str>,
+        screen: &Screen,
+    ) -> Result<(Scenario, Option<Imported>), Failure> {
         let default = |preset: &str, nodes: u32, imported: Option<&Imported>| {
             let (loss, latency) = (self.loss.as_deref(), self.latency.as_deref());
             lookup::note_lan_latency(preset, latency, screen);
@@ -53,11 +68,11 @@ impl Source {
             ));
             lookup::default_scenario(preset, nodes, loss, latency)
         };
-        Ok(self.scenario_or(name, default, screen)?.0)
+        self.scenario_or(name, default, screen)
     }
 
     /// The same, but `default` makes the default scenario from a preset, a number of nodes and the
-    /// imported settings. Returns the imported settings too, if there are any.
+    /// imported settings.
     pub fn scenario_or(
         &self,
         name: Option<&str>,

@@ -88,15 +88,19 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
             read_flags(file, &mut builder, &mut state);
         }
     }
+    let has_operator = state.pods.is_some();
     add_operator_peers(&mut builder, &mut state);
     builder.nodes = state.members();
+    let names_each_peer_once = state.names_each_peer_once(has_operator);
     let count = state.peers.len() as u64;
     let targets = (count / 2).max(MIN_GOSSIP_NODES);
     let rule = format!("max({count} peers / 2, {MIN_GOSSIP_NODES})");
     let first = state.peers.first().map(|(_, at)| *at);
     builder.set("gossip_nodes", "", ConfigValue::Number(targets), Origin::Derived { rule }, first);
     if let Some(first) = first.filter(|_| targets > MIN_GOSSIP_NODES) {
-        let text = format!("{count} peers: gossip_nodes is half of their number, {targets}");
+        let other =
+            if names_each_peer_once { "; with more or fewer nodes half of those" } else { "" };
+        let text = format!("{count} peers: gossip_nodes is half of their number, {targets}{other}");
         builder.note(NoteKind::Quirk, "--cluster.peer", first, text);
     }
     builder.note_rule(
@@ -104,7 +108,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
         "gossip_nodes is max(number of peers / 2, 3), and so is the retransmit multiplier of Alertmanager's \
          own queue; memberlist's retransmit_mult stays 4",
     );
-    builder.finish()
+    Ok(Imported { names_each_peer_once, ..builder.finish()? })
 }
 
 /// What was read beside settings.
@@ -152,6 +156,15 @@ impl ImportState {
             return self.replicas.max(command_lines);
         }
         Some(names.len() as u32 + u32::from(is_unlisted)).max(command_lines)
+    }
+
+    /// Whether as many peers are named as there are members. The operator names all of its pods,
+    /// also where the files do not say how many there are.
+    fn names_each_peer_once(&self, has_operator: bool) -> bool {
+        let names: BTreeSet<&String> = self.peers.iter().map(|(name, _)| name).collect();
+        names.len() == self.peers.len()
+            && (has_operator || names.len() > 1)
+            && self.members().is_none_or(|members| members as usize == names.len())
     }
 }
 

@@ -265,6 +265,7 @@ impl<'a> ImportBuilder<'a> {
             settings: settings.collect(),
             cluster: self.cluster,
             nodes: self.nodes.unwrap_or(usual),
+            names_each_peer_once: false,
             notes: notes.into_iter().map(|(_, note)| note).collect(),
             config: self.config,
             defaults: self.defaults,

@@ -183,6 +183,9 @@ pub struct Imported {
     pub cluster: Vec<(String, String)>,
     /// Number of members that the files name, or the usual number.
     pub nodes: u32,
+    /// Alertmanager: each member is named once as a peer, so `gossip_nodes` follows from the size
+    /// of the cluster, whichever that is.
+    pub names_each_peer_once: bool,
     /// The same settings as a configuration.
     pub config: Config,
     /// The settings that the program would have if none of the exportable keys were set.

@@ -13,14 +13,13 @@ impl Imported {
     /// The settings that a file sets or that differ from the preset.
     pub fn preset_overrides(&self) -> impl Iterator<Item = &Setting> {
         let preset = presets::get(self.preset).map(|p| &p.config);
-        // Without this key a scenario would compute it from its own number of nodes.
-        let depends_on_size = |setting: &Setting| {
-            self.product == Product::Alertmanager && setting.name == "gossip_nodes"
-        };
         self.settings.iter().filter(move |setting| {
+            // Without this key a scenario computes it from its own number of nodes.
+            if self.product == Product::Alertmanager && setting.name == "gossip_nodes" {
+                return !self.names_each_peer_once;
+            }
             let default = preset.and_then(|p| ConfigKey::named(setting.name).get(p));
             matches!(setting.origin, Origin::File { .. })
-                || depends_on_size(setting)
                 || default.is_none_or(|default| default.to_string() != setting.value)
         })
     }

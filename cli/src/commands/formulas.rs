@@ -95,6 +95,9 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let scenario =
         args.set.iter().fold(scenario, |scenario, (path, value)| scenario.set(path, value));
     let checked = scenario.check()?;
+    if let Some(imported) = &imported {
+        product::warn_of_other_size(imported, [&checked.plan.cluster], screen);
+    }
     let source = SettingsSource::new(args, imported.as_ref());
     let sections = rows::sections(&checked.plan, u32::from(args.name_bytes));
     let (size_table, size_values) = rows::at_other_sizes(&scenario, &checked.plan);

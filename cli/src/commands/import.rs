@@ -72,7 +72,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let nodes = args.nodes.unwrap_or(imported.nodes);
     let scenario = imported.scenario(nodes, args.loss.as_deref(), args.latency.as_deref());
     // An invalid scenario is reported now, and not only when the file is run.
-    wavetank::Scenario::raw("the imported scenario", &scenario).check()?;
+    let checked = wavetank::Scenario::raw("the imported scenario", &scenario).check()?;
+    product::warn_of_other_size(&imported, [&checked.plan.cluster], screen);
     if let Some(out) = &args.out {
         folder::write_new(out, scenario.as_bytes())?;
     }

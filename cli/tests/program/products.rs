@@ -430,3 +430,28 @@ fn unknown_keys_are_reported_even_with_quiet() {
         );
     }
 }
+
+#[test]
+fn gossip_nodes_of_the_files_in_a_cluster_of_another_size_draw_a_warning() {
+    let shell = Shell::new();
+    let once = "--cluster.peer=a:1 --cluster.peer=b:1 --cluster.peer=c:1";
+    shell.write("once.sh", once);
+    shell.write("twice.sh", &format!("{once} {once}"));
+    shell.write("am.yaml", "version: 1\nname: am\nduration: 1s\ncluster: {preset: alertmanager, groups: [{name: a, nodes: 3}]}\n");
+    for (command, warnings) in [
+        ("run am.yaml --config twice.sh --nodes 4", 1),
+        ("run am.yaml --config a=twice.sh --nodes 4", 1),
+        ("sweep am.yaml --config twice.sh --vary nodes=3,4,5", 1),
+        ("compare twice.sh --scenario am.yaml --with nodes=4 --seeds 1", 1),
+        ("formulas --config twice.sh --nodes 4", 1),
+        ("import twice.sh --nodes 4", 1),
+        ("run am.yaml --config twice.sh", 0),
+        ("run am.yaml --config a=twice.sh", 0),
+        ("run am.yaml --config twice.sh --nodes 4 --set gossip_nodes=4", 0),
+        ("run am.yaml --config once.sh --nodes 4", 0),
+    ] {
+        let done = shell.run(&format!("{command} --quiet"));
+        let found = done.err.matches("warning: gossip_nodes stays 3").count();
+        assert_eq!((done.code, found), (0, warnings), "{command}: {}", done.err);
+    }
+}

@@ -59,6 +59,32 @@ fn every_example_runs_with_the_settings_that_were_found() {
 }
 
 #[test]
+fn alertmanagers_that_are_each_named_once_gossip_to_half_of_any_number() {
+    let three = "--cluster.peer=a:1 --cluster.peer=b:1 --cluster.peer=c:1";
+    let twice = "kind: Alertmanager\nspec: {replicas: 6, additionalPeers: [a, a]}";
+    for (text, targets) in [
+        ("kind: Alertmanager\nspec: {replicas: 6}", 6),
+        ("kind: Alertmanager\nspec: {replicas: 8}", 6),
+        ("clusterPeerTimeout: 9s", 6),
+        (three, 6),
+        (&format!("{three} {three} {three}"), 4),
+        (twice, 4),
+        // A name for all, the others alone, and none.
+        ("--cluster.peer=all:1", 3),
+        ("--cluster.peer=1.1.1.2:1 --cluster.peer=1.1.1.3:1 --cluster.listen-address=1.1.1.1:1", 3),
+        ("--cluster.peer-timeout=9s", 3),
+    ] {
+        let imported = kit::read(Product::Alertmanager, text);
+        let written = imported.scenario(12, None, None);
+        for changes in [Vec::new(), imported.changes(&written)] {
+            assert_eq!(loaded_settings(&written, changes).gossip_nodes, targets, "{text}");
+        }
+        let own = loaded_settings(&imported.scenario(imported.nodes, None, None), Vec::new());
+        assert_eq!(own, expected(&imported, &own), "{text}");
+    }
+}
+
+#[test]
 fn long_names_are_separated_from_their_comments() {
     let imported = kit::read(Product::Serf, "{\"disable_name_resolution\": true}");
     let text = imported.scenario(3, None, None);

@@ -255,7 +255,8 @@ impl Log {
     /// Inserts an item. Returns the one that it replaced because their keys are equal.
     #[inline]
     pub fn insert(&mut self, item: Broadcast) -> Option<Broadcast> {
-        let have_ids_restarted = self.gap.start > 0 && self.entries[self.gap.start - 1].id > item.id;
+        let have_ids_restarted =
+            self.gap.start > 0 && self.entries[self.gap.start - 1].id > item.id;
         if self.gap.is_empty() || have_ids_restarted {
             self.rewrite(&self.items(), item.id);
         }

@@ -295,7 +295,8 @@ impl Node {
     /// The earliest suspicion timed out: declares the suspect dead (`state.go: suspectNode`;
     /// memberlist 5.5).
     pub(super) fn expire_suspicion<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
-        let suspicion = self.non_alive.next_to_expire().expect("a deadline that is due has a timer");
+        let suspicion =
+            self.non_alive.next_to_expire().expect("a deadline that is due has a timer");
         let (member, since) = (suspicion.member, suspicion.since());
         let StageTimeout { confirmations, expected, .. } = env.world.timeouts.get(suspicion.stage);
         let record = env.world.interner.belief(env.view.get(member).expect("a suspect is known"));

@@ -166,9 +166,9 @@ impl<W: Watch> Simulation<'_, W> {
             member != me
                 && (is_redundant(interner, self.views.get(slot, member), *message)
                     || message.kind() == MessageKind::Suspect
-                        && node.as_ref().is_some_and(|node| {
-                            node.ignores_accuser(member, message.from())
-                        }))
+                        && node
+                            .as_ref()
+                            .is_some_and(|node| node.ignores_accuser(member, message.from())))
         };
         if !messages.into_iter().all(|message| is_redundant(&message)) {
             return false;

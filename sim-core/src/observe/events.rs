@@ -189,7 +189,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         // The process before may have had the same incarnation. What was said of it counts only for
         // suspicions that are older than the present process.
         let started = self.levels.processes.since(subject);
-        let began = (!cut_explains_it).then(|| self.declarations.since(member, from).unwrap_or(now));
+        let began =
+            (!cut_explains_it).then(|| self.declarations.since(member, from).unwrap_or(now));
         let is_accused = |&began: &Time| {
             let accused_since = if began > started { started } else { 0 };
             self.accusations.contains(member, new.incarnation, accused_since)

@@ -63,8 +63,8 @@ pub fn read_sides(args: &Args, screen: &Screen) -> Result<[Side; 2], Failure> {
     if let Some(b) = b {
         let label = args.b.clone().unwrap_or_default();
         return Ok([
-            side(args.a.clone(), a, base.as_ref(), args, &[])?,
-            side(label, b, base.as_ref(), args, &[])?,
+            side(args.a.clone(), a, base.as_ref(), args, &[], screen)?,
+            side(label, b, base.as_ref(), args, &[], screen)?,
         ]);
     }
     if matches!(a, Input::Report(..)) {
@@ -76,8 +76,8 @@ pub fn read_sides(args: &Args, screen: &Screen) -> Result<[Side; 2], Failure> {
     let changes: Vec<String> = args.with.iter().map(|(k, v)| format!("{k}={v}")).collect();
     let label = format!("{} with {}", args.a, changes.join(", "));
     Ok([
-        side(args.a.clone(), a.clone(), base.as_ref(), args, &[])?,
-        side(label, a, base.as_ref(), args, &args.with)?,
+        side(args.a.clone(), a.clone(), base.as_ref(), args, &[], screen)?,
+        side(label, a, base.as_ref(), args, &args.with, screen)?,
     ])
 }
 
@@ -161,8 +161,9 @@ fn side(
     base: Option<&Scenario>,
     args: &Args,
     with: &[(String, String)],
+    screen: &Screen,
 ) -> Result<Side, Failure> {
-    let scenario = match input {
+    let (scenario, imported) = match input {
         Input::Report(report) => {
             if args.nodes.is_some() || !args.set.is_empty() {
                 return Err(Failure::Usage(format!(
@@ -175,15 +176,18 @@ fn side(
         Input::Product(imported) => {
             let nodes = args.nodes.unwrap_or(imported.nodes);
             let default = || lookup::default_scenario(imported.preset, nodes, None, None);
-            base.cloned().unwrap_or_else(default).with_config(&imported)
+            (base.cloned().unwrap_or_else(default).with_config(&imported), Some(imported))
         }
-        Input::Scenario(scenario) => *scenario,
+        Input::Scenario(scenario) => (*scenario, None),
     };
     let mut scenario = scenario.with_settings(&args.set).with_settings(with);
     if let Some(nodes) = args.nodes {
         scenario = scenario.nodes(nodes);
     }
     let checked = scenario.check()?;
+    if let Some(imported) = &imported {
+        product::warn_of_other_size(imported, [&checked.plan.cluster], screen);
+    }
     Ok(Side { label, report: None, checked: Some(checked) })
 }
 

@@ -17,7 +17,7 @@ use wavetank::{
 use crate::{
     args,
     exit::{Exit, Failure},
-    interrupt, progress,
+    interrupt, product, progress,
     resources::Resources,
     screen::Screen,
     shell,
@@ -198,7 +198,7 @@ pub(super) fn exit_status(study: &Study, strict: bool) -> Exit {
 
 /// Checks the scenarios of all points and returns the sweep.
 fn sweep(args: &Args, screen: &Screen) -> Result<Sweep, Failure> {
-    let base = args.source.scenario(args.scenario.as_deref(), screen)?;
+    let (base, imported) = args.source.scenario_and_import(args.scenario.as_deref(), screen)?;
     let points = args.vary.iter().try_fold(1_u64, |n, v| n.checked_mul(v.values.len() as u64));
     let seeds = base.check().map_or(1, |c| u64::from(c.plan.seeds));
     check_run_count(points.and_then(|points| points.checked_mul(seeds)), args.max_runs)?;
@@ -206,6 +206,10 @@ fn sweep(args: &Args, screen: &Screen) -> Result<Sweep, Failure> {
     // Counted again: the scenario may be valid only with the values of `--vary`.
     check_run_count(Some(sweep.run_count() as u64), args.max_runs)?;
     screen.problems(&warnings::collect_warnings(&sweep.points));
+    if let Some(imported) = &imported {
+        let clusters = sweep.points.iter().map(|point| &point.checked.plan.cluster);
+        product::warn_of_other_size(imported, clusters, screen);
+    }
     Ok(sweep)
 }
 

@@ -30,7 +30,7 @@ use crate::{
     commands::export,
     exit::{Exit, Failure},
     interrupt, lookup,
-    product::pool_name,
+    product::{self, pool_name},
     resources::Resources,
     screen::Screen,
     shell,
@@ -283,8 +283,11 @@ fn base(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), Fa
     };
     let (mut scenario, imported) =
         args.source.scenario_or(args.scenario.as_deref(), default, screen)?;
-    let existing_thresholds =
-        scenario.check().map(|checked| checked.thresholds).unwrap_or_default();
+    let checked = scenario.check().ok();
+    if let (Some(imported), Some(checked)) = (&imported, &checked) {
+        product::warn_of_other_size(imported, [&checked.plan.cluster], screen);
+    }
+    let existing_thresholds = checked.map(|checked| checked.thresholds).unwrap_or_default();
     for (metric, _) in &args.require {
         // The scenario's own thresholds stay.
         let own =

@@ -88,7 +88,13 @@ impl Program {
     const fn defaults(self) -> &'static [(&'static str, ConfigValue)] {
         match self {
             Self::Mimir => &[TOKENS],
-            Self::MimirChart => &[("unregister", Flag(false)), ("enable_compression", Flag(false))],
+            // The heartbeats are these since version 5.3.0 of the chart (grafana/mimir#6860).
+            Self::MimirChart => &[
+                ("heartbeat_period", Duration(2 * MINUTE)),
+                ("heartbeat_timeout", Duration(10 * MINUTE)),
+                ("unregister", Flag(false)),
+                ("enable_compression", Flag(false)),
+            ],
             Self::Loki => &[TOKENS, ("heartbeat_period", Duration(5 * SECOND))],
             // It has a copy of dskit's older code (`pkg/ring/kv/memberlist`).
             Self::Cortex => &[
@@ -212,6 +218,15 @@ impl Ring {
         };
         for (name, value) in program.defaults() {
             builder.set_default(name, *value);
+        }
+        if program == Program::MimirChart
+            && let Some(unset) = builder.describe_unset(&["heartbeat_period", "heartbeat_timeout"])
+        {
+            let text = format!(
+                "Mimir's chart is taken to be 5.3.0 or newer, which sets {unset}; before it heartbeats came every \
+                 15s and timed out after 1m"
+            );
+            builder.note_rule("", text);
         }
         if let Some((key, at)) = self.auto_forget {
             let timeout = builder.config.app.map_or(0, |app| app.heartbeat_timeout);

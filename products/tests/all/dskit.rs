@@ -247,7 +247,7 @@ fn each_program_has_defaults_of_its_own() {
         ("memberlist: {}", [128, 15, 60, 200, 3], true),
         (
             "mimir: {structuredConfig: {memberlist: {retransmit_factor: 4}}}",
-            [512, 15, 60, 200, 3],
+            [512, 120, 600, 200, 3],
             false,
         ),
         ("schema_config: {}\nmemberlist: {}", [128, 5, 60, 200, 3], true),
@@ -283,6 +283,23 @@ fn each_program_has_defaults_of_its_own() {
     }
     let never = "memberlist: {}\ningester: {ring: {heartbeat_period: 0}}";
     assert!(problems(DSKIT, &[("f", never)]).contains("it must be more than 0"));
+}
+
+#[test]
+fn the_version_of_mimirs_chart_is_named_where_it_decides() {
+    let told = |ring: &str| {
+        let text = format!(
+            "mimir:\n  structuredConfig:\n    memberlist: {{gossip_nodes: 4}}\n    ingester: {{ring: {ring}}}"
+        );
+        notes(&read(DSKIT, &text), NoteKind::Quirk)
+    };
+    assert!(
+        told("{}").contains(
+            "5.3.0 or newer, which sets heartbeat_period 2m0s and heartbeat_timeout 10m0s;"
+        )
+    );
+    assert!(told("{heartbeat_period: 9s}").contains("which sets heartbeat_timeout 10m0s;"));
+    assert!(!told("{heartbeat_period: 9s, heartbeat_timeout: 1m}").contains("5.3.0"));
 }
 
 /// Cortex has a copy of dskit's older code.

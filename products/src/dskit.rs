@@ -7,6 +7,7 @@
 
 mod chart;
 mod ring;
+mod store;
 
 use std::{collections::BTreeSet, sync::LazyLock};
 
@@ -131,6 +132,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let holds_flags: Vec<bool> = files.iter().map(|f| is_flags(f.text)).collect();
     let mut state = ImportState {
         ring: ring::Ring::default(),
+        store: store::Store::default(),
         randomize_node_name: true,
         // An export without a difference is empty.
         sets_memberlist: files.iter().all(|f| f.text.trim().is_empty()),
@@ -152,8 +154,9 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
             read_flag(&flag, &mut builder, &mut state);
         }
     }
-    let ImportState { ring, randomize_node_name, sets_memberlist, .. } = state;
+    let ImportState { ring, store, randomize_node_name, sets_memberlist, .. } = state;
     ring.finish(&mut builder);
+    store.finish(&mut builder);
     if !sets_memberlist && !builder.sources.has_problems() {
         let help = "the defaults are `wavetank run --preset dskit`; a chart's own are in what `helm template` renders";
         let message = "nothing here sets memberlist: no `memberlist:` block with settings, no `-memberlist.` flag";
@@ -195,6 +198,7 @@ fn note_rules(builder: &mut ImportBuilder<'_>, randomize_node_name: bool) {
 /// What was read beside settings.
 struct ImportState {
     ring: ring::Ring,
+    store: store::Store,
     /// Members have random names.
     randomize_node_name: bool,
     /// Some key or flag is memberlist's.
@@ -250,6 +254,7 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
     // Values may have flags alone.
     let owner = owner.or_else(|| ring::chart_key(&roots)).unwrap_or_default();
     read.extend(state.ring.read_yaml(&roots, &owner, builder).iter().map(|path| top_key(path)));
+    read.extend(state.store.read_yaml(&roots, builder).iter().map(|path| top_key(path)));
     for block in &blocks {
         let chart::Block { entry, path } = block;
         state.sets_memberlist |= block.has_settings() || path.is_empty();
@@ -359,6 +364,8 @@ fn read_flag(flag: &Pair, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
         read_keys(builder, &[flag], "-memberlist.", &FLAGS, state);
     } else if ring::is_flag(&flag.key) {
         state.ring.read(flag, "-", ring::FLAGS, builder);
+    } else if store::is_flag(&flag.key) {
+        state.store.read_flag(flag, builder);
     } else if flag.key == "config.file" && state.only_flags {
         state.sets_memberlist = true;
         builder.note_unread_file(&key, &flag.value);

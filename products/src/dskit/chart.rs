@@ -7,7 +7,7 @@
 //! be about the chart's Kubernetes service. Flags of one component stand in `extraArgs`, rendered
 //! in `args`.
 
-use super::ring;
+use super::{ring, store};
 use crate::{
     flags,
     source_files::{Node, NodeKind, Pair, SourceSpan},
@@ -98,7 +98,7 @@ pub fn arguments(roots: &[Node]) -> Vec<Argument> {
         let path = join(path, &entry.key);
         let mut add = |flag: &str, value: Option<&str>, at: SourceSpan| {
             let name = flag.trim_start_matches('-');
-            if name.starts_with("memberlist.") || ring::is_flag(name) {
+            if name.starts_with("memberlist.") || ring::is_flag(name) || store::is_flag(name) {
                 found.push(Argument { path: path.clone(), flag: flags::flag(name, value, at) });
             }
         };
@@ -144,7 +144,8 @@ pub fn embedded_configs(roots: &[Node]) -> Vec<(String, SourceSpan)> {
     found
 }
 
-fn join(path: &str, key: &str) -> String {
+/// The path of a key below another.
+pub fn join(path: &str, key: &str) -> String {
     if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") }
 }
 

@@ -221,6 +221,55 @@ fn the_ring_is_read_under_all_its_names() {
 }
 
 #[test]
+fn other_rings_and_the_ha_tracker_have_to_do_with_gossip() {
+    let text = "memberlist: {}\ndistributor:\n  ha_tracker:\n    enable_ha_tracker: true\n    \
+                ha_tracker_update_timeout: 30s\n    kvstore: {store: memberlist}\nstore_gateway:\n  \
+                sharding_ring: {heartbeat_period: 9s}\nruler:\n  ring: {kvstore: {store: etcd}}\n";
+    let imported = read(DSKIT, text);
+    assert_eq!(notes(&imported, NoteKind::Irrelevant), "9: ruler: has nothing to do with gossip");
+    let rings = notes(&imported, NoteKind::NotModelled);
+    assert!(rings.starts_with("8: store_gateway.sharding_ring: another ring"), "{rings}");
+    let quirks = notes(&imported, NoteKind::Quirk);
+    assert!(
+        quirks.starts_with("3: distributor.ha_tracker: ") && quirks.contains("ha_pairs"),
+        "{quirks}"
+    );
+    for text in [
+        text,
+        "memberlist: {}\nlimits: {ha_tracker_update_timeout: 30s}\n\
+         distributor: {ha_tracker: {ha_tracker_update_timeout: 0s}}\n\
+         overrides: {a: {ha_tracker_update_timeout: 9s}}",
+        "-memberlist.join=a -distributor.ha-tracker.update-timeout 30s",
+    ] {
+        let imported = read(DSKIT, text);
+        assert_eq!(setting(&imported, "ha_update_timeout").0, "30s", "{text}");
+        // It stays in its file when the settings are written.
+        let options =
+            ExportOptions { defaults: Some(&imported.defaults), ..ExportOptions::default() };
+        let written = export(DSKIT, Pool::Lan, &imported.config, options).map(|w| w.text);
+        assert_eq!(written.as_deref(), Ok("memberlist: {}\n"), "{text}");
+    }
+}
+
+#[test]
+fn a_ring_in_another_store_is_told_of() {
+    let [consul, gossip] =
+        ["consul", "memberlist"].map(|store| format!("{{ring: {{kvstore: {{store: {store}}}}}}}"));
+    for (text, flags, is_told) in [
+        (format!("ingester: {consul}"), "", true),
+        (format!("common: {consul}"), "", true),
+        (format!("ingester: {{lifecycler: {gossip}}}\ncommon: {consul}"), "", false),
+        (format!("ingester: {consul}"), "-ingester.ring.store=memberlist", false),
+        (format!("ingester: {gossip}"), "-ingester.ring.store=etcd", true),
+    ] {
+        let imported =
+            read_all(DSKIT, &[("file", &format!("memberlist: {{}}\n{text}")), ("flags", flags)]);
+        let quirks = notes(&imported, NoteKind::Quirk);
+        assert_eq!(quirks.contains("does not travel by gossip"), is_told, "{text} {flags}");
+    }
+}
+
+#[test]
 fn joins_are_tried_again_as_the_file_says() {
     let file = "memberlist: {min_join_backoff: 2s, max_join_backoff: 5s, max_join_retries: 3}";
     let flags = "-memberlist.min-join-backoff=2s -memberlist.max-join-backoff=5s \

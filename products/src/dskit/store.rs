@@ -1,0 +1,132 @@
+//! What dskit's key-value store holds beside the ingesters' ring, which is other rings and the HA
+//! tracker, and whether that ring is in memberlist's store at all.
+
+use wavetank_scenarios::ConfigKey;
+
+use super::chart::{ends_with, join, walk};
+use crate::{
+    NoteKind,
+    import_builder::{ImportBuilder, normalize_go_bool},
+    source_files::{Node, Pair, SourceSpan},
+};
+
+/// Where the ingesters' ring stands; the others count over the first.
+const RING_PLACES: [&str; 3] = ["common.ring", "ingester.ring", "ingester.lifecycler.ring"];
+
+/// Flags that name its store: Mimir's, and that of the others.
+const STORE_FLAGS: [&str; 2] = ["ingester.ring.store", "ring.store"];
+
+/// The HA tracker's time between updates, which Mimir 2.17 has moved. A tenant's own is not read.
+const HA_TIMEOUT_KEYS: [&str; 2] =
+    ["ha_tracker.ha_tracker_update_timeout", "limits.ha_tracker_update_timeout"];
+const HA_TIMEOUT_FLAG: &str = "distributor.ha-tracker.update-timeout";
+
+/// Stores that do not gossip.
+const OTHER_STORES: [&str; 3] = ["consul", "etcd", "inmemory"];
+
+/// Whether a flag, given without its dashes, is read here.
+pub fn is_flag(name: &str) -> bool {
+    STORE_FLAGS.contains(&name) || name == HA_TIMEOUT_FLAG
+}
+
+/// The store of the ingesters' ring, as it was found.
+#[derive(Default)]
+pub struct Store {
+    /// The key that names it, and its value.
+    named: Option<(String, Node)>,
+}
+
+impl Store {
+    /// Reads or notes rings and the HA tracker; gives the paths to them.
+    pub fn read_yaml<'v>(
+        &mut self,
+        roots: &'v [Node],
+        builder: &mut ImportBuilder<'_>,
+    ) -> Vec<String> {
+        let mut entries: Vec<(String, &Pair)> = Vec::new();
+        for root in roots {
+            walk(root, "", 0, &mut |entry: &'v Pair, path| {
+                entries.push((join(path, &entry.key), entry));
+            });
+        }
+        entries.sort_by_key(|(path, _)| !ends_with(path, RING_PLACES[0]));
+        entries.retain(|(path, entry)| self.read_entry(path, entry, builder));
+        entries.into_iter().map(|(path, _)| path).collect()
+    }
+
+    /// Returns whether the entry has to do with gossip.
+    fn read_entry(&mut self, path: &str, entry: &Pair, builder: &mut ImportBuilder<'_>) -> bool {
+        let Pair { key, key_span: at, value } = entry;
+        let store = value.get("kvstore").and_then(|kvstore| kvstore.get("store"));
+        if RING_PLACES.iter().any(|place| ends_with(path, place)) {
+            let Some(store) = store else { return false };
+            self.named = Some((format!("{path}.kvstore.store"), store.clone()));
+            return true;
+        }
+        let is_enabled = || {
+            value.get("enable_ha_tracker").and_then(Node::text).map(normalize_go_bool)
+                == Some("true")
+        };
+        match key.as_str() {
+            "ha_tracker_update_timeout"
+                if HA_TIMEOUT_KEYS.iter().any(|known| ends_with(path, known)) =>
+            {
+                read_ha_timeout(path, value, builder);
+            }
+            _ if store.is_some_and(is_other_store) => return false,
+            "ha_tracker" if is_enabled() => {
+                let text = "in memberlist's store it gossips an entry for each pair of Prometheus servers; say how \
+                            many there are, or none is simulated: `--set ha_pairs=100`";
+                note(builder, NoteKind::Quirk, path, *at, text);
+            }
+            "ring" | "sharding_ring" if !value.pairs().is_empty() => {
+                let text =
+                    "another ring, whose gossip comes on top: only the ingesters' is simulated";
+                note(builder, NoteKind::NotModelled, path, *at, text);
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    /// Reads a flag for which [`is_flag`] holds.
+    pub fn read_flag(&mut self, flag: &Pair, builder: &mut ImportBuilder<'_>) {
+        let key = format!("-{}", flag.key);
+        if flag.key == HA_TIMEOUT_FLAG {
+            read_ha_timeout(&key, &flag.value, builder);
+        } else {
+            self.named = Some((key, flag.value.clone()));
+        }
+    }
+
+    /// Notes a ring that is kept elsewhere, once all is read.
+    pub fn finish(self, builder: &mut ImportBuilder<'_>) {
+        if let Some((key, store)) = self.named.filter(|(_, store)| is_other_store(store)) {
+            let text = "with this store the ring does not travel by gossip; it is simulated as it would after a \
+                        move to memberlist";
+            note(builder, NoteKind::Quirk, &key, store.span, text);
+        }
+    }
+}
+
+fn is_other_store(store: &Node) -> bool {
+    store.text().is_some_and(|name| OTHER_STORES.contains(&name))
+}
+
+fn read_ha_timeout(key: &str, value: &Node, builder: &mut ImportBuilder<'_>) {
+    // The simulator takes no 0, which is no reason to refuse the file.
+    if matches!(value.text(), None | Some("0" | "0s")) {
+        return;
+    }
+    let setting = ConfigKey::named("ha_update_timeout");
+    builder.set_from(setting.name, key, value);
+    // What is exported leaves it as it is.
+    let time = setting.get(&builder.config).unwrap_or(setting.default());
+    let _ = setting.set(&mut builder.defaults, time);
+}
+
+/// Adds a note about the key at the end of a path.
+fn note(builder: &mut ImportBuilder<'_>, kind: NoteKind, path: &str, at: SourceSpan, text: &str) {
+    let path = builder.sources.redacted_path(at, path);
+    builder.note(kind, &path, at, text);
+}

@@ -155,6 +155,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
         }
     }
     let ImportState { ring, store, randomize_node_name, sets_memberlist, .. } = state;
+    let sets_memberlist = sets_memberlist || store.is_memberlist();
     ring.finish(&mut builder);
     store.finish(&mut builder);
     if !sets_memberlist && !builder.sources.has_problems() {
@@ -201,7 +202,7 @@ struct ImportState {
     store: store::Store,
     /// Members have random names.
     randomize_node_name: bool,
-    /// Some key or flag is memberlist's.
+    /// Some key or flag is memberlist's, or a chart adds such keys.
     sets_memberlist: bool,
     /// Flags came without the application's file.
     only_flags: bool,
@@ -286,6 +287,18 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
             builder.note(NoteKind::Quirk, "memberlist", at, text);
         }
         None => {}
+    }
+    if chart::has_mimirs_own_config(&roots) {
+        state.sets_memberlist = true;
+        read.insert("mimir".to_owned());
+    }
+    if let Some((count, at)) = chart::ingester_replicas(&roots) {
+        builder.nodes = Some(count);
+        read.insert("ingester".to_owned());
+        let text = format!(
+            "taken for the number of nodes, {count}; the pods of other components gossip too, and are not counted"
+        );
+        builder.note(NoteKind::Quirk, "ingester.replicas", at, text);
     }
     // Manifests repeat their keys.
     for other in roots.iter().flat_map(Node::pairs) {

@@ -54,7 +54,7 @@ const PRODUCT_WORDS: [(Product, &str); 7] = [
          pull_push_interval, stream_timeout, cluster_label, rejoin_interval, \
          left_ingesters_timeout, abort_if_cluster_join_fails, -memberlist., memberlistConfig, \
          extraMemberlistConfig, memberlist.gossip-nodes, memberlist.gossip-interval, \
-         memberlist.pullpush-interval",
+         memberlist.pullpush-interval, store: memberlist, structuredConfig, num_tokens",
     ),
     (
         Product::Alertmanager,
@@ -70,13 +70,15 @@ const PRODUCT_WORDS: [(Product, &str); 7] = [
 ];
 
 /// Words that only one product has: one of them counts more than any number of others.
-const DECISIVE_WORDS: [&str; 11] = [
+const DECISIVE_WORDS: [&str; 13] = [
     "extraConfig",
     "gossip_lan",
     "gossip_wan",
     "server_join",
     "memberlist:",
     "-memberlist.",
+    "store: memberlist",
+    "structuredConfig",
     "-cluster.",
     "network-control-plane-mtu",
     "DefaultLANConfig",

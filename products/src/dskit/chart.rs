@@ -144,6 +144,19 @@ pub fn embedded_configs(roots: &[Node]) -> Vec<(String, SourceSpan)> {
     found
 }
 
+/// Whether these are values of Mimir's chart that keep its configuration, in which the rings gossip.
+pub fn has_mimirs_own_config(roots: &[Node]) -> bool {
+    let mut values = roots.iter().filter_map(|root| root.get("mimir"));
+    values.any(|mimir| mimir.get("structuredConfig").is_some() && mimir.get("config").is_none())
+}
+
+/// The number of ingesters in values of a chart, if there are several, and where it stands.
+pub fn ingester_replicas(roots: &[Node]) -> Option<(u32, SourceSpan)> {
+    let replicas = roots.iter().rev().find_map(|root| root.get("ingester")?.get("replicas"))?;
+    let count = replicas.text()?.parse().ok()?;
+    (count > 1).then_some((count, replicas.span))
+}
+
 /// The path of a key below another.
 pub fn join(path: &str, key: &str) -> String {
     if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") }

@@ -99,6 +99,11 @@ impl Store {
         }
     }
 
+    /// Whether the files say that the ring gossips.
+    pub fn is_memberlist(&self) -> bool {
+        self.named.as_ref().is_some_and(|(_, store)| store.text() == Some("memberlist"))
+    }
+
     /// Notes a ring that is kept elsewhere, once all is read.
     pub fn finish(self, builder: &mut ImportBuilder<'_>) {
         if let Some((key, store)) = self.named.filter(|(_, store)| is_other_store(store)) {

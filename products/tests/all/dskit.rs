@@ -620,6 +620,27 @@ fn flags_in_values_count_over_later_files_and_tell_the_program() {
 }
 
 #[test]
+fn a_ring_may_gossip_without_any_setting_of_memberlist() {
+    for (text, heartbeat, nodes) in [
+        ("ingester:\n  ring:\n    kvstore: {store: memberlist}\n", "15s", 64),
+        ("mimir:\n  structuredConfig: {limits: {}}\ningester:\n  replicas: 30\n", "2m0s", 30),
+    ] {
+        let file = [wavetank_products::File { name: "file", text }];
+        assert_eq!(wavetank_products::guess(&file).map(|g| g.product), Ok(DSKIT), "{text}");
+        let imported = read(DSKIT, text);
+        assert_eq!(setting(&imported, "heartbeat_period").0, heartbeat, "{text}");
+        assert_eq!(imported.nodes, nodes, "{text}");
+        assert_eq!(notes(&imported, NoteKind::Irrelevant), "", "{text}");
+    }
+    for text in [
+        "ingester: {ring: {kvstore: {store: consul}}}",
+        "mimir: {config: 'target: all', structuredConfig: {}}",
+    ] {
+        assert!(problems(DSKIT, &[("f", text)]).contains("nothing here sets memberlist"), "{text}");
+    }
+}
+
+#[test]
 fn applications_in_one_file_are_not_mixed() {
     let text = "mimir: {structuredConfig: {memberlist: {gossip_nodes: 6}}}\n\
                 loki: {structuredConfig: {memberlist: {gossip_interval: 1s}}}\n";

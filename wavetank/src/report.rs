@@ -46,15 +46,15 @@ impl ScenarioReport {
         self.inner.html(plots, &self.plan_facts, replay.as_ref())
     }
 
-    /// Asserts that every threshold of the scenario passed.
+    /// Asserts that all runs were finished and every threshold of the scenario passed.
     ///
     /// # Panics
     ///
-    /// If one failed, with the thresholds, the scenario file and the command that reproduces it.
+    /// If not, with what failed or is unfinished, the scenario file and the command that reproduces it.
     #[track_caller]
     pub fn assert_passed(&self) {
         let failed: Vec<&ThresholdVerdict> = self.thresholds.iter().filter(|t| !t.passed).collect();
-        assert!(failed.is_empty(), "{}", self.reproduction(&failed, self.thresholds.len()));
+        assert!(self.passed(), "{}", self.reproduction(&failed, self.thresholds.len()));
     }
 
     /// Asserts one more condition, written as in a scenario file:
@@ -72,7 +72,7 @@ impl ScenarioReport {
         assert!(verdict.passed, "{}", self.reproduction(&[&verdict], 1));
     }
 
-    /// The thresholds that failed, of `total` judged ones, and how to reproduce that.
+    /// The thresholds that failed, of `total` judged ones, what is unfinished, and how to reproduce that.
     fn reproduction(&self, failed: &[&ThresholdVerdict], total: usize) -> String {
         let name = &self.inner.scenario.name;
         let plural = if total == 1 { "threshold" } else { "thresholds" };
@@ -84,6 +84,9 @@ impl ScenarioReport {
             if !words.is_empty() {
                 let _ = writeln!(out, "    {words}");
             }
+        }
+        for missing in &self.unfinished {
+            let _ = writeln!(out, "unfinished: {missing}");
         }
         // One seed that fails alone is enough to reproduce it; without one, all seeds are needed.
         let bad = failed.iter().find_map(|v| v.by_seed.iter().find(|s| !s.passed));

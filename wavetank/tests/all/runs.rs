@@ -153,6 +153,16 @@ fn a_failed_assertion_prints_scenario_and_command() {
 }
 
 #[test]
+fn runs_that_ended_early_do_not_pass() {
+    let text = "{version: 1, name: queues, duration: 9s, most_queued: 1, cluster: {nodes: 20}, \
+                timeline: [{at: 1s, update: {nodes: all, meta_bytes: 9}}]}";
+    let report = Scenario::parse(text).expect("a scenario").run().expect("a report");
+    let panic = catch_unwind(|| report.assert_passed()).expect_err("an unfinished run");
+    let text = panic.downcast_ref::<String>().expect("a message");
+    assert!(text.contains(&format!("unfinished: {}", report.unfinished[0])), "{text}");
+}
+
+#[test]
 fn a_written_scenario_includes_its_tables() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let text = format!("{SMALL}network: {{latency: {{file: rtt.txt}}}}\n");

@@ -169,6 +169,15 @@ pub fn read(
     for path in paths {
         texts.extend(load(path)?);
     }
+    import_texts(texts, flags, product_choice)
+}
+
+/// The same of files that [`load`] has read.
+pub fn import_texts(
+    mut texts: Vec<(String, String)>,
+    flags: Option<&str>,
+    product_choice: &ProductChoice,
+) -> Result<Imported, Failure> {
     refuse_scenarios_and_results(&texts, product_choice)?;
     texts.extend(flags.map(|flags| ("flags".to_owned(), flags.to_owned())));
     let files: Vec<File<'_>> = texts.iter().map(|(name, text)| File { name, text }).collect();
@@ -217,7 +226,7 @@ pub fn guess_product(path: &Path) -> Option<Product> {
 }
 
 /// The name and text of a file, or of all configuration files in a folder, sorted by name.
-fn load(path: &Path) -> Result<Vec<(String, String)>, Failure> {
+pub fn load(path: &Path) -> Result<Vec<(String, String)>, Failure> {
     let unreadable = |path: &Path, why: &str| {
         Failure::Usage(format!("cannot read the configuration {}: {why}", path.display()))
     };

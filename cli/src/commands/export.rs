@@ -11,7 +11,6 @@ use wavetank::{
         export,
     },
     reports::{answers::next_steps::shell_words, units::plural},
-    scenarios::library,
 };
 
 use super::check::wrap;
@@ -173,14 +172,25 @@ fn source(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), 
         ));
     };
     let path = PathBuf::from(from);
-    let text = std::fs::read_to_string(&path).unwrap_or_default();
-    let is_scenario =
-        lookup::is_scenario(&text) || from == "-" || !path.exists() && library::get(from).is_some();
-    if !path.exists() || is_scenario && args.from_product.is_none() {
+    if from == "-" || !path.exists() {
         return Ok((lookup::scenario(from, screen)?, None));
     }
+    let texts = product::load(&path)?;
+    if let [(_, text)] = texts.as_slice()
+        && !path.is_dir()
+        && args.from_product.is_none()
+        && lookup::is_scenario(text)
+    {
+        // A pipe can be read only once.
+        let scenario = if path.is_file() {
+            lookup::scenario(from, screen)?
+        } else {
+            Scenario::raw(from, text)
+        };
+        return Ok((scenario, None));
+    }
     let product_choice = ProductChoice { product: args.from_product, pool: args.pool };
-    let imported = product::read(&[path], None, &product_choice)?;
+    let imported = product::import_texts(texts, None, &product_choice)?;
     product::warn_of_unread(&imported, screen);
     // Only the settings matter here.
     let scenario = lookup::default_scenario(imported.preset, imported.nodes, None, None)

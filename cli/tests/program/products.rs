@@ -455,3 +455,16 @@ fn gossip_nodes_of_the_files_in_a_cluster_of_another_size_draw_a_warning() {
         assert_eq!((done.code, found), (0, warnings), "{command}: {}", done.err);
     }
 }
+
+#[cfg(unix)]
+#[test]
+fn export_reads_a_pipe_once_and_within_the_limit() {
+    let shell = Shell::new();
+    let scenario = "version: 1\nname: s\nduration: 1s\ncluster: {preset: consul-lan, nodes: 3, config: {suspicion_mult: 5}}\n";
+    for text in [CONSUL, scenario] {
+        let done = shell.run_with("export /dev/stdin", text);
+        assert!(done.out.contains("suspicion_mult") && done.code == 0, "{}", done.err);
+    }
+    let endless = shell.run("export /dev/zero");
+    assert!(endless.code == 2 && endless.err.contains("longer than 16 MiB"), "{}", endless.err);
+}

@@ -432,7 +432,8 @@ fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, state: &mut Impor
     let mut pods = state.pods.take().unwrap_or_default();
     if let Some(name) = metadata("name") {
         name.clone_into(&mut pods.name);
-        builder.set_label(&format!("{}/{name}", metadata("namespace").unwrap_or("default")));
+        let label = format!("{}/{name}", metadata("namespace").unwrap_or("default"));
+        builder.set_label("metadata.name", &label, root.span);
     }
     let is_named = metadata("name").is_some();
     pods.replicas = pods.replicas.or(resource.map(|root| (1, root.span)));

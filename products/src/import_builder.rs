@@ -201,10 +201,13 @@ impl<'a> ImportBuilder<'a> {
         self.note(NoteKind::Secret, key, at, "gossip is encrypted; the key is not read");
     }
 
-    /// Sets the cluster label.
-    pub fn set_label(&mut self, text: &str) {
-        self.config.label =
-            Label { id: u16::from(!text.is_empty()), len: text.len().min(255) as u8 };
+    /// Sets the cluster label, which stands at `at`. One that memberlist refuses is reported.
+    pub fn set_label(&mut self, key: &str, text: &str, at: SourceSpan) {
+        let Ok(len) = u8::try_from(text.len()) else {
+            let message = format!("{key}: a label has at most 255 bytes");
+            return self.sources.problem(at, message, format!("{} bytes", text.len()), None);
+        };
+        self.config.label = Label { id: u16::from(len > 0), len };
         self.set_cluster_key("label", text);
     }
 

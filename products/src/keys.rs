@@ -172,7 +172,7 @@ fn read_one<'a>(
 fn read_label(builder: &mut ImportBuilder<'_>, key: &str, value: &Node) {
     let Some(value) = resolve_placeholders(builder, key, value) else { return };
     match value.text() {
-        Some(text) => builder.set_label(text),
+        Some(text) => builder.set_label(key, text, value.span),
         None => builder.wrong_type(key, &value, "a text"),
     }
 }

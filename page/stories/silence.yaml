@@ -3,7 +3,7 @@ version: 1
 name: silence
 description: >-
   Seven healthy Alertmanagers with default flags. Who gets a silence passes it on to three others, and now and then
-  somebody is left out. With four Alertmanagers, or with each peer named twice in the flags, nobody is.
+  somebody is left out. With four Alertmanagers that is rare, and with each peer named twice in the flags nobody is.
 seeds: 20
 duration: 3m
 cluster: {preset: alertmanager, nodes: 7}

@@ -128,7 +128,8 @@ pub(crate) fn read(
     let mut reading = VerbReader { fields, scope, deferred: Deferred::default() };
     let action = (verb.read)(&mut reading);
     let VerbReader { fields, deferred, .. } = reading;
-    let resolved = fields.close_with_help(|key| selector_key_help(scope, key));
+    let resolved = fields
+        .close_with_help(|key| selector_key_help(scope, key).or_else(|| rate_help(verb, key)));
     Some(((action?, deferred), resolved))
 }
 
@@ -153,6 +154,16 @@ fn selector_key_help(scope: &SelectorScope<'_>, key: &str) -> Option<String> {
     let own = matches!(key, "group" | "pick" | "repick" | "as" | "picked");
     (own || scope.has_label(key))
         .then(|| format!("`{key}` belongs into the selector: `nodes: {{{key}: ...}}`"))
+}
+
+/// Help for a `rate` of messages, which is written in other ways.
+fn rate_help(verb: &Verb, key: &str) -> Option<String> {
+    let how = match (key, verb.name) {
+        ("rate", "broadcast" | "send" | "silence") => "`every: 100ms` beside `at`",
+        ("rate", "alert") => "`groups: 600, over: 1m`",
+        _ => return None,
+    };
+    Some(format!("for ten a second write {how}"))
 }
 
 impl VerbReader<'_> {

@@ -7,7 +7,7 @@
 //! be about the chart's Kubernetes service. Flags of one component stand in `extraArgs`, rendered
 //! in `args`.
 
-use super::ring;
+use super::{ring, store};
 use crate::{
     flags,
     source_files::{Node, NodeKind, Pair, SourceSpan},
@@ -98,7 +98,7 @@ pub fn arguments(roots: &[Node]) -> Vec<Argument> {
         let path = join(path, &entry.key);
         let mut add = |flag: &str, value: Option<&str>, at: SourceSpan| {
             let name = flag.trim_start_matches('-');
-            if name.starts_with("memberlist.") || ring::is_flag(name) {
+            if name.starts_with("memberlist.") || ring::is_flag(name) || store::is_flag(name) {
                 found.push(Argument { path: path.clone(), flag: flags::flag(name, value, at) });
             }
         };
@@ -144,7 +144,21 @@ pub fn embedded_configs(roots: &[Node]) -> Vec<(String, SourceSpan)> {
     found
 }
 
-fn join(path: &str, key: &str) -> String {
+/// Whether these are values of Mimir's chart that keep its configuration, in which the rings gossip.
+pub fn has_mimirs_own_config(roots: &[Node]) -> bool {
+    let mut values = roots.iter().filter_map(|root| root.get("mimir"));
+    values.any(|mimir| mimir.get("structuredConfig").is_some() && mimir.get("config").is_none())
+}
+
+/// The number of ingesters in values of a chart, if there are several, and where it stands.
+pub fn ingester_replicas(roots: &[Node]) -> Option<(u32, SourceSpan)> {
+    let replicas = roots.iter().rev().find_map(|root| root.get("ingester")?.get("replicas"))?;
+    let count = replicas.text()?.parse().ok()?;
+    (count > 1).then_some((count, replicas.span))
+}
+
+/// The path of a key below another.
+pub fn join(path: &str, key: &str) -> String {
     if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") }
 }
 

@@ -221,6 +221,55 @@ fn the_ring_is_read_under_all_its_names() {
 }
 
 #[test]
+fn other_rings_and_the_ha_tracker_have_to_do_with_gossip() {
+    let text = "memberlist: {}\ndistributor:\n  ha_tracker:\n    enable_ha_tracker: true\n    \
+                ha_tracker_update_timeout: 30s\n    kvstore: {store: memberlist}\nstore_gateway:\n  \
+                sharding_ring: {heartbeat_period: 9s}\nruler:\n  ring: {kvstore: {store: etcd}}\n";
+    let imported = read(DSKIT, text);
+    assert_eq!(notes(&imported, NoteKind::Irrelevant), "9: ruler: has nothing to do with gossip");
+    let rings = notes(&imported, NoteKind::NotModelled);
+    assert!(rings.starts_with("8: store_gateway.sharding_ring: another ring"), "{rings}");
+    let quirks = notes(&imported, NoteKind::Quirk);
+    assert!(
+        quirks.starts_with("3: distributor.ha_tracker: ") && quirks.contains("ha_pairs"),
+        "{quirks}"
+    );
+    for text in [
+        text,
+        "memberlist: {}\nlimits: {ha_tracker_update_timeout: 30s}\n\
+         distributor: {ha_tracker: {ha_tracker_update_timeout: 0s}}\n\
+         overrides: {a: {ha_tracker_update_timeout: 9s}}",
+        "-memberlist.join=a -distributor.ha-tracker.update-timeout 30s",
+    ] {
+        let imported = read(DSKIT, text);
+        assert_eq!(setting(&imported, "ha_update_timeout").0, "30s", "{text}");
+        // It stays in its file when the settings are written.
+        let options =
+            ExportOptions { defaults: Some(&imported.defaults), ..ExportOptions::default() };
+        let written = export(DSKIT, Pool::Lan, &imported.config, options).map(|w| w.text);
+        assert_eq!(written.as_deref(), Ok("memberlist: {}\n"), "{text}");
+    }
+}
+
+#[test]
+fn a_ring_in_another_store_is_told_of() {
+    let [consul, gossip] =
+        ["consul", "memberlist"].map(|store| format!("{{ring: {{kvstore: {{store: {store}}}}}}}"));
+    for (text, flags, is_told) in [
+        (format!("ingester: {consul}"), "", true),
+        (format!("common: {consul}"), "", true),
+        (format!("ingester: {{lifecycler: {gossip}}}\ncommon: {consul}"), "", false),
+        (format!("ingester: {consul}"), "-ingester.ring.store=memberlist", false),
+        (format!("ingester: {gossip}"), "-ingester.ring.store=etcd", true),
+    ] {
+        let imported =
+            read_all(DSKIT, &[("file", &format!("memberlist: {{}}\n{text}")), ("flags", flags)]);
+        let quirks = notes(&imported, NoteKind::Quirk);
+        assert_eq!(quirks.contains("does not travel by gossip"), is_told, "{text} {flags}");
+    }
+}
+
+#[test]
 fn joins_are_tried_again_as_the_file_says() {
     let file = "memberlist: {min_join_backoff: 2s, max_join_backoff: 5s, max_join_retries: 3}";
     let flags = "-memberlist.min-join-backoff=2s -memberlist.max-join-backoff=5s \
@@ -247,7 +296,7 @@ fn each_program_has_defaults_of_its_own() {
         ("memberlist: {}", [128, 15, 60, 200, 3], true),
         (
             "mimir: {structuredConfig: {memberlist: {retransmit_factor: 4}}}",
-            [512, 15, 60, 200, 3],
+            [512, 120, 600, 200, 3],
             false,
         ),
         ("schema_config: {}\nmemberlist: {}", [128, 5, 60, 200, 3], true),
@@ -283,6 +332,23 @@ fn each_program_has_defaults_of_its_own() {
     }
     let never = "memberlist: {}\ningester: {ring: {heartbeat_period: 0}}";
     assert!(problems(DSKIT, &[("f", never)]).contains("it must be more than 0"));
+}
+
+#[test]
+fn the_version_of_mimirs_chart_is_named_where_it_decides() {
+    let told = |ring: &str| {
+        let text = format!(
+            "mimir:\n  structuredConfig:\n    memberlist: {{gossip_nodes: 4}}\n    ingester: {{ring: {ring}}}"
+        );
+        notes(&read(DSKIT, &text), NoteKind::Quirk)
+    };
+    assert!(
+        told("{}").contains(
+            "5.3.0 or newer, which sets heartbeat_period 2m0s and heartbeat_timeout 10m0s;"
+        )
+    );
+    assert!(told("{heartbeat_period: 9s}").contains("which sets heartbeat_timeout 10m0s;"));
+    assert!(!told("{heartbeat_period: 9s, heartbeat_timeout: 1m}").contains("5.3.0"));
 }
 
 /// Cortex has a copy of dskit's older code.
@@ -551,6 +617,27 @@ fn flags_in_values_count_over_later_files_and_tell_the_program() {
     assert_eq!(read_all(DSKIT, &[("a", first), ("b", later)]).config.gossip_nodes, 7);
     // Mimir's heartbeats come every 15 s.
     assert_eq!(setting(&read(DSKIT, first), "heartbeat_period").0, "5s");
+}
+
+#[test]
+fn a_ring_may_gossip_without_any_setting_of_memberlist() {
+    for (text, heartbeat, nodes) in [
+        ("ingester:\n  ring:\n    kvstore: {store: memberlist}\n", "15s", 64),
+        ("mimir:\n  structuredConfig: {limits: {}}\ningester:\n  replicas: 30\n", "2m0s", 30),
+    ] {
+        let file = [wavetank_products::File { name: "file", text }];
+        assert_eq!(wavetank_products::guess(&file).map(|g| g.product), Ok(DSKIT), "{text}");
+        let imported = read(DSKIT, text);
+        assert_eq!(setting(&imported, "heartbeat_period").0, heartbeat, "{text}");
+        assert_eq!(imported.nodes, nodes, "{text}");
+        assert_eq!(notes(&imported, NoteKind::Irrelevant), "", "{text}");
+    }
+    for text in [
+        "ingester: {ring: {kvstore: {store: consul}}}",
+        "mimir: {config: 'target: all', structuredConfig: {}}",
+    ] {
+        assert!(problems(DSKIT, &[("f", text)]).contains("nothing here sets memberlist"), "{text}");
+    }
 }
 
 #[test]

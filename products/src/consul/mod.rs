@@ -138,7 +138,7 @@ fn read_flags(builder: &mut ImportBuilder<'_>, file: usize, only_flags: bool) {
         let key = format!("-{}", flag.key);
         match flag.key.as_str() {
             "config-file" | "config-dir" if only_flags => {
-                builder.note_unread_file(&key, &flag.value)
+                builder.note_unread_file(&key, &flag.value);
             }
             "config-file" | "config-dir" | "dev" | "hcl" => {}
             name if keys::each_key(FLAGS).any(|(known, _)| known == name) => {

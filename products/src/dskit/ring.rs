@@ -124,7 +124,7 @@ pub struct Ring {
     auto_forget: Option<(String, SourceSpan)>,
     program: Program,
     /// Loki's `common` block configures all rings, and has a heartbeat of its own.
-    has_common_ring: bool,
+    has_common_block: bool,
     /// There are settings of `blocks_storage`, which Mimir and Cortex have.
     has_blocks_storage: bool,
 }
@@ -145,7 +145,7 @@ impl Ring {
             let key = entry.key.as_str();
             self.program = self.program.max(chart.unwrap_or_else(|| Program::of_key(path, key)));
             let common = ["ring", "instance_addr", "instance_interface_names"];
-            self.has_common_ring |= ends_with(path, "common") && common.contains(&key);
+            self.has_common_block |= ends_with(path, "common") && common.contains(&key);
             self.has_blocks_storage |= key == "blocks_storage";
             let in_common_ring = ends_with(path, "common.ring") && key.starts_with("heartbeat_");
             let is_ring_setting = match keys::each_key(KEYS).find(|(name, _)| *name == entry.key) {
@@ -213,7 +213,7 @@ impl Ring {
         let program = match self.program {
             Program::Loki if self.has_blocks_storage => Program::Cortex,
             // The heartbeat of Loki's common ring is Mimir's.
-            Program::Loki if self.has_common_ring => Program::Mimir,
+            Program::Loki if self.has_common_block => Program::Mimir,
             program => program,
         };
         for (name, value) in program.defaults() {

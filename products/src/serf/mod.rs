@@ -134,7 +134,9 @@ fn read_custom(
         }
         ("tags", _) => match &value.kind {
             NodeKind::Map(entries) => {
-                entries.iter().for_each(|e| add_tag(builder, e, &e.key, tags))
+                for entry in entries {
+                    add_tag(builder, entry, &entry.key, tags);
+                }
             }
             _ => builder.wrong_type(key, value, "a map of strings"),
         },

@@ -9,7 +9,7 @@ pub struct Zones {
     /// The zone of each member; 0 if it has none.
     by_member: Vec<u16>,
     /// Zones with members that are no bridges.
-    zones_with_members: Vec<u16>,
+    populated: Vec<u16>,
     bridges: Vec<MemberId>,
 }
 
@@ -23,8 +23,8 @@ impl Zones {
         self.bridges.retain(|&known| known != member);
         if bridge {
             self.bridges.push(member);
-        } else if zone > 0 && !self.zones_with_members.contains(&zone) {
-            self.zones_with_members.push(zone);
+        } else if zone > 0 && !self.populated.contains(&zone) {
+            self.populated.push(zone);
         }
     }
 
@@ -50,7 +50,7 @@ impl Zones {
                         && status(other).is_some()
                 })
         };
-        self.zone(member) > 0 && self.zones_with_members.iter().all(is_bridged)
+        self.zone(member) > 0 && self.populated.iter().all(is_bridged)
     }
 
     /// Whether `from` may choose `to` as a target while it chooses by zone.

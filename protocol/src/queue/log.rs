@@ -20,7 +20,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use smallvec::SmallVec;
 
-use super::{Broadcast, Budget, NOBODY, SortKey, UNIQUE};
+use super::{Broadcast, Budget, Cold, NOBODY, SortKey, UNIQUE};
 use crate::{
     message::Message,
     prefetch::{prefetch, prefetch_all},
@@ -98,15 +98,6 @@ impl Sent {
             Some(first + bit as usize)
         })
     }
-}
-
-/// An item that left the queue when a packet was filled, if a call waits for it or it was replaced.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Removal {
-    /// It is finished, and the call of this number is to be notified.
-    Finished(u32),
-    /// The first item was replaced by the second, which now has its key.
-    Replaced(Broadcast, Broadcast),
 }
 
 /// All items of a queue.
@@ -408,15 +399,10 @@ impl Log {
         }
     }
 
-    /// Calls `take` with each item that fits, in order, and counts a transmit for it. Appends to
-    /// `removed` the finished items that a call waits for, and the replaced ones. Returns the bytes
-    /// used, with overheads.
-    pub fn fill(
-        &mut self,
-        budget: Budget,
-        removed: &mut SmallVec<[Removal; 2]>,
-        mut take: impl FnMut(Message),
-    ) -> u32 {
+    /// Calls `take` with each item that fits, in order, and counts a transmit for it. Tells `cold`
+    /// of the finished items and the replaced ones. Returns the bytes used, with overheads.
+    #[inline(never)]
+    pub fn fill(&mut self, budget: Budget, cold: &mut Cold, mut take: impl FnMut(Message)) -> u32 {
         let mut all_sent = SmallVec::new();
         let used = self.select(budget, &mut all_sent);
         all_sent
@@ -439,9 +425,9 @@ impl Log {
             let items = sent.items & self.bitmaps[self.exceptional.word(sent.word as usize)];
             for position in (Sent { items, ..*sent }).positions() {
                 if !self.contains(QUEUED, position) {
-                    removed.push(Removal::Finished(self.call(position)));
+                    cold.finish(self.call(position));
                 } else if let Some(old) = self.remove_equal(position) {
-                    removed.extend(self.item(position).map(|by| Removal::Replaced(old, by)));
+                    cold.note_replaced(old, self.entries[position].name);
                 }
             }
         }

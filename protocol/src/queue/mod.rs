@@ -21,7 +21,7 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
 use crate::{belief::MemberId, message::Message, prefetch::prefetch_all};
-use log::{Log, Removal};
+use log::Log;
 
 /// The name of a broadcast. A new broadcast invalidates an earlier one of the same name
 /// (`broadcast.go: Invalidates`).
@@ -132,26 +132,46 @@ struct ColdState {
     replaced: u32,
 }
 
-impl ColdState {
-    fn add_stale_name(&mut self, name: u32, key: SortKey) {
-        self.stale_filter |= 1 << (name % u64::BITS);
-        self.stale_names.insert(name, key);
+/// The [`ColdState`] of a queue, once it has any.
+#[derive(Clone, Debug, Default)]
+struct Cold(Option<Box<ColdState>>);
+
+impl Cold {
+    /// A broadcast is finished: its call, if there is one, is to be notified.
+    fn finish(&mut self, notify: u32) {
+        if notify != NOBODY {
+            self.0.get_or_insert_default().finished_calls.push(notify);
+        }
     }
 
+    /// A broadcast was replaced by one with the name `by`. A call that waits for it is never
+    /// notified.
+    fn note_replaced(&mut self, old: Broadcast, by: u32) {
+        self.0.get_or_insert_default().replaced += 1;
+        if old.name != by {
+            self.add_stale_name(old);
+        }
+    }
+
+    /// Keeps the name of a broadcast that has left the queue, but not the original's index.
+    fn add_stale_name(&mut self, item: Broadcast) {
+        if item.name != UNIQUE {
+            let cold = self.0.get_or_insert_default();
+            cold.stale_filter |= 1 << (item.name % u64::BITS);
+            cold.stale_names.insert(item.name, item.key());
+        }
+    }
+
+    /// Removes a stale name, and returns the key that it had.
     #[inline]
     fn take_stale_name(&mut self, name: u32) -> Option<SortKey> {
-        if self.stale_names.is_empty() {
-            self.stale_filter = 0;
+        let cold =
+            self.0.as_mut().filter(|cold| cold.stale_filter >> (name % u64::BITS) & 1 == 1)?;
+        let key = cold.stale_names.remove(&name);
+        if cold.stale_names.is_empty() {
+            cold.stale_filter = 0;
         }
-        (self.stale_filter >> (name % u64::BITS) & 1 == 1)
-            .then(|| self.stale_names.remove(&name))?
-    }
-}
-
-/// A broadcast is finished: its call, if there is one, is to be notified.
-fn finish(cold: &mut Option<Box<ColdState>>, notify: u32) {
-    if notify != NOBODY {
-        cold.get_or_insert_default().finished_calls.push(notify);
+        key
     }
 }
 
@@ -161,12 +181,12 @@ pub struct BroadcastQueue {
     items: Items,
     /// The last id that was given to a broadcast.
     id: u32,
-    cold: Option<Box<ColdState>>,
+    cold: Cold,
 }
 
 impl Default for BroadcastQueue {
     fn default() -> Self {
-        Self { items: Items::Sorted(SmallVec::new()), id: 0, cold: None }
+        Self { items: Items::Sorted(SmallVec::new()), id: 0, cold: Cold::default() }
     }
 }
 
@@ -191,14 +211,6 @@ impl Budget {
 }
 
 impl BroadcastQueue {
-    /// Queues a broadcast about a member that no earlier broadcast was about, so none is looked
-    /// for.
-    pub fn push_without_invalidating(&mut self, member: MemberId, message: Message, len: u32) {
-        self.id += 1;
-        let (id, name) = (self.id, BroadcastName::Member(member).number());
-        self.insert(Broadcast { message, id, name, len, transmits: 0, notify: NOBODY });
-    }
-
     /// Queues a broadcast. It invalidates an earlier one of the same name, which counts as
     /// finished.
     ///
@@ -233,10 +245,9 @@ impl BroadcastQueue {
             Items::Log(log) => log.invalidate(name),
         };
         if let Some(notify) = invalidated {
-            finish(&mut self.cold, notify);
+            self.cold.finish(notify);
         } else {
-            let stale = self.cold.as_mut().and_then(|cold| cold.take_stale_name(name));
-            let Some(key) = stale else { return };
+            let Some(key) = self.cold.take_stale_name(name) else { return };
             let other = match &mut self.items {
                 Items::Sorted(items) => {
                     let index = items.binary_search_by_key(&key, Broadcast::key).ok();
@@ -244,8 +255,8 @@ impl BroadcastQueue {
                 }
                 Items::Log(log) => log.delete(key),
             };
-            if let Some(other) = other.filter(|other| other.name != UNIQUE) {
-                self.cold().add_stale_name(other.name, key);
+            if let Some(other) = other {
+                self.cold.add_stale_name(other);
             }
         }
         self.restart_ids(id_reset);
@@ -267,7 +278,18 @@ impl BroadcastQueue {
                 self.items = Items::Sorted(items);
                 return self.fill(budget, id_reset, take);
             }
-            Items::Log(_) => return self.fill_from_log(budget, id_reset, take),
+            Items::Log(log) => {
+                let mut not_taken = log.len();
+                let used = log.fill(budget, &mut self.cold, |message| {
+                    not_taken -= 1;
+                    take(message);
+                });
+                if not_taken == 0 && id_reset {
+                    // The original's queue was empty before the broadcasts were put back.
+                    self.id = 0;
+                }
+                return used;
+            }
         };
         let all: u64 = items.iter().map(|item| u64::from(budget.overhead + item.len)).sum();
         if all < budget.limit.into() && !items.is_empty() {
@@ -279,7 +301,7 @@ impl BroadcastQueue {
                 item.transmits += 1;
                 if u32::from(item.transmits) >= budget.transmit_limit {
                     finished += 1;
-                    finish(&mut self.cold, item.notify);
+                    self.cold.finish(item.notify);
                 }
             }
             if finished > 0 {
@@ -312,7 +334,7 @@ impl BroadcastQueue {
             item.transmits += 1;
             let is_finished = u32::from(item.transmits) >= budget.transmit_limit;
             if is_finished {
-                finish(&mut self.cold, item.notify);
+                self.cold.finish(item.notify);
             }
             !is_finished
         });
@@ -320,36 +342,10 @@ impl BroadcastQueue {
         used
     }
 
-    /// The same for a queue in a [`Log`].
-    fn fill_from_log(
-        &mut self,
-        budget: Budget,
-        id_reset: bool,
-        mut take: impl FnMut(Message),
-    ) -> u32 {
-        let Items::Log(log) = &mut self.items else { return 0 };
-        let (mut not_taken, mut removed) = (log.len(), SmallVec::new());
-        let used = log.fill(budget, &mut removed, |message| {
-            not_taken -= 1;
-            take(message);
-        });
-        if not_taken == 0 && id_reset {
-            // The original's queue was empty before the broadcasts were put back.
-            self.id = 0;
-        }
-        for removal in removed {
-            match removal {
-                Removal::Finished(notify) => finish(&mut self.cold, notify),
-                Removal::Replaced(old, by) => self.note_replaced(old, by),
-            }
-        }
-        used
-    }
-
     /// Puts broadcasts back that a packet took, in the order in which it took them.
     fn put_back(&mut self, taken: &[Broadcast]) {
         let Items::Sorted(items) = &mut self.items else { return };
-        let (mut old, mut replaced) = (items.len(), Vec::new());
+        let mut old = items.len();
         items.reserve_exact(taken.len());
         items.extend_from_slice(taken);
         // Merges the two sorted lists from the end on, where the vector has room.
@@ -361,16 +357,13 @@ impl BroadcastQueue {
             }
             if old > 0 && items[old - 1].key() == item.key() {
                 old -= 1;
-                replaced.push((items[old], *item));
+                self.cold.note_replaced(items[old], item.name);
             }
             room -= 1;
             items[room] = *item;
         }
         if old < room {
             items.drain(old..room);
-        }
-        for (old, by) in replaced {
-            self.note_replaced(old, by);
         }
     }
 
@@ -382,14 +375,14 @@ impl BroadcastQueue {
         }
     }
 
-    /// Prefetches what the other ways to prefetch read.
+    /// Prefetches what the queue points to, and so what the other prefetches read.
     #[inline]
     pub fn prefetch_header(&self) {
         match &self.items {
             Items::Sorted(items) => prefetch_all(items),
             Items::Log(log) => prefetch_all(std::slice::from_ref(&**log)),
         }
-        prefetch_all(self.cold.as_deref().map_or(&[], std::slice::from_ref));
+        prefetch_all(self.cold.0.as_deref().map_or(&[], std::slice::from_ref));
     }
 
     /// Prefetches what is needed to queue broadcasts.
@@ -441,19 +434,19 @@ impl BroadcastQueue {
     /// Number of broadcasts that were silently replaced since the last call.
     #[inline]
     pub fn take_replaced(&mut self) -> u32 {
-        self.cold.as_mut().map_or(0, |cold| std::mem::take(&mut cold.replaced))
+        self.cold.0.as_mut().map_or(0, |cold| std::mem::take(&mut cold.replaced))
     }
 
     /// Takes the number of a call that is to be notified that its broadcast was finished.
     #[inline]
     pub fn take_finished_call(&mut self) -> Option<u32> {
-        self.cold.as_mut()?.finished_calls.pop()
+        self.cold.0.as_mut()?.finished_calls.pop()
     }
 
     /// Whether a call is to be notified that its broadcast was finished.
     #[inline]
     pub fn has_finished_call(&self) -> bool {
-        self.cold.as_ref().is_some_and(|cold| !cold.finished_calls.is_empty())
+        self.cold.0.as_ref().is_some_and(|cold| !cold.finished_calls.is_empty())
     }
 
     /// Drops broadcasts until `keep` are left, the last in order first. They count as finished.
@@ -462,15 +455,11 @@ impl BroadcastQueue {
         let dropped = self.len().saturating_sub(keep);
         if dropped > 0 {
             let mut items: Vec<Broadcast> = self.items().map(|(_, item)| item).collect();
-            items.drain(keep as usize..).rev().for_each(|item| finish(&mut self.cold, item.notify));
+            items.drain(keep as usize..).rev().for_each(|item| self.cold.finish(item.notify));
             self.items = Items::Sorted(items.into_iter().rev().collect());
             self.restart_ids(id_reset);
         }
         dropped
-    }
-
-    fn cold(&mut self) -> &mut ColdState {
-        self.cold.get_or_insert_default()
     }
 
     /// Inserts a broadcast. It silently replaces one with an equal key.
@@ -494,16 +483,7 @@ impl BroadcastQueue {
             Items::Log(log) => log.insert(item),
         };
         if let Some(old) = replaced {
-            self.note_replaced(old, item);
-        }
-    }
-
-    /// A broadcast has replaced another. A call that waits for the replaced one is never notified.
-    fn note_replaced(&mut self, old: Broadcast, by: Broadcast) {
-        let cold = self.cold();
-        cold.replaced += 1;
-        if old.name != UNIQUE && old.name != by.name {
-            cold.add_stale_name(old.name, old.key());
+            self.cold.note_replaced(old, item.name);
         }
     }
 

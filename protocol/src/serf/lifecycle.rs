@@ -85,7 +85,7 @@ pub struct SavedSnapshot {
 impl Serf {
     /// The state before `Create`: it knows no member. Its tickers are taken to have started
     /// `ticker_age` ago.
-    fn uncreated<V, O: SerfOutbox>(
+    fn blank<V, O: SerfOutbox>(
         env: &mut Env<'_, V, O>,
         config: &Config,
         identity: Identity,
@@ -128,7 +128,7 @@ impl Serf {
         process_start: ProcessStart,
         snapshot: SavedSnapshot,
     ) -> (Node, Self) {
-        let mut serf = Self::uncreated(&mut env, config, identity, process_start.ticker_age);
+        let mut serf = Self::blank(&mut env, config, identity, process_start.ticker_age);
         let has_snapshot = config.snapshot && !env.world.delegates.part().no_snapshots;
         if has_snapshot {
             let rejoin = config.rejoin_after_leave;
@@ -144,7 +144,7 @@ impl Serf {
             serf.query_min_time = written.query.wrapping_add(1);
         }
         // While memberlist creates its node, it reports the node's own join to Serf.
-        let mut node = Node::uncreated(identity);
+        let mut node = Node::blank(identity);
         let mut agent = Agent { swim: &mut node, serf: &mut serf, config, env };
         agent.with_swim(None, |node, env| *node = Node::create(env, identity, process_start));
         if has_snapshot {
@@ -165,7 +165,7 @@ impl Serf {
         members: &MemberSummary,
         ticker_age: Nanos,
     ) -> (Node, Self) {
-        let mut serf = Self::uncreated(&mut env, config, identity, ticker_age);
+        let mut serf = Self::blank(&mut env, config, identity, ticker_age);
         let count = members.len();
         serf.clocks.member = Clock::at(u64::from(count.max(1)));
         serf.members = members.clone();
@@ -183,7 +183,7 @@ impl Serf {
             let snapshotter = Snapshotter::open(env.now, SnapshotFile::new(text), rejoin);
             serf.snapshotter = Some(Box::new(snapshotter));
         }
-        let mut node = Node::uncreated(identity);
+        let mut node = Node::blank(identity);
         let mut agent = Agent { swim: &mut node, serf: &mut serf, config, env };
         agent.with_swim(None, |node, env| *node = Node::converged(env, identity, start));
         agent.update_timers();

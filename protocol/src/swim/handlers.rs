@@ -36,11 +36,11 @@ pub fn is_redundant(interner: &Interner, held: Option<BeliefId>, message: Messag
         Some(held) if held == message.belief() => kind == MessageKind::Alive,
         Some(held) => {
             let (record, claim) = (interner.belief(held), interner.belief(message.belief()));
-            let is_known =
-                (claim.attributes == record.attributes) & (claim.incarnation <= record.incarnation);
-            let is_moot =
-                record.status.is_dead_or_left() | (claim.incarnation < record.incarnation);
-            if kind == MessageKind::Alive { is_known } else { is_moot }
+            if kind == MessageKind::Alive {
+                claim.attributes == record.attributes && claim.incarnation <= record.incarnation
+            } else {
+                record.status.is_dead_or_left() || claim.incarnation < record.incarnation
+            }
         }
         None => kind != MessageKind::Alive,
     }
@@ -183,14 +183,7 @@ impl Node {
             Origin::Received(_) => Notify::None,
             Origin::Own(notify) => notify,
         };
-        let message = Message::alive(claim);
-        if old.is_none() && !self.has_reaped && notify == Notify::None {
-            let len = env.world.sizes.message(&env.world.interner, message);
-            self.queue.push_without_invalidating(a.member, message, len);
-            self.emit_replaced(env);
-        } else {
-            self.broadcast(env, BroadcastName::Member(a.member), message, notify);
-        }
+        self.broadcast(env, BroadcastName::Member(a.member), Message::alive(claim), notify);
         if record.status != Status::Alive {
             self.non_alive.set_alive(&env.world.timeouts, a.member);
             self.non_alive_filter = self.non_alive.filter();
@@ -388,7 +381,6 @@ impl Node {
             let belief = env.world.interner.belief(old);
             self.state_bytes -= u64::from(env.world.sizes.state_entry(&env.world.interner, belief));
             env.view.forget(member);
-            self.has_reaped = true;
             env.out.emit(Event::Reaped { member, old });
         }
     }

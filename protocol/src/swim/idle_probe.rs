@@ -61,8 +61,8 @@ impl Node {
             let belief = interner.belief(id);
             let address = interner.attributes(belief.attributes).address;
             let sent = idle.next_tick - config.probe_interval;
-            let (target, score) = ((belief.member, id), 0);
-            self.probe = Probe::started(config, sent, score, idle.sequence, target, address);
+            let (target, score) = (belief.member, 0);
+            self.probe = Probe::started(config, sent, score, idle.sequence, target, id, address);
         }
         self.find_next_wake();
     }

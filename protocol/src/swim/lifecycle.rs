@@ -66,7 +66,7 @@ impl Node {
         start: ProcessStart,
     ) -> Self {
         let incarnation = start.incarnation;
-        let mut node = Self::uncreated(identity);
+        let mut node = Self::blank(identity);
         node.incarnation = incarnation;
         node.address = env.world.interner.attributes(identity.attributes).address;
         let belief = Belief {
@@ -91,7 +91,7 @@ impl Node {
         identity: Identity,
         start: ConvergedStart,
     ) -> Self {
-        let mut node = Self::uncreated(identity);
+        let mut node = Self::blank(identity);
         node.incarnation = 1;
         node.address = env.world.interner.attributes(identity.attributes).address;
         node.state_bytes = start.state_bytes;

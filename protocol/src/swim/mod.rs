@@ -132,7 +132,7 @@ enum RngPurpose {
 
 /// A SWIM node. The fields that gossip needs are together at the end, so that handling a gossiped
 /// message touches few cache lines. The default is no usable node: it only fills the fields of
-/// `uncreated`.
+/// `blank`.
 #[derive(Clone, Debug, Default)]
 #[repr(C, align(64))]
 pub struct Node {
@@ -179,8 +179,6 @@ pub struct Node {
     is_delegate_blocked: bool,
     /// A call of the application waits for its broadcast, or a gossip tick is not over.
     has_unfinished_work: bool,
-    /// A record was reaped, so a broadcast about an unknown member may be queued.
-    has_reaped: bool,
     /// `next_other_timer` may be wrong.
     timers_dirty: bool,
     address: AddressId,
@@ -202,7 +200,7 @@ struct Handoff {
 
 impl Node {
     /// A node without records or timers.
-    pub(crate) fn uncreated(identity: Identity) -> Self {
+    pub(crate) fn blank(identity: Identity) -> Self {
         Self {
             identity,
             next_wake: NEVER,
@@ -465,7 +463,7 @@ impl Node {
         match packet.primary {
             Primary::None => {}
             Primary::Ping { seq, target, reply_to } => {
-                self.handle_ping(env, seq, target, (reply_to, from));
+                self.handle_ping(env, seq, target, reply_to, from);
             }
             Primary::IndirectPing { .. } => self.handle_indirect_ping(env, packet.primary),
             Primary::Ack { seq, .. } => self.handle_ack(env, seq),
@@ -568,11 +566,6 @@ impl Node {
     ) {
         let len = env.world.sizes.message(&env.world.interner, message);
         self.queue.push(name, message, len, notify, env.config.quirks.queue_id_reset);
-        self.emit_replaced(env);
-    }
-
-    /// Reports broadcasts that the queue has silently replaced.
-    fn emit_replaced<V, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         for _ in 0..self.queue.take_replaced() {
             env.out.emit(Event::Replaced);
         }

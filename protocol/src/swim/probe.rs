@@ -121,7 +121,8 @@ impl Probe {
         sent: Time,
         score: u32,
         seq: u32,
-        (target, belief): (MemberId, BeliefId),
+        target: MemberId,
+        belief: BeliefId,
         address: AddressId,
     ) -> Self {
         Self {
@@ -211,7 +212,7 @@ impl Node {
         let seq = self.next_sequence();
         let score = self.health_score;
         let unasked = std::mem::take(&mut self.probe.unasked);
-        let started = Probe::started(env.config, env.now, score, seq, (target, id), address);
+        let started = Probe::started(env.config, env.now, score, seq, target, id, address);
         self.probe = Probe { unasked, ..started };
         env.out.emit(Event::Probing { target, seq, score });
         let primary = Primary::Ping { seq, target, reply_to: self.address };
@@ -417,7 +418,8 @@ impl Node {
         env: &mut Env<'_, V, O>,
         seq: u32,
         target: MemberId,
-        (reply_to, from): (AddressId, AddressId),
+        reply_to: AddressId,
+        from: AddressId,
     ) {
         if target == self.me() {
             let payload = env.out.has_ack_payload();

@@ -198,7 +198,7 @@ impl<W: Watch> Simulation<'_, W> {
         let (bytes, name_len) = (interner.address_bytes(), u32::from(baseline.name_len));
         let raw = wire::ping_len(seq, bytes, name_len, hot.name_len.into());
         let primary = Primary::Ping { seq, target: member, reply_to: from };
-        let words = bare_packet(&mut self.world, config, &hot, (primary, None), raw, from);
+        let words = bare_packet(&mut self.world, config, &hot, primary, None, raw, from);
         let new = &mut self.kernel.hosts[i].hot;
         new.probe.cursor += 1;
         new.probe.sequence = seq;
@@ -236,7 +236,7 @@ impl<W: Watch> Simulation<'_, W> {
                 let primary = Primary::Ack { seq, payload: payload.is_some() };
                 let len = self.world.sizes.primary_len(&self.world.interner, hot.member, primary);
                 let answer =
-                    bare_packet(&mut self.world, config, &hot, (primary, payload), len, from);
+                    bare_packet(&mut self.world, config, &hot, primary, payload, len, from);
                 let to = self.kernel.addresses.endpoint(reply_to);
                 self.kernel.send_packet(slot, to, &answer);
                 true
@@ -270,7 +270,8 @@ fn bare_packet(
     world: &mut World<DelegateData>,
     config: &Config,
     hot: &HotState,
-    (primary, payload): (Primary, Option<AckPayload>),
+    primary: Primary,
+    payload: Option<AckPayload>,
     raw: u32,
     from: AddressId,
 ) -> [u64; HEADER] {

@@ -215,7 +215,7 @@ impl<W: Watch> Simulation<'_, W> {
             }
             self.call_machine(slot, port, MachineInput::Datagram { from, message });
         } else {
-            self.discard_unheard(slot, block);
+            self.discard_undeliverable(slot, block);
         }
         self.machines.message = words;
     }

@@ -414,7 +414,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
         }
         let host = &self.kernel.hosts[slot as usize];
         if !host.is_running() || !has_address {
-            self.discard_unheard(slot, block);
+            self.discard_undeliverable(slot, block);
         } else if host.is_frozen() {
             let faults = self.kernel.host_faults[slot as usize].get_or_insert_default();
             faults.inbox.push(InboxItem::Packet(block));
@@ -447,7 +447,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
     }
 
     /// Drops a datagram that no process receives.
-    fn discard_unheard(&mut self, slot: u32, block: Block) {
+    fn discard_undeliverable(&mut self, slot: u32, block: Block) {
         let word = self.kernel.arena.get(block)[1];
         self.kernel.record_effect(slot, EffectKind::Lost, word, LOST_WITHOUT_PROCESS);
         self.count_lost(slot, block, None);

@@ -137,7 +137,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
         for waiting in inbox {
             match waiting {
-                InboxItem::Packet(block) => self.discard_unheard(slot, block),
+                InboxItem::Packet(block) => self.discard_undeliverable(slot, block),
                 InboxItem::Connection(id) => {
                     let is_awaited = self
                         .kernel

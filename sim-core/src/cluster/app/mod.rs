@@ -209,7 +209,7 @@ impl<W: Watch> Simulation<'_, W> {
         let in_packets = self.kernel.arena.words().iter().map(|word| Message::from_word(*word));
         let in_packets = in_packets.chain(in_nodes).filter(|m| m.kind() == MessageKind::User);
         let in_streams = self.kernel.connections.user_messages();
-        let used = in_apps.chain(in_packets.map(|m| m.user_message_id())).chain(in_streams);
+        let used = in_apps.chain(in_packets.map(Message::user_message_id)).chain(in_streams);
         let interner = &mut self.world.interner;
         self.world.delegates.app.messages.sweep(interner, |mark| used.for_each(mark));
     }
@@ -226,7 +226,8 @@ impl<W: Watch> Simulation<'_, W> {
             Kind::Alertmanager => {
                 Some(self.kernel.peers(slot, |presence| presence != Presence::Absent).collect())
             }
-            // A node of a swarm joins managers, which come first, whether it reaches them or not.
+            // A node of a swarm joins managers, whether it reaches them or not: here, the first
+            // three nodes that run.
             Kind::NetworkDb => {
                 let running = self.kernel.peers(slot, |presence| presence == Presence::Running);
                 Some(running.take(3).collect())

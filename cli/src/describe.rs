@@ -213,7 +213,7 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
             }
         },
         Action::App { who: w, what } => match what {
-            AppAction::Broadcast { bytes } => format!("{} broadcast {bytes} bytes", who(w)),
+            AppAction::Broadcast { bytes, .. } => format!("{} broadcast {bytes} bytes", who(w)),
             AppAction::Send { to, bytes, .. } => {
                 format!("{} send {bytes} bytes to {}", who(w), who(to))
             }

@@ -22,6 +22,12 @@ pub struct Entry {
     pub len: u32,
 }
 
+impl Entry {
+    /// The value of an entry of a user's program whose broadcast invalidates earlier ones of its
+    /// key (`queue.go: NamedBroadcast`).
+    pub const NAMED: u32 = 1;
+}
+
 /// The entries of a message.
 pub type Entries = SmallVec<[Entry; 1]>;
 

@@ -630,9 +630,15 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             let channel = first.map_or(0, |entry| shared.keys[entry.key as usize].channel);
             return self.broadcast_by_stream(message_id, channel);
         }
+        let name = match shared(&mut world.delegates).messages.entries(message_id) {
+            [Entry { key, value: Entry::NAMED, .. }] if self.config.kind == Kind::UserProgram => {
+                BroadcastName::Member(MemberId(*key))
+            }
+            _ => BroadcastName::Unique,
+        };
         let id_reset = self.env.config.quirks.queue_id_reset;
         let (queue, message) = (&mut self.app.queues[OWN_QUEUE], Message::user(message_id));
-        queue.push(BroadcastName::Unique, message, len, Notify::None, id_reset);
+        queue.push(name, message, len, Notify::None, id_reset);
     }
 
     /// Does what is due now.

@@ -130,6 +130,8 @@ pub struct Script {
     pub(super) node_faults: FxHashMap<(u32, NodeFault), InForce<i64>>,
     /// The faults of the receiver of notifications.
     pub(super) receivers: InForce<Receiver>,
+    /// By slot: its last broadcast that replaces those before.
+    pub(super) last_states: FxHashMap<u32, wavetank_protocol::app::Entry>,
     /// The key of the latest silence.
     pub(super) last_silence: Option<u32>,
     /// The groups of alerts that fire, by key, and since when the Alertmanagers are told so.

@@ -169,6 +169,12 @@ impl<K: SpreadKey> Spreads<K> {
         }
     }
 
+    /// Whether a message is still being measured.
+    pub fn is_open(&self, key: K) -> bool {
+        let mut indices = self.by_key.get(&key).into_iter().flatten();
+        indices.any(|&index| self.open[index as usize].is_some())
+    }
+
     /// Ends the measurement of a message that nobody is expected to get any more.
     pub fn withdraw(&mut self, key: K) {
         for index in self.by_key.remove(&key).unwrap_or_default() {

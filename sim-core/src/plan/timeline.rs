@@ -278,8 +278,10 @@ pub struct Alerts {
     pub entry_bytes: u32,
     /// The time over which the groups begin to fire, one after another.
     pub over: Nanos,
-    /// Number of Prometheus servers, each of which sends the alerts to all Alertmanagers.
+    /// Number of Prometheus servers.
     pub servers: u32,
+    /// Each Alertmanager hears from one server only; else every server sends the alerts to all.
+    pub paired: bool,
     /// The interval at which a server evaluates its rules; 0: it sends alerts at once.
     pub evaluation_interval: Nanos,
     /// Whether the latest silence mutes them.
@@ -293,6 +295,8 @@ pub enum AppAction {
     Broadcast {
         /// Its length.
         bytes: u32,
+        /// It is a new version of the last such message of its node, and invalidates that.
+        replaces: bool,
     },
     /// Nodes send a message directly to others.
     Send {

@@ -327,6 +327,41 @@ fn every_prometheus_server_tells_every_alertmanager() {
     report.assert("notifications.time", "max < 50s");
 }
 
+/// Two servers evaluate up to 10 s apart. If each tells its own Alertmanager, the second peer is
+/// often so much earlier that its turn comes while the first still waits for its receiver.
+#[test]
+fn pages_come_twice_where_each_alertmanager_has_its_own_prometheus() {
+    let cluster = "{preset: alertmanager, nodes: 2, config: {peer_timeout: 5s}}";
+    for (paired, duplicates) in [(false, "count == 0"), (true, "count > 0")] {
+        let mut timeline = "  - {at: 0s, receiver: {takes: 4s}}\n".to_owned();
+        timeline += &format!(
+            "  - {{at: 1m, alert: {{groups: 30, over: 1m, servers: 2, evaluation_interval: 10s, \
+             paired: {paired}}}}}\n"
+        );
+        let text =
+            format!("version: 1\nname: x\nduration: 4m\ncluster: {cluster}\ntimeline:\n{timeline}");
+        let report = wavetank::Scenario::parse(&text).unwrap().seeds(1..=10).run().unwrap();
+        report.assert("notifications.duplicates", duplicates);
+        report.assert("notifications.missed", "count == 0");
+    }
+}
+
+/// More than packets can carry: the queue grows without end, unless each state replaces the last.
+#[test]
+fn a_broadcast_that_replaces_leaves_one_for_each_node_in_a_queue() {
+    let cluster = "{nodes: 4, config: {pass_on: true}}";
+    let timeline = |replaces| {
+        format!(
+            "  - {{at: 1s, every: 50ms, until: 20s, broadcast: {{nodes: all, bytes: 400, \
+             replaces: {replaces}}}}}\n"
+        )
+    };
+    run(cluster, "30s", &timeline(false)).assert("queue.broadcast.depth.max", "min > 100");
+    let report = run(cluster, "30s", &timeline(true));
+    report.assert("queue.broadcast.depth.max", "max <= 4");
+    report.assert("broadcast.t50", "med < 1s");
+}
+
 #[test]
 fn alerts_are_not_lost_when_all_alertmanagers_restart() {
     let timeline = "  - {at: 1m, for: 20m, alert: {}}

@@ -29,8 +29,17 @@ pub(super) static VERBS: &[Verb] = &[
         help: "a program of one's own: nodes broadcast a message to all",
         duration_error_help: "use `every` to send it again",
         layer: Layer::UserProgram,
-        parameters: &[WHO, keys! { "bytes" default "100": BYTES, "length of the message"; }],
-        read: |v| v.app_message(|bytes| AppAction::Broadcast { bytes }),
+        parameters: &[
+            WHO,
+            keys! {
+                "bytes" default "100": BYTES, "length of the message";
+                "replaces" default "false": ValueType::Flag, "it is the node's newest state, and invalidates the one before in all queues (`NamedBroadcast`)";
+            },
+        ],
+        read: |v| {
+            let replaces = v.or_default("replaces");
+            v.app_message(|bytes| AppAction::Broadcast { bytes, replaces })
+        },
         ..CHANGE
     },
     Verb {
@@ -71,6 +80,7 @@ pub(super) static VERBS: &[Verb] = &[
             "entry_bytes" otherwise "86; of several groups 96 and the digits of their number": BYTES, "length of a group's entry in the notification log with one alert: long labels and routes make it longer, and groups have a label that tells them apart";
             "over" default "0s": DURATION, "they fire one after another within this time";
             "servers" default "1": COUNT, "Prometheus servers, each of which tells all Alertmanagers";
+            "paired" default "false": ValueType::Flag, "each Alertmanager hears from one server only, as behind a load balancer or from its own zone: the first from the first, and so on in turn";
             "evaluation_interval" default "0s": DURATION, "of their rules, each server at moments of its own; 0: all hear at once";
             "silenced" default "false": ValueType::Flag, "the silence that was set last mutes them, at peers that have it";
         }],
@@ -153,7 +163,7 @@ pub(super) static VERBS: &[Verb] = &[
 
 impl VerbReader<'_> {
     /// A message whose length is the parameter `bytes`.
-    fn app_message(&mut self, what: fn(u32) -> AppAction) -> Option<Action> {
+    fn app_message(&mut self, what: impl Fn(u32) -> AppAction) -> Option<Action> {
         let (who, bytes) = (self.who(), self.or_default::<u64>("bytes") as u32);
         Some(Action::App { who: who?, what: what(bytes) })
     }
@@ -173,9 +183,17 @@ impl VerbReader<'_> {
         let default = u64::from(LOG_ENTRY_BYTES + second_label);
         let entry_bytes = self.fields.or_value("entry_bytes", default) as u32;
         let (over, evaluation_interval) = (self.time("over"), self.time("evaluation_interval"));
-        let silenced = self.or_default("silenced");
-        let alerts =
-            Alerts { groups, size, entry_bytes, over, servers, evaluation_interval, silenced };
+        let [paired, silenced] = ["paired", "silenced"].map(|key| self.or_default(key));
+        let alerts = Alerts {
+            groups,
+            size,
+            entry_bytes,
+            over,
+            servers,
+            paired,
+            evaluation_interval,
+            silenced,
+        };
         self.on_all_nodes(AppAction::Alert(alerts))
     }
 

@@ -39,8 +39,8 @@ pub enum EntryKind {
     Endpoint,
 }
 
-/// Identifies an entry whose spread is measured: its kind and its key. An [`EntryKind::Instance`]
-/// has the number of the change instead of the key, since one instance can change several times.
+/// Identifies an entry whose spread is measured: its kind and its key. Instances and broadcasts are
+/// numbered instead, since they can have several versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EntryKey(pub EntryKind, pub u32);
 
@@ -104,8 +104,8 @@ pub struct AppMeasures {
     /// The measured entries by their key in the store, each with the first version that contains
     /// what is measured.
     watched: BTreeMap<u32, Vec<(EntryKey, u64)>>,
-    /// Number of changes of ring instances so far, from which their [`EntryKey`]s are made.
-    instance_changes: u32,
+    /// Number of entries so far whose [`EntryKey`]s are numbers.
+    numbered: u32,
     /// Length of the application's broadcast queue, by slot.
     queues: SlotLevels,
     /// Instances that some ring has at the end though their processes are gone.
@@ -180,7 +180,7 @@ impl AppMeasures {
             spreads,
             endpoints: Endpoints::default(),
             watched: BTreeMap::new(),
-            instance_changes: 0,
+            numbered: 0,
             queues: SlotLevels::new(has_app.len(), plan.duration),
             has_app,
             stale_instances: BTreeSet::new(),
@@ -406,13 +406,15 @@ impl MetricsCollector {
             let has_app = self.delegates.app.as_ref().is_some_and(|app| app.has_app(other));
             has_app && to.is_none_or(|to| to == other)
         };
-        let changes = self.delegates.app.as_ref().map_or(0, |app| app.instance_changes);
-        let number = if kind == EntryKind::Instance { changes } else { entry.key };
-        let key = EntryKey(kind, number);
+        let has_versions = matches!(kind, EntryKind::Instance | EntryKind::Broadcast);
+        let number = self.delegates.app.as_ref().map_or(0, |app| app.numbered);
+        let key = EntryKey(kind, if has_versions { number } else { entry.key });
         let spread = self.new_spread(occurrence, slot, key, is_recipient, cluster);
         if let Some(app) = &mut self.delegates.app {
-            app.instance_changes += u32::from(kind == EntryKind::Instance);
-            app.watched.entry(entry.key).or_default().push((key, entry.version));
+            app.numbered += u32::from(has_versions);
+            let versions = app.watched.entry(entry.key).or_default();
+            versions.retain(|(key, _)| app.spreads.is_open(*key));
+            versions.push((key, entry.version));
             app.spreads.begin(spread);
         }
     }

@@ -1,6 +1,6 @@
 //! The timeline's actions on applications other than Serf.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, ops::Range};
 
 use wavetank_protocol::{
     Nanos, Time,
@@ -36,6 +36,8 @@ pub struct AlertTask {
     /// What the timeline says about it.
     alerts: Alerts,
     firing: bool,
+    /// The Prometheus server that tells them, if that matters ([`server_of`]).
+    server: Option<u32>,
 }
 
 impl<W: Watch> Simulation<'_, W> {
@@ -61,9 +63,13 @@ impl<W: Watch> Simulation<'_, W> {
         });
         self.record_action(occurrence, what.verb(), &slots);
         match what {
-            AppAction::Broadcast { bytes } => {
+            AppAction::Broadcast { bytes, replaces } => {
                 for slot in slots {
-                    let entry = self.new_entry(*bytes);
+                    let entry = if *replaces {
+                        self.next_state(slot, *bytes)
+                    } else {
+                        self.new_entry(*bytes)
+                    };
                     self.begin_entry(occurrence, slot, None, EntryKind::Broadcast, entry);
                     self.with_app(slot, |node| node.publish(entry));
                 }
@@ -202,6 +208,16 @@ impl<W: Watch> Simulation<'_, W> {
         Entry { key, version: 1, value: 0, len }
     }
 
+    /// The next version of the state that a slot broadcasts, with `len` bytes.
+    fn next_state(&mut self, slot: u32, len: u32) -> Entry {
+        let entry = match self.script.last_states.get(&slot) {
+            Some(&last) => Entry { version: last.version + 1, len, ..last },
+            None => Entry { value: Entry::NAMED, ..self.new_entry(len) },
+        };
+        self.script.last_states.insert(slot, entry);
+        entry
+    }
+
     /// Tells the watcher of an entry that a slot sends, and begins to measure how it spreads.
     /// `to` is the receiver's slot, if the entry is for one member only.
     fn begin_entry(
@@ -242,8 +258,8 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Schedules groups of alerts. They begin to fire one after another and are resolved after the
-    /// entry's duration. Every Prometheus server sends them to all Alertmanagers, and only what the
-    /// first one says is news to these.
+    /// entry's duration. Of all Prometheus servers that send them to an Alertmanager, only what the
+    /// first one says is news to it.
     fn fire_alerts(&mut self, occurrence: Occurrence, alerts: Alerts) {
         let duration = self.plan.timeline[occurrence.entry as usize].duration;
         for i in 0..alerts.groups {
@@ -262,11 +278,13 @@ impl<W: Watch> Simulation<'_, W> {
                 let notify_within = (firing && is_needed).then_some(notify_within);
                 let silenced = silence.is_some();
                 self.begin_notification(occurrence, group, firing, at, notify_within, silenced);
-                let task = AlertTask { group, alerts, firing };
-                self.schedule(
-                    self.first_evaluation(at, &alerts),
-                    Task::Alert(occurrence.entry, task),
-                );
+                let peers = self.delegates.len() as u32;
+                let first_peers = 0..if alerts.paired { alerts.servers.min(peers) } else { 1 };
+                for server in first_peers.map(|slot| server_of(&alerts, slot)) {
+                    let task = AlertTask { group, alerts, firing, server };
+                    let told = self.first_evaluation(at, &alerts, server);
+                    self.schedule(told, Task::Alert(occurrence.entry, task));
+                }
             }
         }
     }
@@ -275,10 +293,10 @@ impl<W: Watch> Simulation<'_, W> {
     /// do not, nobody notifies of them.
     fn needs_notification(&self, alerts: Alerts, fires: Time, resolved: Option<Time>) -> bool {
         let Some(resolved) = resolved else { return true };
-        let [fires, resolved] = [fires, resolved].map(|at| self.first_evaluation(at, &alerts));
         (0..self.delegates.len() as u32).any(|slot| {
+            let told = |at| self.first_evaluation(at, &alerts, server_of(&alerts, slot));
             let app = self.config(slot).app;
-            app.is_some_and(|app| fires + app.group_wait < resolved)
+            app.is_some_and(|app| told(fires) + app.group_wait < told(resolved))
         })
     }
 
@@ -315,22 +333,23 @@ impl<W: Watch> Simulation<'_, W> {
         phase + at.saturating_sub(phase).div_ceil(interval) * interval
     }
 
-    /// When the first Prometheus server evaluates its rules from `at` on.
-    fn first_evaluation(&self, at: Time, alerts: &Alerts) -> Time {
+    /// When the first Prometheus server, or the only one, evaluates its rules from `at` on.
+    fn first_evaluation(&self, at: Time, alerts: &Alerts, only: Option<u32>) -> Time {
         let next = |server| self.next_evaluation(at, server, alerts.evaluation_interval);
-        (0..alerts.servers).map(next).min().unwrap_or(at)
+        servers(alerts, only).map(next).min().unwrap_or(at)
     }
 
-    /// Tells all Alertmanagers of a group of alerts.
+    /// Tells the Alertmanagers of a group of alerts.
     pub(in crate::cluster) fn send_alerts(&mut self, task: AlertTask) {
-        let AlertTask { group, alerts, firing } = task;
+        let AlertTask { group, alerts, firing, server } = task;
         if firing {
-            self.script.firing.insert(group, (alerts, self.kernel.now));
+            self.script.firing.entry(group).or_insert((alerts, self.kernel.now));
         } else {
             self.script.firing.remove(&group);
         }
         for slot in 0..self.delegates.len() as u32 {
-            if matches!(self.delegate(slot), Delegate::App(_)) {
+            if matches!(self.delegate(slot), Delegate::App(_)) && server_of(&alerts, slot) == server
+            {
                 let size = GroupSize { alerts: alerts.size, one_alert_len: alerts.entry_bytes };
                 self.with_app(slot, |node| node.alert(group, size, firing));
             }
@@ -350,11 +369,22 @@ impl<W: Watch> Simulation<'_, W> {
                 let first = self.next_evaluation(since, server, alerts.evaluation_interval);
                 next_tick(first, resend_interval(&alerts), now)
             };
-            let resend_delay = (0..alerts.servers).map(next_resend).min().unwrap_or(now) - now;
+            let servers = servers(&alerts, server_of(&alerts, slot));
+            let resend_delay = servers.map(next_resend).min().unwrap_or(now) - now;
             let size = GroupSize { alerts: alerts.size, one_alert_len: alerts.entry_bytes };
             self.with_app(slot, |node| node.alert_again(group, size, now - since, resend_delay));
         }
     }
+}
+
+/// The only Prometheus server that the Alertmanager on a slot hears from; none if it hears from all.
+fn server_of(alerts: &Alerts, slot: u32) -> Option<u32> {
+    alerts.paired.then(|| slot % alerts.servers)
+}
+
+/// All Prometheus servers, or only one.
+fn servers(alerts: &Alerts, only: Option<u32>) -> Range<u32> {
+    only.map_or(0..alerts.servers, |server| server..server + 1)
 }
 
 /// After which time a Prometheus server sends an alert again: at the first evaluation that is more

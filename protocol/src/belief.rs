@@ -116,7 +116,7 @@ pub struct Belief {
 }
 
 /// Number of entries in the cache of beliefs.
-const RECENT_BELIEFS: usize = 4096;
+const ACCEPTED_CACHE_LEN: usize = 4096;
 
 /// All members' names, attributes and beliefs, and the lengths of user messages.
 #[derive(Clone, Debug, Default)]
@@ -128,8 +128,8 @@ pub struct Interner {
     attributes_index: FxHashMap<Attributes, AttributesId>,
     beliefs: Vec<Belief>,
     belief_index: FxHashMap<Belief, BeliefId>,
-    /// A cache for [`Self::intern_accepted`].
-    recent: Vec<BeliefId>,
+    /// By accusation, modulo its length: what [`Self::intern_accepted`] returned last.
+    accepted_cache: Vec<BeliefId>,
     user_message_lens: Vec<u32>,
     free_user_messages: Vec<u32>,
     last_meta: u32,
@@ -204,17 +204,17 @@ impl Interner {
         id
     }
 
-    /// The same for the belief of a node that has accepted an accusation. Usually that is the belief
-    /// of the last node that did, which is not looked up again.
+    /// The id of the belief of a node that has accepted an accusation. Usually that is the belief of
+    /// the last node that did, which is not looked up again.
     #[inline]
     pub fn intern_accepted(&mut self, accusation: BeliefId, belief: Belief) -> BeliefId {
-        let place = accusation.index() % RECENT_BELIEFS;
-        match self.recent.get(place) {
+        let place = accusation.index() % ACCEPTED_CACHE_LEN;
+        match self.accepted_cache.get(place) {
             Some(&id) if self.belief(id) == belief => id,
             _ => {
                 let id = self.intern_belief(belief);
-                self.recent.resize(RECENT_BELIEFS, id);
-                self.recent[place] = id;
+                self.accepted_cache.resize(ACCEPTED_CACHE_LEN, id);
+                self.accepted_cache[place] = id;
                 id
             }
         }

@@ -97,8 +97,8 @@ impl<R: TableRecord> Table<R> {
     #[inline]
     pub fn insert(&mut self, record: R) -> Option<R> {
         let has_room = |slot| {
-            let is_sparse = 4 * (self.len as usize + 1) <= 3 * self.slots.len();
-            if self.is_direct { slot < self.slots.len() } else { is_sparse }
+            let is_below_max_load = 4 * (self.len as usize + 1) <= 3 * self.slots.len();
+            if self.is_direct { slot < self.slots.len() } else { is_below_max_load }
         };
         match self.find(record.key()) {
             Ok(slot) => return Some(std::mem::replace(&mut self.slots[slot], record)),
@@ -117,10 +117,10 @@ impl<R: TableRecord> Table<R> {
         let len = self.len as usize + usize::from(new.is_some());
         let mut records = std::mem::take(&mut self.slots);
         records.retain(|record| record.key() != u32::MAX);
-        let keys = records.iter().chain(&new).map(|record| record.key() as usize + 1).max();
-        let keys = keys.filter(|keys| *keys <= R::MAX_SLOTS_PER_RECORD * len);
-        self.slots = vec![R::VACANT; keys.map_or(2 * len, |keys| keys + keys / 16)];
-        (self.len, self.is_direct) = (len as u32, keys.is_some());
+        let direct_slots = records.iter().chain(&new).map(|record| record.key() as usize + 1).max();
+        let direct_slots = direct_slots.filter(|slots| *slots <= R::MAX_SLOTS_PER_RECORD * len);
+        self.slots = vec![R::VACANT; direct_slots.map_or(2 * len, |slots| slots + slots / 16)];
+        (self.len, self.is_direct) = (len as u32, direct_slots.is_some());
         for record in records.into_iter().chain(new) {
             let (Ok(slot) | Err(slot)) = self.find(record.key());
             self.slots[slot] = record;

@@ -30,6 +30,11 @@ use crate::{
 /// Number of items in a word of a bitmap.
 const WORD: usize = u64::BITS as usize;
 
+/// At most so many words of bitmaps are prefetched; more would push each other out of the cache.
+const MAX_PREFETCHED_WORDS: usize = 512;
+/// The same for the number of lengths, and of tiers: the first few have nearly all that is read.
+const MAX_PREFETCHED_BITMAPS: usize = 3;
+
 /// A bitmap, by the index of its first word among those of all bitmaps.
 #[derive(Clone, Copy, Debug, Default)]
 struct Bitmap(u32);
@@ -54,12 +59,12 @@ struct Entry {
 
 /// The position of the last item with a name, which may have left the queue.
 #[derive(Clone, Copy, Debug)]
-struct Position {
+struct NameEntry {
     name: u32,
     position: u32,
 }
 
-impl TableRecord for Position {
+impl TableRecord for NameEntry {
     const VACANT: Self = Self { name: UNIQUE, position: 0 };
 
     #[inline]
@@ -82,6 +87,7 @@ const NO_WORDS: Range<u32> = Range { start: u32::MAX, end: 0 };
 /// Items of one word and tier that were taken into a packet.
 #[derive(Clone, Copy, Debug)]
 struct Sent {
+    /// Their transmits before this one.
     transmits: u16,
     word: u32,
     items: u64,
@@ -100,7 +106,7 @@ impl Sent {
     }
 }
 
-/// All items of a queue.
+/// All items of a queue, in an append-only log that is compacted when it is full.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Log {
     /// By position; apart from `entries`, which filling a packet rarely reads.
@@ -112,11 +118,12 @@ pub(super) struct Log {
     gap: Range<usize>,
     /// Number of queued items.
     len: u32,
-    positions: Table<Position>,
+    positions: Table<NameEntry>,
     /// The words of all bitmaps.
     bitmaps: Vec<u64>,
-    /// The items that a call waits for, or whose neighbour may have the same id.
-    exceptional: Bitmap,
+    /// The items that need a look of their own when they are sent: a call waits for them, or a
+    /// neighbour may have the same id, and so come to have the same key.
+    slow_path: Bitmap,
     /// The items of each length, longest first.
     by_len: SmallVec<[(u32, Bitmap); 10]>,
     /// By number of transmits.
@@ -135,9 +142,9 @@ impl Log {
     }
 
     /// Writes the log anew without the items that have left, and with a gap of `room` positions
-    /// before the first id above `next_id`.
+    /// where an item with the id `new_id` belongs.
     #[inline(never)]
-    fn rewrite(&mut self, next_id: u32, room: usize) {
+    fn rewrite(&mut self, new_id: u32, room: usize) {
         let capacity = self.len as usize + room;
         let mut positions = std::mem::take(&mut self.positions);
         positions.clear();
@@ -146,21 +153,21 @@ impl Log {
         let (mut moved_to, mut count, mut before_gap) = (vec![0; self.entries.len()], 0, 0);
         self.for_each(QUEUED, |from| {
             let entry = self.entries[from];
-            let to = if entry.id <= next_id { count } else { count + room };
+            let to = if entry.id <= new_id { count } else { count + room };
             (messages[to], entries[to], moved_to[from]) = (self.messages[from], entry, to as u32);
             if entry.name != UNIQUE {
-                positions.insert(Position { name: entry.name, position: to as u32 });
+                positions.insert(NameEntry { name: entry.name, position: to as u32 });
             }
-            before_gap += usize::from(entry.id <= next_id);
+            before_gap += usize::from(entry.id <= new_id);
             count += 1;
         });
         let (mut by_len, mut tiers) = (self.by_len.clone(), self.tiers.clone());
-        let stride = capacity.div_ceil(WORD);
-        let mut bitmaps = Vec::with_capacity(stride * (2 + by_len.len() + tiers.len()));
+        let bitmap_words = capacity.div_ceil(WORD);
+        let mut bitmaps = Vec::with_capacity(bitmap_words * (2 + by_len.len() + tiers.len()));
         // Returns the new bitmap, and its words that have items.
         let mut copy = |bitmap| {
             let (first, mut words) = (bitmaps.len(), NO_WORDS);
-            bitmaps.resize(first + stride, 0);
+            bitmaps.resize(first + bitmap_words, 0);
             self.for_each(bitmap, |from| {
                 let word = moved_to[from] / u64::BITS;
                 bitmaps[first + word as usize] |= 1 << (moved_to[from] % u64::BITS);
@@ -169,7 +176,7 @@ impl Log {
             (Bitmap(first as u32), words)
         };
         copy(QUEUED);
-        let exceptional = copy(self.exceptional).0;
+        let slow_path = copy(self.slow_path).0;
         by_len.retain(|(_, items)| {
             let words;
             (*items, words) = copy(*items);
@@ -189,17 +196,23 @@ impl Log {
             len,
             positions,
             bitmaps,
-            exceptional,
+            slow_path,
             by_len,
             tiers,
         };
+    }
+
+    /// Number of words of each bitmap.
+    #[inline]
+    fn words(&self) -> usize {
+        self.entries.len().div_ceil(WORD)
     }
 
     /// Adds a bitmap without items.
     #[cold]
     fn new_bitmap(&mut self) -> Bitmap {
         let first = self.bitmaps.len();
-        self.bitmaps.resize(first + self.entries.len().div_ceil(WORD), 0);
+        self.bitmaps.resize(first + self.words(), 0);
         Bitmap(first as u32)
     }
 
@@ -215,7 +228,7 @@ impl Log {
 
     /// Calls `visit` with the position of each queued item of a bitmap, ascending.
     fn for_each(&self, bitmap: Bitmap, mut visit: impl FnMut(usize)) {
-        for word in 0..self.entries.len().div_ceil(WORD) {
+        for word in 0..self.words() {
             let mut items = self.bitmaps[QUEUED.word(word)] & self.bitmaps[bitmap.word(word)];
             while items != 0 {
                 visit(word * WORD + items.trailing_zeros() as usize);
@@ -258,7 +271,7 @@ impl Log {
         self.messages[position] = message;
         self.entries[position] = Entry { id, name };
         if name != UNIQUE {
-            self.positions.insert(Position { name, position: position as u32 });
+            self.positions.insert(NameEntry { name, position: position as u32 });
         }
         let index = self.by_len.partition_point(|(longer, _)| *longer > len);
         if self.by_len.get(index).is_none_or(|(other, _)| *other != len) {
@@ -270,12 +283,12 @@ impl Log {
         self.add_to_tier(transmits, (position / WORD) as u32, 1 << (position % WORD));
         self.len += 1;
         if position > 0 && self.entries[position - 1].id == id {
-            self.set(self.exceptional, position - 1);
-            self.set(self.exceptional, position);
+            self.set(self.slow_path, position - 1);
+            self.set(self.slow_path, position);
         }
         if notify != NOBODY {
             self.calls.insert(position, notify);
-            self.set(self.exceptional, position);
+            self.set(self.slow_path, position);
         }
     }
 
@@ -312,7 +325,7 @@ impl Log {
         let position = self.gap.start;
         self.gap.start += 1;
         self.write(position, item);
-        if self.contains(self.exceptional, position) { self.remove_equal(position) } else { None }
+        if self.contains(self.slow_path, position) { self.remove_equal(position) } else { None }
     }
 
     /// Moves the first item behind the gap before it, unless it has left the queue.
@@ -320,8 +333,8 @@ impl Log {
     fn cross_gap(&mut self) {
         let position = self.gap.end;
         let (item, name) = (self.item(position), self.entries[position].name);
-        let stride = self.entries.len().div_ceil(WORD);
-        for word in self.bitmaps.iter_mut().skip(position / WORD).step_by(stride) {
+        let words = self.words();
+        for word in self.bitmaps.iter_mut().skip(position / WORD).step_by(words) {
             *word &= !(1 << (position % WORD));
         }
         self.calls.remove(&position);
@@ -336,16 +349,46 @@ impl Log {
     }
 
     /// Removes another item that has the key of the one at a position.
-    #[cold]
+    #[inline(never)]
     fn remove_equal(&mut self, position: usize) -> Option<Broadcast> {
         let has_id = |other: &usize| self.entries[*other].id == self.entries[position].id;
         let before = (0..position).rev().take_while(has_id);
         let after = (position + 1..self.entries.len()).take_while(has_id);
-        let mut others = before.chain(after).filter_map(|other| Some((other, self.item(other)?)));
-        let key = || self.item(position).map(|item| item.key());
-        let (other, item) = others.find(|(_, item)| Some(item.key()) == key())?;
-        self.remove(other);
-        Some(item)
+        let mut others = before.chain(after).filter(|i| self.contains(QUEUED, *i)).peekable();
+        others.peek()?;
+        let key = self.item(position)?.key();
+        let other = others.find(|other| self.has_len_and_transmits(*other, key))?;
+        self.take(other)
+    }
+
+    /// Deletes the item with a key, whatever its name is.
+    #[cold]
+    pub fn delete(&mut self, key: SortKey) -> Option<Broadcast> {
+        let mut with_id =
+            [0..self.gap.start, self.gap.end..self.entries.len()].into_iter().flat_map(|part| {
+                let first =
+                    part.start + self.entries[part.clone()].partition_point(|e| e.id < key.id);
+                (first..part.end).take_while(|position| self.entries[*position].id == key.id)
+            });
+        let position =
+            with_id.find(|i| self.contains(QUEUED, *i) && self.has_len_and_transmits(*i, key))?;
+        self.take(position)
+    }
+
+    /// Whether the item at a position has the length and the transmits of a key.
+    #[inline]
+    fn has_len_and_transmits(&self, position: usize, key: SortKey) -> bool {
+        let tier = self.tiers.get(usize::from(key.transmits.0));
+        tier.is_some_and(|tier| self.contains(tier.items, position))
+            && self
+                .by_len
+                .iter()
+                .any(|&(len, of_len)| len == key.len && self.contains(of_len, position))
+    }
+
+    /// Takes the queued item at a position out of the queue, and returns it.
+    fn take(&mut self, position: usize) -> Option<Broadcast> {
+        self.item(position).inspect(|_| self.remove(position))
     }
 
     /// Deletes the item with a name. Returns the number of the call to be notified, or [`NOBODY`];
@@ -360,16 +403,6 @@ impl Log {
         Some(self.call(position))
     }
 
-    /// Deletes the item with a key, whatever its name is.
-    #[cold]
-    pub fn delete(&mut self, key: SortKey) -> Option<Broadcast> {
-        let mut with_id = (0..self.entries.len()).filter(|i| self.entries[*i].id == key.id);
-        let position = with_id.find(|i| self.item(*i).is_some_and(|item| item.key() == key))?;
-        let item = self.item(position);
-        self.remove(position);
-        item
-    }
-
     /// Prefetches the position of a name.
     #[inline]
     pub fn prefetch_name(&self, name: u32) {
@@ -378,11 +411,17 @@ impl Log {
 
     /// Prefetches where the next item will be, and the bitmaps that say whether others are queued.
     pub fn prefetch_for_insert(&self) {
-        prefetch_all(&self.bitmaps[..2 * self.exceptional.word(0)]);
+        prefetch_all(&self.bitmaps[..2 * self.words()]);
         prefetch(&self.messages, self.gap.start, 1);
         prefetch(&self.entries, self.gap.start, 1);
         let first_tier = self.tiers.first().map(|tier| tier.items);
-        for items in self.by_len.iter().take(4).map(|(_, items)| *items).chain(first_tier) {
+        for items in self
+            .by_len
+            .iter()
+            .take(MAX_PREFETCHED_BITMAPS)
+            .map(|(_, items)| *items)
+            .chain(first_tier)
+        {
             prefetch(&self.bitmaps, items.word(self.gap.start / WORD), 1);
         }
     }
@@ -390,10 +429,13 @@ impl Log {
     /// Prefetches the bitmaps, unless they are very many, and the newest messages of the first
     /// tiers.
     pub fn prefetch_for_fill(&self) {
-        prefetch_all(&self.bitmaps[..self.bitmaps.len().min(512)]);
+        prefetch_all(&self.bitmaps[..self.bitmaps.len().min(MAX_PREFETCHED_WORDS)]);
         let mut before = u32::MAX;
         let words = self.tiers.iter().map(|tier| tier.words.end).filter(|end| *end > 0);
-        for end in words.filter(|end| std::mem::replace(&mut before, *end) != *end).take(3) {
+        for end in words
+            .filter(|end| std::mem::replace(&mut before, *end) != *end)
+            .take(MAX_PREFETCHED_BITMAPS)
+        {
             let end = self.messages.len().min(end as usize * WORD);
             prefetch_all(&self.messages[end.saturating_sub(WORD)..end]);
         }
@@ -410,10 +452,10 @@ impl Log {
             .flat_map(Sent::positions)
             .for_each(|position| take(self.messages[position]));
         // Transmits are counted at the end, so that no item is taken twice.
-        let mut any_exceptional = false;
+        let mut any_slow_path = false;
         for &Sent { transmits, word, items } in &all_sent {
             self.bitmaps[self.tiers[usize::from(transmits)].items.word(word as usize)] &= !items;
-            any_exceptional |= self.bitmaps[self.exceptional.word(word as usize)] & items != 0;
+            any_slow_path |= self.bitmaps[self.slow_path.word(word as usize)] & items != 0;
             if u32::from(transmits) + 1 < budget.transmit_limit {
                 self.add_to_tier(transmits + 1, word, items);
             } else {
@@ -421,8 +463,8 @@ impl Log {
                 self.len -= items.count_ones();
             }
         }
-        for sent in all_sent.iter().filter(|_| any_exceptional) {
-            let items = sent.items & self.bitmaps[self.exceptional.word(sent.word as usize)];
+        for sent in all_sent.iter().filter(|_| any_slow_path) {
+            let items = sent.items & self.bitmaps[self.slow_path.word(sent.word as usize)];
             for position in (Sent { items, ..*sent }).positions() {
                 if !self.contains(QUEUED, position) {
                     cold.finish(self.call(position));

@@ -38,6 +38,7 @@ pub enum BroadcastName {
 const UNIQUE: u32 = u32::MAX;
 
 impl BroadcastName {
+    /// A number for the name; those of members lie close together, so that a table can be indexed.
     const fn number(self) -> u32 {
         match self {
             Self::Address => 0,
@@ -259,7 +260,7 @@ impl BroadcastQueue {
                 self.cold.add_stale_name(other);
             }
         }
-        self.restart_ids(id_reset);
+        self.reset_if_empty(id_reset);
     }
 
     /// Deletes the broadcast of a name, as if a new one invalidated it.
@@ -329,7 +330,7 @@ impl BroadcastQueue {
             return 0;
         }
         items.retain(|item| item.transmits != TAKEN);
-        self.restart_ids(id_reset);
+        self.reset_if_empty(id_reset);
         taken.retain(|item| {
             item.transmits += 1;
             let is_finished = u32::from(item.transmits) >= budget.transmit_limit;
@@ -377,7 +378,7 @@ impl BroadcastQueue {
 
     /// Prefetches what the queue points to, and so what the other prefetches read.
     #[inline]
-    pub fn prefetch_header(&self) {
+    pub fn prefetch_pointees(&self) {
         match &self.items {
             Items::Sorted(items) => prefetch_all(items),
             Items::Log(log) => prefetch_all(std::slice::from_ref(&**log)),
@@ -457,7 +458,7 @@ impl BroadcastQueue {
             let mut items: Vec<Broadcast> = self.items().map(|(_, item)| item).collect();
             items.drain(keep as usize..).rev().for_each(|item| self.cold.finish(item.notify));
             self.items = Items::Sorted(items.into_iter().rev().collect());
-            self.restart_ids(id_reset);
+            self.reset_if_empty(id_reset);
         }
         dropped
     }
@@ -487,8 +488,8 @@ impl BroadcastQueue {
         }
     }
 
-    /// Restarts the id counter if the queue is empty.
-    fn restart_ids(&mut self, id_reset: bool) {
+    /// If the queue is empty, restarts the id counter and frees the log.
+    fn reset_if_empty(&mut self, id_reset: bool) {
         if self.is_empty() {
             if id_reset {
                 self.id = 0;

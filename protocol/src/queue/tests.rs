@@ -239,6 +239,7 @@ fn it_equals_the_original() {
         let mut rng = RngKeys::new(seed).stream(0);
         let (mut queue, mut original) = (BroadcastQueue::default(), Original::default());
         let id_reset = seed % 4 != 0;
+        let transmit_limit = if seed % 5 < 2 { 12 } else { 4 };
         let many = [3, 20, 400][seed as usize % 3];
         for step in 0..1500 {
             let burst = if rng.below(200) == 0 { many } else { rng.below(3) };
@@ -255,8 +256,9 @@ fn it_equals_the_original() {
                 original.push(name, message, len, notify, id_reset);
             }
             if rng.below(3) > 0 {
-                let limit = [20, 34, 200, 1398][rng.below(4) as usize];
-                let budget = Budget { overhead: 2, limit, transmit_limit: 4 };
+                // Over connections all broadcasts fit, so that ids restart in long queues too.
+                let limit = [20, 34, 200, 1398, 1 << 20][rng.below(4 + seed as u32 % 2) as usize];
+                let budget = Budget { overhead: 2, limit, transmit_limit };
                 let mut sent = Vec::new();
                 queue.fill(budget, id_reset, |message| sent.push(message));
                 assert_eq!(sent, original.fill(budget, id_reset), "seed {seed}, step {step}");

@@ -60,7 +60,7 @@ pub struct Packets<D: MessageData> {
     single_user_lens: FxHashMap<(u8, u32), u32>,
     keys: RngKeys,
     /// By member: the number of the last packet that contained its name, and below that the name's
-    /// weight ([`ONE_NAME`]).
+    /// tally ([`ONE_NAME`]).
     names: Vec<u64>,
     /// The number of the present packet.
     packet: u32,
@@ -277,17 +277,18 @@ impl<D: MessageData> Packets<D> {
         let new_members = (self.names.len() as u32..interner.member_count()).map(MemberId);
         let name = |member| u64::from(ONE_NAME + interner.name_len(member));
         self.names.extend(new_members.map(name));
-        let mut names = Names { all: &mut self.names, packet: self.packet, weight: 0 };
+        let mut names = Names { all: &mut self.names, packet: self.packet, tally: 0 };
         if let Primary::Ping { target, .. } | Primary::IndirectPing { target, .. } = primary {
             names.add(target);
             names.add(me);
         }
         let Claims { alive, mut suspect, mut dead, meta, longest_meta, has_mixed_incarnations } =
             Claims::count(interner, messages, &mut names);
-        let (claims, own_names) = (alive + suspect + dead, names.weight / ONE_NAME);
+        let (claims, claim_names) = (alive + suspect + dead, names.tally / ONE_NAME);
         let mut bytes = ByteCounts { meta, ..ByteCounts::default() };
         let (mut user_shape, mut user) = (D::Shape::default(), 0);
         for message in &messages[claims as usize..] {
+            debug_assert_eq!(message.kind(), MessageKind::User, "user messages come last");
             let message_id = message.user_message_id();
             let is_new = |member| names.add(member);
             if !contents.delegates.add_to_shape(&mut user_shape, message_id, is_new) {
@@ -295,8 +296,8 @@ impl<D: MessageData> Packets<D> {
                 bytes.user += interner.user_message_len(message_id);
             }
         }
-        bytes.names = names.weight % ONE_NAME;
-        let mut names = own_names;
+        bytes.names = names.tally % ONE_NAME;
+        let mut names = claim_names;
         if claims > MAX_DETAILED {
             // The number of accusers is rounded to a multiple of four. If there are suspect and
             // dead messages, they are taken to be as many of each.
@@ -385,13 +386,14 @@ impl Claims {
                 accusations += 1;
             }
         }
-        counted.weight = names.weight;
+        counted.tally = names.tally;
         let (suspect, has_mixed_incarnations) = (accusations - dead, in_any & !in_all != 0);
         Self { alive, suspect, dead, meta, longest_meta, has_mixed_incarnations }
     }
 }
 
-/// What a name weighs beside its bytes, so that one sum has the number of names and their length.
+/// A *tally* has a number of names in its high bits and their length in its low ones, so that one
+/// addition counts both. This is one name without bytes.
 const ONE_NAME: u32 = 1 << 24;
 
 /// Counts the different names in a packet.
@@ -399,21 +401,21 @@ struct Names<'a> {
     /// As [`Packets::names`].
     all: &'a mut [u64],
     packet: u32,
-    /// The sum of their weights.
-    weight: u32,
+    /// Of the names so far ([`ONE_NAME`]).
+    tally: u32,
 }
 
 impl Names<'_> {
     /// Counts a name; returns whether it is new in the packet.
     #[inline]
     fn add(&mut self, member: MemberId) -> bool {
-        if self.weight >= MAX_NAMES * ONE_NAME {
+        if self.tally >= MAX_NAMES * ONE_NAME {
             return false;
         }
         let name = &mut self.all[member.index()];
-        let (is_new, weight) = ((*name >> 32) as u32 != self.packet, *name as u32);
-        *name = u64::from(self.packet) << 32 | u64::from(weight);
-        self.weight += std::hint::select_unpredictable(is_new, weight, 0);
+        let (is_new, tally) = ((*name >> 32) as u32 != self.packet, *name as u32);
+        *name = u64::from(self.packet) << 32 | u64::from(tally);
+        self.tally += std::hint::select_unpredictable(is_new, tally, 0);
         is_new
     }
 }

@@ -50,11 +50,8 @@ impl Node {
         ensure(score <= config.worst_health(), format_args!("the health score is {score}"))?;
         let is_sorted = self.relayed_pings.iter().is_sorted_by_key(|ping| ping.deadline);
         ensure(is_sorted, format_args!("relayed pings are out of order"))?;
-        let (due, kept) =
-            (self.non_alive.earliest_deadline(&world.timeouts), self.non_alive.next_deadline());
-        // A suspicion that a confirmation has shortened into the past times out at once.
-        let holds = kept <= due || self.non_alive.next_to_expire().is_some();
-        ensure(holds, format_args!("a suspicion times out at {due}, kept as {kept}"))?;
+        let missed = self.non_alive.suspect_without_timer(&world.timeouts);
+        ensure(missed.is_none(), format_args!("the suspicion of {missed:?} has no timer"))?;
         self.audit_timers()
     }
 

@@ -59,19 +59,19 @@ impl Node {
         self.non_alive.prefetch(member);
     }
 
-    /// Prefetches what a node in trouble points to.
+    /// Prefetches the heap memory that the node points to directly.
     #[inline]
-    pub fn prefetch_indirect(&self) {
-        self.queue.prefetch_header();
-        self.non_alive.prefetch_header();
+    pub fn prefetch_pointees(&self) {
+        self.queue.prefetch_pointees();
+        self.non_alive.prefetch_pointees();
         prefetch_all(self.relayed_pings.as_slices().0);
     }
 
     /// Handles the messages of a packet: the alive ones first, and each kind from the last on.
     ///
     /// Most change nothing. They are left out first, while what the others need is fetched from
-    /// memory. Only an alive message can make a later one matter that did not: an accusation of a
-    /// member that it brings back.
+    /// memory. Only an alive message can make a later one matter that did not, about the same
+    /// member.
     pub(super) fn handle_messages<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -81,19 +81,19 @@ impl Node {
         let mut news = std::mem::take(&mut env.world.scratch.news);
         news.clear();
         let interner = &env.world.interner;
-        let mut revived = MemberFilter::default();
+        let mut with_alive_news = MemberFilter::default();
         for are_alive in [true, false] {
             let is_next = |message: &&Message| (message.kind() == MessageKind::Alive) == are_alive;
             for &message in messages.iter().rev().filter(is_next) {
                 if message.kind() != MessageKind::User {
                     let member = interner.belief(message.belief()).member;
                     if is_redundant(interner, env.view.get(member), message)
-                        && (are_alive || !revived.may_have(member))
+                        && !with_alive_news.may_have(member)
                     {
                         continue;
                     }
                     if are_alive {
-                        revived.insert(member);
+                        with_alive_news.insert(member);
                     }
                     self.non_alive.prefetch(member);
                     self.queue.prefetch_member(member);

@@ -125,7 +125,8 @@ pub(super) struct NonAliveMembers {
     horizon: Time,
     /// The earlier one of the horizon and the first timer.
     next_deadline: Time,
-    /// No member has been dead for longer than since this time; 0 if one has left.
+    /// A lower bound of the times at which the dead died. It is 0 if a member has left or was
+    /// inserted as dead, since these are never gossiped to.
     earliest_death: Time,
 }
 
@@ -184,7 +185,7 @@ impl NonAliveMembers {
 
     /// Prefetches what is kept beside the records.
     #[inline]
-    pub(super) fn prefetch_header(&self) {
+    pub(super) fn prefetch_pointees(&self) {
         prefetch_all(self.cold.as_deref().map_or(&[], std::slice::from_ref));
     }
 
@@ -207,18 +208,19 @@ impl NonAliveMembers {
         &self,
         member: MemberId,
         candidates: Candidates,
-        to_the_dead: Nanos,
+        gossip_to_the_dead_time: Nanos,
         now: Time,
     ) -> bool {
         let are_deaths_recent = self.dead_or_left() == 0
-            || self.earliest_death > 0 && now - self.earliest_death <= to_the_dead;
+            || self.earliest_death > 0 && now - self.earliest_death <= gossip_to_the_dead_time;
         if matches!(candidates, Candidates::Gossip) && are_deaths_recent {
             return true;
         }
         self.get(member).is_none_or(|record| match record.status() {
             Status::Suspect => matches!(candidates, Candidates::Gossip),
             Status::Dead => {
-                matches!(candidates, Candidates::Gossip) && record.is_within(to_the_dead, now)
+                matches!(candidates, Candidates::Gossip)
+                    && record.is_within(gossip_to_the_dead_time, now)
             }
             _ => false,
         })
@@ -245,16 +247,24 @@ impl NonAliveMembers {
         }
     }
 
-    /// No suspicion times out before this time. If it is the time of the last
-    /// [`Self::advance_horizon`] or earlier, one does time out then.
+    /// A lower bound of the next deadline of a suspicion. After [`Self::advance_horizon`] it is
+    /// exact if it is due.
     #[inline]
     pub(super) fn next_deadline(&self) -> Time {
         self.next_deadline
     }
 
-    /// The earliest deadline in all records, for audits.
-    pub(super) fn earliest_deadline(&self, timeouts: &Timeouts) -> Time {
-        self.records.iter().filter_map(|record| record.deadline(timeouts)).min().unwrap_or(NEVER)
+    /// A suspect that would not time out in time, for audits.
+    pub(super) fn suspect_without_timer(&self, timeouts: &Timeouts) -> Option<MemberId> {
+        let timers = || self.cold.iter().flat_map(|cold| &cold.timers).map(|timer| timer.0);
+        let is_covered = |record: &&NonAliveMember| {
+            let has_timer =
+                || timers().any(|(at, of)| of == record.member && self.next_deadline <= at);
+            record.deadline(timeouts).is_none_or(|deadline| {
+                self.next_deadline <= self.horizon && self.horizon <= deadline || has_timer()
+            })
+        };
+        self.records.iter().find(|record| !is_covered(record)).map(|record| record.member)
     }
 
     /// Whether an accusation of `member` by `from` changes nothing: the member is dead or left, or
@@ -281,12 +291,12 @@ impl NonAliveMembers {
         from: MemberId,
         stage: Stage,
     ) {
-        let first = timeouts.get(stage);
-        let accusers = [if first.is_last() { EVERYBODY } else { from }; 2];
+        let unconfirmed = timeouts.get(stage);
+        let accusers = [if unconfirmed.is_last() { EVERYBODY } else { from }; 2];
         let record = NonAliveMember::new(member, Status::Suspect, now);
         self.records.insert(NonAliveMember { accusers, stage, ..record });
         self.suspects += 1;
-        self.schedule(now, now + first.timeout, member);
+        self.schedule(now, now + unconfirmed.timeout, member);
     }
 
     /// Adds an accuser of a suspect, which shortens the time-out. [`Self::ignores`] has to be false
@@ -345,7 +355,7 @@ impl NonAliveMembers {
         }
         let Some(cold) = &mut self.cold else { return };
         let stage = timeouts.get(old.stage);
-        if stage.expected > 2 {
+        if stage.expected as usize > old.accusers.len() {
             cold.more_accusers.remove(&old.member);
         }
         if old.since() + stage.timeout > self.next_deadline {
@@ -392,11 +402,12 @@ impl NonAliveMembers {
         }
     }
 
-    /// Starts the timers of the suspicions that end within a quarter of the shortest time-out. So
+    /// Starts the timers of the suspicions that end within a quarter of the least time-out. So
     /// the records are read only a few times in the life of a suspicion.
     #[cold]
     fn start_timers(&mut self, timeouts: &Timeouts, now: Time) {
-        let until = now + timeouts.shortest() / 4;
+        let suspect = self.records.iter().find(|record| record.status() == Status::Suspect);
+        let until = now + suspect.map_or(0, |record| timeouts.get(record.stage).min / 4);
         let timers = &mut self.cold.get_or_insert_default().timers;
         let before = std::mem::replace(&mut self.horizon, NEVER);
         for record in self.records.iter() {

@@ -30,6 +30,8 @@ impl Stage {
 pub(super) struct StageTimeout {
     /// How long after its start it times out.
     pub timeout: Nanos,
+    /// The same after all expected confirmations.
+    pub min: Nanos,
     /// Number of its accusers without the first.
     pub confirmations: u32,
     /// Number of confirmations that it expects.
@@ -48,7 +50,6 @@ impl StageTimeout {
 pub(super) struct Timeouts {
     stages: Vec<StageTimeout>,
     first_stages: FxHashMap<SuspicionLimits, Stage>,
-    shortest: Option<Nanos>,
 }
 
 impl Timeouts {
@@ -59,11 +60,10 @@ impl Timeouts {
             self.stages.extend((0..=expected).map(|confirmations| {
                 let timeout = match confirmations {
                     0 => limits.longest(),
-                    _ => formulas::suspicion_timeout(limits, confirmations),
+                    _ => formulas::suspicion_timeout(limits, confirmations).min(limits.max),
                 };
-                StageTimeout { timeout, confirmations, expected }
+                StageTimeout { timeout, min: limits.min, confirmations, expected }
             }));
-            self.shortest = Some(limits.min.min(self.shortest.unwrap_or(limits.min)));
             first
         })
     }
@@ -72,10 +72,5 @@ impl Timeouts {
     #[inline]
     pub fn get(&self, stage: Stage) -> StageTimeout {
         self.stages[stage.0 as usize]
-    }
-
-    /// The shortest time-out of any suspicion so far.
-    pub fn shortest(&self) -> Nanos {
-        self.shortest.unwrap_or(0)
     }
 }

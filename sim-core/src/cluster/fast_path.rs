@@ -106,7 +106,7 @@ impl<W: Watch> Simulation<'_, W> {
             }
         }
         if self.kernel.metrics.levels.queued() > LONG_QUEUE * self.nodes.len() as u64 {
-            return self.prefetch_in_trouble();
+            return self.prefetch_for_long_queues();
         }
         if let Some(event) = queue.upcoming(SLOT_PREFETCH_DISTANCE) {
             self.prefetch_host(event);
@@ -137,7 +137,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Where queues are long, each event reads much of its node and takes longer than memory does
     /// to answer. So the whole node is prefetched two events ahead, and what it points to one.
     #[inline(never)]
-    fn prefetch_in_trouble(&self) {
+    fn prefetch_for_long_queues(&self) {
         let queue = &self.kernel.queue;
         let slot_of = |payload| Endpoint::from_payload(payload).slot() as usize;
         let first = (0..2).filter(|_| queue.has_just_opened_window());
@@ -150,7 +150,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
         for slot in queue.coming_soon(0).map(slot_of) {
             if let Some(Some(node)) = self.nodes.get(slot) {
-                node.prefetch_indirect();
+                node.prefetch_pointees();
             }
         }
     }

@@ -340,7 +340,11 @@ fn pages_come_twice_where_each_alertmanager_has_its_own_prometheus() {
         );
         let text =
             format!("version: 1\nname: x\nduration: 4m\ncluster: {cluster}\ntimeline:\n{timeline}");
-        let report = wavetank::Scenario::parse(&text).unwrap().seeds(1..=10).run().unwrap();
+        let report = wavetank::Scenario::parse(&text)
+            .expect("a scenario")
+            .seeds(1..=10)
+            .run()
+            .expect("runs");
         report.assert("notifications.duplicates", duplicates);
         report.assert("notifications.missed", "count == 0");
     }

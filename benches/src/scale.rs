@@ -22,6 +22,7 @@ use wavetank_benches::{
     measure::{self, Effort},
     simulator::{self, Wavetank},
 };
+use wavetank_sim_core::Slot;
 
 /// Measures what large clusters cost.
 #[derive(Parser)]
@@ -103,7 +104,7 @@ fn measure_size(nodes: u32) -> Value {
 
     let mut sim = Simulation::new(&plan, SEED, NoWatch);
     sim.advance(SECOND);
-    sim.update_metadata(nodes / 2, 8);
+    sim.update_metadata(Slot(nodes / 2), 8);
     sim.advance((1 + SPREAD_SECONDS) * SECOND);
     let (outcome, _) = sim.finish();
     let curve = outcome.curves.iter().find(|c| c.curve == "dissemination");
@@ -130,7 +131,7 @@ fn measure_failures(nodes: u32) -> Value {
     sim.advance(2 * SECOND);
     let before = memory()[0];
     for slot in 0..victims {
-        sim.crash(slot);
+        sim.crash(Slot(slot));
     }
     sim.advance(12 * SECOND);
     let pairs = u64::from(nodes) * u64::from(victims);
@@ -147,11 +148,11 @@ fn measure_beliefs(beliefs: u32) -> Value {
     const NODES: u32 = 1_000_000;
     let always_private = false;
     let mut views = Views::new(NODES, always_private);
-    let slots: Vec<u32> = (0..NODES).collect();
-    views.converge(slots.iter().copied().map(BeliefId).collect(), &slots, None);
+    let slots: Vec<Slot> = (0..NODES).map(Slot).collect();
+    views.converge((0..NODES).map(BeliefId).collect(), &slots, None);
     let before = memory()[0];
     for member in 0..beliefs {
-        for slot in (member % 200..NODES).step_by(200) {
+        for slot in (member % 200..NODES).step_by(200).map(Slot) {
             views.set(slot, MemberId(member), BeliefId(NODES + member));
         }
     }

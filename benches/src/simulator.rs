@@ -2,7 +2,7 @@
 
 use wavetank_protocol::time::SECOND;
 use wavetank_scenarios::{Overrides, Source, load};
-use wavetank_sim_core::{cluster::Simulation, plan::Plan, watch::NoWatch};
+use wavetank_sim_core::{Slot, cluster::Simulation, plan::Plan, watch::NoWatch};
 
 use crate::measure::Subject;
 
@@ -30,13 +30,13 @@ pub struct Wavetank<'p> {
     /// Number of nodes killed so far.
     killed: u32,
     /// The node whose metadata changed last.
-    updated: u32,
+    updated: Slot,
 }
 
 impl<'p> Wavetank<'p> {
     /// A converged cluster, at the start of a run.
     pub fn new(plan: &'p Plan, seed: u64) -> Self {
-        Self { sim: Simulation::new(plan, seed, NoWatch), killed: 0, updated: 0 }
+        Self { sim: Simulation::new(plan, seed, NoWatch), killed: 0, updated: Slot(0) }
     }
 }
 
@@ -47,12 +47,12 @@ impl Subject for Wavetank<'_> {
     }
 
     fn spread(&mut self) {
-        self.updated += 1;
+        self.updated.0 += 1;
         self.sim.update_metadata(self.updated, 8);
     }
 
     fn kill(&mut self) {
-        self.sim.crash(self.killed);
+        self.sim.crash(Slot(self.killed));
         self.killed += 1;
     }
 }

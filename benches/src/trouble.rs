@@ -8,6 +8,7 @@ use wavetank_protocol::{
 };
 use wavetank_scenarios::{Overrides, Source, load};
 use wavetank_sim_core::{
+    Slot,
     cluster::Simulation,
     plan::Plan,
     watch::{EventContext, NoWatch, Watch},
@@ -92,7 +93,7 @@ struct Sent {
 impl Watch for Sent {
     const DETAILED: bool = true;
 
-    fn sent(&mut self, _: EventContext<'_>, _: u32, packet: &Packet<'_>) {
+    fn sent(&mut self, _: EventContext<'_>, _: Slot, packet: &Packet<'_>) {
         self.packets += 1;
         self.messages += packet.messages.len() as u64;
     }

@@ -1,6 +1,7 @@
 //! Describes a plan in words, for `wavetank check`.
 
 use wavetank::{
+    Slot,
     protocol::Nanos,
     reports::units::{human, plural},
     sim_core::{
@@ -52,7 +53,7 @@ fn slots(set: &SlotSet, cluster: &Cluster) -> String {
     let mut groups = Vec::new();
     let mut covered = 0;
     for group in &cluster.groups {
-        let whole = (first..first + group.nodes).all(|slot| set.contains(slot));
+        let whole = (first..first + group.nodes).all(|slot| set.contains(Slot(slot)));
         if whole {
             groups.push(group.name.as_str());
             covered += group.nodes;

@@ -8,6 +8,8 @@
 
 use wavetank_protocol::Time;
 
+use crate::Slot;
+
 /// The sum of all effects so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Digest {
@@ -33,8 +35,8 @@ impl Digest {
     /// Adds an effect. The slot's count `seq` makes its key unique; `kind`, `a` and `b` say what it
     /// was.
     #[inline]
-    pub fn add(&mut self, time: Time, slot: u32, seq: u32, kind: u8, a: u64, b: u64) {
-        let key = (slot as u64) << 32 | seq as u64;
+    pub fn add(&mut self, time: Time, slot: Slot, seq: u32, kind: u8, a: u64, b: u64) {
+        let key = u64::from(slot) << 32 | seq as u64;
         let x = folded_multiply(key ^ 0x9e37_79b9_7f4a_7c15, time ^ 0xa076_1d64_78bd_642f);
         let y = folded_multiply(a ^ x, b ^ 0xe703_7ed1_a0b4_28db ^ (kind as u64) << 56);
         let low = folded_multiply(x ^ y ^ 0x8ebc_6af0_9c88_c6e3, y | 1);
@@ -69,16 +71,16 @@ mod tests {
             let mut digest = Digest::default();
             for &i in order {
                 let (time, slot, seq, kind, a, b) = effects[i];
-                digest.add(time, slot, seq, kind, a, b);
+                digest.add(time, Slot(slot), seq, kind, a, b);
             }
             digest.finalize()
         };
         assert_eq!(sum(&[0, 1, 2]), sum(&[2, 0, 1]));
         assert_ne!(sum(&[0, 1]), sum(&[0, 1, 2]));
         let mut other = Digest::default();
-        other.add(5, 1, 0, 2, 7, 9);
+        other.add(5, Slot(1), 0, 2, 7, 9);
         let mut same = Digest::default();
-        same.add(5, 1, 0, 2, 7, 8);
+        same.add(5, Slot(1), 0, 2, 7, 8);
         assert_ne!(other.finalize(), same.finalize());
     }
 }

@@ -11,7 +11,10 @@ pub mod outcome;
 pub mod plan;
 pub mod queue;
 pub mod sanitize;
+mod slot;
 pub mod threshold;
 pub mod units;
 pub mod views;
 pub mod watch;
+
+pub use slot::Slot;

@@ -14,6 +14,7 @@ use wavetank_protocol::{
 };
 
 use crate::{
+    Slot,
     host::Port,
     net::{DropReason, Net},
 };
@@ -24,7 +25,7 @@ pub struct EventContext<'a> {
     /// When.
     pub now: Time,
     /// At which slot.
-    pub slot: u32,
+    pub slot: Slot,
     /// Names and beliefs.
     pub interner: &'a Interner,
     /// The content of Serf's messages and metadata.
@@ -57,14 +58,14 @@ pub enum MachineStep<'a> {
     /// It sent a datagram to a slot.
     Sent {
         /// The slot that it is for.
-        to: u32,
+        to: Slot,
         /// Its content.
         message: &'a [u64],
     },
     /// A datagram reached it.
     Delivered {
         /// The slot that it comes from.
-        from: u32,
+        from: Slot,
         /// Its content.
         message: &'a [u64],
     },
@@ -101,7 +102,7 @@ pub enum AppStep<'a> {
         /// The entry.
         entry: app::Entry,
         /// The only slot that it is for; absent: all.
-        to: Option<u32>,
+        to: Option<Slot>,
         /// The Docker network that it is for; absent: all.
         network: Option<u16>,
         /// How long it is gossiped. A node that learns of it later by push/pull has it late.
@@ -159,11 +160,11 @@ pub trait Watch {
     const SPREADS: bool = Self::DETAILED;
 
     /// A datagram was sent to a slot.
-    fn sent(&mut self, _context: EventContext<'_>, _to: u32, _packet: &Packet<'_>) {}
+    fn sent(&mut self, _context: EventContext<'_>, _to: Slot, _packet: &Packet<'_>) {}
     /// A datagram from a slot reached the process.
-    fn delivered(&mut self, _context: EventContext<'_>, _from: u32, _packet: &Packet<'_>) {}
+    fn delivered(&mut self, _context: EventContext<'_>, _from: Slot, _packet: &Packet<'_>) {}
     /// A datagram to a slot was lost; without a reason: no process was there.
-    fn lost(&mut self, _context: EventContext<'_>, _to: u32, _why: Option<DropReason>) {}
+    fn lost(&mut self, _context: EventContext<'_>, _to: Slot, _why: Option<DropReason>) {}
     /// A datagram was not sent, because the process's own host refused to.
     fn refused(&mut self, _context: EventContext<'_>, _to: AddressId, _packet: &Packet<'_>) {}
     /// A process accepted a stream. `_stream` is the stream's number at this process, `_token` its
@@ -192,7 +193,7 @@ pub trait Watch {
     /// A deadline of a node has come.
     fn woke(&mut self, _context: EventContext<'_>, _node: &Node) {}
     /// A step of a stream to another slot.
-    fn stream(&mut self, _context: EventContext<'_>, _to: u32, _step: StreamStep) {}
+    fn stream(&mut self, _context: EventContext<'_>, _to: Slot, _step: StreamStep) {}
     /// A process started or stopped: `_what` is `started` or `stopped`. `_name` is the member that
     /// it is.
     fn process(&mut self, _context: EventContext<'_>, _name: MemberId, _what: &'static str) {}
@@ -201,7 +202,7 @@ pub trait Watch {
     fn process_info(&mut self, _context: EventContext<'_>, _: AttributesId, _config: &Config) {}
     /// The run starts with a converged cluster of these slots: all know each other, alive at
     /// incarnation 1.
-    fn converged(&mut self, _now: Time, _slots: &[u32]) {}
+    fn converged(&mut self, _now: Time, _slots: &[Slot]) {}
     /// The application of a process calls for its leave.
     fn leave_called(&mut self, _context: EventContext<'_>) {}
     /// A fault of a process, or of the host it is on, begins or ends.
@@ -209,17 +210,17 @@ pub trait Watch {
     /// The length of memberlist's broadcast queue, after a call that may have changed it.
     fn queue(&mut self, _context: EventContext<'_>, _depth: u32) {}
     /// An entry of the timeline acted, or one of its conditions ended (verb `end`).
-    fn script(&mut self, _now: Time, _entry: &str, _verb: &'static str, _slots: &[u32]) {}
+    fn script(&mut self, _now: Time, _entry: &str, _verb: &'static str, _slots: &[Slot]) {}
     /// An occurrence of an entry goes on, with its next batch or with the start after its delay;
     /// occurrences count from 0.
-    fn script_continued(&mut self, _now: Time, _occurrence: (&str, u32), _slots: &[u32]) {}
+    fn script_continued(&mut self, _now: Time, _occurrence: (&str, u32), _slots: &[Slot]) {}
     /// The network, at the start and whenever a condition on it begins or ends.
     fn network(&mut self, _now: Time, _net: &Net) {}
     /// Between which slots datagrams pass, at the start if they do not pass everywhere, and
     /// whenever that changes. `_sides` are groups of slots that reach the same others; `_apart` are
     /// the pairs of groups (a group can be paired with itself) that cannot exchange datagrams
     /// directly in both directions.
-    fn reachability(&mut self, _now: Time, _sides: &[Vec<u32>], _apart: &[(u32, u32)]) {}
+    fn reachability(&mut self, _now: Time, _sides: &[Vec<Slot>], _apart: &[(u32, u32)]) {}
 }
 
 /// A watcher that does nothing.

@@ -14,6 +14,7 @@ use wavetank_protocol::{
     swim::{Event, Via},
 };
 use wavetank_sim_core::{
+    Slot,
     cluster::Simulation,
     net::DropReason,
     outcome::Outcome,
@@ -57,7 +58,7 @@ pub struct HistoryChecker {
     /// What was counted.
     pub counts: ObservedCounts,
     /// By slot: number of members that answered the last join of its process.
-    pub joins: BTreeMap<u32, u32>,
+    pub joins: BTreeMap<Slot, u32>,
     /// Kinds of events that happened, which prove that a test reaches them.
     pub kinds: BTreeSet<String>,
     now: Time,
@@ -66,7 +67,7 @@ pub struct HistoryChecker {
     /// By slot: the member whose process started there last.
     member_of: Vec<MemberId>,
     /// By slot and member: what the process holds of the member, with the address.
-    records: BTreeMap<(u32, MemberId), (Belief, AddressId)>,
+    records: BTreeMap<(Slot, MemberId), (Belief, AddressId)>,
     /// The suspicion timers that declared a member dead: observer, member, incarnation.
     declared: BTreeSet<(MemberId, MemberId, u32)>,
     /// Members that hold themselves left.
@@ -104,7 +105,7 @@ impl HistoryChecker {
         how: (MemberId, Via),
     ) {
         let (from, via) = how;
-        let me = self.member_of[context.slot as usize];
+        let me = self.member_of[context.slot.index()];
         let address = context.interner.attributes(new.attributes).address;
         let before = self.records.insert((context.slot, new.member), (new, address));
         if let (Some((known, _)), Some(old)) = (before, old)
@@ -180,7 +181,7 @@ pub fn check_transition(
 impl Watch for HistoryChecker {
     const DETAILED: bool = true;
 
-    fn sent(&mut self, context: EventContext<'_>, _to: u32, packet: &Packet<'_>) {
+    fn sent(&mut self, context: EventContext<'_>, _to: Slot, packet: &Packet<'_>) {
         self.check_time(context.now);
         self.counts.sent += 1;
         // `UDPBufferSize` is 1400, which a packet may exceed by 7 (memberlist 7.5).
@@ -189,12 +190,12 @@ impl Watch for HistoryChecker {
         }
     }
 
-    fn delivered(&mut self, context: EventContext<'_>, _from: u32, _packet: &Packet<'_>) {
+    fn delivered(&mut self, context: EventContext<'_>, _from: Slot, _packet: &Packet<'_>) {
         self.check_time(context.now);
         self.counts.delivered += 1;
     }
 
-    fn lost(&mut self, context: EventContext<'_>, _to: u32, why: Option<DropReason>) {
+    fn lost(&mut self, context: EventContext<'_>, _to: Slot, why: Option<DropReason>) {
         self.check_time(context.now);
         match why {
             None => self.counts.unheard += 1,
@@ -210,13 +211,13 @@ impl Watch for HistoryChecker {
         self.records.retain(|(slot, _), _| *slot != context.slot);
         self.joins.remove(&context.slot);
         if what == "started" {
-            self.member_of[context.slot as usize] = name;
+            self.member_of[context.slot.index()] = name;
         }
     }
 
     fn event(&mut self, context: EventContext<'_>, event: &Event) {
         self.check_time(context.now);
-        let me = self.member_of[context.slot as usize];
+        let me = self.member_of[context.slot.index()];
         match *event {
             Event::BeliefChanged { old, new, from, via, .. } => {
                 let belief = |id| context.interner.belief(id);
@@ -288,8 +289,8 @@ pub fn check_counters(outcome: &Outcome, seen: &ObservedCounts) -> Result<(), St
 /// first wrong belief.
 pub fn converged<W: Watch>(sim: &Simulation<'_, W>, slots: u32) -> Result<(), String> {
     let interner: &Interner = sim.interner();
-    let runs = |slot: &u32| sim.node(*slot).is_some_and(|node| !node.has_left());
-    let running: Vec<u32> = (0..slots).filter(runs).collect();
+    let runs = |slot: &Slot| sim.node(*slot).is_some_and(|node| !node.has_left());
+    let running: Vec<Slot> = (0..slots).map(Slot).filter(runs).collect();
     let mut truth: Vec<Option<Belief>> = vec![None; interner.member_count() as usize];
     for &slot in &running {
         let member = sim.host(slot).member();
@@ -360,7 +361,7 @@ mod tests {
             let old = belief(&mut interner, member, old, was, member);
             let new = belief(&mut interner, member, new, is, member);
             let (member, from) = (MemberId(member), MemberId(from));
-            let context = EventContext { now: 5, slot: 0, interner: &interner, payloads };
+            let context = EventContext { now: 5, slot: Slot(0), interner: &interner, payloads };
             checker.event(
                 context,
                 &Event::BeliefChanged { member, old: Some(old), new, from, via: Via::Packet },
@@ -393,7 +394,7 @@ mod tests {
         let (mut interner, belief) = world();
         let alive = belief(&mut interner, 1, Status::Alive, 1, 1);
         let payloads = &PayloadTable::default();
-        let context = |now| EventContext { now, slot: 0, interner: &interner, payloads };
+        let context = |now| EventContext { now, slot: Slot(0), interner: &interner, payloads };
         let mut checker = checker();
         checker.event(context(9), &Event::Probing { target: MemberId(0), seq: 1, score: 0 });
         checker.event(context(8), &Event::Reaped { member: MemberId(1), old: alive });

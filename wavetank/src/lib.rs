@@ -73,7 +73,7 @@ pub use wavetank_sim_core as sim_core;
 
 pub use wavetank_reports::{Format, RenderOptions, report::MetricView};
 pub use wavetank_scenarios::{Overrides, Problem, Problems};
-pub use wavetank_sim_core::{plan::Plan, watch};
+pub use wavetank_sim_core::{Slot, plan::Plan, watch};
 
 pub use memory::{MemoryPart, estimate_memory, estimate_time, nodes_that_fit, plan_memory};
 pub use report::ScenarioReport;

@@ -17,6 +17,7 @@ use wavetank_reports::{
     replay::{Change, Replay, ReplayedEntry, Varints},
 };
 use wavetank_sim_core::{
+    Slot,
     outcome::Outcome,
     plan::Plan,
     watch::{AppStep, EventContext, NodeFault, SerfStep, Watch},
@@ -66,7 +67,7 @@ struct Changes {
 impl Changes {
     /// Adds a change at an observer. `subject` is the slot of the member or the index of the
     /// message that it is about.
-    fn push(&mut self, now: Time, observer: u32, subject: u32, change: Change) {
+    fn push(&mut self, now: Time, observer: Slot, subject: u32, change: Change) {
         if self.count == MAX_CHANGES {
             self.truncated_at.get_or_insert(now);
             return;
@@ -87,7 +88,7 @@ pub struct Recorder {
     entries: Vec<ReplayedEntry>,
     /// By member: the slots whose latest process has this name. It is one, or several where a
     /// process has started under another node's name.
-    slots: Vec<Vec<u32>>,
+    slots: Vec<Vec<Slot>>,
     messages: Messages,
 }
 
@@ -117,21 +118,21 @@ impl Recorder {
             duration_ns: outcome.simulated,
             truncated_at_ns: self.changes.truncated_at,
             groups: cluster.groups.iter().map(|g| (g.name.clone(), g.nodes)).collect(),
-            names: (0..cluster.slots()).map(|slot| cluster.name(slot)).collect(),
+            names: cluster.all_slots().map(|slot| cluster.name(slot)).collect(),
             entries: self.entries,
             messages: self.messages.listed,
             changes: self.changes.varints.text(),
         }
     }
 
-    fn push(&mut self, now: Time, observer: u32, subject: u32, change: Change) {
-        self.changes.push(now, observer, subject, change);
+    fn push(&mut self, now: Time, observer: Slot, subject: Slot, change: Change) {
+        self.changes.push(now, observer, subject.0, change);
     }
 
     /// Adds a change that is about a member, unless no process has its name any more.
     fn push_about(&mut self, context: EventContext<'_>, member: MemberId, change: Change) {
         for &subject in self.slots.get(member.0 as usize).into_iter().flatten() {
-            self.changes.push(context.now, context.slot, subject, change);
+            self.changes.push(context.now, context.slot, subject.0, change);
         }
     }
 }
@@ -196,13 +197,13 @@ impl Watch for Recorder {
         }
     }
 
-    fn converged(&mut self, now: Time, slots: &[u32]) {
+    fn converged(&mut self, now: Time, slots: &[Slot]) {
         for &slot in slots {
             self.push(now, slot, slot, Change::KnowsAll);
         }
     }
 
-    fn script(&mut self, now: Time, entry: &str, verb: &'static str, slots: &[u32]) {
+    fn script(&mut self, now: Time, entry: &str, verb: &'static str, slots: &[Slot]) {
         if verb == "end" {
             let open = |replayed: &&mut ReplayedEntry| {
                 replayed.entry == entry && replayed.until_ns.is_none()
@@ -211,7 +212,7 @@ impl Watch for Recorder {
                 replayed.until_ns = Some(now);
             }
         } else if self.entries.len() < MAX_ENTRIES {
-            let (entry, slots) = (entry.to_owned(), slots.to_vec());
+            let (entry, slots) = (entry.to_owned(), slots.iter().map(|slot| slot.0).collect());
             self.entries.push(ReplayedEntry { entry, verb, at_ns: now, until_ns: None, slots });
         }
     }

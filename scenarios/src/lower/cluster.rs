@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_protocol::Config;
-use wavetank_sim_core::plan::{Cluster, Group, Selector, SlotSet, Start};
+use wavetank_sim_core::{
+    Slot,
+    plan::{Cluster, Group, Selector, SlotSet, Start},
+};
 
 use super::{
     config::{self, ConfigPatch},
@@ -401,7 +404,7 @@ fn joining(fields: &mut Fields<'_>, cluster: &Cluster) -> Start {
     let scope = SelectorScope::new(Some(cluster), BTreeMap::new());
     let (via, Duration(every)) = fields.map("join", |join| {
         let via = join.read("via", |via| scope.read_fixed(via)).unwrap_or_else(|| {
-            join.put("via", ResolvedValue::List(vec![ResolvedValue::Text(cluster.name(0))]));
+            join.put("via", ResolvedValue::List(vec![ResolvedValue::Text(cluster.name(Slot(0)))]));
             SlotSet::range(0, 1)
         });
         (via, join.or_default("every"))

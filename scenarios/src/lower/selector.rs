@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use wavetank_protocol::Config;
-use wavetank_sim_core::plan::{Candidates, Cluster, EntryIndex, Group, Pick, Selector, SlotSet};
+use wavetank_sim_core::{
+    Slot,
+    plan::{Candidates, Cluster, EntryIndex, Group, Pick, Selector, SlotSet},
+};
 
 use crate::{
     keys::{Key, ValueType, keys},
@@ -108,7 +111,7 @@ impl<'a> SelectorScope<'a> {
             }
             NodeKind::Scalar { text, .. } => {
                 let slot = self.slot_named(value)?;
-                (SlotSet::range(slot, slot + 1), ResolvedValue::Text(self.name(slot, text)))
+                (SlotSet::from_slots([slot]), ResolvedValue::Text(self.name(slot, text)))
             }
             NodeKind::List(items) if items.is_empty() => {
                 return value.reject("the selector matches nobody", "an empty list");
@@ -145,19 +148,19 @@ impl<'a> SelectorScope<'a> {
     }
 
     /// The name of a slot; `typed` if there is no cluster.
-    pub fn name(&self, slot: u32, typed: &str) -> String {
+    pub fn name(&self, slot: Slot, typed: &str) -> String {
         self.cluster.map_or_else(|| typed.to_owned(), |c| c.name(slot))
     }
 
     /// The slot of the node with the given name; reports an unknown name.
-    pub fn slot_named(&self, value: &Value<'_>) -> Option<u32> {
+    pub fn slot_named(&self, value: &Value<'_>) -> Option<Slot> {
         let name = value.node.text()?;
         // The cluster's own problems are reported first; until then any name is accepted.
-        let Some(cluster) = self.cluster else { return Some(0) };
+        let Some(cluster) = self.cluster else { return Some(Slot(0)) };
         let mut first = 0;
         for group in &cluster.groups {
             if let Some(index) = index_in(group, name, value.cx.nodes_overridden) {
-                return Some(first + index);
+                return Some(Slot(first + index));
             }
             first += group.nodes;
         }

@@ -4,9 +4,12 @@ use proptest::prelude::*;
 use wavetank_scenarios::{
     CheckedScenario, Overrides, Source, default_text, library, load, presets,
 };
-use wavetank_sim_core::plan::{
-    Action, Answer, Candidates, KeyOperation, Pick, Plan, Query, Selector, SerfAction, SlotSet,
-    When,
+use wavetank_sim_core::{
+    Slot,
+    plan::{
+        Action, Answer, Candidates, KeyOperation, Pick, Plan, Query, Selector, SerfAction, SlotSet,
+        When,
+    },
 };
 
 /// Loads a scenario, which must be valid.
@@ -539,8 +542,8 @@ fn serf_verbs_become_actions() {
             Action::Join {
                 who: one(17),
                 via: SlotSet::range(0, 1),
-                name_of: Some(3),
-                address_of: Some(4),
+                name_of: Some(Slot(3)),
+                address_of: Some(Slot(4)),
             },
         ),
     ] {
@@ -752,7 +755,8 @@ fn a_group_whose_label_is_none_has_no_label() {
          cluster:\n  label: blue\n  groups:\n    - {name: a, nodes: 3}\n    \
          - {name: b, nodes: 3, config: {label: none}}\n",
     );
-    let labels: Vec<u8> = (0..6).map(|slot| scenario.plan.cluster.config(slot).label.len).collect();
+    let labels: Vec<u8> =
+        Slot::all(6).map(|slot| scenario.plan.cluster.config(slot).label.len).collect();
     assert_eq!(labels, [4, 4, 4, 0, 0, 0]);
     check_round_trip(&scenario);
 }

@@ -7,7 +7,7 @@
 
 use wavetank_protocol::belief::AddressId;
 
-use crate::{host::Presence, queue::MAX_SOURCES};
+use crate::{Slot, host::Presence, queue::MAX_SOURCES};
 
 /// The low bits of an endpoint are its slot; the bits above count the addresses that the slot has
 /// had.
@@ -26,14 +26,14 @@ pub struct Endpoint(u32);
 impl Endpoint {
     /// A slot at its first address.
     #[inline]
-    pub const fn of_slot(slot: u32) -> Self {
-        Self(slot)
+    pub const fn of_slot(slot: Slot) -> Self {
+        Self(slot.0)
     }
 
     /// The slot.
     #[inline]
-    pub const fn slot(self) -> u32 {
-        self.0 & SLOT_MASK
+    pub const fn slot(self) -> Slot {
+        Slot(self.0 & SLOT_MASK)
     }
 
     /// The endpoint as the upper half of an event's payload.
@@ -56,7 +56,7 @@ impl Endpoint {
 
     /// The endpoint of an address that the slot gives up while its host has this presence.
     const fn abandoned(self, presence: Presence) -> Self {
-        Self(self.slot() | if matches!(presence, Presence::Stopped) { REFUSING } else { SILENT })
+        Self(self.slot().0 | if matches!(presence, Presence::Stopped) { REFUSING } else { SILENT })
     }
 }
 
@@ -70,7 +70,7 @@ pub struct Addresses {
 impl Addresses {
     /// The addresses of `slots` slots.
     pub fn new(slots: u32) -> Self {
-        Self { endpoints: (0..slots).map(Endpoint::of_slot).collect(), any_moved: false }
+        Self { endpoints: (0..slots).map(Slot).map(Endpoint::of_slot).collect(), any_moved: false }
     }
 
     /// Whether any slot has another address than its first.
@@ -121,7 +121,7 @@ mod tests {
         let sent = addresses.endpoint(dead);
         addresses.change_address(dead, Presence::Stopped);
         addresses.hand_over(dead, newcomer);
-        assert_eq!(addresses.endpoint(dead).slot(), 2);
+        assert_eq!(addresses.endpoint(dead).slot(), Slot(2));
         assert!(addresses.endpoint(dead) != sent && !addresses.refuses_connections(dead));
         assert_ne!(addresses.endpoint(newcomer), addresses.endpoint(dead));
     }
@@ -140,7 +140,7 @@ mod tests {
                     && !addresses.refuses_connections(own)
             );
             let here = addresses.endpoint(own);
-            assert_eq!((here.slot(), addresses.endpoint(AddressId(1)).slot()), (2, 1));
+            assert_eq!((here.slot(), addresses.endpoint(AddressId(1)).slot()), (Slot(2), Slot(1)));
             // Neither what is sent there now nor what was on its way.
             assert!(addresses.endpoint(old) != here && addresses.endpoint(AddressId(2)) != here);
             assert!(sent.iter().rev().take(2000).all(|&endpoint| endpoint != here));

@@ -20,6 +20,7 @@ use super::{
     packet,
 };
 use crate::{
+    Slot,
     arena::Block,
     queue::{Class, Event},
     watch::Watch,
@@ -51,9 +52,9 @@ impl<W: Watch> Simulation<'_, W> {
             let (time, slot) = next_timeout?;
             self.kernel.timeout_fifo.pop_front();
             if let Some(&(_, slot)) = self.kernel.timeout_fifo.get(SLOT_PREFETCH_DISTANCE) {
-                prefetch(&self.kernel.hosts, slot as usize, 1);
+                prefetch(&self.kernel.hosts, slot.index(), 1);
             }
-            let host = &self.kernel.hosts[slot as usize];
+            let host = &self.kernel.hosts[slot.index()];
             if host.hot.idle || host.hot.in_timeout_fifo && host.scheduled_wake == time {
                 let payload = u64::from(slot) << 32 | WAKE;
                 return Some(Event { time, class: Class::Timer, payload });
@@ -63,15 +64,15 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Handles a datagram without its node, if that is possible; its block is freed then.
     #[inline]
-    pub(super) fn try_shortcut(&mut self, slot: u32, block: Block) -> bool {
-        self.kernel.hosts[slot as usize].hot.idle && self.handle_idle_packet(slot, block)
+    pub(super) fn try_shortcut(&mut self, slot: Slot, block: Block) -> bool {
+        self.kernel.hosts[slot.index()].hot.idle && self.handle_idle_packet(slot, block)
             || self.consume_redundant_gossip(slot, block)
     }
 
     /// Schedules the next wake of a node and its delegate, unless an earlier one is scheduled.
     #[inline]
-    pub(super) fn schedule_wake(&mut self, slot: u32) {
-        let i = slot as usize;
+    pub(super) fn schedule_wake(&mut self, slot: Slot) {
+        let i = slot.index();
         let Some(node) = &self.nodes[i] else { return };
         let own = node.next_wake();
         let wake = own.min(self.delegate_wake(slot));
@@ -113,21 +114,21 @@ impl<W: Watch> Simulation<'_, W> {
         }
         let Some((class, payload)) = queue.upcoming(PREFETCH_DISTANCE) else { return };
         self.prefetch_accused();
-        let slot = Endpoint::from_payload(payload).slot() as usize;
-        let Some(host) = self.kernel.hosts.get(slot) else { return };
+        let slot = Endpoint::from_payload(payload).slot();
+        let Some(host) = self.kernel.hosts.get(slot.index()) else { return };
         if host.hot.idle && class == Class::Timer {
             self.views.prefetch_member(host.hot.probe_target);
         } else if class == Class::Arrival && payload & CONNECTION == 0 {
             // Nearly all datagrams are pings, acks or gossip that is known already, and these do
             // not need the node.
             let words = self.kernel.arena.get(block_of(payload));
-            if self.needs_node(slot as u32, words) {
+            if self.needs_node(slot, words) {
                 self.prefetch_node(slot);
                 self.kernel.metrics.levels.prefetch(slot);
             }
             if packet::first_accusation(words).is_some() {
                 // Most accusations are repeated ones, which only the node's record tells.
-                Node::prefetch_records(&self.nodes, slot);
+                Node::prefetch_records(&self.nodes, slot.index());
             }
         } else {
             self.prefetch_node(slot);
@@ -139,17 +140,17 @@ impl<W: Watch> Simulation<'_, W> {
     #[inline(never)]
     fn prefetch_in_trouble(&self) {
         let queue = &self.kernel.queue;
-        let slot_of = |payload| Endpoint::from_payload(payload).slot() as usize;
+        let slot_of = |payload| Endpoint::from_payload(payload).slot();
         let first = (0..2).filter(|_| queue.has_just_opened_window());
         let first = first.filter_map(|ahead| Some(queue.upcoming(ahead)?.1));
         for slot in first.chain(queue.coming_soon(1)).map(slot_of) {
-            prefetch(&self.kernel.hosts, slot, usize::MAX);
-            prefetch(&self.nodes, slot, usize::MAX);
+            prefetch(&self.kernel.hosts, slot.index(), usize::MAX);
+            prefetch(&self.nodes, slot.index(), usize::MAX);
             self.kernel.metrics.levels.prefetch(slot);
-            self.views.prefetch(slot as u32);
+            self.views.prefetch(slot);
         }
         for slot in queue.coming_soon(0).map(slot_of) {
-            if let Some(Some(node)) = self.nodes.get(slot) {
+            if let Some(Some(node)) = self.nodes.get(slot.index()) {
                 node.prefetch_indirect();
             }
         }
@@ -162,8 +163,7 @@ impl<W: Watch> Simulation<'_, W> {
             self.kernel.queue.upcoming(RECORD_PREFETCH_DISTANCE)
             && payload & CONNECTION == 0
             && let Some(belief) = packet::first_accusation(self.kernel.arena.get(block_of(payload)))
-            && let Some(Some(node)) =
-                self.nodes.get(Endpoint::from_payload(payload).slot() as usize)
+            && let Some(Some(node)) = self.nodes.get(Endpoint::from_payload(payload).slot().index())
         {
             node.prefetch_record(self.world.interner.belief(belief).member);
         }
@@ -172,19 +172,19 @@ impl<W: Watch> Simulation<'_, W> {
     /// Prefetches what is needed to tell whether an event needs its node.
     #[inline]
     fn prefetch_host(&self, (class, payload): (Class, u64)) {
-        let slot = Endpoint::from_payload(payload).slot() as usize;
-        prefetch(&self.kernel.hosts, slot, 1);
+        let slot = Endpoint::from_payload(payload).slot();
+        prefetch(&self.kernel.hosts, slot.index(), 1);
         if class == Class::Arrival {
             self.kernel.arena.prefetch(block_of(payload));
-            self.views.prefetch(slot as u32);
+            self.views.prefetch(slot);
         }
     }
 
     /// Prefetches the host, the node and the delegate of a slot.
-    fn prefetch_node(&self, slot: usize) {
-        prefetch(&self.kernel.hosts[slot..], 0, 2);
-        Node::prefetch(&self.nodes, slot);
-        self.prefetch_delegate(slot as u32);
+    fn prefetch_node(&self, slot: Slot) {
+        prefetch(&self.kernel.hosts[slot.index()..], 0, 2);
+        Node::prefetch(&self.nodes, slot.index());
+        self.prefetch_delegate(slot);
     }
 }
 
@@ -192,7 +192,7 @@ impl Kernel {
     /// Adds the time-out of a probe to the FIFO. Returns false if there is no FIFO
     /// (`ReferenceModes::plain_queue`), or if a later time-out is in it already.
     #[inline]
-    pub(super) fn push_timeout(&mut self, slot: u32, at: Time) -> bool {
+    pub(super) fn push_timeout(&mut self, slot: Slot, at: Time) -> bool {
         let fits =
             self.has_timeout_fifo && self.timeout_fifo.back().is_none_or(|last| last.0 <= at);
         if fits {

@@ -30,7 +30,10 @@ use super::{
     outbox::Kernel,
     packet::{self, HEADER},
 };
-use crate::host::{HotState, NO_MEMBER};
+use crate::{
+    Slot,
+    host::{HotState, NO_MEMBER},
+};
 use crate::{arena::Block, watch::Watch};
 
 /// A packet with more messages than this always goes to the node.
@@ -39,8 +42,8 @@ const MAX_MESSAGES: usize = 8;
 impl<W: Watch> Simulation<'_, W> {
     /// Takes over the probe loop of the node on a slot, if the node does nothing else.
     #[inline]
-    pub(super) fn enter_idle(&mut self, slot: u32) {
-        let i = slot as usize;
+    pub(super) fn enter_idle(&mut self, slot: Slot) {
+        let i = slot.index();
         let Some(node) = &self.nodes[i] else { return };
         let Some(idle_probe) = node.idle_probe() else { return };
         let host = &self.kernel.hosts[i];
@@ -77,12 +80,12 @@ impl<W: Watch> Simulation<'_, W> {
     /// The member that a node pings next. It is found early, so that its baseline can be
     /// prefetched.
     #[inline]
-    fn next_probe_target(&mut self, slot: u32, hot: &HotState) -> MemberId {
+    fn next_probe_target(&mut self, slot: Slot, hot: &HotState) -> MemberId {
         let cursor = hot.probe.cursor;
         if cursor >= hot.members {
             NO_MEMBER
         } else if hot.order_key == 0 {
-            self.nodes[slot as usize].as_ref().map_or(NO_MEMBER, |node| node.order().at(cursor))
+            self.nodes[slot.index()].as_ref().map_or(NO_MEMBER, |node| node.order().at(cursor))
         } else {
             if self.permutation_cache.len() != hot.members {
                 self.permutation_cache = Permutation::new(0, hot.members);
@@ -93,14 +96,14 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Gives the node on a slot its probe loop back, if the simulation runs it.
     #[inline]
-    pub(super) fn exit_idle(&mut self, slot: u32) {
-        if self.kernel.hosts[slot as usize].hot.idle {
+    pub(super) fn exit_idle(&mut self, slot: Slot) {
+        if self.kernel.hosts[slot.index()].hot.idle {
             self.exit_idle_now(slot);
         }
     }
 
-    fn exit_idle_now(&mut self, slot: u32) {
-        let i = slot as usize;
+    fn exit_idle_now(&mut self, slot: Slot) {
+        let i = slot.index();
         let hot = &mut self.kernel.hosts[i].hot;
         hot.idle = false;
         let HotState { probe, probe_target, awaiting_ack, .. } = *hot;
@@ -118,9 +121,9 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Guesses whether a packet will have to be handled by the node, so that it is prefetched.
     #[inline]
-    pub(super) fn needs_node(&self, slot: u32, words: &[u64]) -> bool {
+    pub(super) fn needs_node(&self, slot: Slot, words: &[u64]) -> bool {
         let Some(mut messages) = packet::gossip_messages(words) else {
-            return words.len() != HEADER || !self.kernel.hosts[slot as usize].hot.idle;
+            return words.len() != HEADER || !self.kernel.hosts[slot.index()].hot.idle;
         };
         messages.next().is_some_and(|message| {
             let interner = &self.world.interner;
@@ -133,8 +136,8 @@ impl<W: Watch> Simulation<'_, W> {
     /// Handles gossip that changes nothing at a node, idle or not; false if it might. Most copies
     /// of a broadcast reach nodes that know it already; these nodes are not called for it.
     #[inline]
-    pub(super) fn consume_redundant_gossip(&mut self, slot: u32, block: Block) -> bool {
-        let host = &self.kernel.hosts[slot as usize];
+    pub(super) fn consume_redundant_gossip(&mut self, slot: Slot, block: Block) -> bool {
+        let host = &self.kernel.hosts[slot.index()];
         if W::DETAILED || !host.hot.fast_path {
             return false;
         }
@@ -149,7 +152,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
         let interner = &self.world.interner;
         // Most messages are judged by the view alone; the node may not be in the cache.
-        let node = &self.nodes[slot as usize];
+        let node = &self.nodes[slot.index()];
         let is_redundant = |message: &Message| {
             let member = match message.kind() {
                 MessageKind::User => return false,
@@ -173,8 +176,8 @@ impl<W: Watch> Simulation<'_, W> {
     /// Handles a wake of an idle node. Returns false if the node itself has to handle it, which
     /// then is no longer idle.
     #[inline]
-    pub(super) fn handle_idle_timer(&mut self, slot: u32) -> bool {
-        let i = slot as usize;
+    pub(super) fn handle_idle_timer(&mut self, slot: Slot) -> bool {
+        let i = slot.index();
         let now = self.kernel.now;
         let hot = self.kernel.hosts[i].hot;
         let config = &self.configs[hot.config as usize];
@@ -218,8 +221,8 @@ impl<W: Watch> Simulation<'_, W> {
     /// Handles a datagram for an idle node if it is a bare ping or the awaited ack; else returns
     /// false.
     #[inline]
-    pub(super) fn handle_idle_packet(&mut self, slot: u32, block: Block) -> bool {
-        let hot = self.kernel.hosts[slot as usize].hot;
+    pub(super) fn handle_idle_packet(&mut self, slot: Slot, block: Block) -> bool {
+        let hot = self.kernel.hosts[slot.index()].hot;
         let config = &self.configs[hot.config as usize];
         let Ok(words) = <[u64; HEADER]>::try_from(self.kernel.arena.get(block)) else {
             return false;
@@ -251,7 +254,7 @@ impl<W: Watch> Simulation<'_, W> {
                     self.ping_completed(slot, words[2], hot.probe_target, after);
                 }
                 let next = self.next_probe_target(slot, &hot);
-                let hot = &mut self.kernel.hosts[slot as usize].hot;
+                let hot = &mut self.kernel.hosts[slot.index()].hot;
                 hot.awaiting_ack = false;
                 hot.probe_target = next;
                 let wake = hot.probe.next_tick.min(hot.probe.next_other_timer);
@@ -300,8 +303,8 @@ fn idle_wake(hot: &HotState, config: &Config) -> Time {
 impl Kernel {
     /// The present address of a slot.
     #[inline]
-    fn address_of(&self, slot: u32) -> AddressId {
+    fn address_of(&self, slot: Slot) -> AddressId {
         let moved = self.addresses.any_moved();
-        if moved { self.hosts[slot as usize].address } else { super::initial_address(slot) }
+        if moved { self.hosts[slot.index()].address } else { super::initial_address(slot) }
     }
 }

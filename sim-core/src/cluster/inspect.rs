@@ -3,7 +3,7 @@
 use wavetank_protocol::belief::{Belief, Interner, MemberId};
 
 use super::{Host, Simulation};
-use crate::watch::Watch;
+use crate::{Slot, watch::Watch};
 
 /// An audit reads every record of a node, so there is one only when the number of effects (steps
 /// that others can observe, see `digest.rs`) is a multiple of this.
@@ -30,12 +30,12 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// What the kernel knows of a slot.
-    pub fn host(&self, slot: u32) -> &Host {
-        &self.kernel.hosts[slot as usize]
+    pub fn host(&self, slot: Slot) -> &Host {
+        &self.kernel.hosts[slot.index()]
     }
 
     /// What the process on a slot believes about a member, if it runs and knows it.
-    pub fn belief(&self, slot: u32, member: MemberId) -> Option<Belief> {
+    pub fn belief(&self, slot: Slot, member: MemberId) -> Option<Belief> {
         self.node(slot)?;
         let id = self.views.get(slot, member)?;
         Some(self.world.interner.belief(id))
@@ -56,15 +56,15 @@ impl<W: Watch> Simulation<'_, W> {
     /// Compares what each running node keeps with its view (`Node::audit`).
     /// Errors: the first disagreement, in words.
     pub fn audit(&mut self) -> Result<(), String> {
-        for slot in 0..self.nodes.len() as u32 {
+        for slot in Slot::all(self.nodes.len()) {
             self.exit_idle(slot);
             self.audit_node(slot)?;
         }
         Ok(())
     }
 
-    fn audit_node(&mut self, slot: u32) -> Result<(), String> {
-        let i = slot as usize;
+    fn audit_node(&mut self, slot: Slot) -> Result<(), String> {
+        let i = slot.index();
         let Some(node) = &self.nodes[i] else { return Ok(()) };
         let config = &self.configs[usize::from(self.kernel.hosts[i].hot.config)];
         let view = self.views.view(slot);
@@ -75,7 +75,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Audits the node that was just called, if its turn has come ([`AUDIT_INTERVAL`]).
     #[inline]
-    pub(super) fn audit_sometimes(&mut self, slot: u32) {
+    pub(super) fn audit_sometimes(&mut self, slot: Slot) {
         if self.audits && self.kernel.digest.effects().is_multiple_of(AUDIT_INTERVAL) {
             let audit = self.audit_node(slot);
             assert!(audit.is_ok(), "{audit:?}");

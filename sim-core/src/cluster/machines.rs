@@ -29,6 +29,7 @@ use super::{
     streams::Content,
 };
 use crate::{
+    Slot,
     arena::Block,
     host::{GOSSIP_PORT, Port},
     observe::measures::Measures,
@@ -65,12 +66,12 @@ pub enum MachineInput<'a> {
 /// Creates the machines of each process that are no gossip members.
 pub trait MachineFactory: Debug {
     /// Whether a process on a slot has a gossip member too.
-    fn is_gossip_member(&self, _slot: u32) -> bool {
+    fn is_gossip_member(&self, _slot: Slot) -> bool {
         true
     }
 
     /// Creates the machines of a process that starts on a slot now, from port 1 on; at most 15.
-    fn start(&self, slot: u32, now: Time) -> Vec<Box<dyn Machine>>;
+    fn start(&self, slot: Slot, now: Time) -> Vec<Box<dyn Machine>>;
 
     /// The metrics of these machines.
     fn measures(&self) -> Option<Box<dyn Measures>> {
@@ -104,19 +105,19 @@ impl Machines {
     }
 
     /// Whether processes on a slot are gossip members.
-    pub fn is_gossip_member(&self, slot: u32) -> bool {
+    pub fn is_gossip_member(&self, slot: Slot) -> bool {
         self.factory.as_ref().is_none_or(|factory| factory.is_gossip_member(slot))
     }
 
-    fn get(&mut self, slot: u32, port: Port) -> Option<&mut RunningMachine> {
-        self.running.get_mut(slot as usize)?.get_mut(usize::from(port).checked_sub(1)?)
+    fn get(&mut self, slot: Slot, port: Port) -> Option<&mut RunningMachine> {
+        self.running.get_mut(slot.index())?.get_mut(usize::from(port).checked_sub(1)?)
     }
 }
 
 /// The outbox of a machine during a call.
 #[derive(Debug)]
 pub struct MachineOutbox<'a> {
-    slot: u32,
+    slot: Slot,
     port: Port,
     now: Time,
     kernel: &'a mut Kernel,
@@ -130,10 +131,10 @@ impl MachineOutbox<'_> {
 
     /// Sends a datagram of `len` bytes to the machine behind the same port at an address.
     pub fn send(&mut self, to: AddressId, message: &[u64], len: u32) {
-        let from = self.kernel.hosts[self.slot as usize].address;
+        let from = self.kernel.hosts[self.slot.index()].address;
         let mut words = std::mem::take(&mut self.kernel.packet_buffer);
         packet::encode_machine_datagram(from, self.port, message, len, &mut words);
-        if !self.kernel.hosts[self.slot as usize].refuses_sends() {
+        if !self.kernel.hosts[self.slot.index()].refuses_sends() {
             self.kernel.metrics.counts.bytes_sent += u64::from(len);
             self.kernel.send_datagram(self.slot, self.kernel.addresses.endpoint(to), &words);
         }
@@ -163,18 +164,18 @@ impl MachineOutbox<'_> {
 
 impl<W: Watch> Simulation<'_, W> {
     /// Starts the machines of a new process.
-    pub(super) fn start_machines(&mut self, slot: u32) {
+    pub(super) fn start_machines(&mut self, slot: Slot) {
         let Some(factory) = &self.machines.factory else { return };
         let started = factory.start(slot, local_time(&self.kernel, slot)).into_iter();
         let started = started.take(MAX_PORT);
-        self.machines.running[slot as usize] =
+        self.machines.running[slot.index()] =
             started.map(|machine| RunningMachine { machine, scheduled_wake: NEVER }).collect();
         self.schedule_machines(slot);
     }
 
     /// Starts a process without a gossip member.
-    pub(super) fn start_without_gossip(&mut self, slot: u32) {
-        let host = &mut self.kernel.hosts[slot as usize];
+    pub(super) fn start_without_gossip(&mut self, slot: Slot) {
+        let host = &mut self.kernel.hosts[slot.index()];
         host.generation += 1;
         host.set_presence(Presence::Running);
         let member = host.member();
@@ -185,22 +186,22 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Stops the machines of a process.
-    pub(super) fn stop_machines(&mut self, slot: u32) {
-        if let Some(machines) = self.machines.running.get_mut(slot as usize) {
+    pub(super) fn stop_machines(&mut self, slot: Slot) {
+        if let Some(machines) = self.machines.running.get_mut(slot.index()) {
             machines.clear();
         }
     }
 
     /// Whether the process on a slot has a machine behind a port.
-    pub(super) fn listens_on(&mut self, slot: u32, port: Port) -> bool {
+    pub(super) fn listens_on(&mut self, slot: Slot, port: Port) -> bool {
         match port {
-            GOSSIP_PORT => self.nodes[slot as usize].is_some(),
+            GOSSIP_PORT => self.nodes[slot.index()].is_some(),
             _ => self.machines.get(slot, port).is_some(),
         }
     }
 
     /// Delivers a datagram to the machine that it is for.
-    pub(super) fn deliver_to_machine(&mut self, slot: u32, port: Port, block: Block) {
+    pub(super) fn deliver_to_machine(&mut self, slot: Slot, port: Port, block: Block) {
         let mut words = std::mem::take(&mut self.machines.message);
         words.clear();
         words.extend_from_slice(self.kernel.arena.get(block));
@@ -221,7 +222,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Passes a stream event to the machine that it is for.
-    pub(super) fn machine_stream(&mut self, slot: u32, port: Port, event: StreamEvent<Content>) {
+    pub(super) fn machine_stream(&mut self, slot: Slot, port: Port, event: StreamEvent<Content>) {
         let mut words = std::mem::take(&mut self.machines.message);
         words.clear();
         let arena = &self.kernel.arena;
@@ -236,13 +237,13 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Handles the scheduled wake of a machine.
-    pub(super) fn machine_timer(&mut self, slot: u32, port: Port) {
+    pub(super) fn machine_timer(&mut self, slot: Slot, port: Port) {
         let now = self.kernel.now;
         let Some(running) = self.machines.get(slot, port) else { return };
         if running.scheduled_wake == now {
             running.scheduled_wake = NEVER;
             let is_due = running.machine.next_wake() <= local_time(&self.kernel, slot);
-            if is_due && !self.kernel.hosts[slot as usize].is_frozen() {
+            if is_due && !self.kernel.hosts[slot.index()].is_frozen() {
                 self.call_machine(slot, port, MachineInput::Wake);
             } else {
                 self.schedule_machines(slot);
@@ -251,7 +252,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Calls a machine and carries out what it does.
-    fn call_machine(&mut self, slot: u32, port: Port, input: MachineInput<'_>) {
+    fn call_machine(&mut self, slot: Slot, port: Port, input: MachineInput<'_>) {
         let now = local_time(&self.kernel, slot);
         let Some(running) = self.machines.get(slot, port) else { return };
         let mut out = MachineOutbox { slot, port, now, kernel: &mut self.kernel };
@@ -265,11 +266,11 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Schedules the next wakes of a process's machines; while it is frozen, they wait until it
     /// thaws.
-    pub(super) fn schedule_machines(&mut self, slot: u32) {
-        if self.machines.running.is_empty() || self.kernel.hosts[slot as usize].is_frozen() {
+    pub(super) fn schedule_machines(&mut self, slot: Slot) {
+        if self.machines.running.is_empty() || self.kernel.hosts[slot.index()].is_frozen() {
             return;
         }
-        for (port, running) in (1..).zip(&mut self.machines.running[slot as usize]) {
+        for (port, running) in (1..).zip(&mut self.machines.running[slot.index()]) {
             let wake = running.machine.next_wake();
             if wake != NEVER {
                 let at = self.kernel.true_time(slot, wake).max(self.kernel.now);

@@ -62,6 +62,7 @@ use wavetank_protocol::{
 };
 
 use crate::{
+    Slot,
     arena::Block,
     net::DropReason,
     observe::Occurrence,
@@ -135,7 +136,7 @@ pub struct Simulation<'p, W> {
     next_compaction: Time,
     views: Views,
     /// The slot of each member.
-    slot_of: Vec<u32>,
+    slot_of: Vec<Slot>,
     /// A permutation over as many members as most nodes know, reused for each member list.
     permutation_cache: Permutation,
     /// Reused buffer for the messages of a packet; taken out while the packet is handled.
@@ -240,8 +241,8 @@ impl<'p, W: Watch> Simulation<'p, W> {
     }
 
     /// The node on a slot, if a process runs there.
-    pub fn node(&self, slot: u32) -> Option<&Node> {
-        self.nodes[slot as usize].as_ref()
+    pub fn node(&self, slot: Slot) -> Option<&Node> {
+        self.nodes[slot.index()].as_ref()
     }
 
     /// The number of messages queued at all nodes now, and the number of running nodes that have
@@ -282,11 +283,11 @@ impl<'p, W: Watch> Simulation<'p, W> {
     /// Calls the node on a slot, which has no delegate, and carries out what it does.
     fn with_node(
         &mut self,
-        slot: u32,
+        slot: Slot,
         act: impl FnOnce(&mut Node, &mut Env<'_, NodeView<'_>, NodeOutbox<'_>>),
     ) {
         self.exit_idle(slot);
-        let i = slot as usize;
+        let i = slot.index();
         let Some(node) = &mut self.nodes[i] else { return };
         let now = local_time(&self.kernel, slot);
         let config = &self.configs[self.kernel.hosts[i].hot.config as usize];
@@ -300,9 +301,9 @@ impl<'p, W: Watch> Simulation<'p, W> {
     /// What follows each call of a node: schedules its next wake and handles the events that it
     /// emitted.
     #[inline]
-    fn after_call(&mut self, slot: u32) {
+    fn after_call(&mut self, slot: Slot) {
         self.audit_sometimes(slot);
-        let i = slot as usize;
+        let i = slot.index();
         let Some(node) = &self.nodes[i] else { return };
         let host = &mut self.kernel.hosts[i];
         let depth = node.queued();
@@ -330,7 +331,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
     }
 
     /// Handles the events that a node emitted during its call.
-    fn handle_events(&mut self, slot: u32) {
+    fn handle_events(&mut self, slot: Slot) {
         let mut events = std::mem::take(&mut self.kernel.pending_events);
         for event in events.drain(..) {
             self.watch.event(event_context!(self, slot), &event);
@@ -342,7 +343,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
         }
     }
 
-    fn handle_event(&mut self, slot: u32, event: Event) {
+    fn handle_event(&mut self, slot: Slot, event: Event) {
         if let Some((effect, a, b)) = outbox::digest_words(&self.world.interner, event) {
             self.kernel.record_effect(slot, effect, a, b);
         }
@@ -355,8 +356,8 @@ impl<'p, W: Watch> Simulation<'p, W> {
     }
 
     fn handle_timer(&mut self, payload: u64) {
-        let slot = (payload >> 32) as u32;
-        let i = slot as usize;
+        let slot = Slot((payload >> 32) as u32);
+        let i = slot.index();
         let timer = payload & 0xffff_ffff;
         if timer == READ {
             self.read_from_socket(slot);
@@ -412,11 +413,11 @@ impl<'p, W: Watch> Simulation<'p, W> {
         if has_address && self.try_shortcut(slot, block) {
             return;
         }
-        let host = &self.kernel.hosts[slot as usize];
+        let host = &self.kernel.hosts[slot.index()];
         if !host.is_running() || !has_address {
             self.discard_undeliverable(slot, block);
         } else if host.is_frozen() {
-            let faults = self.kernel.host_faults[slot as usize].get_or_insert_default();
+            let faults = self.kernel.host_faults[slot.index()].get_or_insert_default();
             faults.inbox.push(InboxItem::Packet(block));
         } else if !(host.is_slow_or_drifting() && self.queue_for_service(slot, block)) {
             self.deliver(slot, block);
@@ -425,9 +426,9 @@ impl<'p, W: Watch> Simulation<'p, W> {
 
     /// A slow process reads the first datagram in its socket, if it is not frozen and has had the
     /// time, and begins with the next one.
-    fn read_from_socket(&mut self, slot: u32) {
-        let Some(faults) = &mut self.kernel.host_faults[slot as usize] else { return };
-        if self.kernel.hosts[slot as usize].is_frozen() || self.kernel.now < faults.busy_until {
+    fn read_from_socket(&mut self, slot: Slot) {
+        let Some(faults) = &mut self.kernel.host_faults[slot.index()] else { return };
+        if self.kernel.hosts[slot.index()].is_frozen() || self.kernel.now < faults.busy_until {
             return;
         }
         let Some(block) = faults.socket.pop_front() else { return };
@@ -437,8 +438,8 @@ impl<'p, W: Watch> Simulation<'p, W> {
     }
 
     /// A slow process begins with the first datagram in its socket, if there is one.
-    fn begin_reading(&mut self, slot: u32) {
-        let Some(faults) = &mut self.kernel.host_faults[slot as usize] else { return };
+    fn begin_reading(&mut self, slot: Slot) {
+        let Some(faults) = &mut self.kernel.host_faults[slot.index()] else { return };
         if !faults.socket.is_empty() {
             let at = self.kernel.now + faults.service_time;
             faults.busy_until = at;
@@ -447,7 +448,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
     }
 
     /// Drops a datagram that no process receives.
-    fn discard_undeliverable(&mut self, slot: u32, block: Block) {
+    fn discard_undeliverable(&mut self, slot: Slot, block: Block) {
         let word = self.kernel.arena.get(block)[1];
         self.kernel.record_effect(slot, EffectKind::Lost, word, LOST_WITHOUT_PROCESS);
         self.count_lost(slot, block, None);
@@ -456,7 +457,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
 
     /// Counts a datagram that was lost at the slot that it was sent to, and tells the watcher.
     /// Without a reason no process was there. A copy that the network made does not count.
-    fn count_lost(&mut self, slot: u32, block: Block, why: Option<DropReason>) {
+    fn count_lost(&mut self, slot: Slot, block: Block, why: Option<DropReason>) {
         if self.kernel.arena.is_duplicate(block) {
             return;
         }
@@ -471,7 +472,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
         }
     }
 
-    fn deliver(&mut self, slot: u32, block: Block) {
+    fn deliver(&mut self, slot: Slot, block: Block) {
         let port = packet::port(self.kernel.arena.get(block));
         if port != GOSSIP_PORT {
             self.deliver_to_machine(slot, port, block);
@@ -495,9 +496,9 @@ impl<'p, W: Watch> Simulation<'p, W> {
     }
 
     /// Puts a datagram into the socket of a slow process; false if the process is not slow.
-    fn queue_for_service(&mut self, slot: u32, block: Block) -> bool {
+    fn queue_for_service(&mut self, slot: Slot, block: Block) -> bool {
         let len = u64::from(packet::len(self.kernel.arena.get(block)));
-        let Some(faults) = &mut self.kernel.host_faults[slot as usize] else { return false };
+        let Some(faults) = &mut self.kernel.host_faults[slot.index()] else { return false };
         if faults.service_time == 0 {
             return false;
         }
@@ -517,14 +518,14 @@ impl<'p, W: Watch> Simulation<'p, W> {
 
     /// Whether a node has messages in its handoff queues that it can handle; those that a blocked
     /// delegate holds back have to wait.
-    fn can_drain(&self, slot: u32) -> bool {
+    fn can_drain(&self, slot: Slot) -> bool {
         let can_drain = |node: &Node| node.handoff_depth() > 0 && !node.is_delegate_blocked();
-        self.nodes[slot as usize].as_ref().is_some_and(can_drain)
+        self.nodes[slot.index()].as_ref().is_some_and(can_drain)
     }
 
-    fn schedule_drain(&mut self, slot: u32) {
-        let can_drain = self.can_drain(slot) && !self.kernel.hosts[slot as usize].is_frozen();
-        let Some(faults) = &mut self.kernel.host_faults[slot as usize] else { return };
+    fn schedule_drain(&mut self, slot: Slot) {
+        let can_drain = self.can_drain(slot) && !self.kernel.hosts[slot.index()].is_frozen();
+        let Some(faults) = &mut self.kernel.host_faults[slot.index()] else { return };
         if can_drain && faults.next_drain.is_none() {
             let at = self.kernel.now + faults.service_time.max(1);
             faults.next_drain = Some(at);
@@ -533,12 +534,12 @@ impl<'p, W: Watch> Simulation<'p, W> {
     }
 
     /// The present settings of a slot.
-    pub fn config(&self, slot: u32) -> &Config {
-        &self.configs[self.kernel.hosts[slot as usize].hot.config as usize]
+    pub fn config(&self, slot: Slot) -> &Config {
+        &self.configs[self.kernel.hosts[slot.index()].hot.config as usize]
     }
 
     /// Label and encryption key of all that a slot sends.
-    fn envelope(&self, slot: u32) -> Envelope {
+    fn envelope(&self, slot: Slot) -> Envelope {
         self.config(slot).envelope()
     }
 
@@ -584,8 +585,8 @@ const fn block_of(payload: u64) -> Block {
 
 /// The present time on the clock of a slot's process.
 #[inline]
-fn local_time(kernel: &Kernel, slot: u32) -> Time {
-    if kernel.hosts[slot as usize].is_slow_or_drifting()
+fn local_time(kernel: &Kernel, slot: Slot) -> Time {
+    if kernel.hosts[slot.index()].is_slow_or_drifting()
         && let Some(clock) = kernel.clock(slot)
     {
         return clock.to_local_time(kernel.now);
@@ -595,18 +596,18 @@ fn local_time(kernel: &Kernel, slot: u32) -> Time {
 
 impl Kernel {
     /// The clock of a slot's process, if it is or was wrong.
-    fn clock(&self, slot: u32) -> Option<Clock> {
-        self.host_faults[slot as usize].as_ref().and_then(|faults| faults.clock)
+    fn clock(&self, slot: Slot) -> Option<Clock> {
+        self.host_faults[slot.index()].as_ref().and_then(|faults| faults.clock)
     }
 
     /// What the wall clock of a slot shows when the clock of its process shows `now`.
-    fn wall_time(&self, slot: u32, now: Time) -> Time {
-        let faults = self.host_faults[slot as usize].as_ref();
+    fn wall_time(&self, slot: Slot, now: Time) -> Time {
+        let faults = self.host_faults[slot.index()].as_ref();
         now.saturating_add_signed(faults.map_or(0, |faults| faults.wall_clock_offset))
     }
 
     /// The true time at which the clock of a slot's process shows `at`.
-    fn true_time(&self, slot: u32, at: Time) -> Time {
+    fn true_time(&self, slot: Slot, at: Time) -> Time {
         match self.clock(slot) {
             Some(clock) => clock.to_true_time(at).max(self.now),
             None => at,
@@ -614,8 +615,8 @@ impl Kernel {
     }
 
     #[inline]
-    fn push_timer(&mut self, slot: u32, at: Time, timer: u64) {
-        let key = Key { time: at, class: Class::Timer, source: slot, seq: timer as u32 };
+    fn push_timer(&mut self, slot: Slot, at: Time, timer: u64) {
+        let key = Key { time: at, class: Class::Timer, source: slot.0, seq: timer as u32 };
         self.queue.push(key, u64::from(slot) << 32 | timer);
     }
 
@@ -629,6 +630,6 @@ impl Kernel {
 }
 
 /// The address that a slot has at the start of the run.
-const fn initial_address(slot: u32) -> AddressId {
-    AddressId(slot)
+const fn initial_address(slot: Slot) -> AddressId {
+    AddressId(slot.0)
 }

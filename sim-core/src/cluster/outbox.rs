@@ -17,6 +17,7 @@ use super::{
     streams::{Connection, Connections, Content, Flight},
 };
 use crate::{
+    Slot,
     arena::{Arena, Block},
     digest::Digest,
     host::{GOSSIP_PORT, Host, HostFaults, Port, Presence, Traffic},
@@ -82,7 +83,7 @@ pub struct Kernel {
     /// Time and slot of each probe time-out, in the order of time. Nearly all pings are answered
     /// before. So these are kept out of the queue, and a time-out whose probe has ended is dropped
     /// when its turn comes.
-    pub timeout_fifo: VecDeque<(Time, u32)>,
+    pub timeout_fifo: VecDeque<(Time, Slot)>,
     /// Whether probe time-outs are kept there.
     pub has_timeout_fifo: bool,
     /// Packets in flight. Copies that the network made are marked.
@@ -128,33 +129,33 @@ pub struct Kernel {
 #[derive(Clone, Debug)]
 pub enum LogEntry {
     /// A datagram: source and destination, its words, and why it was lost, if it was.
-    Sent((u32, u32), Vec<u64>, Option<DropReason>),
+    Sent((Slot, Slot), Vec<u64>, Option<DropReason>),
     /// A datagram that the host refused to send: its source, the address it was for, and its words.
-    Refused((u32, AddressId), Vec<u64>),
+    Refused((Slot, AddressId), Vec<u64>),
     /// An event of a machine that is no gossip member: its slot and port.
-    Machine(u32, Port, MachineEvent),
+    Machine(Slot, Port, MachineEvent),
     /// A step of a stream: the slot that makes it, and the other one.
-    Stream((u32, u32), StreamStep),
+    Stream((Slot, Slot), StreamStep),
 }
 
 impl Kernel {
     /// Adds an effect of a slot to the digest.
     #[inline]
-    pub fn record_effect(&mut self, slot: u32, effect: EffectKind, a: u64, b: u64) {
-        let hot = &mut self.hosts[slot as usize].hot;
+    pub fn record_effect(&mut self, slot: Slot, effect: EffectKind, a: u64, b: u64) {
+        let hot = &mut self.hosts[slot.index()].hot;
         self.digest.add(self.now, slot, hot.effects, effect as u8, a, b);
         hot.effects = hot.effects.wrapping_add(1);
     }
 
     /// The slot that is or was last at an address.
     #[inline]
-    pub fn slot_at(&self, address: AddressId) -> u32 {
+    pub fn slot_at(&self, address: AddressId) -> Slot {
         self.addresses.endpoint(address).slot()
     }
 
     /// What is at an address that a slot has or had.
-    pub fn presence_at(&self, slot: u32, address: AddressId) -> Presence {
-        let host = &self.hosts[slot as usize];
+    pub fn presence_at(&self, slot: Slot, address: AddressId) -> Presence {
+        let host = &self.hosts[slot.index()];
         if host.address == address {
             host.presence()
         } else if self.addresses.refuses_connections(address) {
@@ -167,15 +168,15 @@ impl Kernel {
     /// Whether a slot still has the address that something was sent to.
     #[inline]
     pub fn is_current(&self, endpoint: Endpoint) -> bool {
-        let present = || self.addresses.endpoint(self.hosts[endpoint.slot() as usize].address);
+        let present = || self.addresses.endpoint(self.hosts[endpoint.slot().index()].address);
         !self.addresses.any_moved() || endpoint == present()
     }
 
     /// Sends a packet, unless the host of the slot refuses to, or the packet is too long.
     #[inline]
-    pub fn send_unless_refused(&mut self, slot: u32, to: AddressId, words: &[u64]) {
+    pub fn send_unless_refused(&mut self, slot: Slot, to: AddressId, words: &[u64]) {
         let is_too_long = packet::len(words) > self.longest_packet;
-        if is_too_long || self.hosts[slot as usize].refuses_sends() {
+        if is_too_long || self.hosts[slot.index()].refuses_sends() {
             if let Some(log) = &mut self.log {
                 log.push(LogEntry::Refused((slot, to), words.to_vec()));
             }
@@ -186,11 +187,11 @@ impl Kernel {
 
     /// Sends a packet of the gossip member on a slot, and counts its bytes.
     #[inline]
-    pub fn send_packet(&mut self, slot: u32, to: Endpoint, words: &[u64]) {
+    pub fn send_packet(&mut self, slot: Slot, to: Endpoint, words: &[u64]) {
         let len = packet::len(words);
         let gossip = words[0] >> 1 & 1 == Purpose::Gossip as u64;
         let traffic = if gossip { Traffic::Gossip } else { Traffic::Probe };
-        self.hosts[slot as usize].count_sent(traffic, len.into());
+        self.hosts[slot.index()].count_sent(traffic, len.into());
         self.metrics.record_sent(self.now, traffic, u64::from(len));
         self.metrics.counts.bytes_sent += u64::from(len);
         self.send_datagram(slot, to, words);
@@ -198,10 +199,10 @@ impl Kernel {
 
     /// Sends a datagram of any machine on a slot.
     #[inline]
-    pub fn send_datagram(&mut self, slot: u32, to: Endpoint, words: &[u64]) {
+    pub fn send_datagram(&mut self, slot: Slot, to: Endpoint, words: &[u64]) {
         let target = to.slot();
         let len = packet::len(words);
-        let host = &mut self.hosts[slot as usize];
+        let host = &mut self.hosts[slot.index()];
         let seq = host.hot.datagrams_sent;
         host.hot.datagrams_sent = seq.wrapping_add(1);
         if is_other_zone(&self.zone_labels, slot, target) {
@@ -231,14 +232,14 @@ impl Kernel {
                     let copy = self.schedule_arrival(slot, to, at, seq, words);
                     self.arena.mark_duplicate(copy);
                 }
-                self.log_sent((slot, target), words, None);
+                self.log_sent(slot, target, words, None);
             }
             Delivery::Lost(why) => self.record_loss(slot, target, words, why),
         }
     }
 
     #[cold]
-    fn record_loss(&mut self, slot: u32, target: u32, words: &[u64], why: DropReason) {
+    fn record_loss(&mut self, slot: Slot, target: Slot, words: &[u64], why: DropReason) {
         match why {
             DropReason::Cut => self.metrics.counts.packets_cut += 1,
             DropReason::Loss | DropReason::Corrupt | DropReason::QueueFull => {
@@ -246,42 +247,41 @@ impl Kernel {
             }
         }
         self.record_effect(slot, EffectKind::Lost, words[1], why as u64);
-        self.log_sent((slot, target), words, Some(why));
+        self.log_sent(slot, target, words, Some(why));
     }
 
-    /// Logs for the watcher a datagram from the first of two slots to the second, and why it was
-    /// lost, if it was.
+    /// Logs for the watcher a datagram and why it was lost, if it was.
     #[inline]
-    fn log_sent(&mut self, slots: (u32, u32), words: &[u64], why: Option<DropReason>) {
+    fn log_sent(&mut self, from: Slot, to: Slot, words: &[u64], why: Option<DropReason>) {
         if let Some(log) = &mut self.log {
-            log.push(LogEntry::Sent(slots, words.to_vec(), why));
+            log.push(LogEntry::Sent((from, to), words.to_vec(), why));
         }
     }
 
     #[inline]
     fn schedule_arrival(
         &mut self,
-        slot: u32,
+        slot: Slot,
         to: Endpoint,
         at: Time,
         seq: u32,
         words: &[u64],
     ) -> Block {
         let block = self.arena.alloc(words);
-        let key = Key { time: at, class: Class::Arrival, source: slot, seq };
+        let key = Key { time: at, class: Class::Arrival, source: slot.0, seq };
         self.queue.push(key, to.to_payload() | u64::from(block.offset));
         block
     }
 
     /// Keeps a packet of a frozen process, whose sends block until it thaws.
-    fn push_blocked(&mut self, slot: u32, to: AddressId, words: &[u64]) {
+    fn push_blocked(&mut self, slot: Slot, to: AddressId, words: &[u64]) {
         let block = self.arena.alloc(words);
-        self.host_faults[slot as usize].get_or_insert_default().blocked.push((to, block));
+        self.host_faults[slot.index()].get_or_insert_default().blocked.push((to, block));
     }
 
     /// Sends the packets that a process could not send while it was frozen.
-    pub fn release_blocked(&mut self, slot: u32) {
-        let Some(faults) = &mut self.host_faults[slot as usize] else { return };
+    pub fn release_blocked(&mut self, slot: Slot) {
+        let Some(faults) = &mut self.host_faults[slot.index()] else { return };
         for (to, block) in std::mem::take(&mut faults.blocked) {
             let words = self.arena.get(block).to_vec();
             self.arena.free(block);
@@ -325,8 +325,8 @@ impl Kernel {
         };
         let next = arrives.map(|time| (time, to)).or(timeout.map(|t| (self.now + t, from)));
         if let Some((time, slot)) = next {
-            let seq = self.hosts[from as usize].stream_legs;
-            let key = Key { time, class: Class::Arrival, source: from, seq };
+            let seq = self.hosts[from.index()].stream_legs;
+            let key = Key { time, class: Class::Arrival, source: from.0, seq };
             self.queue.push(key, u64::from(slot) << 32 | CONNECTION | u64::from(id));
         }
         if let Some(connection) = self.connections.get(id) {
@@ -335,25 +335,25 @@ impl Kernel {
             connection.cut_attempts += u32::from(timeout.is_some());
         }
         if flight != Flight::Accepted && !is_resent {
-            self.log_stream((from, to), what, (c.kind, len));
+            self.log_stream(from, to, what, c.kind, len);
         }
     }
 
     /// The sequence number of a slot's next leg, on which its random draws depend: each leg has its
     /// own, lost ones too.
-    pub fn next_leg_seq(&mut self, slot: u32) -> u64 {
-        let legs = &mut self.hosts[slot as usize].stream_legs;
+    pub fn next_leg_seq(&mut self, slot: Slot) -> u64 {
+        let legs = &mut self.hosts[slot.index()].stream_legs;
         let seq = *legs;
         *legs = seq.wrapping_add(1);
         seq.into()
     }
 
-    fn dial(&mut self, (slot, port): (u32, Port), token: u32, to: AddressId, kind: StreamKind) {
+    fn dial(&mut self, slot: Slot, port: Port, token: u32, to: AddressId, kind: StreamKind) {
         let target = self.slot_at(to);
         let connection = Connection {
             port,
             from: slot,
-            from_generation: self.hosts[slot as usize].generation,
+            from_generation: self.hosts[slot.index()].generation,
             to: target,
             address: to,
             token,
@@ -364,9 +364,9 @@ impl Kernel {
         self.send_leg(id, Flight::Attempt, 0);
     }
 
-    fn count_stream_bytes(&mut self, slot: u32, target: u32, c: &Connection, len: u64) {
+    fn count_stream_bytes(&mut self, slot: Slot, target: Slot, c: &Connection, len: u64) {
         if is_other_zone(&self.zone_labels, slot, target) {
-            self.hosts[slot as usize].cross_zone_bytes += len;
+            self.hosts[slot.index()].cross_zone_bytes += len;
         }
         if c.port == GOSSIP_PORT {
             let traffic = match c.kind {
@@ -374,18 +374,18 @@ impl Kernel {
                 StreamKind::State => Traffic::PushPull,
                 StreamKind::Message => Traffic::Gossip,
             };
-            self.hosts[slot as usize].count_sent(traffic, len);
+            self.hosts[slot.index()].count_sent(traffic, len);
             self.metrics.record_sent(self.now, traffic, len);
         }
         self.metrics.counts.stream_bytes_sent += len;
     }
 
     /// Carries out what the machine behind a port does with a stream.
-    pub fn stream_action(&mut self, slot: u32, port: Port, action: StreamAction<Content>) {
-        let generation = self.hosts[slot as usize].generation;
+    pub fn stream_action(&mut self, slot: Slot, port: Port, action: StreamAction<Content>) {
+        let generation = self.hosts[slot.index()].generation;
         let key = |token| (slot, generation, port, token);
         match action {
-            StreamAction::Dial { token, to, kind } => self.dial((slot, port), token, to, kind),
+            StreamAction::Dial { token, to, kind } => self.dial(slot, port, token, to, kind),
             StreamAction::Send { token, message, len } => {
                 let Some((id, c)) = self.connections.dialled(key(token)) else {
                     return self.free_message(message);
@@ -426,23 +426,25 @@ impl Kernel {
     /// Logs a step of a stream for the watcher: the slot that makes it, and the other one.
     pub fn log_stream(
         &mut self,
-        slots: (u32, u32),
+        slot: Slot,
+        other: Slot,
         what: &'static str,
-        (kind, bytes): (StreamKind, u64),
+        kind: StreamKind,
+        bytes: u64,
     ) {
         if let Some(log) = &mut self.log {
-            log.push(LogEntry::Stream(slots, StreamStep { what, kind, bytes }));
+            log.push(LogEntry::Stream((slot, other), StreamStep { what, kind, bytes }));
         }
     }
 }
 
 /// Whether two slots have different `zone` labels.
 #[inline]
-fn is_other_zone(zones: &[u16], one: u32, other: u32) -> bool {
+fn is_other_zone(zones: &[u16], one: Slot, other: Slot) -> bool {
     if zones.is_empty() {
         return false;
     }
-    let (one, other) = (zones[one as usize], zones[other as usize]);
+    let (one, other) = (zones[one.index()], zones[other.index()]);
     one != other && one != 0 && other != 0
 }
 
@@ -450,7 +452,7 @@ fn is_other_zone(zones: &[u16], one: u32, other: u32) -> bool {
 #[derive(Debug)]
 pub struct NodeOutbox<'a> {
     /// The slot of the node.
-    pub slot: u32,
+    pub slot: Slot,
     /// The kernel that carries out what the node does.
     pub kernel: &'a mut Kernel,
 }
@@ -460,7 +462,7 @@ impl Outbox for NodeOutbox<'_> {
 
     #[inline]
     fn send(&mut self, to: AddressId, packet: Packet<'_>) {
-        let host = &self.kernel.hosts[self.slot as usize];
+        let host = &self.kernel.hosts[self.slot.index()];
         let (from, frozen) = (host.address, host.is_frozen());
         let (header, address) = packet::header(from, &packet);
         if packet.messages.is_empty() && address.is_none() && !frozen {
@@ -478,7 +480,7 @@ impl Outbox for NodeOutbox<'_> {
     }
 
     fn can_send(&self) -> bool {
-        !self.kernel.hosts[self.slot as usize].refuses_sends()
+        !self.kernel.hosts[self.slot.index()].refuses_sends()
     }
 
     fn stream_action(&mut self, action: StreamAction) {

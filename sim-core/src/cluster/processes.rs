@@ -13,6 +13,7 @@ use super::{
     streams::Flight,
 };
 use crate::{
+    Slot,
     host::{Clock, InboxItem, SlowPathReason},
     observe::{ChangeKind, Occurrence, reachability::accept_each_other},
     plan::{CrashKind, EntryIndex, RestartOptions},
@@ -29,49 +30,49 @@ const WAKE_UP_STREAM: u64 = 50;
 
 /// An occurrence for changes that tests and benches make: no entry has its index, and each slot has
 /// its own.
-const fn unplanned_occurrence(slot: u32) -> Occurrence {
-    Occurrence { entry: EntryIndex::MAX, nth: slot }
+const fn unplanned_occurrence(slot: Slot) -> Occurrence {
+    Occurrence { entry: EntryIndex::MAX, nth: slot.0 }
 }
 
 impl<W: Watch> Simulation<'_, W> {
     /// Whether a process runs on a slot.
-    pub(super) fn is_running(&self, slot: u32) -> bool {
-        self.kernel.hosts[slot as usize].is_running()
+    pub(super) fn is_running(&self, slot: Slot) -> bool {
+        self.kernel.hosts[slot.index()].is_running()
     }
 
     /// Whether a process runs on a slot that has not called leave.
-    pub(super) fn is_active(&self, slot: u32) -> bool {
+    pub(super) fn is_active(&self, slot: Slot) -> bool {
         self.is_running(slot)
             && !self.delegate_is_leaving(slot)
             && !self.node(slot).is_some_and(Node::has_left)
     }
 
     /// Whether a process has ever run on a slot.
-    pub(super) fn was_started(&self, slot: u32) -> bool {
-        self.kernel.hosts[slot as usize].presence() != Presence::Absent
+    pub(super) fn was_started(&self, slot: Slot) -> bool {
+        self.kernel.hosts[slot.index()].presence() != Presence::Absent
     }
 
     /// Whether the first process on a slot starts later without an entry of the timeline.
-    pub(super) fn is_yet_to_start(&self, slot: u32) -> bool {
+    pub(super) fn is_yet_to_start(&self, slot: Slot) -> bool {
         !self.was_started(slot) && !self.plan.cluster.locate(slot).0.stopped
     }
 
     /// Kills the process on a slot now, as an entry of the timeline would, for tests and benches.
-    pub fn crash(&mut self, slot: u32) {
+    pub fn crash(&mut self, slot: Slot) {
         self.stop(slot, CrashKind::Process);
         self.begin_change(unplanned_occurrence(slot), slot, ChangeKind::Crashed);
     }
 
     /// Gives the node on a slot other metadata now, as an entry of the timeline would, for tests
     /// and benches.
-    pub fn update_metadata(&mut self, slot: u32, meta_bytes: u16) {
+    pub fn update_metadata(&mut self, slot: Slot, meta_bytes: u16) {
         self.measure_update(unplanned_occurrence(slot), slot);
         self.update(slot, meta_bytes);
     }
 
     /// Stops the process on a slot, which does not leave.
-    pub(super) fn stop(&mut self, slot: u32, kind: CrashKind) {
-        let i = slot as usize;
+    pub(super) fn stop(&mut self, slot: Slot, kind: CrashKind) {
+        let i = slot.index();
         let presence = match kind {
             CrashKind::Process => Presence::Stopped,
             CrashKind::Host => Presence::Silent,
@@ -128,8 +129,8 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Drops what waited for a frozen or slow process that has stopped. Its host resets the
     /// connections with requests that the process had not read, unless it is down itself.
-    fn discard_waiting(&mut self, slot: u32, kind: CrashKind) {
-        let Some(faults) = &mut self.kernel.host_faults[slot as usize] else { return };
+    fn discard_waiting(&mut self, slot: Slot, kind: CrashKind) {
+        let Some(faults) = &mut self.kernel.host_faults[slot.index()] else { return };
         faults.next_drain = None;
         let inbox = faults.take_waiting();
         for (_, block) in std::mem::take(&mut faults.blocked) {
@@ -156,11 +157,11 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Restarts the process on a slot and lets it join through the slots `via`, or through others
     /// that run.
-    pub(super) fn restart_process(&mut self, slot: u32, options: RestartOptions, via: &[u32]) {
+    pub(super) fn restart_process(&mut self, slot: Slot, options: RestartOptions, via: &[Slot]) {
         if self.is_running(slot) {
             self.stop(slot, CrashKind::Process);
         }
-        let i = slot as usize;
+        let i = slot.index();
         if options.new_address {
             let (old, presence) = (self.kernel.hosts[i].address, self.kernel.hosts[i].presence());
             self.kernel.hosts[i].address = self.kernel.addresses.change_address(old, presence);
@@ -197,22 +198,22 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Gives the next process on a slot the address of `from`, if no process runs there. The next
     /// process on `from` gets a new address.
-    pub(super) fn take_address(&mut self, slot: u32, from: u32) {
+    pub(super) fn take_address(&mut self, slot: Slot, from: Slot) {
         if slot == from || self.is_running(from) {
             return;
         }
         let Kernel { hosts, addresses, .. } = &mut self.kernel;
-        let taken = hosts[from as usize].address;
-        hosts[from as usize].address = addresses.change_address(taken, Presence::Silent);
-        let own = std::mem::replace(&mut hosts[slot as usize].address, taken);
+        let taken = hosts[from.index()].address;
+        hosts[from.index()].address = addresses.change_address(taken, Presence::Silent);
+        let own = std::mem::replace(&mut hosts[slot.index()].address, taken);
         addresses.hand_over(taken, own);
         self.views.set_addresses_match_members(false);
     }
 
     /// Gives the next process on a slot the slot's own name again, if the last one had borrowed
     /// that of another.
-    pub(super) fn return_borrowed_name(&mut self, slot: u32) {
-        let present = self.kernel.hosts[slot as usize].member();
+    pub(super) fn return_borrowed_name(&mut self, slot: Slot) {
+        let present = self.kernel.hosts[slot.index()].member();
         if self.slot_of[present.index()] != slot
             && let Some(own) = self.slot_of.iter().rposition(|&owner| owner == slot)
         {
@@ -221,15 +222,15 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Gives the next process on a slot the name of a member.
-    pub(super) fn set_member(&mut self, slot: u32, member: MemberId) {
-        let before = std::mem::replace(&mut self.kernel.hosts[slot as usize].hot.member, member);
+    pub(super) fn set_member(&mut self, slot: Slot, member: MemberId) {
+        let before = std::mem::replace(&mut self.kernel.hosts[slot.index()].hot.member, member);
         self.kernel.metrics.levels.processes.renamed(slot, before, self.kernel.now);
     }
 
     /// Gives the next process on a slot a new name.
-    pub(super) fn rename(&mut self, slot: u32) {
+    pub(super) fn rename(&mut self, slot: Slot) {
         self.script.incarnations.remove(&slot);
-        let host = &self.kernel.hosts[slot as usize];
+        let host = &self.kernel.hosts[slot.index()];
         let (before, generation) = (host.member(), host.generation + 1);
         let name = format!("{}-life{generation}", self.plan.cluster.name(slot));
         let member = self.world.interner.add_member(&name);
@@ -272,11 +273,11 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Changes the settings of a slot. The running process takes them over only if `live`.
-    pub(super) fn configure(&mut self, slot: u32, config: u16, live: bool) {
+    pub(super) fn configure(&mut self, slot: Slot, config: u16, live: bool) {
         // This has to come first: what the simulation keeps of an idle node depends on the old
         // settings.
         self.exit_idle(slot);
-        let old = std::mem::replace(&mut self.kernel.hosts[slot as usize].hot.config, config);
+        let old = std::mem::replace(&mut self.kernel.hosts[slot.index()].hot.config, config);
         if !live || old == config {
             return;
         }
@@ -286,15 +287,15 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Lets the process on a slot join through the slots `via`; if there are none, as its delegate
     /// wants or through others that run.
-    pub(super) fn join_through(&mut self, slot: u32, via: &[u32]) {
+    pub(super) fn join_through(&mut self, slot: Slot, via: &[Slot]) {
         let join_addresses = if via.is_empty() { self.delegate_join_addresses(slot) } else { None };
         let addresses = join_addresses.unwrap_or_else(|| {
-            let chosen: Vec<u32> = if via.is_empty() {
+            let chosen: Vec<Slot> = if via.is_empty() {
                 self.default_peers(slot)
             } else {
                 via.iter().copied().filter(|&s| s != slot).collect()
             };
-            chosen.iter().map(|&peer| self.kernel.hosts[peer as usize].address).collect()
+            chosen.iter().map(|&peer| self.kernel.hosts[peer.index()].address).collect()
         });
         if !addresses.is_empty() {
             if W::DETAILED {
@@ -309,17 +310,17 @@ impl<W: Watch> Simulation<'_, W> {
     /// of those that can tell it of more members, if there are any. Others start or join together
     /// with it, are frozen, cannot be reached, have another label or key, or are members to it
     /// already.
-    fn default_peers(&mut self, slot: u32) -> Vec<u32> {
+    fn default_peers(&mut self, slot: Slot) -> Vec<Slot> {
         let slots = self.kernel.hosts.len() as u32;
         let first = self.script.first_not_starting_with(slot, slots);
         let Kernel { net, hosts, .. } = &self.kernel;
-        let me = hosts[slot as usize].member();
+        let me = hosts[slot.index()].member();
         let is_member = |member: MemberId| {
             let belief = self.belief(slot, member).filter(|_| member != me);
             belief.is_some_and(|belief| !belief.status.is_dead_or_left())
         };
-        let is_useful_seed = |&other: &u32| {
-            let host = &hosts[other as usize];
+        let is_useful_seed = |&other: &Slot| {
+            let host = &hosts[other.index()];
             self.script.start_requested_at.get(&other) != self.script.start_requested_at.get(&slot)
                 && !is_member(host.member())
                 && !host.is_frozen()
@@ -327,8 +328,8 @@ impl<W: Watch> Simulation<'_, W> {
                 && net.can_stream(slot, other)
                 && accept_each_other(self.config(slot), self.config(other))
         };
-        let others = |from| (from..slots).filter(|&s| s != slot && self.is_running(s));
-        let peers: Vec<u32> = others(first).filter(is_useful_seed).take(3).collect();
+        let others = |from| (from..slots).map(Slot).filter(|&s| s != slot && self.is_running(s));
+        let peers: Vec<Slot> = others(first).filter(is_useful_seed).take(3).collect();
         if peers.is_empty() { others(0).take(3).collect() } else { peers }
     }
 
@@ -336,7 +337,7 @@ impl<W: Watch> Simulation<'_, W> {
     pub(super) fn leave(
         &mut self,
         occurrence: Occurrence,
-        slot: u32,
+        slot: Slot,
         timeout: Nanos,
         stop_after: Nanos,
     ) {
@@ -360,23 +361,23 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// The call of leave has returned at a node.
-    pub(super) fn leave_returned(&mut self, slot: u32) {
+    pub(super) fn leave_returned(&mut self, slot: Slot) {
         if let Some((since, stop_after)) = self.script.leaving.remove(&slot) {
-            let member = self.kernel.hosts[slot as usize].member();
+            let member = self.kernel.hosts[slot.index()].member();
             self.kernel.metrics.leave_ended(slot, member, Some(self.kernel.now - since));
             self.stop_later(slot, stop_after);
         }
     }
 
     /// Stops the present process on a slot after a time.
-    pub(super) fn stop_later(&mut self, slot: u32, after: Nanos) {
-        let generation = self.kernel.hosts[slot as usize].generation;
+    pub(super) fn stop_later(&mut self, slot: Slot, after: Nanos) {
+        let generation = self.kernel.hosts[slot.index()].generation;
         self.schedule(self.kernel.now + after, Task::Stop { slot, generation });
     }
 
     /// Gives a node new metadata.
-    pub(super) fn update(&mut self, slot: u32, meta_bytes: u16) {
-        let i = slot as usize;
+    pub(super) fn update(&mut self, slot: Slot, meta_bytes: u16) {
+        let i = slot.index();
         let Some(node) = &self.nodes[i] else { return };
         let old = self.world.interner.attributes(node.identity().attributes);
         let version = self.config(slot).serf.map(|serf| serf.serf_protocol_version);
@@ -390,7 +391,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Lets a node announce other attributes.
-    pub(super) fn announce(&mut self, slot: u32, attributes: Attributes) {
+    pub(super) fn announce(&mut self, slot: Slot, attributes: Attributes) {
         self.script.attributes.insert(slot, attributes);
         let id = self.world.interner.intern_attributes(attributes);
         self.call_application(slot, ApplicationCall::Update(id));
@@ -398,14 +399,14 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Tells watchers that the attributes of the process on a slot have changed.
-    pub(super) fn report_attributes(&mut self, slot: u32, attributes: AttributesId) {
+    pub(super) fn report_attributes(&mut self, slot: Slot, attributes: AttributesId) {
         let context = event_context!(self, slot);
-        let config = &self.configs[usize::from(self.kernel.hosts[slot as usize].config())];
+        let config = &self.configs[usize::from(self.kernel.hosts[slot.index()].config())];
         self.watch.process_info(context, attributes, config);
     }
 
     /// Records that a fault of a node begins or ends.
-    fn record_fault(&mut self, slot: u32, fault: NodeFault, begins: bool) {
+    fn record_fault(&mut self, slot: Slot, fault: NodeFault, begins: bool) {
         let now = self.kernel.now;
         self.kernel.metrics.faults.set(slot, now, begins);
         self.watch.node_fault(event_context!(self, slot), fault, begins);
@@ -413,7 +414,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Begins to measure how new attributes of a node spread, before it announces them. A node that
     /// has left announces nothing.
-    pub(super) fn measure_update(&mut self, occurrence: Occurrence, slot: u32) {
+    pub(super) fn measure_update(&mut self, occurrence: Occurrence, slot: Slot) {
         if let Some(node) = self.node(slot).filter(|node| !node.has_left()) {
             let incarnation = node.incarnation() + 1;
             let kind = ChangeKind::Alive { incarnation, address: None };
@@ -423,15 +424,15 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Begins to measure how the start of a node spreads: others have it when they hold the node
     /// alive at its present address.
-    pub(super) fn measure_start(&mut self, occurrence: Occurrence, slot: u32) {
-        let address = Some(self.kernel.hosts[slot as usize].address);
+    pub(super) fn measure_start(&mut self, occurrence: Occurrence, slot: Slot) {
+        let address = Some(self.kernel.hosts[slot.index()].address);
         self.begin_change(occurrence, slot, ChangeKind::Alive { incarnation: 1, address });
     }
 
     /// Freezes the process on a slot.
-    pub(super) fn freeze(&mut self, slot: u32) {
-        if self.is_running(slot) && !self.kernel.hosts[slot as usize].is_frozen() {
-            self.kernel.hosts[slot as usize].set_slow_path(SlowPathReason::Frozen, true);
+    pub(super) fn freeze(&mut self, slot: Slot) {
+        if self.is_running(slot) && !self.kernel.hosts[slot.index()].is_frozen() {
+            self.kernel.hosts[slot.index()].set_slow_path(SlowPathReason::Frozen, true);
             self.record_fault(slot, NodeFault::Pause, true);
             self.call(slot, Input::Freeze);
         }
@@ -441,8 +442,8 @@ impl<W: Watch> Simulation<'_, W> {
     /// loops, and reads what has arrived meanwhile. The loops and the listener wake up together,
     /// and either may run first. So gossip about members whose probes failed during the freeze is
     /// sent with the acks to waiting pings, or after them.
-    pub(super) fn thaw(&mut self, slot: u32) {
-        let i = slot as usize;
+    pub(super) fn thaw(&mut self, slot: Slot) {
+        let i = slot.index();
         if !self.is_running(slot) || !self.kernel.hosts[i].is_frozen() {
             return;
         }
@@ -467,8 +468,8 @@ impl<W: Watch> Simulation<'_, W> {
     /// gossip in them (`net.go: packetListen, packetHandler`). The first gossip wakes the second
     /// goroutine. On a single processor it runs when the socket is empty, else after a number of
     /// datagrams. Until then acks are sent without the refutation that the gossip calls for.
-    fn read_inbox(&mut self, slot: u32, rng: &mut CounterRng) {
-        let i = slot as usize;
+    fn read_inbox(&mut self, slot: Slot, rng: &mut CounterRng) {
+        let i = slot.index();
         let Some(faults) = &mut self.kernel.host_faults[i] else { return };
         let (slow, inbox) = (faults.service_time > 0, std::mem::take(&mut faults.inbox));
         let mut handler_asleep = !slow && inbox.len() > 1;
@@ -500,14 +501,14 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Random draws for which goroutine of a slot wakes up first at this time.
-    fn wake_up_rng(&self, slot: u32) -> CounterRng {
+    fn wake_up_rng(&self, slot: Slot) -> CounterRng {
         let stream = self.world.rng_keys.stream(u64::from(slot) << 8 | WAKE_UP_STREAM);
         stream.with_counter(self.kernel.now)
     }
 
     /// The goroutine that handles gossip wakes up: it empties its queues, and from now on keeps up.
-    fn wake_handler(&mut self, slot: u32) {
-        if let Some(node) = &mut self.nodes[slot as usize] {
+    fn wake_handler(&mut self, slot: Slot) {
+        if let Some(node) = &mut self.nodes[slot.index()] {
             node.set_handler_busy(false);
         }
         while self.can_drain(slot) {
@@ -518,9 +519,9 @@ impl<W: Watch> Simulation<'_, W> {
     /// Sets how long the process on a slot takes over each message; 0: it is not slow. The messages
     /// that it is busy with begin anew. If it is no longer slow it reads at once what waits in its
     /// socket, or when it thaws.
-    pub(super) fn set_service_time(&mut self, slot: u32, service_time: Nanos) {
+    pub(super) fn set_service_time(&mut self, slot: Slot, service_time: Nanos) {
         self.exit_idle(slot);
-        let i = slot as usize;
+        let i = slot.index();
         let faults = self.kernel.host_faults[i].get_or_insert_default();
         let before = std::mem::replace(&mut faults.service_time, service_time);
         if before == service_time {
@@ -552,9 +553,9 @@ impl<W: Watch> Simulation<'_, W> {
     /// Lets the wall clock of a slot jump. Memberlist does not notice: it measures all its time
     /// spans on the monotonic clock. But instances of a ring that the node held unhealthy can be
     /// healthy by the new time.
-    pub(super) fn jump_wall_clock(&mut self, slot: u32, by: i64) {
+    pub(super) fn jump_wall_clock(&mut self, slot: Slot, by: i64) {
         let mut unhealthy = self.unhealthy_instances(slot);
-        let faults = self.kernel.host_faults[slot as usize].get_or_insert_default();
+        let faults = self.kernel.host_faults[slot.index()].get_or_insert_default();
         faults.wall_clock_offset = faults.wall_clock_offset.saturating_add(by);
         let still_unhealthy = self.unhealthy_instances(slot);
         unhealthy.retain(|instance, _| !still_unhealthy.contains_key(instance));
@@ -562,9 +563,9 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Sets the rate error of a slot's clock, in parts per billion.
-    pub(super) fn set_clock_drift(&mut self, slot: u32, drift: i64) {
+    pub(super) fn set_clock_drift(&mut self, slot: Slot, drift: i64) {
         self.exit_idle(slot);
-        let i = slot as usize;
+        let i = slot.index();
         let now = self.kernel.now;
         let local: Time = super::local_time(&self.kernel, slot);
         let faults = self.kernel.host_faults[i].get_or_insert_default();

@@ -16,6 +16,7 @@ use wavetank_protocol::{
 
 use super::{Simulation, app::AlertTask, in_force::InForce, start::purpose};
 use crate::{
+    Slot,
     host::SlowPathReason,
     net::{Condition, ConditionId},
     observe::{ChangeKind, Occurrence, reachability::accept_each_other},
@@ -52,39 +53,39 @@ pub enum Task {
     /// A process of a joining cluster starts and joins.
     Join {
         /// The slot.
-        slot: u32,
+        slot: Slot,
         /// How long ago its tickers are taken to have started: see [`ProcessStart`].
         ticker_age: Nanos,
     },
     /// The process on a slot restarts.
     Restart {
         /// The slot.
-        slot: u32,
+        slot: Slot,
         /// The occurrence that this belongs to.
         occurrence: Occurrence,
     },
     /// A process that has started at a new address joins, after all other tasks of that time.
     JoinAtNewAddress {
         /// The slot.
-        slot: u32,
+        slot: Slot,
         /// Generation of the process; a later one is left alone.
         generation: u32,
         /// The slots that it joins through.
-        via: Vec<u32>,
+        via: Vec<Slot>,
     },
     /// A rolling restart takes its next batch.
     RestartBatch {
         /// The occurrence that this belongs to.
         occurrence: Occurrence,
         /// The slots that are still to restart.
-        rest: Vec<u32>,
+        rest: Vec<Slot>,
     },
     /// The Alertmanagers are told of alerts of an entry.
     Alert(EntryIndex, AlertTask),
     /// A process stops that has left, or whose node has decided to shut down.
     Stop {
         /// The slot.
-        slot: u32,
+        slot: Slot,
         /// Generation of the process; a later one is left alone.
         generation: u32,
     },
@@ -108,9 +109,9 @@ impl Task {
 #[derive(Clone, Debug)]
 pub enum TemporaryFault {
     /// A condition of the network, and the slots whose hosts refuse to send datagrams meanwhile.
-    Condition(ConditionId, Vec<u32>),
+    Condition(ConditionId, Vec<Slot>),
     /// A fault of the nodes on these slots.
-    Nodes(NodeFault, Vec<u32>),
+    Nodes(NodeFault, Vec<Slot>),
     /// A fault of the receiver of notifications.
     Receiver,
 }
@@ -122,12 +123,12 @@ pub struct Script {
     tasks: FxHashMap<TaskId, Task>,
     next_task: TaskId,
     /// By entry and number of its selector: the slots that it has picked.
-    pub(super) picks: FxHashMap<(EntryIndex, u8), Vec<u32>>,
+    pub(super) picks: FxHashMap<(EntryIndex, u8), Vec<Slot>>,
     /// Entries with `after` whose first occurrence has been scheduled.
     scheduled_dependents: FxHashSet<EntryIndex>,
     /// By slot and kind: the faults of nodes. Their values are service times, clock drifts, or 1
     /// (`Simulation::set_fault`).
-    pub(super) node_faults: FxHashMap<(u32, NodeFault), InForce<i64>>,
+    pub(super) node_faults: FxHashMap<(Slot, NodeFault), InForce<i64>>,
     /// The faults of the receiver of notifications.
     pub(super) receivers: InForce<Receiver>,
     /// The key of the latest silence.
@@ -139,18 +140,18 @@ pub struct Script {
     pub(super) ended_condition: Option<Occurrence>,
     /// By slot: the attributes that a process on it announced last, if it was started, updated or
     /// stopped during the run. The next process announces them again.
-    pub(super) attributes: FxHashMap<u32, Attributes>,
+    pub(super) attributes: FxHashMap<Slot, Attributes>,
     /// Last incarnations of stopped processes, by slot.
-    pub(super) incarnations: FxHashMap<u32, u32>,
+    pub(super) incarnations: FxHashMap<Slot, u32>,
     /// By slot of a leaving process: when leave was called, and how long the process stays up after
     /// the call returns.
-    pub(super) leaving: FxHashMap<u32, (Time, Nanos)>,
+    pub(super) leaving: FxHashMap<Slot, (Time, Nanos)>,
     /// By slot: the occurrences that are to start a process there, after a delay or once the
     /// present one has left and stopped. They lapse when a process starts there or crashes.
-    pub(super) pending_starts: FxHashMap<u32, Vec<Occurrence>>,
+    pub(super) pending_starts: FxHashMap<Slot, Vec<Occurrence>>,
     /// By slot: when an entry last called for its node to start or join. It may do so later, after
     /// a delay or a leave.
-    pub(super) start_requested_at: FxHashMap<u32, Time>,
+    pub(super) start_requested_at: FxHashMap<Slot, Time>,
     /// A time of such calls, and the first slot that had none then: a mass restart need not search
     /// for it again for each node.
     first_not_starting: (Option<Time>, u32),
@@ -165,18 +166,18 @@ impl Script {
     }
 
     /// The first of `slots` slots whose node is not to start or join together with that on `slot`.
-    pub(super) fn first_not_starting_with(&mut self, slot: u32, slots: u32) -> u32 {
+    pub(super) fn first_not_starting_with(&mut self, slot: Slot, slots: u32) -> u32 {
         let call = self.start_requested_at.get(&slot);
         let (known, first) = self.first_not_starting;
         let first = if known.as_ref() == call { first } else { 0 };
-        let first =
-            (first..slots).find(|slot| self.start_requested_at.get(slot) != call).unwrap_or(slots);
+        let is_apart = |&number: &u32| self.start_requested_at.get(&Slot(number)) != call;
+        let first = (first..slots).find(is_apart).unwrap_or(slots);
         self.first_not_starting = (call.copied(), first);
         first
     }
 
     /// Whether an occurrence is still to start a process on a slot.
-    fn is_start_due(&self, slot: u32, occurrence: Occurrence) -> bool {
+    fn is_start_due(&self, slot: Slot, occurrence: Occurrence) -> bool {
         self.pending_starts.get(&slot).is_some_and(|starts| starts.contains(&occurrence))
     }
 }
@@ -256,8 +257,7 @@ impl<W: Watch> Simulation<'_, W> {
             }
             Task::Restart { slot, occurrence } => self.restart(slot, occurrence),
             Task::JoinAtNewAddress { slot, generation, via } => {
-                if self.is_running(slot)
-                    && self.kernel.hosts[slot as usize].generation == generation
+                if self.is_running(slot) && self.kernel.hosts[slot.index()].generation == generation
                 {
                     self.join_through(slot, &via);
                 }
@@ -265,8 +265,7 @@ impl<W: Watch> Simulation<'_, W> {
             Task::RestartBatch { occurrence, rest } => self.restart_batch(occurrence, rest),
             Task::Alert(_, task) => self.send_alerts(task),
             Task::Stop { slot, generation } => {
-                if self.is_running(slot)
-                    && self.kernel.hosts[slot as usize].generation == generation
+                if self.is_running(slot) && self.kernel.hosts[slot.index()].generation == generation
                 {
                     self.stop_after_leave(slot);
                 }
@@ -281,16 +280,16 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Lets a node of a joining cluster join through the nodes that the scenario names and that
     /// run. The first node has none.
-    fn join_cluster(&mut self, slot: u32) {
+    fn join_cluster(&mut self, slot: Slot) {
         let Start::Joining { via, .. } = &self.plan.cluster.start else { return };
-        let running: Vec<u32> = via.iter().filter(|&s| s != slot && self.is_running(s)).collect();
+        let running: Vec<Slot> = via.iter().filter(|&s| s != slot && self.is_running(s)).collect();
         if !running.is_empty() {
             self.join_through(slot, &running);
         }
     }
 
     /// Starts a process on a slot as its entry says, unless that has lapsed.
-    fn restart(&mut self, slot: u32, occurrence: Occurrence) {
+    fn restart(&mut self, slot: Slot, occurrence: Occurrence) {
         if !self.script.is_start_due(slot, occurrence) {
             return;
         }
@@ -300,14 +299,14 @@ impl<W: Watch> Simulation<'_, W> {
         let Some((_, options, via)) = action.restart() else {
             return self.start_and_join(occurrence, slot);
         };
-        let via: Vec<u32> = via.iter().collect();
+        let via: Vec<Slot> = via.iter().collect();
         self.restart_process(slot, *options, &via);
         self.measure_start(occurrence, slot);
     }
 
     /// Lets the node on a slot join as its entry says, and start before that if it does not run. If
     /// it is leaving, it does so once its process has stopped.
-    fn start_and_join(&mut self, occurrence: Occurrence, slot: u32) {
+    fn start_and_join(&mut self, occurrence: Occurrence, slot: Slot) {
         if self.is_running(slot) && !self.is_active(slot) {
             return self.await_start(occurrence, slot);
         }
@@ -321,7 +320,7 @@ impl<W: Watch> Simulation<'_, W> {
         if !self.is_running(slot) {
             if let Some(other) = name_of {
                 // Both nodes now have this name, and what others hold about it is about both.
-                let member = self.kernel.hosts[other as usize].member();
+                let member = self.kernel.hosts[other.index()].member();
                 self.set_member(slot, member);
                 self.views.set_addresses_match_members(false);
             } else {
@@ -339,26 +338,26 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Notes that the nodes on these slots are to start or join together.
-    fn record_start_request(&mut self, slots: &[u32]) {
+    fn record_start_request(&mut self, slots: &[Slot]) {
         let now = self.kernel.now;
         self.script.start_requested_at.extend(slots.iter().map(|&slot| (slot, now)));
         self.script.first_not_starting = (None, 0);
     }
 
     /// Lets an occurrence start a process on a slot after a time.
-    fn start_later(&mut self, occurrence: Occurrence, slot: u32, after: Nanos) {
+    fn start_later(&mut self, occurrence: Occurrence, slot: Slot, after: Nanos) {
         self.await_start(occurrence, slot);
         self.schedule(self.kernel.now + after, Task::Restart { slot, occurrence });
     }
 
     /// Records that an occurrence is to start a process on a slot.
-    fn await_start(&mut self, occurrence: Occurrence, slot: u32) {
+    fn await_start(&mut self, occurrence: Occurrence, slot: Slot) {
         self.script.pending_starts.entry(slot).or_default().push(occurrence);
         self.kernel.metrics.open_changes.expect(occurrence.entry);
     }
 
     /// Takes the occurrences that were to start a process on a slot: their starts lapse.
-    pub(super) fn take_pending_starts(&mut self, slot: u32) -> Vec<Occurrence> {
+    pub(super) fn take_pending_starts(&mut self, slot: Slot) -> Vec<Occurrence> {
         let starts = self.script.pending_starts.remove(&slot).unwrap_or_default();
         for start in &starts {
             self.kernel.metrics.open_changes.stop_expecting(start.entry);
@@ -368,7 +367,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Stops a process that has left, and schedules the start of the next one if an occurrence has
     /// waited for that.
-    fn stop_after_leave(&mut self, slot: u32) {
+    fn stop_after_leave(&mut self, slot: Slot) {
         let starts = self.take_pending_starts(slot);
         self.stop(slot, CrashKind::Process);
         for occurrence in starts {
@@ -436,7 +435,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Begins to measure how a change of a member spreads.
-    pub(super) fn begin_change(&mut self, occurrence: Occurrence, slot: u32, kind: ChangeKind) {
+    pub(super) fn begin_change(&mut self, occurrence: Occurrence, slot: Slot, kind: ChangeKind) {
         if !self.machines.is_gossip_member(slot) {
             return;
         }
@@ -449,7 +448,7 @@ impl<W: Watch> Simulation<'_, W> {
         &mut self,
         occurrence: Occurrence,
         verb: &'static str,
-        slots: &[u32],
+        slots: &[Slot],
     ) {
         let entry = &self.plan.timeline[occurrence.entry as usize];
         self.watch.script(self.kernel.now, &entry.id, verb, slots);
@@ -458,7 +457,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Tells the watcher that an occurrence goes on.
-    fn report_continuation(&mut self, Occurrence { entry, nth }: Occurrence, slots: &[u32]) {
+    fn report_continuation(&mut self, Occurrence { entry, nth }: Occurrence, slots: &[Slot]) {
         self.watch.script_continued(
             self.kernel.now,
             (&self.plan.timeline[entry as usize].id, nth),
@@ -479,7 +478,7 @@ impl<W: Watch> Simulation<'_, W> {
         occurrence: Occurrence,
         who: &Selector,
         verb: &'static str,
-    ) -> Vec<u32> {
+    ) -> Vec<Slot> {
         let slots = self.select(occurrence, 0, who);
         self.record_action(occurrence, verb, &slots);
         slots
@@ -491,7 +490,7 @@ impl<W: Watch> Simulation<'_, W> {
         occurrence: Occurrence,
         who: &Selector,
         verb: &'static str,
-    ) -> Vec<u32> {
+    ) -> Vec<Slot> {
         let slots = self.select_running(occurrence, who);
         self.record_action(occurrence, verb, &slots);
         slots
@@ -503,7 +502,7 @@ impl<W: Watch> Simulation<'_, W> {
         match &plan.timeline[occurrence.entry as usize].action {
             Action::Crash { who, kind } => {
                 let slots = self.select(occurrence, 0, who).into_iter();
-                let (running, others): (Vec<u32>, Vec<u32>) =
+                let (running, others): (Vec<Slot>, Vec<Slot>) =
                     slots.partition(|&slot| self.is_running(slot));
                 self.record_action(occurrence, "crash", &running);
                 for slot in running {
@@ -590,12 +589,12 @@ impl<W: Watch> Simulation<'_, W> {
                     sets.push(SlotSet::from_slots(self.select(occurrence, part as u8, group)));
                 }
                 if *rest {
-                    let named = |slot: &u32| sets.iter().any(|set| set.contains(*slot));
-                    let all = 0..self.kernel.hosts.len() as u32;
+                    let named = |slot: &Slot| sets.iter().any(|set| set.contains(*slot));
+                    let all = Slot::all(self.kernel.hosts.len());
                     let others = SlotSet::from_slots(all.filter(|slot| !named(slot)));
                     sets.push(others);
                 }
-                let first: Vec<u32> = sets.first().map(|s| s.iter().collect()).unwrap_or_default();
+                let first: Vec<Slot> = sets.first().map(|s| s.iter().collect()).unwrap_or_default();
                 self.record_action(occurrence, "partition", &first);
                 let condition = Condition::Partition {
                     groups: sets,
@@ -634,7 +633,7 @@ impl<W: Watch> Simulation<'_, W> {
         // Who restarts with a label or a key that the process before did not read.
         let mut moved = Vec::new();
         for slot in slots {
-            let old = self.kernel.hosts[slot as usize].hot.config;
+            let old = self.kernel.hosts[slot.index()].hot.config;
             let config = self.changed_config(old, new_configs);
             // A process that is leaving is not started again.
             let live = live || !self.is_active(slot);
@@ -666,7 +665,7 @@ impl<W: Watch> Simulation<'_, W> {
         &mut self,
         occurrence: Occurrence,
         condition: &Condition,
-        refusing: Vec<u32>,
+        refusing: Vec<Slot>,
     ) {
         let id = self.kernel.net.apply(occurrence.entry, condition);
         self.begin_node_fault(occurrence, &refusing, NodeFault::Block, 1);
@@ -678,7 +677,7 @@ impl<W: Watch> Simulation<'_, W> {
     fn impose_node_fault(
         &mut self,
         occurrence: Occurrence,
-        slots: Vec<u32>,
+        slots: Vec<Slot>,
         fault: NodeFault,
         value: i64,
     ) {
@@ -689,7 +688,7 @@ impl<W: Watch> Simulation<'_, W> {
     fn begin_node_fault(
         &mut self,
         occurrence: Occurrence,
-        slots: &[u32],
+        slots: &[Slot],
         fault: NodeFault,
         value: i64,
     ) {
@@ -700,7 +699,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    fn end_node_fault(&mut self, occurrence: Occurrence, slots: &[u32], fault: NodeFault) {
+    fn end_node_fault(&mut self, occurrence: Occurrence, slots: &[Slot], fault: NodeFault) {
         for &slot in slots {
             let in_force = self.script.node_faults.entry((slot, fault)).or_default();
             let value = in_force.end(occurrence);
@@ -709,13 +708,13 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Sets a fault of a node. `value` is a service time, a drift, or 1; 0 ends the fault.
-    fn set_fault(&mut self, slot: u32, fault: NodeFault, value: i64) {
+    fn set_fault(&mut self, slot: Slot, fault: NodeFault, value: i64) {
         match fault {
             NodeFault::Pause if value == 0 => self.thaw(slot),
             NodeFault::Pause => self.freeze(slot),
             NodeFault::Block => {
                 self.exit_idle(slot);
-                self.kernel.hosts[slot as usize]
+                self.kernel.hosts[slot.index()]
                     .set_slow_path(SlowPathReason::RefusesSends, value != 0);
             }
             NodeFault::Slow => self.set_service_time(slot, value as Nanos),
@@ -760,13 +759,13 @@ impl<W: Watch> Simulation<'_, W> {
     fn scale(&mut self, occurrence: Occurrence, group: u16, to: u32) {
         let groups = &self.plan.cluster.groups;
         let first: u32 = groups[..group as usize].iter().map(|g| g.nodes).sum();
-        let slots = first..first + groups[group as usize].nodes;
-        let keep = first + to.min(groups[group as usize].nodes);
-        let (join, leave): (Vec<u32>, Vec<u32>) =
+        let slots = (first..first + groups[group as usize].nodes).map(Slot);
+        let keep = Slot(first + to.min(groups[group as usize].nodes));
+        let (join, leave): (Vec<Slot>, Vec<Slot>) =
             slots.clone().filter(|&s| (s < keep) != self.is_active(s)).partition(|&s| s < keep);
-        let all: Vec<u32> = join.iter().chain(&leave).copied().collect();
+        let all: Vec<Slot> = join.iter().chain(&leave).copied().collect();
         self.record_action(occurrence, "scale", &all);
-        for slot in keep..slots.end {
+        for slot in slots.filter(|&s| s >= keep) {
             self.take_pending_starts(slot);
         }
         self.record_start_request(&join);
@@ -781,7 +780,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Stops the next batch of a rolling restart, and schedules its start and the batch after it.
     /// Nodes that do not run now, or are leaving, are left out.
-    fn restart_batch(&mut self, occurrence: Occurrence, rest: Vec<u32>) {
+    fn restart_batch(&mut self, occurrence: Occurrence, rest: Vec<Slot>) {
         let plan = self.plan;
         let Action::RollingRestart { parallel, every, down, leave, .. } =
             &plan.timeline[occurrence.entry as usize].action
@@ -790,7 +789,7 @@ impl<W: Watch> Simulation<'_, W> {
         };
         let mut rest = rest.into_iter();
         let active = rest.by_ref().filter(|&slot| self.is_active(slot));
-        let batch: Vec<u32> = active.take(*parallel as usize).collect();
+        let batch: Vec<Slot> = active.take(*parallel as usize).collect();
         if !batch.is_empty() {
             self.report_continuation(occurrence, &batch);
         }
@@ -805,7 +804,7 @@ impl<W: Watch> Simulation<'_, W> {
                 self.start_later(occurrence, slot, *down);
             }
         }
-        let rest: Vec<u32> = rest.collect();
+        let rest: Vec<Slot> = rest.collect();
         if rest.is_empty() {
             self.kernel.metrics.open_changes.stop_expecting(occurrence.entry);
         } else {

@@ -5,6 +5,7 @@ use wavetank_protocol::rng::Rng;
 
 use super::Simulation;
 use crate::{
+    Slot,
     observe::Occurrence,
     plan::{Action, Candidates, EntryIndex, Pick, Selector, SerfAction},
     watch::Watch,
@@ -17,9 +18,9 @@ impl<W: Watch> Simulation<'_, W> {
         occurrence: Occurrence,
         part: u8,
         selector: &Selector,
-    ) -> Vec<u32> {
+    ) -> Vec<Slot> {
         let Occurrence { entry, nth } = occurrence;
-        let mut candidates: Vec<u32> = match &selector.candidates {
+        let mut candidates: Vec<Slot> = match &selector.candidates {
             Candidates::Set(set) => set.iter().collect(),
             Candidates::Picked(other) => {
                 self.script.picks.get(&(*other, 0)).cloned().unwrap_or_default()
@@ -59,7 +60,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Leaves in `pool` the slots of which selector number `part` of an entry may pick some.
-    fn retain_eligible(&self, entry: EntryIndex, part: u8, repick: bool, pool: &mut Vec<u32>) {
+    fn retain_eligible(&self, entry: EntryIndex, part: u8, repick: bool, pool: &mut Vec<Slot>) {
         let selected = |part| self.script.picks.get(&(entry, part)).map_or(&[][..], Vec::as_slice);
         let action = &self.plan.timeline[entry as usize].action;
         if matches!(action, Action::Partition { .. }) {
@@ -90,7 +91,7 @@ impl<W: Watch> Simulation<'_, W> {
             | Action::Block { .. }
                 if !repick =>
             {
-                let runs = |slot: &u32| self.is_running(*slot) || self.is_yet_to_start(*slot);
+                let runs = |slot: &Slot| self.is_running(*slot) || self.is_yet_to_start(*slot);
                 if pool.iter().any(runs) {
                     pool.retain(runs);
                 }
@@ -100,7 +101,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// The running slots that an occurrence selects.
-    pub(super) fn select_running(&mut self, occurrence: Occurrence, who: &Selector) -> Vec<u32> {
+    pub(super) fn select_running(&mut self, occurrence: Occurrence, who: &Selector) -> Vec<Slot> {
         let mut slots = self.select(occurrence, 0, who);
         slots.retain(|&s| self.is_running(s));
         slots

@@ -29,6 +29,7 @@ use super::{
     serf,
 };
 use crate::{
+    Slot,
     arena::Arena,
     digest::Digest,
     host::Host,
@@ -88,13 +89,13 @@ pub fn empty_simulation<W: Watch>(
     for absent in [false, true] {
         for (slot, group, index) in plan.cluster.each_slot() {
             if (group.stopped || !machines.is_gossip_member(slot)) == absent {
-                members[slot as usize] = interner.add_member(&group.node_name(index));
+                members[slot.index()] = interner.add_member(&group.node_name(index));
                 slot_of.push(slot);
             }
         }
     }
     for (slot, group, _) in plan.cluster.each_slot() {
-        hosts.push(Host::new(initial_address(slot), members[slot as usize], group.config));
+        hosts.push(Host::new(initial_address(slot), members[slot.index()], group.config));
     }
     let has_delegates = plan.cluster.configs.iter().any(|c| c.serf.is_some() || c.app.is_some());
     // dskit sends packets over connections.
@@ -158,14 +159,14 @@ pub fn empty_simulation<W: Watch>(
 
 impl<W: Watch> Simulation<'_, W> {
     /// The attributes that the process on a slot announces at its first start.
-    pub(super) fn initial_attributes(&mut self, slot: u32) -> Attributes {
+    pub(super) fn initial_attributes(&mut self, slot: Slot) -> Attributes {
         if let Some(attributes) = self.delegate_attributes(slot) {
             return attributes;
         }
         let meta_len = self.plan.cluster.locate(slot).0.meta_bytes;
-        let config = &self.configs[self.kernel.hosts[slot as usize].hot.config as usize];
+        let config = &self.configs[self.kernel.hosts[slot.index()].hot.config as usize];
         Attributes {
-            address: self.kernel.hosts[slot as usize].address,
+            address: self.kernel.hosts[slot.index()].address,
             meta: self.world.interner.new_meta(meta_len),
             meta_len,
             protocol: config.protocol_version,
@@ -201,7 +202,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// The slots whose processes start without the timeline: at once or, in a joining cluster, in
     /// turn.
-    fn initially_running(&self) -> Vec<u32> {
+    fn initially_running(&self) -> Vec<Slot> {
         let all = self.plan.cluster.each_slot();
         all.filter(|(_, group, _)| !group.stopped).map(|(slot, ..)| slot).collect()
     }
@@ -210,7 +211,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// node are at a random point of their cycle.
     fn converge(&mut self, together: bool) {
         let running = self.initially_running();
-        let (slots, without_gossip): (Vec<u32>, Vec<u32>) =
+        let (slots, without_gossip): (Vec<Slot>, Vec<Slot>) =
             running.into_iter().partition(|&slot| self.machines.is_gossip_member(slot));
         let members = slots.len() as u32;
         let mut beliefs = Vec::with_capacity(slots.len());
@@ -221,7 +222,7 @@ impl<W: Watch> Simulation<'_, W> {
             let id = self.world.interner.intern_attributes(announced);
             attributes.push(id);
             let belief = Belief {
-                member: self.kernel.hosts[slot as usize].member(),
+                member: self.kernel.hosts[slot.index()].member(),
                 status: Status::Alive,
                 incarnation: 1,
                 attributes: id,
@@ -234,7 +235,7 @@ impl<W: Watch> Simulation<'_, W> {
         let cluster_age = together.then(|| chacha(self.seed, purpose::CLUSTER_AGE).below_u64(DAY));
         let mut rng = chacha(self.seed, purpose::PHASES);
         for (i, &slot) in slots.iter().enumerate() {
-            let config = &self.configs[self.kernel.hosts[slot as usize].hot.config as usize];
+            let config = &self.configs[self.kernel.hosts[slot.index()].hot.config as usize];
             let ticker_age = rng.below_u64(ticker_cycle(config));
             let converged_start = ConvergedStart { ticker_age, members, state_bytes, cluster_age };
             let identity = self.identity(slot, attributes[i]);
@@ -244,7 +245,7 @@ impl<W: Watch> Simulation<'_, W> {
         let known: Vec<_> = slots
             .iter()
             .zip(&attributes)
-            .map(|(&slot, &id)| (self.kernel.hosts[slot as usize].member(), id))
+            .map(|(&slot, &id)| (self.kernel.hosts[slot.index()].member(), id))
             .collect();
         self.kernel.metrics.start_converged(&known, 0);
         self.converge_apps(&slots);
@@ -255,16 +256,16 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// The identity of the next process on a slot.
-    pub(super) fn identity(&self, slot: u32, attributes: AttributesId) -> Identity {
-        let host = &self.kernel.hosts[slot as usize];
+    pub(super) fn identity(&self, slot: Slot, attributes: AttributesId) -> Identity {
+        let host = &self.kernel.hosts[slot.index()];
         // The number of the random stream also depends on the generation, so that a restarted
         // process draws anew.
-        let rng_stream = slot ^ host.generation.wrapping_mul(0x9e37_79b1);
+        let rng_stream = slot.0 ^ host.generation.wrapping_mul(0x9e37_79b1);
         Identity { me: host.member(), attributes, rng_stream }
     }
 
     /// Tells watchers that a process has started.
-    fn report_start(&mut self, slot: u32, identity: Identity) {
+    fn report_start(&mut self, slot: Slot, identity: Identity) {
         let context = event_context!(self, slot);
         self.watch.process(context, identity.me, "started");
         if W::DETAILED {
@@ -275,10 +276,10 @@ impl<W: Watch> Simulation<'_, W> {
     /// Creates the node and the delegate of a new process by `make`, and starts them.
     pub(super) fn create_node(
         &mut self,
-        slot: u32,
+        slot: Slot,
         make: impl FnOnce(Env<'_, NodeView<'_>, NodeOutbox<'_>>) -> (Node, Delegate),
     ) {
-        let i = slot as usize;
+        let i = slot.index();
         let host = &mut self.kernel.hosts[i];
         host.set_presence(super::Presence::Running);
         host.scheduled_wake = NEVER;
@@ -304,8 +305,8 @@ impl<W: Watch> Simulation<'_, W> {
     /// How long ago the tickers of a slot's next process are taken to have started: a random part
     /// of a [`ticker_cycle`]. Start times in scenarios are round numbers, which would keep the
     /// tickers of all processes in step with each other and with the timeline.
-    fn random_ticker_age(&self, slot: u32) -> Nanos {
-        let generation = self.kernel.hosts[slot as usize].generation;
+    fn random_ticker_age(&self, slot: Slot) -> Nanos {
+        let generation = self.kernel.hosts[slot.index()].generation;
         let stream = u64::from(slot) << 8 | CREATION_STREAM;
         self.world
             .rng_keys
@@ -315,13 +316,13 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Starts a new process, which knows only itself, at a time of the scenario.
-    pub(super) fn start_process(&mut self, slot: u32, incarnation: u32) {
+    pub(super) fn start_process(&mut self, slot: Slot, incarnation: u32) {
         let ticker_age = self.random_ticker_age(slot);
         self.start_process_as(slot, ProcessStart { incarnation, ticker_age });
     }
 
     /// Starts a new process, which knows only itself.
-    pub(super) fn start_process_as(&mut self, slot: u32, process_start: ProcessStart) {
+    pub(super) fn start_process_as(&mut self, slot: Slot, process_start: ProcessStart) {
         self.take_pending_starts(slot);
         if !self.machines.is_gossip_member(slot) {
             self.start_without_gossip(slot);
@@ -330,7 +331,7 @@ impl<W: Watch> Simulation<'_, W> {
         if self.delegate_renames(slot) && self.script.incarnations.contains_key(&slot) {
             self.rename(slot);
         }
-        let i = slot as usize;
+        let i = slot.index();
         let attributes = if let Some(attributes) = self.script.attributes.get(&slot) {
             let mut attributes = *attributes;
             attributes.address = self.kernel.hosts[i].address;

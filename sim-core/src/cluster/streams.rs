@@ -17,6 +17,7 @@ use wavetank_protocol::{
 
 use super::{EffectKind, Simulation};
 use crate::{
+    Slot,
     arena::Block,
     host::{GOSSIP_PORT, InboxItem, Port, Presence},
     watch::Watch,
@@ -64,11 +65,11 @@ pub struct Connection {
     /// The port of the machines at both ends.
     pub port: Port,
     /// Slot of the dialler.
-    pub from: u32,
+    pub from: Slot,
     /// Its generation. An answer to an earlier process on the slot is dropped.
     pub from_generation: u32,
     /// Slot of the other side.
-    pub to: u32,
+    pub to: Slot,
     /// The address that was dialled.
     pub address: AddressId,
     /// Generation of the process that accepted; no later one knows the connection.
@@ -94,7 +95,7 @@ impl Connection {
 }
 
 /// A dialler, its generation and port, and its token.
-type DialKey = (u32, u32, Port, u32);
+type DialKey = (Slot, u32, Port, u32);
 
 /// All connections, by an id that is used again.
 #[derive(Debug, Default)]
@@ -155,7 +156,7 @@ impl Connections {
     }
 
     /// Ids of all connections dialled from a slot.
-    pub fn dialled_by(&self, from: u32) -> Vec<u32> {
+    pub fn dialled_by(&self, from: Slot) -> Vec<u32> {
         let dialled = |(i, c): (usize, &Option<Connection>)| {
             c.as_ref().is_some_and(|c| c.from == from).then_some(i as u32)
         };
@@ -166,19 +167,19 @@ impl Connections {
 impl<W: Watch> Simulation<'_, W> {
     /// Handles the arrival of what is in flight on a connection. `waited`: it waited at a process
     /// that was frozen.
-    pub(super) fn connection_step(&mut self, slot: u32, id: u32, waited: bool) {
+    pub(super) fn connection_step(&mut self, slot: Slot, id: u32, waited: bool) {
         let Some(&mut c) = self.kernel.connections.get(id) else { return };
         let Some(flight) = c.flight else { return };
         if flight == Flight::Accepted && !waited && self.dialler_waits(id) {
             self.handshake_completed(id, &c);
         }
-        let host = &self.kernel.hosts[slot as usize];
+        let host = &self.kernel.hosts[slot.index()];
         // A frozen process reads nothing. A gossip member still gets refusals, because its node
         // takes account of the freeze itself.
         let has_to_read = c.port != GOSSIP_PORT && flight != Flight::Attempt
             || matches!(flight, Flight::Request | Flight::Accepted | Flight::Reply);
         if host.is_frozen() && host.is_running() && has_to_read && !waited {
-            let faults = self.kernel.host_faults[slot as usize].get_or_insert_default();
+            let faults = self.kernel.host_faults[slot.index()].get_or_insert_default();
             faults.inbox.push(InboxItem::Connection(id));
             return;
         }
@@ -194,7 +195,7 @@ impl<W: Watch> Simulation<'_, W> {
             }
             Flight::Attempt => match self.kernel.presence_at(slot, c.address) {
                 Presence::Running if self.listens_on(slot, c.port) => {
-                    let generation = self.kernel.hosts[slot as usize].generation;
+                    let generation = self.kernel.hosts[slot.index()].generation;
                     if let Some(connection) = self.kernel.connections.get(id) {
                         connection.to_generation = generation;
                     }
@@ -207,7 +208,7 @@ impl<W: Watch> Simulation<'_, W> {
                 Presence::Absent | Presence::Silent => {}
             },
             Flight::Accepted if self.dialler_waits(id) => {
-                self.kernel.log_stream((slot, c.to), "connected", (c.kind, 0));
+                self.kernel.log_stream(slot, c.to, "connected", c.kind, 0);
                 if let Some((_, len)) = c.message {
                     self.kernel.send_leg(id, Flight::Request, len);
                 } else {
@@ -244,7 +245,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Passes a stream event to the machine that it is for.
-    fn stream_event(&mut self, slot: u32, c: &Connection, event: StreamEvent<Content>) {
+    fn stream_event(&mut self, slot: Slot, c: &Connection, event: StreamEvent<Content>) {
         if c.port != GOSSIP_PORT {
             self.machine_stream(slot, c.port, event);
         } else if let Some(event) = event.filter_map(Content::gossip) {
@@ -256,17 +257,17 @@ impl<W: Watch> Simulation<'_, W> {
     /// accepted the stream.
     fn handshake_completed(&mut self, id: u32, c: &Connection) {
         self.kernel.metrics.counts.tcp_accept += 1;
-        self.kernel.log_stream((c.to, c.from), "accepted", (c.kind, 0));
-        if !self.kernel.hosts[c.to as usize].is_frozen() {
+        self.kernel.log_stream(c.to, c.from, "accepted", c.kind, 0);
+        if !self.kernel.hosts[c.to.index()].is_frozen() {
             self.report_accepted(c.to, id, c);
         }
     }
 
     /// Tells the watcher that a process accepts a stream. A frozen process does so when it reads
     /// the request.
-    fn report_accepted(&mut self, slot: u32, id: u32, c: &Connection) {
+    fn report_accepted(&mut self, slot: Slot, id: u32, c: &Connection) {
         if W::DETAILED {
-            let from = self.kernel.hosts[c.from as usize].address;
+            let from = self.kernel.hosts[c.from.index()].address;
             let context = event_context!(self, slot);
             self.watch.accepted(context, id, from, c.token);
         }
@@ -275,15 +276,15 @@ impl<W: Watch> Simulation<'_, W> {
     /// Whether the process that dialled still waits for the connection.
     fn dialler_waits(&mut self, id: u32) -> bool {
         let Some(&mut c) = self.kernel.connections.get(id) else { return false };
-        let host = &self.kernel.hosts[c.from as usize];
+        let host = &self.kernel.hosts[c.from.index()];
         !c.closed && host.is_running() && host.generation == c.from_generation
     }
 
     /// Handles a request that has arrived.
-    fn request_arrived(&mut self, slot: u32, id: u32) {
+    fn request_arrived(&mut self, slot: Slot, id: u32) {
         let Some(&mut c) = self.kernel.connections.get(id) else { return };
         let Connection { port, from, address, to_generation, .. } = c;
-        let same_process = self.kernel.hosts[slot as usize].generation == to_generation;
+        let same_process = self.kernel.hosts[slot.index()].generation == to_generation;
         let failure = match self.kernel.presence_at(slot, address) {
             Presence::Running if same_process && port != GOSSIP_PORT => None,
             Presence::Running if same_process => self.read_error(slot, from, id),
@@ -313,7 +314,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// If a process cannot read a request, the error that the dialler gets. A request with a
     /// foreign label gets no answer. An error message is encrypted with the key of the process that
     /// sends it, so the dialler may not be able to read it either.
-    fn read_error(&mut self, slot: u32, from: u32, stream: u32) -> Option<StreamError> {
+    fn read_error(&mut self, slot: Slot, from: Slot, stream: u32) -> Option<StreamError> {
         let why = self.config(slot).reject_reason(self.envelope(from))?;
         if W::DETAILED {
             let context = event_context!(self, slot);

@@ -21,7 +21,10 @@
 
 use wavetank_protocol::rng::{Probability, RngKeys};
 
-use crate::plan::{CorrelatedProbability, Loss};
+use crate::{
+    Slot,
+    plan::{CorrelatedProbability, Loss},
+};
 
 use super::packet_rng::{PacketRng, RngPurpose};
 
@@ -41,7 +44,7 @@ pub(super) struct CorrelatedDraws {
 
 impl CorrelatedDraws {
     /// The draws of a source before datagram number `seq`, the first that needs them.
-    pub(super) fn new(rng: PacketRng, source: u32, seq: u64) -> Self {
+    pub(super) fn new(rng: PacketRng, source: Slot, seq: u64) -> Self {
         let start = |purpose| rng.initial_draw(source, purpose, seq);
         Self {
             loss: start(RngPurpose::Loss),

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::plan::SlotSet;
+use crate::{Slot, plan::SlotSet};
 
 /// Up to this many ranges are searched; more become an array.
 const MAX_RANGES: usize = 12;
@@ -77,13 +77,13 @@ impl Classes {
 
     /// The class of a slot.
     #[inline]
-    pub(super) fn class_of(&self, slot: u32) -> u16 {
-        debug_assert!(slot < self.slots, "slot {slot} of {}", self.slots);
-        if let Some(&class) = self.dense.get(slot as usize) {
+    pub(super) fn class_of(&self, slot: Slot) -> u16 {
+        debug_assert!(slot.0 < self.slots, "slot {slot} of {}", self.slots);
+        if let Some(&class) = self.dense.get(slot.index()) {
             return class;
         }
         for &(end, class) in &self.ranges {
-            if slot < end {
+            if slot.0 < end {
                 return class;
             }
         }
@@ -93,7 +93,7 @@ impl Classes {
     /// How many slots each of `classes` classes has.
     pub(super) fn sizes(&self, classes: usize) -> Vec<u32> {
         let mut sizes = vec![0; classes];
-        (0..self.slots).for_each(|slot| sizes[self.class_of(slot) as usize] += 1);
+        (0..self.slots).map(Slot).for_each(|slot| sizes[self.class_of(slot) as usize] += 1);
         sizes
     }
 }
@@ -104,9 +104,9 @@ mod tests {
 
     fn check(slots: u32, sets: &[SlotSet], expected: &[u16]) {
         let (classes, memberships) = Classes::new(slots, &sets.iter().collect::<Vec<_>>());
-        let all: Vec<u16> = (0..slots).map(|slot| classes.class_of(slot)).collect();
+        let all: Vec<u16> = (0..slots).map(|slot| classes.class_of(Slot(slot))).collect();
         assert_eq!(all, expected);
-        for slot in 0..slots {
+        for slot in (0..slots).map(Slot) {
             for (i, set) in sets.iter().enumerate() {
                 assert_eq!(
                     memberships[classes.class_of(slot) as usize].contains(&i),
@@ -123,9 +123,9 @@ mod tests {
         check(5, &[set(1, 3), set(2, 5)], &[0, 1, 2, 3, 3]);
         check(5, &[set(0, 2), set(4, 9)], &[0, 0, 1, 1, 2]);
         check(4, &[set(0, 4), set(0, 4)], &[0, 0, 0, 0]);
-        check(6, &[SlotSet::from_slots([1, 3, 5])], &[0, 1, 0, 1, 0, 1]);
+        check(6, &[SlotSet::from_slots([1, 3, 5].map(Slot))], &[0, 1, 0, 1, 0, 1]);
         let odd: Vec<u16> = (0..100).map(|slot| slot % 2).collect();
-        check(100, &[SlotSet::from_slots((0..100).filter(|s| s % 2 == 1))], &odd);
+        check(100, &[SlotSet::from_slots((1..100).step_by(2).map(Slot))], &odd);
     }
 
     #[test]

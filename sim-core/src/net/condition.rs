@@ -6,7 +6,10 @@
 
 use wavetank_protocol::rng::{Probability, RngKeys};
 
-use crate::plan::{Direction, EntryIndex, PathFault, SlotSet, Transport};
+use crate::{
+    Slot,
+    plan::{Direction, EntryIndex, PathFault, SlotSet, Transport},
+};
 
 use super::{
     classes::{Classes, Membership},
@@ -139,13 +142,13 @@ impl ActiveCondition {
 
     /// The rules for what goes from one slot to another.
     #[inline]
-    pub(super) fn rules(&self, from: u32, to: u32) -> Rules {
+    pub(super) fn rules(&self, from: Slot, to: Slot) -> Rules {
         let (a, b) = (self.classes.class_of(from) as usize, self.classes.class_of(to) as usize);
         self.rules[a * self.class_count + b]
     }
 
     /// Whether it stops all datagrams from one slot to another.
-    pub(super) fn stops(&self, from: u32, to: u32) -> bool {
+    pub(super) fn stops(&self, from: Slot, to: Slot) -> bool {
         self.stops_by(self.rules(from, to))
     }
 
@@ -161,7 +164,7 @@ impl ActiveCondition {
     }
 
     /// The class of a slot, by the sets of this condition.
-    pub(super) fn class_of(&self, slot: u32) -> u16 {
+    pub(super) fn class_of(&self, slot: Slot) -> u16 {
         self.classes.class_of(slot)
     }
 

@@ -4,7 +4,10 @@
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{Nanos, rng::Probability};
 
-use crate::plan::{CorrelatedProbability, Delay, LinkSpec, Loss, PathFault, Reorder};
+use crate::{
+    Slot,
+    plan::{CorrelatedProbability, Delay, LinkSpec, Loss, PathFault, Reorder},
+};
 
 use super::{
     chain::{self, CorrelatedDraws, LossState},
@@ -47,7 +50,7 @@ pub(super) struct Impairment {
     /// State of a Markov loss by source, in a byte each, since there may be a million sources.
     loss_states: Vec<Option<LossState>>,
     /// Last correlated draws by source.
-    correlated_draws: FxHashMap<u32, CorrelatedDraws>,
+    correlated_draws: FxHashMap<Slot, CorrelatedDraws>,
     /// Whether `correlated_draws` is kept: something is correlated, or reordering has a gap.
     correlated: bool,
 }
@@ -137,7 +140,13 @@ impl Impairment {
 
     /// Makes all draws for datagram number `seq` of a source, and adds what they decide to its
     /// fate.
-    pub(super) fn apply(&mut self, source: u32, seq: u64, fragments: u32, fate: &mut DatagramFate) {
+    pub(super) fn apply(
+        &mut self,
+        source: Slot,
+        seq: u64,
+        fragments: u32,
+        fate: &mut DatagramFate,
+    ) {
         let rng = self.rng;
         let draw = |purpose| rng.draw(source, purpose, seq);
         let mut none = CorrelatedDraws::default();
@@ -152,7 +161,7 @@ impl Impairment {
             Loss::None => false,
             Loss::Independent(p) => at_least_one(p, fragments).hit(draw(RngPurpose::Loss)),
             loss => {
-                let i = source as usize;
+                let i = source.index();
                 if self.loss_states.len() <= i {
                     self.loss_states.resize(i + 1, None);
                 }
@@ -202,7 +211,7 @@ impl Impairment {
 
     /// The extra delay of a leg of a stream. It is not correlated, so that streams do not change
     /// the draws of datagrams.
-    pub(super) fn stream_delay(&self, source: u32, seq: u64) -> Nanos {
+    pub(super) fn stream_delay(&self, source: Slot, seq: u64) -> Nanos {
         let draw = || self.rng.draw(source, RngPurpose::StreamJitter, seq);
         self.delay.as_ref().map_or(0, |delay| delay.sample(draw()))
     }

@@ -36,7 +36,10 @@ use wavetank_protocol::{
     rng::{Probability, RngKeys},
 };
 
-use crate::plan::{Action, Entry, EntryIndex, Latency, Network, PathFault, StreamSettings};
+use crate::{
+    Slot,
+    plan::{Action, Entry, EntryIndex, Latency, Network, PathFault, StreamSettings},
+};
 
 pub use chain::{mean_loss, mean_share};
 pub use condition::{Condition, ConditionId};
@@ -146,8 +149,8 @@ impl Net {
     pub fn send_datagram(
         &mut self,
         now: Time,
-        from: u32,
-        to: u32,
+        from: Slot,
+        to: Slot,
         seq: u64,
         bytes: u32,
     ) -> Delivery {
@@ -173,8 +176,8 @@ impl Net {
     fn send_impaired_datagram(
         &mut self,
         now: Time,
-        from: u32,
-        to: u32,
+        from: Slot,
+        to: Slot,
         seq: u64,
         bytes: u32,
         route: Route,
@@ -229,8 +232,8 @@ impl Net {
     fn pass_rate_limits(
         &mut self,
         now: Time,
-        from: u32,
-        to: u32,
+        from: Slot,
+        to: Slot,
         wire_bytes: u64,
         route: Route,
     ) -> Option<Time> {
@@ -250,14 +253,14 @@ impl Net {
 
     /// Whether datagrams from one slot can reach another: no partition or block stops them, and
     /// neither loss nor corruption is certain.
-    pub fn can_send(&self, from: u32, to: u32) -> bool {
+    pub fn can_send(&self, from: Slot, to: Slot) -> bool {
         let link = &self.topology.links[self.topology.route(from, to).link()];
         link.impairment.segment_loss != Probability::ONE
             && !self.conditions.iter().any(|condition| condition.stops(from, to))
     }
 
     /// The same both ways.
-    pub fn can_exchange(&self, a: u32, b: u32) -> bool {
+    pub fn can_exchange(&self, a: Slot, b: Slot) -> bool {
         self.can_send(a, b) && self.can_send(b, a)
     }
 
@@ -270,7 +273,7 @@ impl Net {
 
     /// Appends numbers to `key`. Slots with equal keys can send datagrams to the same slots, and
     /// get them from the same ones ([`Self::can_send`]).
-    pub fn reachability_key(&self, slot: u32, key: &mut Vec<u16>) {
+    pub fn reachability_key(&self, slot: Slot, key: &mut Vec<u16>) {
         key.push(self.topology.zones.class_of(slot));
         let stopping = self.conditions.iter().filter(|condition| condition.can_stop());
         key.extend(stopping.map(|condition| condition.class_of(slot)));
@@ -278,7 +281,7 @@ impl Net {
 
     /// Whether partitions and blocks let a slot open streams to another one, which need both
     /// directions.
-    pub fn can_stream(&self, dialler: u32, to: u32) -> bool {
+    pub fn can_stream(&self, dialler: Slot, to: Slot) -> bool {
         let open = |c: &ActiveCondition| {
             let (there, back) = (c.rules(dialler, to), c.rules(to, dialler));
             (there | back) & CUT_TCP == 0 && there & CUT_DIALS == 0
@@ -289,12 +292,12 @@ impl Net {
     /// The expected round trip between two slots: the median latency and the delays of links and
     /// faults without jitter, both ways; at least 1. It is for metrics and has no effect on the
     /// run.
-    pub fn round_trip(&self, a: u32, b: u32) -> Nanos {
+    pub fn round_trip(&self, a: Slot, b: Slot) -> Nanos {
         self.median_latency(a, b).saturating_add(self.median_latency(b, a)).max(1)
     }
 
     /// The same one way. It has an effect on the run too: long legs of streams wait for it.
-    fn median_latency(&self, from: u32, to: u32) -> Nanos {
+    fn median_latency(&self, from: Slot, to: Slot) -> Nanos {
         let link = &self.topology.links[self.topology.route(from, to).link()];
         let on_path = self.conditions.iter().filter(|c| c.rules(from, to) & FAULTY != 0);
         let faults = on_path.filter_map(|condition| condition.fault.as_ref());

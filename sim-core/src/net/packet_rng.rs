@@ -7,6 +7,8 @@
 
 use wavetank_protocol::rng::RngKeys;
 
+use crate::Slot;
+
 /// What a draw decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
@@ -66,13 +68,13 @@ impl PacketRng {
 
     /// The draw for a packet.
     #[inline]
-    pub(super) const fn draw(self, source: u32, purpose: RngPurpose, seq: u64) -> u64 {
-        self.keys.draw(self.owner | (purpose as u64) << 32 | source as u64, seq)
+    pub(super) const fn draw(self, source: Slot, purpose: RngPurpose, seq: u64) -> u64 {
+        self.keys.draw(self.owner | (purpose as u64) << 32 | source.0 as u64, seq)
     }
 
     /// The draw that sets the first state of a source's chain, at its packet number `seq`. It
     /// counts from the far end of the counter, where no packet draws.
-    pub(super) const fn initial_draw(self, source: u32, purpose: RngPurpose, seq: u64) -> u64 {
+    pub(super) const fn initial_draw(self, source: Slot, purpose: RngPurpose, seq: u64) -> u64 {
         self.draw(source, purpose, u64::MAX - seq)
     }
 }

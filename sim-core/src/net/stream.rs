@@ -31,6 +31,7 @@ use super::{
     condition::{CUT_TCP, FAULTY},
     packet_rng::{PacketRng, RngPurpose},
 };
+use crate::Slot;
 
 /// Payload of a segment, in bytes.
 const MSS: u64 = 1460;
@@ -61,7 +62,14 @@ impl Net {
     /// loses everything.
     ///
     /// `seq` counts the legs of a source; legs of different kinds may share a number.
-    pub fn send_leg(&mut self, now: Time, from: u32, to: u32, seq: u64, leg: Leg) -> Option<Time> {
+    pub fn send_leg(
+        &mut self,
+        now: Time,
+        from: Slot,
+        to: Slot,
+        seq: u64,
+        leg: Leg,
+    ) -> Option<Time> {
         if from == to {
             return Some(now + LOOPBACK);
         }
@@ -115,7 +123,7 @@ impl Net {
     /// After how long a machine sends a connection attempt again that never arrives because the
     /// path is cut, if it lost `lost` others of the same connection before. None: the path is open,
     /// or the machine gives up.
-    pub fn syn_retry_delay(&self, from: u32, to: u32, lost: u32) -> Option<Nanos> {
+    pub fn syn_retry_delay(&self, from: Slot, to: Slot, lost: u32) -> Option<Nanos> {
         let is_cut = !self.can_stream(from, to) || !self.can_exchange(from, to);
         let waited = |count| backoff_time(self.streams.syn_rto, count);
         (is_cut && lost < SYN_RETRIES).then(|| waited(lost + 1) - waited(lost))

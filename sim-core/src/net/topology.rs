@@ -8,7 +8,10 @@ use petgraph::graph::DiGraph;
 use rustc_hash::FxHashMap;
 use wavetank_protocol::rng::{Probability, RngKeys};
 
-use crate::plan::{Bandwidth, LinkSpec, Loss, Network};
+use crate::{
+    Slot,
+    plan::{Bandwidth, LinkSpec, Loss, Network},
+};
 
 use super::{
     classes::Classes, impairment::Impairment, inverse_cdf::LatencySampler, packet_rng::PacketRng,
@@ -125,8 +128,8 @@ impl Topology {
     pub(super) fn rate_limiter(
         &mut self,
         route: Route,
-        from: u32,
-        to: u32,
+        from: Slot,
+        to: Slot,
     ) -> Option<&mut RateLimiter> {
         let limits = self.links[route.link()].bandwidth?;
         let key = match route.link {
@@ -138,7 +141,7 @@ impl Topology {
 
     /// The link from one slot to another, and its direction.
     #[inline]
-    pub(super) fn route(&self, from: u32, to: u32) -> Route {
+    pub(super) fn route(&self, from: Slot, to: Slot) -> Route {
         if self.links.len() == 1 {
             return Route::default();
         }

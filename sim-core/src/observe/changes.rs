@@ -10,7 +10,7 @@ use wavetank_protocol::{
 };
 
 use super::{coverage::Coverage, outcome_belief};
-use crate::{outcome, plan::EntryIndex};
+use crate::{Slot, outcome, plan::EntryIndex};
 
 /// One time that an entry of the timeline is carried out. An entry can repeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -72,7 +72,7 @@ pub struct Change {
     /// The member that changed.
     pub member: MemberId,
     /// Its slot.
-    pub slot: u32,
+    pub slot: Slot,
     /// What others have to believe.
     pub kind: ChangeKind,
     /// When it began.
@@ -88,7 +88,7 @@ pub struct Change {
     /// No running node has a record of the member, so there is nothing to detect.
     pub unknown_to_all: bool,
     /// The timeline of beliefs: a sample of observers, with the changes of their belief.
-    pub beliefs: Vec<(u32, Vec<(Time, outcome::BelievedStatus)>)>,
+    pub beliefs: Vec<(Slot, Vec<(Time, outcome::BelievedStatus)>)>,
 }
 
 impl Change {
@@ -97,7 +97,7 @@ impl Change {
     #[inline]
     pub fn record_changed(
         &mut self,
-        observer: u32,
+        observer: Slot,
         belief: Option<Belief>,
         interner: &Interner,
         now: Time,

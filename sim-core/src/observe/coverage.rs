@@ -9,6 +9,7 @@
 use wavetank_protocol::{Nanos, Time};
 
 use super::slot_bits::SlotBits;
+use crate::Slot;
 
 /// Greatest number of nodes for which each arrival is kept.
 pub const MAX_EXACT_NODES: u32 = 1024;
@@ -35,7 +36,7 @@ pub struct Coverage {
 #[derive(Clone, Debug)]
 enum Arrivals {
     /// Each one: its time since the beginning, and the slot.
-    Exact(Vec<(Nanos, u32)>),
+    Exact(Vec<(Nanos, Slot)>),
     /// The times at which certain numbers were reached.
     Quantiles(Box<QuantileTimes>),
 }
@@ -103,7 +104,7 @@ impl Coverage {
 
     /// A slot knows it now. Returns whether that was expected and new.
     #[inline]
-    pub fn mark_reached(&mut self, slot: u32, now: Time) -> bool {
+    pub fn mark_reached(&mut self, slot: Slot, now: Time) -> bool {
         if !self.waiting.remove(slot) {
             return false;
         }
@@ -121,7 +122,7 @@ impl Coverage {
     }
 
     /// A slot has stopped and no longer counts.
-    pub fn exclude(&mut self, slot: u32) {
+    pub fn exclude(&mut self, slot: Slot) {
         let was_reached = self.reached.remove(slot);
         if !was_reached && !self.waiting.remove(slot) {
             return;
@@ -236,7 +237,7 @@ mod tests {
 
     fn all() -> SlotBits {
         let mut all = SlotBits::new(SLOTS as usize);
-        (1..SLOTS).for_each(|slot| all.insert(slot));
+        (1..SLOTS).for_each(|slot| all.insert(Slot(slot)));
         all
     }
 
@@ -245,7 +246,7 @@ mod tests {
         let mut shares = Coverage::with_curve(100, all());
         let mut each = Coverage { arrivals: Arrivals::Exact(Vec::new()), ..shares.clone() };
         let mut rng = chacha(seed, 0);
-        let mut order: Vec<u32> = (1..SLOTS).collect();
+        let mut order: Vec<Slot> = (1..SLOTS).map(Slot).collect();
         for i in 0..order.len() {
             let other = i + rng.below((order.len() - i) as u32) as usize;
             order.swap(i, other);
@@ -260,7 +261,7 @@ mod tests {
             assert!(!shares.mark_reached(slot, now), "once");
             // Spread evenly over the arrivals, some who have it and some who do not.
             if stops > 0 && (i as u32).is_multiple_of(arrivals / stops) {
-                let slot = 1 + rng.below(SLOTS - 1);
+                let slot = Slot(1 + rng.below(SLOTS - 1));
                 stopped.insert(slot);
                 shares.exclude(slot);
                 each.exclude(slot);
@@ -308,7 +309,7 @@ mod tests {
     #[test]
     fn who_did_not_count_when_it_stops_was_not_reached() {
         let mut coverage = Coverage::with_curve(0, all());
-        for slot in [0, 7, 7] {
+        for slot in [0, 7, 7].map(Slot) {
             coverage.exclude(slot);
         }
         assert_eq!(coverage.finish().expected, SLOTS - 2);
@@ -317,15 +318,15 @@ mod tests {
     #[test]
     fn a_stopped_node_no_longer_counts() {
         let mut waiting = SlotBits::new(8);
-        (1..6).for_each(|slot| waiting.insert(slot));
+        (1..6).for_each(|slot| waiting.insert(Slot(slot)));
         let mut coverage = Coverage::with_curve(0, waiting);
         for (slot, now) in [(3, 10), (1, 20), (2, 30)] {
-            coverage.mark_reached(slot, now);
+            coverage.mark_reached(Slot(slot), now);
         }
-        coverage.exclude(2);
-        coverage.exclude(5);
+        coverage.exclude(Slot(2));
+        coverage.exclude(Slot(5));
         assert_eq!((coverage.last_reached, coverage.waiting().len()), (20, 1));
-        coverage.exclude(4);
+        coverage.exclude(Slot(4));
         let reached = coverage.finish();
         assert_eq!(reached.expected, 2);
         assert_eq!(reached.times, [Some(10), Some(20), Some(20), Some(20), Some(20)]);

@@ -11,10 +11,11 @@ use super::{
     ChangeKind, ClusterRef, EntryIndex, MAX_OPEN_REFUTATIONS, MetricsCollector, Occurrence,
     measures::MeasureSet,
 };
+use crate::Slot;
 
 impl<M: MeasureSet> MetricsCollector<M> {
     /// A node emitted an event.
-    pub fn on_event(&mut self, slot: u32, event: Event, cluster: &ClusterRef<'_>) {
+    pub fn on_event(&mut self, slot: Slot, event: Event, cluster: &ClusterRef<'_>) {
         let now = cluster.now;
         self.levels.close_bins_until(now);
         match event {
@@ -33,7 +34,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
                 self.counts.degraded_timeout += u64::from(confirmations < expected);
                 let since = self.suspected_since.remove(&(slot, member)).unwrap_or(since);
                 let from = cluster.member(slot);
-                let host = &cluster.hosts[cluster.slot_of[member.index()] as usize];
+                let host = &cluster.hosts[cluster.slot_of[member.index()].index()];
                 let runs = host.is_running() && host.member() == member;
                 self.declarations.declared(member, from, since, runs);
                 self.ended_suspicion = Some((slot, member, since));
@@ -77,7 +78,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// A node has changed its record about a member.
     fn belief_changed(
         &mut self,
-        slot: u32,
+        slot: Slot,
         member: MemberId,
         old: Option<Belief>,
         new: Belief,
@@ -100,7 +101,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.counts.via_pushpull += u64::from(via == Via::PushPull);
         if new.status == Status::Suspect {
             self.counts.suspicions += 1;
-            if cluster.hosts[slot as usize].is_slow_or_drifting() {
+            if cluster.hosts[slot.index()].is_slow_or_drifting() {
                 self.suspected_since.insert((slot, member), now);
             } else if !self.suspected_since.is_empty() {
                 self.suspected_since.remove(&(slot, member));
@@ -134,14 +135,14 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// A node has changed its record about itself, which all others should hold.
     fn own_record_changed(
         &mut self,
-        slot: u32,
+        slot: Slot,
         member: MemberId,
         new: Belief,
         cluster: &ClusterRef<'_>,
     ) {
         let processes = &self.levels.processes;
         self.convergence.set_attributes(member, new.attributes, || {
-            let others = (0..cluster.hosts.len() as u32)
+            let others = Slot::all(cluster.hosts.len())
                 .filter(|&s| processes.is_active(s) && cluster.member(s) != member);
             let held = others.filter_map(|other| cluster.belief(other, member));
             held.filter(|b| !b.status.is_dead_or_left() && b.attributes == new.attributes).count()
@@ -158,7 +159,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// An observer's record has turned dead or left.
     fn declared_dead(
         &mut self,
-        observer: u32,
+        observer: Slot,
         member: MemberId,
         new: Belief,
         from: MemberId,
@@ -170,7 +171,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             .take()
             .filter(|&(slot, whom, _)| (slot, whom) == (observer, member));
         let subject = self.subject_slot(member, Some(new), cluster);
-        let host = &cluster.hosts[subject as usize];
+        let host = &cluster.hosts[subject.index()];
         let runs = host.is_running() && host.member() == member;
         let called_leave = self.called_leave.contains(&(subject, member));
         if !runs || called_leave {
@@ -216,7 +217,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     pub(crate) fn leave_failed(
         &mut self,
         member: MemberId,
-        observer: u32,
+        observer: Slot,
         now: Time,
         slots: usize,
     ) {
@@ -237,7 +238,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// changed.
     fn record(
         &mut self,
-        observer: u32,
+        observer: Slot,
         member: MemberId,
         old: Option<Belief>,
         new: Option<Belief>,
@@ -269,16 +270,16 @@ impl<M: MeasureSet> MetricsCollector<M> {
     #[cold]
     fn record_in_heals(
         &mut self,
-        observer: u32,
+        observer: Slot,
         member: MemberId,
         (old, new): (Option<Belief>, Option<Belief>),
         cluster: &ClusterRef<'_>,
     ) {
-        let owner = cluster.slot_of[member.index()];
+        let Slot(owner) = cluster.slot_of[member.index()];
         let slots =
             if self.has_duplicate_names { 0..cluster.hosts.len() as u32 } else { owner..owner + 1 };
         let mut any_healed = false;
-        for subject in slots.filter(|&slot| cluster.member(slot) == member) {
+        for subject in slots.map(Slot).filter(|&slot| cluster.member(slot) == member) {
             for heal in &mut self.heals {
                 heal.record(observer, subject, old, new, &self.reachability, cluster.now);
                 any_healed |= heal.healed_at.is_some();

@@ -4,18 +4,18 @@
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{Time, belief::MemberId};
 
-use crate::plan::Plan;
+use crate::{Slot, plan::Plan};
 
 /// When the process on each slot had a fault: frozen, slow, or a drifting clock.
 #[derive(Debug, Default)]
 pub struct FaultTimes {
     /// Number of faults in force, and when the last one ended.
-    slots: FxHashMap<u32, (u32, Time)>,
+    slots: FxHashMap<Slot, (u32, Time)>,
 }
 
 impl FaultTimes {
     /// A fault has begun or ended.
-    pub fn set(&mut self, slot: u32, now: Time, on: bool) {
+    pub fn set(&mut self, slot: Slot, now: Time, on: bool) {
         let entry = self.slots.entry(slot).or_insert((0, 0));
         if on {
             entry.0 += 1;
@@ -27,7 +27,7 @@ impl FaultTimes {
 
     /// Whether a slot had a fault at any time since `since`. One that ends at that very time
     /// counts, because a node that thaws accuses others at once for having been frozen itself.
-    pub fn had_fault_since(&self, slot: u32, since: Time) -> bool {
+    pub fn had_fault_since(&self, slot: Slot, since: Time) -> bool {
         self.slots.get(&slot).is_some_and(|&(on, ended)| on > 0 || ended >= since)
     }
 }

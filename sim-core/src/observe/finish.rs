@@ -12,6 +12,7 @@ use super::{
     samples::RawSample,
 };
 use crate::{
+    Slot,
     digest::Digest,
     host::{Host, Traffic},
     outcome::{Counter, Gauge, Incident, Outcome},
@@ -110,7 +111,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
 
     fn gauges(&self, plan: &Plan, cluster: &ClusterRef<'_>) -> Vec<Gauge> {
         let rates = |value: fn(&Host) -> u64| {
-            (0..).zip(cluster.hosts).filter_map(move |(slot, host)| {
+            (0..).map(Slot).zip(cluster.hosts).filter_map(move |(slot, host)| {
                 let uptime = self.levels.uptime(slot);
                 (uptime > 0).then(|| (value(host) as f64 * SECOND as f64 / uptime as f64, uptime))
             })

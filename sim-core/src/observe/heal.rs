@@ -8,6 +8,7 @@ use wavetank_protocol::{
 };
 
 use super::{changes::Occurrence, reachability::Reachability, slot_bits::SlotBits};
+use crate::Slot;
 
 /// A cut that has ended.
 #[derive(Debug)]
@@ -40,7 +41,7 @@ impl Heal {
         began: Time,
         members: SlotBits,
         cuts: &Reachability,
-        belief: impl Fn(u32, u32) -> Option<Belief>,
+        belief: impl Fn(Slot, Slot) -> Option<Belief>,
     ) -> Option<Self> {
         let (epoch, pairs, unhealed_pairs, healed_at) = (cuts.epoch(), 0, 0, None);
         let mut heal = Self { occurrence, began, epoch, members, pairs, unhealed_pairs, healed_at };
@@ -53,14 +54,14 @@ impl Heal {
     pub fn count_pairs(
         &mut self,
         cuts: &Reachability,
-        belief: impl Fn(u32, u32) -> Option<Belief>,
+        belief: impl Fn(Slot, Slot) -> Option<Belief>,
         now: Time,
     ) {
         let epoch = self.epoch;
         (self.pairs, self.unhealed_pairs) = (0, 0);
         // Members that were always on the same sides are treated together. So only pairs that were
         // cut are visited, which are few if a rack was cut from thousands.
-        let mut by_sides: BTreeMap<_, Vec<u32>> = BTreeMap::new();
+        let mut by_sides: BTreeMap<_, Vec<Slot>> = BTreeMap::new();
         for slot in self.members.iter() {
             by_sides.entry(cuts.sides_since(epoch, slot)).or_default().push(slot);
         }
@@ -81,7 +82,7 @@ impl Heal {
         }
     }
 
-    fn was_cut(&self, a: u32, b: u32, cuts: &Reachability) -> bool {
+    fn was_cut(&self, a: Slot, b: Slot, cuts: &Reachability) -> bool {
         let both = a != b && self.members.contains(a) && self.members.contains(b);
         both && cuts.are_reconnected(self.epoch, a, b)
     }
@@ -95,8 +96,8 @@ impl Heal {
     /// An observer's record about a subject has changed.
     pub fn record(
         &mut self,
-        observer: u32,
-        subject: u32,
+        observer: Slot,
+        subject: Slot,
         old: Option<Belief>,
         new: Option<Belief>,
         cuts: &Reachability,
@@ -116,16 +117,16 @@ impl Heal {
     /// A member has stopped or left, so its pairs no longer count.
     pub fn exclude(
         &mut self,
-        slot: u32,
+        slot: Slot,
         cuts: &Reachability,
-        belief: impl Fn(u32, u32) -> Option<Belief>,
+        belief: impl Fn(Slot, Slot) -> Option<Belief>,
         now: Time,
     ) {
         if self.healed_at.is_some() || !self.members.contains(slot) {
             return;
         }
-        let cut = |&other: &u32| self.was_cut(slot, other, cuts);
-        let others: Vec<u32> = self.members.iter().filter(cut).collect();
+        let cut = |&other: &Slot| self.was_cut(slot, other, cuts);
+        let others: Vec<Slot> = self.members.iter().filter(cut).collect();
         for other in others {
             self.pairs -= 2;
             self.unhealed_pairs -= u64::from(!is_alive(belief(slot, other)));

@@ -11,7 +11,7 @@ use super::{
     ClusterRef, MAX_LISTED_NAMES, changes::Occurrence, process_table::ProcessTable,
     slot_bits::SlotBits,
 };
-use crate::outcome::Incident;
+use crate::{Slot, outcome::Incident};
 
 /// Incidents of one metric.
 #[derive(Debug, Default)]
@@ -54,7 +54,7 @@ pub struct RawIncident {
     /// Number of observers.
     pub count: u32,
     /// The first of these observers.
-    pub slots: Vec<u32>,
+    pub slots: Vec<Slot>,
 }
 
 impl RawIncident {
@@ -72,7 +72,7 @@ impl RawIncident {
         processes: &ProcessTable,
         cluster: &ClusterRef<'_>,
     ) -> Incident {
-        let name = |&slot: &u32| processes.name_at(slot, self.from, cluster);
+        let name = |&slot: &Slot| processes.name_at(slot, self.from, cluster);
         Incident {
             metric: self.metric.to_owned(),
             occurrence,
@@ -146,7 +146,7 @@ impl Incidents {
     pub fn add_observer(
         &mut self,
         member: MemberId,
-        observer: u32,
+        observer: Slot,
         now: Time,
         slot_count: usize,
     ) -> bool {
@@ -166,7 +166,7 @@ impl Incidents {
 
     /// An observer gives it up. The last one ends the incident.
     #[inline]
-    pub fn remove_observer(&mut self, member: MemberId, observer: u32, now: Time) {
+    pub fn remove_observer(&mut self, member: MemberId, observer: Slot, now: Time) {
         let Some(Some(incident)) = self.open.get_mut(member.index()) else { return };
         incident.count_held_time(now);
         if incident.observers.remove(observer) && incident.observers.len() == 0 {
@@ -175,9 +175,9 @@ impl Incidents {
     }
 
     /// The observers for which `holds` is false give up what they hold about a member.
-    pub fn retain_observers(&mut self, member: MemberId, now: Time, holds: impl Fn(u32) -> bool) {
+    pub fn retain_observers(&mut self, member: MemberId, now: Time, holds: impl Fn(Slot) -> bool) {
         let Some(Some(incident)) = self.open.get(member.index()) else { return };
-        let given_up: Vec<u32> =
+        let given_up: Vec<Slot> =
             incident.observers.iter().filter(|&observer| !holds(observer)).collect();
         for observer in given_up {
             self.remove_observer(member, observer, now);
@@ -193,7 +193,7 @@ impl Incidents {
     }
 
     /// An observer has stopped, and its beliefs with it.
-    pub fn stopped(&mut self, observer: u32, now: Time) {
+    pub fn stopped(&mut self, observer: Slot, now: Time) {
         for member in (0..self.open.len() as u32).map(MemberId) {
             if self.has_observer(member, observer) {
                 self.remove_observer(member, observer, now);
@@ -202,7 +202,7 @@ impl Incidents {
     }
 
     /// Whether an observer is in the incident about a member.
-    pub fn has_observer(&self, member: MemberId, observer: u32) -> bool {
+    pub fn has_observer(&self, member: MemberId, observer: Slot) -> bool {
         matches!(self.open.get(member.index()), Some(Some(open)) if open.observers.contains(observer))
     }
 
@@ -253,12 +253,15 @@ mod tests {
     #[test]
     fn an_incident_lasts_until_the_last_observer_gives_it_up() {
         let mut incidents = Incidents::new("m", 8);
-        assert!(incidents.add_observer(M, 1, 100, 9) && !incidents.add_observer(M, 2, 110, 9));
-        incidents.remove_observer(M, 1, 130);
-        incidents.remove_observer(M, 7, 135);
-        incidents.stopped(2, 150);
-        assert!(incidents.add_observer(M, 1, 200, 9), "a new one");
-        incidents.add_observer(MemberId(5), 8, 210, 9);
+        assert!(
+            incidents.add_observer(M, Slot(1), 100, 9)
+                && !incidents.add_observer(M, Slot(2), 110, 9)
+        );
+        incidents.remove_observer(M, Slot(1), 130);
+        incidents.remove_observer(M, Slot(7), 135);
+        incidents.stopped(Slot(2), 150);
+        assert!(incidents.add_observer(M, Slot(1), 200, 9), "a new one");
+        incidents.add_observer(MemberId(5), Slot(8), 210, 9);
         incidents.close(MemberId(5), 215);
         let (all, more) = incidents.finish(300);
         let facts: Vec<_> =
@@ -267,17 +270,17 @@ mod tests {
             facts,
             [(3, 100, Some(150), 70, 2), (3, 200, None, 100, 1), (5, 210, Some(215), 5, 1)]
         );
-        assert_eq!((&all[0].slots[..], more), (&[1, 2][..], 0));
+        assert_eq!((&all[0].slots[..], more), (&[Slot(1), Slot(2)][..], 0));
     }
 
     #[test]
     fn the_worst_of_many_are_listed() {
         let mut incidents = Incidents::new("m", 4);
         for i in 0..100 {
-            incidents.add_observer(MemberId(i), 0, 0, 1);
+            incidents.add_observer(MemberId(i), Slot(0), 0, 1);
             incidents.close(MemberId(i), u64::from(i * 37 % 100));
         }
-        incidents.add_observer(MemberId(200), 0, 100, 1);
+        incidents.add_observer(MemberId(200), Slot(0), 100, 1);
         let (all, more) = incidents.finish(101);
         let held: Vec<_> = all.iter().map(|c| c.held).collect();
         assert_eq!(

@@ -5,6 +5,7 @@ use wavetank_protocol::{Nanos, Time, belief::Status, prefetch::prefetch, time::S
 
 use super::process_table::ProcessTable;
 use crate::{
+    Slot,
     host::Traffic,
     outcome::{Curve, Gauge},
     plan::Plan,
@@ -43,8 +44,8 @@ impl SlotLevels {
 
     /// The present level of a slot.
     #[inline]
-    pub fn get(&self, slot: u32) -> u32 {
-        self.slots[slot as usize].1
+    pub fn get(&self, slot: Slot) -> u32 {
+        self.slots[slot.index()].1
     }
 
     /// The sum of all present levels.
@@ -62,8 +63,8 @@ impl SlotLevels {
 
     /// Sets the level of a slot from now on.
     #[inline]
-    pub fn set(&mut self, slot: u32, level: u32, now: Time) {
-        let (integral, present, greatest) = &mut self.slots[slot as usize];
+    pub fn set(&mut self, slot: Slot, level: u32, now: Time) {
+        let (integral, present, greatest) = &mut self.slots[slot.index()];
         let rise = u64::from(level).wrapping_sub(u64::from(*present));
         self.sum = self.sum.wrapping_add(rise);
         *integral = integral.wrapping_sub(rise.wrapping_mul(now >> self.time_shift));
@@ -75,10 +76,10 @@ impl SlotLevels {
     pub fn means(
         &self,
         end: Time,
-        uptime: impl Fn(u32) -> Nanos,
+        uptime: impl Fn(Slot) -> Nanos,
     ) -> impl Iterator<Item = (f64, Nanos)> {
         let (end, unit) = (end >> self.time_shift, (1u64 << self.time_shift) as f64);
-        (0..).zip(&self.slots).filter_map(move |(slot, &(integral, level, _))| {
+        (0..).map(Slot).zip(&self.slots).filter_map(move |(slot, &(integral, level, _))| {
             let integral = integral.wrapping_add(u64::from(level).wrapping_mul(end));
             let time = uptime(slot);
             (time > 0).then(|| (integral as f64 * unit / time as f64, time))
@@ -86,8 +87,8 @@ impl SlotLevels {
     }
 
     /// The greatest level of each slot that ran, and for how long it did.
-    pub fn maxima(&self, uptime: impl Fn(u32) -> Nanos) -> impl Iterator<Item = (f64, Nanos)> {
-        let slots = (0..).zip(&self.slots);
+    pub fn maxima(&self, uptime: impl Fn(Slot) -> Nanos) -> impl Iterator<Item = (f64, Nanos)> {
+        let slots = (0..).map(Slot).zip(&self.slots);
         slots
             .map(move |(slot, &(.., greatest))| (f64::from(greatest), uptime(slot)))
             .filter(|l| l.1 > 0)
@@ -190,8 +191,8 @@ impl Levels {
 
     /// Hints that the queue of a slot will change soon.
     #[inline]
-    pub fn prefetch(&self, slot: usize) {
-        prefetch(&self.queues.slots, slot, 1);
+    pub fn prefetch(&self, slot: Slot) {
+        prefetch(&self.queues.slots, slot.index(), 1);
     }
 
     /// Number of broadcasts queued at all nodes.
@@ -201,27 +202,27 @@ impl Levels {
 
     /// The broadcast queue of a node has another length from now on.
     #[inline]
-    pub fn queue_changed(&mut self, slot: u32, now: Time, depth: u32) {
+    pub fn queue_changed(&mut self, slot: Slot, now: Time, depth: u32) {
         self.close_bins_until(now);
         self.max_depth = self.max_depth.max(depth);
         self.queues.set(slot, depth, now);
     }
 
     /// A node has another health score from now on.
-    pub fn health_changed(&mut self, slot: u32, now: Time, score: u32) {
+    pub fn health_changed(&mut self, slot: Slot, now: Time, score: u32) {
         self.close_bins_until(now);
         self.max_health = self.max_health.max(score);
         self.health_scores.set(slot, score, now);
     }
 
     /// A process started.
-    pub fn started(&mut self, slot: u32, now: Time) {
+    pub fn started(&mut self, slot: Slot, now: Time) {
         self.close_bins_until(now);
         self.processes.started(slot, now);
     }
 
     /// A process has stopped. Returns whether it had not called leave.
-    pub fn stopped(&mut self, slot: u32, now: Time) -> bool {
+    pub fn stopped(&mut self, slot: Slot, now: Time) -> bool {
         self.health_changed(slot, now, 0);
         self.processes.stopped(slot, now)
     }
@@ -258,8 +259,8 @@ impl Levels {
     }
 
     /// How long a slot ran; known at the end of the run.
-    pub fn uptime(&self, slot: u32) -> Nanos {
-        self.uptime[slot as usize]
+    pub fn uptime(&self, slot: Slot) -> Nanos {
+        self.uptime[slot.index()]
     }
 
     /// The gauges of queue lengths and health scores.
@@ -334,8 +335,8 @@ mod tests {
         levels.status_changed(5, None, Some(Status::Suspect));
         levels.status_changed(6, Some(Status::Suspect), Some(Status::Dead));
         levels.status_changed(7, Some(Status::Dead), Some(Status::Alive));
-        levels.health_changed(0, 8, 3);
-        levels.health_changed(0, 9, 0);
+        levels.health_changed(Slot(0), 8, 3);
+        levels.health_changed(Slot(0), 9, 0);
         levels.close_bins_until(2 * SECOND);
         for (name, most) in [("suspect", 1.0), ("dead", 1.0), ("health.score.max", 3.0)] {
             assert_eq!(points(&levels, name), [(SECOND, most), (2 * SECOND, 0.0)], "{name}");

@@ -8,7 +8,7 @@ use std::fmt::Debug;
 use wavetank_protocol::{Time, belief::MemberId};
 
 use super::{ClusterRef, convergence::Convergence, levels::Levels, reachability::Reachability};
-use crate::{host::Port, outcome::Outcome, plan::EntryIndex, watch::MachineEvent};
+use crate::{Slot, host::Port, outcome::Outcome, plan::EntryIndex, watch::MachineEvent};
 
 /// What is measured of one kind of delegate. Each method does nothing by default.
 pub trait Measures: Debug {
@@ -18,16 +18,16 @@ pub trait Measures: Debug {
     }
 
     /// Whether the delegate on a slot decides which members it holds failed.
-    fn decides_failures(&self, _slot: u32) -> bool {
+    fn decides_failures(&self, _slot: Slot) -> bool {
         false
     }
 
     /// A process has started on a slot. Not called for one that bears the name of another slot's
     /// member.
-    fn started(&mut self, _slot: u32, _member: MemberId, _now: Time, _cuts: &Reachability) {}
+    fn started(&mut self, _slot: Slot, _member: MemberId, _now: Time, _cuts: &Reachability) {}
 
     /// A process stopped, which bore the name of `member`.
-    fn stopped(&mut self, _slot: u32, _member: MemberId, _now: Time) {}
+    fn stopped(&mut self, _slot: Slot, _member: MemberId, _now: Time) {}
 
     /// Other slots exchange datagrams than before, because cuts have begun or ended.
     /// `Reachability::are_reconnected` tells which slots are no longer cut from each other. `ended`
@@ -39,7 +39,7 @@ pub trait Measures: Debug {
     fn relays_changed(&mut self, _cuts: &Reachability, _now: Time) {}
 
     /// A machine behind a port of the process on a slot has emitted an event.
-    fn machine_event(&mut self, _slot: u32, _port: Port, _event: MachineEvent, _now: Time) {}
+    fn machine_event(&mut self, _slot: Slot, _port: Port, _event: MachineEvent, _now: Time) {}
 
     /// Takes the entries whose messages have become known to all who should have them.
     fn take_known_entries(&mut self) -> Vec<EntryIndex> {

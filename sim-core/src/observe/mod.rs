@@ -33,6 +33,7 @@ use wavetank_protocol::{
 };
 
 use crate::{
+    Slot,
     host::{Host, Traffic},
     net::Net,
     outcome::{self, PerformedEntry},
@@ -79,7 +80,7 @@ pub struct ClusterRef<'a> {
     /// The network.
     pub net: &'a Net,
     /// The slot of each member.
-    pub slot_of: &'a [u32],
+    pub slot_of: &'a [Slot],
     /// All settings; a host has an index into these.
     pub configs: &'a [Config],
     /// What nodes believe.
@@ -88,17 +89,17 @@ pub struct ClusterRef<'a> {
 
 impl ClusterRef<'_> {
     /// What a slot believes about a member.
-    pub(crate) fn belief(&self, slot: u32, member: MemberId) -> Option<Belief> {
+    pub(crate) fn belief(&self, slot: Slot, member: MemberId) -> Option<Belief> {
         self.views.get(slot, member).map(|b| self.interner.belief(b))
     }
 
     /// The member on a slot.
-    pub(crate) fn member(&self, slot: u32) -> MemberId {
-        self.hosts[slot as usize].member()
+    pub(crate) fn member(&self, slot: Slot) -> MemberId {
+        self.hosts[slot.index()].member()
     }
 
     /// The name of the member on a slot.
-    pub(crate) fn slot_name(&self, slot: u32) -> String {
+    pub(crate) fn slot_name(&self, slot: Slot) -> String {
         self.member_name(self.member(slot))
     }
 
@@ -108,7 +109,7 @@ impl ClusterRef<'_> {
     }
 
     /// The belief of the node on one slot about the node on another.
-    fn belief_about(&self, observer: u32, subject: u32) -> Option<Belief> {
+    fn belief_about(&self, observer: Slot, subject: Slot) -> Option<Belief> {
         self.belief(observer, self.member(subject))
     }
 
@@ -119,20 +120,20 @@ impl ClusterRef<'_> {
         let is_conflicting = |host: &Host| {
             host.is_running() && host.member() == held.member && host.address != address
         };
-        is_conflicting(&self.hosts[self.slot_of[held.member.index()] as usize])
+        is_conflicting(&self.hosts[self.slot_of[held.member.index()].index()])
             || has_duplicate_names && self.hosts.iter().any(is_conflicting)
     }
 
     /// All beliefs of the node on a slot.
-    fn view(&self, slot: u32) -> impl Iterator<Item = Belief> {
+    fn view(&self, slot: Slot) -> impl Iterator<Item = Belief> {
         let all = (0..self.interner.member_count()).map(MemberId);
         all.filter_map(move |member| self.belief(slot, member))
     }
 
     /// The probe time-out of a slot. A shorter cut cannot make its probes fail, because it tries an
     /// indirect probe after that time.
-    fn probe_timeout(&self, slot: u32) -> Nanos {
-        let config = self.hosts[slot as usize].config();
+    fn probe_timeout(&self, slot: Slot) -> Nanos {
+        let config = self.hosts[slot.index()].config();
         self.configs[config as usize].probe_timeout.max(1)
     }
 }
@@ -173,9 +174,9 @@ pub struct MetricsCollector<M> {
     accusations: Accusations,
     /// When slots whose clocks may be wrong began to suspect members. The events of other slots
     /// give the right time themselves.
-    suspected_since: FxHashMap<(u32, MemberId), Time>,
+    suspected_since: FxHashMap<(Slot, MemberId), Time>,
     /// The suspicion that has just ended, if a death ended it: observer, member, and when it began.
-    ended_suspicion: Option<(u32, MemberId, Time)>,
+    ended_suspicion: Option<(Slot, MemberId, Time)>,
     /// Cuts that have ended and not healed yet.
     heals: Vec<Heal>,
     /// What the timeline did, as the outcome lists it.
@@ -184,7 +185,7 @@ pub struct MetricsCollector<M> {
     results: Results,
     /// The last occurrence that restarted nodes, when, and which. They do not count for each other:
     /// who knows the start of one at once is a process that stops at the same time.
-    restarted: Option<(Occurrence, Time, Vec<u32>)>,
+    restarted: Option<(Occurrence, Time, Vec<Slot>)>,
     /// The timeline is at work, and what it does now may make more changes.
     is_running_task: bool,
     /// Entries some change of which has become known to all, until all of them have.
@@ -199,11 +200,11 @@ pub struct MetricsCollector<M> {
     died_since_restart: FxHashMap<MemberId, SlotBits>,
     /// Slots and members of processes that have called leave, until another one starts there under
     /// the same name.
-    pub(crate) called_leave: FxHashSet<(u32, MemberId)>,
+    pub(crate) called_leave: FxHashSet<(Slot, MemberId)>,
     /// Those of these members that some observer has recorded as failed.
     failed_leaves: FxHashSet<MemberId>,
     /// When leave was called, by member and slot, while the call has not returned.
-    pending_leaves: BTreeMap<(MemberId, u32), Time>,
+    pending_leaves: BTreeMap<(MemberId, Slot), Time>,
 }
 
 impl<M: MeasureSet> MetricsCollector<M> {
@@ -244,7 +245,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     }
 
     /// A process has started on a slot.
-    pub fn started(&mut self, slot: u32, member: MemberId, now: Time) {
+    pub fn started(&mut self, slot: Slot, member: MemberId, now: Time) {
         if self.dead_or_left.remove(&member) || self.died_since_restart.contains_key(&member) {
             let nobody = self.levels.processes.running().empty_like();
             self.died_since_restart.insert(member, nobody);
@@ -267,7 +268,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     }
 
     /// A process has stopped; its beliefs are still in the views.
-    pub fn stopped(&mut self, slot: u32, cluster: &ClusterRef<'_>) {
+    pub fn stopped(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
         let (now, member) = (cluster.now, cluster.member(slot));
         let was_active = self.levels.stopped(slot, now);
         let (running, active) = (-1, -i32::from(was_active));
@@ -321,7 +322,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     }
 
     /// A node has called leave. It counts as left from now on, though its process still runs.
-    pub fn left(&mut self, slot: u32, cluster: &ClusterRef<'_>) {
+    pub fn left(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
         if !self.levels.processes.left(slot) {
             return;
         }
@@ -341,16 +342,16 @@ impl<M: MeasureSet> MetricsCollector<M> {
 
     /// The node on a slot has stopped or left. If another one with the same name is still active,
     /// the member stays active.
-    pub fn keep_active_if_name_shared(&mut self, slot: u32, cluster: &ClusterRef<'_>) {
+    pub fn keep_active_if_name_shared(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
         if !self.has_duplicate_names {
             return;
         }
         let member = cluster.member(slot);
-        let stays = |&other: &u32| other != slot && self.levels.processes.is_active(other);
-        let (same, others): (Vec<u32>, Vec<u32>) = (0..cluster.hosts.len() as u32)
+        let stays = |&other: &Slot| other != slot && self.levels.processes.is_active(other);
+        let (same, others): (Vec<Slot>, Vec<Slot>) = Slot::all(cluster.hosts.len())
             .filter(stays)
             .partition(|&other| cluster.member(other) == member);
-        let namesake = same.first().and_then(|&other| cluster.nodes[other as usize].as_ref());
+        let namesake = same.first().and_then(|&other| cluster.nodes[other.index()].as_ref());
         if let Some(node) = namesake {
             let held = others.iter().filter_map(|&other| cluster.belief(other, member));
             self.convergence.keep_active_if_name_shared(member, node.identity().attributes, held);
@@ -365,16 +366,16 @@ impl<M: MeasureSet> MetricsCollector<M> {
         member: MemberId,
         belief: Option<Belief>,
         cluster: &ClusterRef<'_>,
-    ) -> u32 {
+    ) -> Slot {
         let owner = cluster.slot_of[member.index()];
         let Some(belief) = belief.filter(|_| self.has_duplicate_names) else { return owner };
         let address = cluster.interner.attributes(belief.attributes).address;
         let found = cluster.hosts.iter().position(|h| h.member() == member && h.address == address);
-        found.map_or(owner, |slot| slot as u32)
+        found.map_or(owner, Slot::at)
     }
 
     /// Pairs with this slot no longer count for the heal of a cut.
-    pub fn exclude_from_heals(&mut self, slot: u32, cluster: &ClusterRef<'_>) {
+    pub fn exclude_from_heals(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
         for heal in &mut self.heals {
             heal.exclude(slot, &self.reachability, |a, b| cluster.belief_about(a, b), cluster.now);
         }
@@ -411,7 +412,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
 
     /// A leave has ended: the call has returned after the time `value`, or the process has stopped
     /// before.
-    pub fn leave_ended(&mut self, slot: u32, member: MemberId, value: Option<Nanos>) {
+    pub fn leave_ended(&mut self, slot: Slot, member: MemberId, value: Option<Nanos>) {
         if let Some(began) = self.pending_leaves.remove(&(member, slot)) {
             let sample = RawSample { began, member: Some(member), occurrence: None, value };
             self.samples.push("leave.time", sample);
@@ -466,7 +467,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
 
     /// Records that the process on a slot ends by itself, as its node has lost the vote about its
     /// name. All who do so share an entry, which has the time of the first.
-    pub fn record_quit(&mut self, slot: u32, cluster: &ClusterRef<'_>) {
+    pub fn record_quit(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
         let name = cluster.slot_name(slot);
         if let Some(quit) = self.happened.iter_mut().find(|entry| entry.verb == "quit") {
             quit.count += 1;
@@ -489,7 +490,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         &mut self,
         occurrence: Occurrence,
         verb: &'static str,
-        slots: &[u32],
+        slots: &[Slot],
         cluster: &ClusterRef<'_>,
     ) {
         if slots.is_empty() {
@@ -537,7 +538,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     pub fn begin_change(
         &mut self,
         occurrence: Occurrence,
-        slot: u32,
+        slot: Slot,
         kind: ChangeKind,
         cluster: &ClusterRef<'_>,
     ) {
@@ -576,8 +577,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
         if self.has_duplicate_names {
             // Nodes with the same name learn nothing about each other from it.
-            let same = |&other: &u32| cluster.member(other) == member;
-            for other in (0..cluster.hosts.len() as u32).filter(same) {
+            let same = |&other: &Slot| cluster.member(other) == member;
+            for other in Slot::all(cluster.hosts.len()).filter(same) {
                 waiting.remove(other);
             }
         }
@@ -644,9 +645,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
     pub(crate) fn new_spread<K>(
         &self,
         occurrence: Occurrence,
-        slot: u32,
+        slot: Slot,
         key: K,
-        is_recipient: impl Fn(u32) -> bool,
+        is_recipient: impl Fn(Slot) -> bool,
         cluster: &ClusterRef<'_>,
     ) -> Spread<K> {
         let waiting = self.receivers(slot, is_recipient, cluster);
@@ -665,8 +666,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// The live, reachable nodes that `is_recipient` accepts for what a slot sends now.
     pub(crate) fn receivers(
         &self,
-        slot: u32,
-        is_recipient: impl Fn(u32) -> bool,
+        slot: Slot,
+        is_recipient: impl Fn(Slot) -> bool,
         cluster: &ClusterRef<'_>,
     ) -> SlotBits {
         let processes = &self.levels.processes;

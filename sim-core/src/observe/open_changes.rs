@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 use wavetank_protocol::belief::MemberId;
 
 use super::changes::Change;
-use crate::plan::EntryIndex;
+use crate::{Slot, plan::EntryIndex};
 
 /// The changes that are being measured.
 #[derive(Debug, Default)]
@@ -17,7 +17,7 @@ pub struct OpenChanges {
     free: Vec<u32>,
     /// Ids, from the oldest on.
     by_member: FxHashMap<MemberId, Vec<u32>>,
-    by_slot: FxHashMap<u32, Vec<u32>>,
+    by_slot: FxHashMap<Slot, Vec<u32>>,
     /// Number of changes of each entry, with those that are still to begin.
     count_of_entry: FxHashMap<EntryIndex, u32>,
     /// Number of changes that have begun.
@@ -87,7 +87,7 @@ impl OpenChanges {
     }
 
     /// The ids of the changes of a slot that are `wanted`, from the oldest on.
-    pub fn of_slot(&self, slot: u32, wanted: impl Fn(&Change) -> bool) -> Vec<u32> {
+    pub fn of_slot(&self, slot: Slot, wanted: impl Fn(&Change) -> bool) -> Vec<u32> {
         let ids = self.by_slot.get(&slot).into_iter().flatten().copied();
         let is_wanted =
             |id: &u32| self.changes[*id as usize].as_ref().is_some_and(|c| wanted(&c.1));
@@ -119,7 +119,7 @@ mod tests {
         slot_bits::SlotBits,
     };
 
-    fn change(entry: EntryIndex, member: u32, slot: u32) -> Change {
+    fn change(entry: EntryIndex, member: u32, slot: Slot) -> Change {
         Change {
             occurrence: Occurrence { entry, nth: 0 },
             member: MemberId(member),
@@ -149,21 +149,21 @@ mod tests {
         let mut open = OpenChanges::default();
         // The second member is the first one's successor on the slot, by a new name.
         let ids = [(0, 1, 1), (0, 9, 1), (1, 1, 1), (1, 2, 2)]
-            .map(|(entry, member, slot)| open.begin(change(entry, member, slot)));
+            .map(|(entry, member, slot)| open.begin(change(entry, member, Slot(slot))));
         assert_eq!(of_member(&mut open, 1), [ids[0], ids[2]]);
-        assert_eq!(open.of_slot(1, |_| true), [ids[0], ids[1], ids[2]]);
+        assert_eq!(open.of_slot(Slot(1), |_| true), [ids[0], ids[1], ids[2]]);
         assert_eq!((open.count_of_entry(0), open.count_of_entry(7), open.len()), (2, 0, 4));
         assert_eq!(open.end(ids[0]).map(|(nth, _)| nth), Some(0));
         assert!(open.end(ids[0]).is_none(), "once");
         // Its place is used again, for the youngest.
-        assert_eq!(open.begin(change(2, 1, 1)), ids[0]);
+        assert_eq!(open.begin(change(2, 1, Slot(1))), ids[0]);
         assert_eq!(of_member(&mut open, 1), [ids[2], ids[0]]);
-        assert_eq!(open.of_slot(1, |c| c.member == MemberId(1)), [ids[2], ids[0]]);
-        assert_eq!(open.select(|c| c.slot == 1), [ids[1], ids[2], ids[0]]);
+        assert_eq!(open.of_slot(Slot(1), |c| c.member == MemberId(1)), [ids[2], ids[0]]);
+        assert_eq!(open.select(|c| c.slot == Slot(1)), [ids[1], ids[2], ids[0]]);
         for id in [ids[2], ids[0], ids[1]] {
             open.end(id).expect("open");
         }
-        assert!(of_member(&mut open, 1).is_empty() && open.of_slot(1, |_| true).is_empty());
+        assert!(of_member(&mut open, 1).is_empty() && open.of_slot(Slot(1), |_| true).is_empty());
         assert_eq!((open.count_of_entry(0), open.len()), (0, 1));
     }
 }

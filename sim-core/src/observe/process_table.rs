@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use wavetank_protocol::{Nanos, Time, belief::MemberId};
 
 use super::{ClusterRef, slot_bits::SlotBits};
+use crate::Slot;
 
 /// The processes on all slots.
 #[derive(Debug, Default)]
@@ -17,11 +18,11 @@ pub struct ProcessTable {
     since: Vec<Time>,
     /// Slots whose processes started at the latest time at which any did, the start of the run
     /// aside.
-    latest_started: Vec<u32>,
+    latest_started: Vec<Slot>,
     /// How long earlier processes of each slot ran, in all.
     uptime: Vec<Nanos>,
     /// Earlier members on slots whose processes got other names: by slot, and when that happened.
-    earlier_members: BTreeMap<(u32, Time), MemberId>,
+    earlier_members: BTreeMap<(Slot, Time), MemberId>,
 }
 
 impl ProcessTable {
@@ -38,16 +39,16 @@ impl ProcessTable {
     }
 
     /// A process started.
-    pub fn started(&mut self, slot: u32, now: Time) {
+    pub fn started(&mut self, slot: Slot, now: Time) {
         self.running.insert(slot);
         self.active.insert(slot);
         // A converged cluster starts at 0, and a list of zeros takes memory only where it is
         // written to.
-        if self.since[slot as usize] != now {
-            self.since[slot as usize] = now;
+        if self.since[slot.index()] != now {
+            self.since[slot.index()] = now;
         }
         if now > 0 {
-            if self.latest_started.first().is_some_and(|&first| self.since[first as usize] != now) {
+            if self.latest_started.first().is_some_and(|&first| self.since[first.index()] != now) {
                 self.latest_started.clear();
             }
             self.latest_started.push(slot);
@@ -55,25 +56,25 @@ impl ProcessTable {
     }
 
     /// The next process on a slot has another name than the member `before`.
-    pub fn renamed(&mut self, slot: u32, before: MemberId, now: Time) {
+    pub fn renamed(&mut self, slot: Slot, before: MemberId, now: Time) {
         self.earlier_members.entry((slot, now)).or_insert(before);
     }
 
     /// The name that the process on a slot had at a time.
-    pub fn name_at(&self, slot: u32, at: Time, cluster: &ClusterRef<'_>) -> String {
+    pub fn name_at(&self, slot: Slot, at: Time, cluster: &ClusterRef<'_>) -> String {
         let later = self.earlier_members.range((slot, at + 1)..=(slot, Time::MAX)).next();
         cluster.member_name(later.map_or_else(|| cluster.member(slot), |(_, member)| *member))
     }
 
     /// A process has called leave. Returns whether it had not before.
-    pub fn left(&mut self, slot: u32) -> bool {
+    pub fn left(&mut self, slot: Slot) -> bool {
         self.active.remove(slot)
     }
 
     /// A process has stopped. Returns whether it had not called leave.
-    pub fn stopped(&mut self, slot: u32, now: Time) -> bool {
+    pub fn stopped(&mut self, slot: Slot, now: Time) -> bool {
         if self.running.remove(slot) {
-            self.uptime[slot as usize] += now - self.since[slot as usize];
+            self.uptime[slot.index()] += now - self.since[slot.index()];
         }
         self.active.remove(slot)
     }
@@ -94,14 +95,14 @@ impl ProcessTable {
     }
 
     /// Whether the present or last process of a slot started before a time, or with the run.
-    pub fn started_before(&self, slot: u32, at: Time) -> bool {
-        let since = self.since[slot as usize];
+    pub fn started_before(&self, slot: Slot, at: Time) -> bool {
+        let since = self.since[slot.index()];
         since < at || since == 0
     }
 
     /// Whether a process runs here that has not called leave.
     #[inline]
-    pub fn is_active(&self, slot: u32) -> bool {
+    pub fn is_active(&self, slot: Slot) -> bool {
         self.active.contains(slot)
     }
 
@@ -117,15 +118,15 @@ impl ProcessTable {
 
     /// When the present process started, or the last one.
     #[inline]
-    pub fn since(&self, slot: u32) -> Time {
-        self.since[slot as usize]
+    pub fn since(&self, slot: Slot) -> Time {
+        self.since[slot.index()]
     }
 
     /// How long each slot ran in all, at the end of the run.
     pub fn finish(&mut self, end: Time) -> Vec<Nanos> {
         let mut uptime = std::mem::take(&mut self.uptime);
         for slot in self.running.iter() {
-            uptime[slot as usize] += end - self.since[slot as usize];
+            uptime[slot.index()] += end - self.since[slot.index()];
         }
         uptime
     }
@@ -138,15 +139,15 @@ mod tests {
     #[test]
     fn the_times_of_all_processes_on_a_slot_are_added() {
         let mut processes = ProcessTable::new(3);
-        processes.started(0, 0);
-        processes.started(1, 10);
-        assert!(processes.all_active() && processes.stopped(0, 30));
-        processes.started(0, 50);
-        assert_eq!(processes.running_before(50).iter().collect::<Vec<_>>(), [1]);
-        assert_eq!(processes.running_before(51).iter().collect::<Vec<_>>(), [0, 1]);
-        assert!(processes.left(0) && !processes.left(0) && !processes.all_active());
-        assert_eq!((processes.running().len(), processes.since(0)), (2, 50));
-        assert!(!processes.is_active(0) && !processes.stopped(0, 60));
+        processes.started(Slot(0), 0);
+        processes.started(Slot(1), 10);
+        assert!(processes.all_active() && processes.stopped(Slot(0), 30));
+        processes.started(Slot(0), 50);
+        assert_eq!(processes.running_before(50).iter().collect::<Vec<_>>(), [Slot(1)]);
+        assert_eq!(processes.running_before(51).iter().collect::<Vec<_>>(), [Slot(0), Slot(1)]);
+        assert!(processes.left(Slot(0)) && !processes.left(Slot(0)) && !processes.all_active());
+        assert_eq!((processes.running().len(), processes.since(Slot(0))), (2, 50));
+        assert!(!processes.is_active(Slot(0)) && !processes.stopped(Slot(0), 60));
         assert_eq!(processes.finish(100), [40, 90, 0]);
     }
 }

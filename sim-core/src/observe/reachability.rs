@@ -15,7 +15,7 @@ use fixedbitset::FixedBitSet;
 use wavetank_protocol::{Config, Nanos, Time};
 
 use super::{ClusterRef, process_table::ProcessTable};
-use crate::host::Host;
+use crate::{Slot, host::Host};
 
 /// The cuts of a run: all epochs, the present one last.
 #[derive(Debug)]
@@ -71,17 +71,17 @@ impl Pairs {
 
 impl SideMap {
     /// The side of a slot.
-    fn side(&self, slot: u32) -> usize {
-        self.by_slot.get(slot as usize).copied().unwrap_or(0) as usize
+    fn side(&self, slot: Slot) -> usize {
+        self.by_slot.get(slot.index()).copied().unwrap_or(0) as usize
     }
 
     /// The slots of each side, and the pairs of sides between which datagrams do not pass both
     /// ways.
-    pub fn disconnected(&self) -> (Vec<Vec<u32>>, Vec<(u32, u32)>) {
+    pub fn disconnected(&self) -> (Vec<Vec<Slot>>, Vec<(u32, u32)>) {
         let count = self.connected.0.len();
         let mut groups = vec![Vec::new(); count];
-        for (slot, &side) in self.by_slot.iter().enumerate() {
-            groups[side as usize].push(slot as u32);
+        for (slot, &side) in (0..).map(Slot).zip(&self.by_slot) {
+            groups[side as usize].push(slot);
         }
         let pairs = (0..count).flat_map(|a| (a..count).map(move |b| (a, b)));
         let disconnected = pairs.filter(|&(a, b)| !self.connected.contains(a, b));
@@ -99,16 +99,16 @@ impl SideMap {
         let mut first_slots = Vec::new();
         let mut key = Vec::new();
         let mut sides = Vec::with_capacity(cluster.hosts.len());
-        for (slot, host) in cluster.hosts.iter().enumerate() {
+        for (slot, host) in (0..).map(Slot).zip(cluster.hosts) {
             key.clear();
             key.push(u16::from(host.refuses_sends()));
             key.push(if incompatible { host.config() } else { 0 });
-            cluster.net.reachability_key(slot as u32, &mut key);
+            cluster.net.reachability_key(slot, &mut key);
             let known = side_numbers.get(&key).copied();
             sides.push(known.unwrap_or_else(|| {
                 let number = u16::try_from(first_slots.len()).expect("more than 65536 sides");
                 side_numbers.insert(key.clone(), number);
-                first_slots.push(slot as u32);
+                first_slots.push(slot);
                 number
             }));
         }
@@ -140,8 +140,8 @@ fn has_incompatible_settings(cluster: &ClusterRef<'_>) -> bool {
 }
 
 /// Whether datagrams pass between two slots in both directions.
-fn can_exchange(cluster: &ClusterRef<'_>, a: u32, b: u32) -> bool {
-    let [here, there] = [a, b].map(|slot| &cluster.hosts[slot as usize]);
+fn can_exchange(cluster: &ClusterRef<'_>, a: Slot, b: Slot) -> bool {
+    let [here, there] = [a, b].map(|slot| &cluster.hosts[slot.index()]);
     let [ours, theirs] = [here, there].map(|host| &cluster.configs[host.config() as usize]);
     !here.refuses_sends()
         && !there.refuses_sends()
@@ -189,7 +189,7 @@ impl Epoch {
         cut
     }
 
-    fn is_cut(&self, a: u32, b: u32) -> bool {
+    fn is_cut(&self, a: Slot, b: Slot) -> bool {
         !self.cut.0.is_empty() && self.cut.contains(self.sides.side(a), self.sides.side(b))
     }
 }
@@ -219,7 +219,7 @@ impl Reachability {
     /// Adds to the numbers of running and of active processes on the side of a slot, after a
     /// process has started, stopped or called leave. Returns whether this changes which slots are
     /// cut from each other, because others reach each other through this side.
-    pub fn add_processes(&mut self, slot: u32, running: i32, active: i32, now: Time) -> bool {
+    pub fn add_processes(&mut self, slot: Slot, running: i32, active: i32, now: Time) -> bool {
         let last = self.epochs.last_mut().expect("there is always one");
         if last.running.is_empty() {
             return false;
@@ -247,13 +247,13 @@ impl Reachability {
 
     /// Whether two slots are cut from each other.
     #[inline]
-    pub fn is_cut(&self, a: u32, b: u32) -> bool {
+    pub fn is_cut(&self, a: Slot, b: Slot) -> bool {
         self.current().is_cut(a, b)
     }
 
     /// Whether two slots were cut from each other at any time since `since`, by a cut that lasted
     /// at least `least`. One that still holds has lasted until now.
-    pub fn was_cut_since(&self, a: u32, b: u32, since: Time, now: Time, least: Nanos) -> bool {
+    pub fn was_cut_since(&self, a: Slot, b: Slot, since: Time, now: Time, least: Nanos) -> bool {
         if self.epochs.len() == 1 && !self.has_cuts() {
             return false;
         }
@@ -278,7 +278,7 @@ impl Reachability {
     }
 
     /// How long two slots were cut from each other since `since`, in all.
-    pub fn cut_duration(&self, a: u32, b: u32, since: Time, now: Time) -> Nanos {
+    pub fn cut_duration(&self, a: Slot, b: Slot, since: Time, now: Time) -> Nanos {
         let (mut epoch_end, mut sum) = (now, 0);
         for epoch in self.epochs.iter().rev() {
             if epoch.is_cut(a, b) {
@@ -312,13 +312,13 @@ impl Reachability {
     }
 
     /// The sides of a slot before the beginning of an epoch, which is not the first, and since.
-    pub fn sides_since(&self, epoch: usize, slot: u32) -> Vec<usize> {
+    pub fn sides_since(&self, epoch: usize, slot: Slot) -> Vec<usize> {
         self.epochs[epoch - 1..].iter().map(|epoch| epoch.sides.side(slot)).collect()
     }
 
     /// Whether two slots that had been cut from each other no longer were when an epoch began, and
     /// have not been since.
-    pub fn are_reconnected(&self, epoch: usize, a: u32, b: u32) -> bool {
+    pub fn are_reconnected(&self, epoch: usize, a: Slot, b: Slot) -> bool {
         epoch > 0
             && self.epochs[epoch - 1].is_cut(a, b)
             && self.epochs[epoch..].iter().all(|epoch| !epoch.is_cut(a, b))
@@ -359,12 +359,12 @@ mod tests {
     #[test]
     fn a_side_without_processes_connects_nobody() {
         let mut reach = Reachability { epochs: vec![epoch(0, &[(0, 1), (1, 2), (2, 3)], [1; 4])] };
-        assert!(!reach.is_cut(0, 2) && reach.separates_active_members());
-        assert!(reach.add_processes(1, -1, -1, 50));
-        assert!(reach.is_cut(0, 2));
-        assert!(reach.add_processes(1, 1, 1, 70) && !reach.add_processes(1, 1, 1, 80));
-        let joined = |a, b| reach.are_reconnected(reach.epoch(), a, b);
-        assert!(!reach.is_cut(0, 2) && joined(0, 2) && !joined(0, 3));
+        assert!(!reach.is_cut(Slot(0), Slot(2)) && reach.separates_active_members());
+        assert!(reach.add_processes(Slot(1), -1, -1, 50));
+        assert!(reach.is_cut(Slot(0), Slot(2)));
+        assert!(reach.add_processes(Slot(1), 1, 1, 70) && !reach.add_processes(Slot(1), 1, 1, 80));
+        let joined = |a, b| reach.are_reconnected(reach.epoch(), Slot(a), Slot(b));
+        assert!(!reach.is_cut(Slot(0), Slot(2)) && joined(0, 2) && !joined(0, 3));
     }
 
     #[test]
@@ -373,10 +373,13 @@ mod tests {
         let epochs = [(0, &all[..]), (100, &all[3..]), (130, &all[5..]), (160, &all[..])];
         let reach =
             Reachability { epochs: epochs.map(|(from, open)| epoch(from, open, [1; 4])).into() };
-        let since = |since, least| reach.was_cut_since(0, 1, since, 200, least);
+        let since = |since, least| reach.was_cut_since(Slot(0), Slot(1), since, 200, least);
         assert!(since(120, 60) && !since(120, 61), "its length counts from its beginning");
         assert!(since(159, 60) && !since(161, 1) && since(0, 60));
-        assert!(reach.was_cut_since(1, 2, 0, 200, 30) && !reach.was_cut_since(1, 2, 0, 200, 31));
+        assert!(
+            reach.was_cut_since(Slot(1), Slot(2), 0, 200, 30)
+                && !reach.was_cut_since(Slot(1), Slot(2), 0, 200, 31)
+        );
     }
 
     #[test]
@@ -385,7 +388,7 @@ mod tests {
         let epochs = [(0, &all[..]), (100, &all[3..]), (130, &all[..]), (160, &all[5..])];
         let reach =
             Reachability { epochs: epochs.map(|(from, open)| epoch(from, open, [1; 4])).into() };
-        let cut = |since| reach.cut_duration(0, 1, since, 200);
+        let cut = |since| reach.cut_duration(Slot(0), Slot(1), since, 200);
         assert_eq!([0, 110, 140, 170, 200].map(cut), [70, 60, 40, 30, 0]);
     }
 }

@@ -17,6 +17,7 @@ use super::{
     samples::{RawSample, Samples},
 };
 use crate::{
+    Slot,
     metrics::DISSEMINATION,
     outcome::{BeliefTimeline, BelievedStatus, Curve, Unlisted},
     plan::EntryIndex,
@@ -77,7 +78,7 @@ struct RawBeliefTimeline {
     occurrence: Occurrence,
     member: MemberId,
     began: Time,
-    observers: Vec<(u32, Vec<(Time, BelievedStatus)>)>,
+    observers: Vec<(Slot, Vec<(Time, BelievedStatus)>)>,
 }
 
 /// The results of all changes. Each curve and each timeline of beliefs is kept with the number of
@@ -311,17 +312,17 @@ mod tests {
     fn change(results: &mut Results, entry: EntryIndex, began: Time, all: bool) -> Change {
         let (index_in_entry, wants_curve) = results.begin(entry);
         let mut waiting = SlotBits::new(4);
-        waiting.insert(1);
-        waiting.insert(2);
+        waiting.insert(Slot(1));
+        waiting.insert(Slot(2));
         let mut coverage = Coverage::new(began, waiting, wants_curve);
-        coverage.mark_reached(1, began + 5);
+        coverage.mark_reached(Slot(1), began + 5);
         if all {
-            coverage.mark_reached(2, began + 7);
+            coverage.mark_reached(Slot(2), began + 7);
         }
         Change {
             occurrence: Occurrence { entry, nth: index_in_entry },
             member: MemberId(3),
-            slot: 3,
+            slot: Slot(3),
             kind: ChangeKind::Left,
             began,
             index_in_entry,

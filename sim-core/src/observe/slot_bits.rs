@@ -6,6 +6,8 @@
 
 use fixedbitset::FixedBitSet;
 
+use crate::Slot;
+
 /// Greatest length of a list.
 const MAX_LISTED: usize = 64;
 /// With at most this many slots a set always has bits, as they take half a kilobyte or less.
@@ -17,7 +19,7 @@ pub struct SlotBits {
     slots: usize,
     count: u32,
     /// The members, ascending; used while `bits` is empty.
-    list: Vec<u32>,
+    list: Vec<Slot>,
     bits: FixedBitSet,
 }
 
@@ -41,16 +43,16 @@ impl SlotBits {
 
     /// Whether a slot is in the set.
     #[inline]
-    pub fn contains(&self, slot: u32) -> bool {
+    pub fn contains(&self, slot: Slot) -> bool {
         if self.bits.is_empty() {
             self.list.binary_search(&slot).is_ok()
         } else {
-            self.bits.contains(slot as usize)
+            self.bits.contains(slot.index())
         }
     }
 
     /// Adds a slot.
-    pub fn insert(&mut self, slot: u32) {
+    pub fn insert(&mut self, slot: Slot) {
         if self.bits.is_empty() {
             let Err(index) = self.list.binary_search(&slot) else { return };
             if self.list.len() < MAX_LISTED {
@@ -60,14 +62,14 @@ impl SlotBits {
             }
             self.bits = FixedBitSet::with_capacity(self.slots);
             let listed = std::mem::take(&mut self.list);
-            self.bits.extend(listed.into_iter().map(|slot| slot as usize));
+            self.bits.extend(listed.into_iter().map(Slot::index));
         }
-        self.count += u32::from(!self.bits.put(slot as usize));
+        self.count += u32::from(!self.bits.put(slot.index()));
     }
 
     /// Removes a slot. Returns whether it was in the set.
     #[inline]
-    pub fn remove(&mut self, slot: u32) -> bool {
+    pub fn remove(&mut self, slot: Slot) -> bool {
         let had = self.contains(slot);
         if had {
             self.remove_present(slot);
@@ -75,13 +77,13 @@ impl SlotBits {
         had
     }
 
-    fn remove_present(&mut self, slot: u32) {
+    fn remove_present(&mut self, slot: Slot) {
         self.count -= 1;
         if self.bits.is_empty() {
             self.list.retain(|&other| other != slot);
             return;
         }
-        self.bits.remove(slot as usize);
+        self.bits.remove(slot.index());
         // The set becomes a list only at half of the greatest length, so that adding and removing
         // one slot in turn does not convert it each time.
         if self.count as usize == MAX_LISTED / 2 && self.slots > FEW_SLOTS {
@@ -91,8 +93,8 @@ impl SlotBits {
     }
 
     /// The slots in the set, ascending.
-    pub fn iter(&self) -> impl Iterator<Item = u32> + '_ {
-        self.list.iter().copied().chain(self.bits.ones().map(|slot| slot as u32))
+    pub fn iter(&self) -> impl Iterator<Item = Slot> + '_ {
+        self.list.iter().copied().chain(self.bits.ones().map(Slot::at))
     }
 }
 
@@ -114,7 +116,7 @@ mod tests {
                 for _ in 0..steps {
                     let grows = plain.len() < wanted;
                     let known = plain.iter().nth(rng.below(plain.len().max(1) as u32) as usize);
-                    let slot = known.copied().filter(|_| !grows).unwrap_or(rng.below(slots));
+                    let slot = known.copied().filter(|_| !grows).unwrap_or(Slot(rng.below(slots)));
                     assert_eq!(bits.contains(slot), plain.contains(&slot));
                     if grows {
                         bits.insert(slot);
@@ -132,10 +134,10 @@ mod tests {
     #[test]
     fn a_small_set_among_many_slots_takes_little_memory() {
         let mut bits = SlotBits::new(1_000_000);
-        (0..1_000_000).for_each(|slot| bits.insert(slot));
-        (0..999_990).for_each(|slot| _ = bits.remove(slot));
+        Slot::all(1_000_000).for_each(|slot| bits.insert(slot));
+        Slot::all(999_990).for_each(|slot| _ = bits.remove(slot));
         assert_eq!((bits.len(), bits.bits.len()), (10, 0));
         assert!(bits.list.capacity() <= MAX_LISTED);
-        assert!(bits.iter().eq(999_990..1_000_000));
+        assert!(bits.iter().eq((999_990..1_000_000).map(Slot)));
     }
 }

@@ -13,7 +13,10 @@ use super::{
     EntryIndex, MAX_LISTED_NAMES, Occurrence, coverage::Coverage, measures::RunEnd,
     results::curve_from_counts, samples::NamedSamples, slot_bits::SlotBits,
 };
-use crate::outcome::{Curve, Incident, Outcome, Sample};
+use crate::{
+    Slot,
+    outcome::{Curve, Incident, Outcome, Sample},
+};
 
 /// Number of spreads of a kind that are kept as curves, and how many of each entry in any case.
 const MAX_CURVES: usize = 256;
@@ -72,7 +75,7 @@ pub struct Spread<K> {
     /// Name of the sender.
     pub subject: String,
     /// Its slot.
-    pub slot: u32,
+    pub slot: Slot,
     /// When it was sent.
     pub began: Time,
     /// The key of the message.
@@ -85,7 +88,7 @@ pub struct Spread<K> {
 
 impl<K> Spread<K> {
     /// A slot has the message now. Returns whether that was expected and new.
-    fn mark_heard(&mut self, slot: u32, by_push_pull: bool, now: Time) -> bool {
+    fn mark_heard(&mut self, slot: Slot, by_push_pull: bool, now: Time) -> bool {
         let is_new = self.coverage.mark_reached(slot, now);
         if is_new && by_push_pull {
             self.heard_by_push_pull.insert(slot);
@@ -149,7 +152,7 @@ impl<K: SpreadKey> Spreads<K> {
     }
 
     /// A slot has got a message for the first time, by push/pull or otherwise.
-    pub fn heard(&mut self, key: K, slot: u32, by_push_pull: bool, now: Time) {
+    pub fn heard(&mut self, key: K, slot: Slot, by_push_pull: bool, now: Time) {
         let Some(indices) = self.by_key.get(&key) else { return };
         let mut complete = Vec::new();
         for &index in indices {
@@ -178,7 +181,7 @@ impl<K: SpreadKey> Spreads<K> {
 
     /// Drops the measurement of a message that a slot wanted to send now: its own node has refused
     /// it.
-    pub fn drop_refused(&mut self, slot: u32, now: Time) {
+    pub fn drop_refused(&mut self, slot: Slot, now: Time) {
         let own =
             |s: &Option<Spread<K>>| s.as_ref().is_some_and(|s| s.slot == slot && s.began == now);
         if let Some(last) = self.open.iter().rposition(own)
@@ -191,7 +194,7 @@ impl<K: SpreadKey> Spreads<K> {
 
     /// A slot no longer counts for some messages, because it has stopped or left the group that
     /// they are for.
-    pub fn exclude(&mut self, slot: u32, applies: impl Fn(K) -> bool) {
+    pub fn exclude(&mut self, slot: Slot, applies: impl Fn(K) -> bool) {
         let mut index = 0;
         // A spread that becomes complete can shorten the list.
         while index < self.open.len() {
@@ -334,14 +337,14 @@ mod tests {
 
     fn spread(
         entry: EntryIndex,
-        slot: u32,
+        slot: Slot,
         began: Time,
         key: Event,
         receivers: &[u32],
     ) -> Spread<Event> {
         let mut waiting = SlotBits::new(64);
         for &slot in receivers {
-            waiting.insert(slot);
+            waiting.insert(Slot(slot));
         }
         Spread {
             occurrence: Occurrence { entry, nth: 0 },
@@ -364,14 +367,14 @@ mod tests {
     fn a_spread_is_complete_when_all_running_receivers_have_heard_it() {
         let mut spreads = Spreads::default();
         let what = Event(5);
-        spreads.begin(spread(0, 0, 100, what, &[1, 2, 3, 4]));
-        spreads.heard(what, 1, BY_GOSSIP, 110);
-        spreads.heard(what, 1, BY_GOSSIP, 111);
-        spreads.heard(Event(6), 2, BY_GOSSIP, 112);
-        spreads.heard(what, 2, BY_GOSSIP, 130);
-        spreads.heard(what, 3, BY_PUSH_PULL, 150);
+        spreads.begin(spread(0, Slot(0), 100, what, &[1, 2, 3, 4]));
+        spreads.heard(what, Slot(1), BY_GOSSIP, 110);
+        spreads.heard(what, Slot(1), BY_GOSSIP, 111);
+        spreads.heard(Event(6), Slot(2), BY_GOSSIP, 112);
+        spreads.heard(what, Slot(2), BY_GOSSIP, 130);
+        spreads.heard(what, Slot(3), BY_PUSH_PULL, 150);
         assert!(!spreads.has_complete());
-        spreads.exclude(4, |_| true);
+        spreads.exclude(Slot(4), |_| true);
         assert_eq!(spreads.take_complete(), [0]);
         assert_eq!(value(&spreads, "t50", 0), Some(30));
         assert_eq!(value(&spreads, "t100", 0), Some(50));
@@ -388,10 +391,10 @@ mod tests {
     fn receivers_that_stop_no_longer_count() {
         let mut spreads = Spreads::default();
         let what = Event(5);
-        spreads.begin(spread(0, 0, 100, what, &[1, 2]));
-        spreads.heard(what, 1, BY_PUSH_PULL, 150);
-        spreads.exclude(1, |_| true);
-        spreads.heard(what, 2, BY_GOSSIP, 130);
+        spreads.begin(spread(0, Slot(0), 100, what, &[1, 2]));
+        spreads.heard(what, Slot(1), BY_PUSH_PULL, 150);
+        spreads.exclude(Slot(1), |_| true);
+        spreads.heard(what, Slot(2), BY_GOSSIP, 130);
         assert_eq!(value(&spreads, "t100", 0), Some(30));
         assert_eq!(spreads.tallies["event"].by_push_pull, 0);
         assert_eq!(spreads.curves[0].members, 2);
@@ -401,12 +404,12 @@ mod tests {
     fn the_same_event_from_two_senders_is_heard_once() {
         let mut spreads = Spreads::default();
         let what = Event(5);
-        spreads.begin(spread(0, 0, 100, what, &[1, 2]));
-        spreads.heard(what, 2, BY_GOSSIP, 105);
-        spreads.begin(spread(1, 1, 110, what, &[0, 2]));
+        spreads.begin(spread(0, Slot(0), 100, what, &[1, 2]));
+        spreads.heard(what, Slot(2), BY_GOSSIP, 105);
+        spreads.begin(spread(1, Slot(1), 110, what, &[0, 2]));
         assert_eq!(spreads.take_complete(), [1]);
         assert_eq!(value(&spreads, "t100", 0), Some(0));
-        spreads.heard(what, 1, BY_GOSSIP, 120);
+        spreads.heard(what, Slot(1), BY_GOSSIP, 120);
         assert_eq!(value(&spreads, "t100", 1), Some(20));
     }
 
@@ -414,10 +417,10 @@ mod tests {
     fn one_node_can_be_the_last_to_hear_two_spreads_of_the_same_event() {
         let mut spreads = Spreads::default();
         let what = Event(5);
-        spreads.begin(spread(0, 0, 100, what, &[1, 2]));
-        spreads.heard(what, 1, BY_GOSSIP, 100);
-        spreads.begin(spread(0, 1, 100, what, &[0, 2]));
-        spreads.heard(what, 2, BY_GOSSIP, 120);
+        spreads.begin(spread(0, Slot(0), 100, what, &[1, 2]));
+        spreads.heard(what, Slot(1), BY_GOSSIP, 100);
+        spreads.begin(spread(0, Slot(1), 100, what, &[0, 2]));
+        spreads.heard(what, Slot(2), BY_GOSSIP, 120);
         assert_eq!(spreads.take_complete(), [0, 0]);
         assert!(spreads.open.is_empty() && spreads.by_key.is_empty());
     }
@@ -428,8 +431,8 @@ mod tests {
         for (entry, count) in [(0, 300), (1, 20)] {
             for i in 0..count {
                 let what = Event(1000 * u32::from(entry) + i);
-                spreads.begin(spread(entry, 0, 100, what, &[1]));
-                spreads.heard(what, 1, BY_GOSSIP, 110);
+                spreads.begin(spread(entry, Slot(0), 100, what, &[1]));
+                spreads.heard(what, Slot(1), BY_GOSSIP, 110);
             }
         }
         assert_eq!(spreads.curves.len(), 256 + 16);
@@ -441,14 +444,14 @@ mod tests {
     fn large_clusters_have_the_same_results() {
         let (what, all) = (Event(5), 5000);
         let mut waiting = SlotBits::new(all as usize);
-        (1..all).for_each(|slot| waiting.insert(slot));
+        (1..all).for_each(|slot| waiting.insert(Slot(slot)));
         let mut spreads = Spreads::default();
         spreads.begin(Spread {
             heard_by_push_pull: waiting.empty_like(),
             coverage: Coverage::with_curve(100, waiting),
-            ..spread(0, 0, 100, what, &[])
+            ..spread(0, Slot(0), 100, what, &[])
         });
-        (1..all).for_each(|slot| spreads.heard(what, slot, BY_GOSSIP, 100 + u64::from(slot)));
+        (1..all).for_each(|slot| spreads.heard(what, Slot(slot), BY_GOSSIP, 100 + u64::from(slot)));
         assert_eq!(spreads.take_complete(), [0]);
         for (metric, value) in [("t50", 2500), ("t99", 4950), ("t100", 4999)] {
             assert_eq!(self::value(&spreads, metric, 0), Some(value), "{metric}");

@@ -8,6 +8,8 @@ mod timeline;
 
 use wavetank_protocol::{Config, Nanos};
 
+use crate::Slot;
+
 pub use network::*;
 pub use timeline::*;
 
@@ -81,15 +83,20 @@ impl Cluster {
         self.groups.iter().map(|g| g.nodes).sum()
     }
 
+    /// All slots, ascending.
+    pub fn all_slots(&self) -> impl Iterator<Item = Slot> + use<> {
+        (0..self.slots()).map(Slot)
+    }
+
     /// Each slot with its group and its index within the group.
-    pub fn each_slot(&self) -> impl Iterator<Item = (u32, &Group, u32)> {
+    pub fn each_slot(&self) -> impl Iterator<Item = (Slot, &Group, u32)> {
         let all = self.groups.iter().flat_map(|group| (0..group.nodes).map(move |i| (group, i)));
-        (0..).zip(all).map(|(slot, (group, index))| (slot, group, index))
+        (0..).zip(all).map(|(slot, (group, index))| (Slot(slot), group, index))
     }
 
     /// The group of a slot and the slot's index within it.
-    pub fn locate(&self, slot: u32) -> (&Group, u32) {
-        let mut index = slot;
+    pub fn locate(&self, slot: Slot) -> (&Group, u32) {
+        let mut index = slot.0;
         for group in &self.groups {
             if index < group.nodes {
                 return (group, index);
@@ -100,12 +107,12 @@ impl Cluster {
     }
 
     /// The settings that a slot has at the start of the run.
-    pub fn config(&self, slot: u32) -> &Config {
+    pub fn config(&self, slot: Slot) -> &Config {
         &self.configs[usize::from(self.locate(slot).0.config)]
     }
 
     /// The name of the node in a slot.
-    pub fn name(&self, slot: u32) -> String {
+    pub fn name(&self, slot: Slot) -> String {
         let (group, index) = self.locate(slot);
         group.node_name(index)
     }
@@ -178,8 +185,8 @@ impl SlotSet {
     }
 
     /// From slots in any order, with repetitions.
-    pub fn from_slots(slots: impl IntoIterator<Item = u32>) -> Self {
-        Self::from_ranges(slots.into_iter().map(|slot| (slot, slot + 1)))
+    pub fn from_slots(slots: impl IntoIterator<Item = Slot>) -> Self {
+        Self::from_ranges(slots.into_iter().map(|Slot(slot)| (slot, slot + 1)))
     }
 
     /// Its ranges `[from, to)`: ascending, disjoint, not adjacent.
@@ -213,9 +220,9 @@ impl SlotSet {
     }
 
     /// Whether a slot is in it.
-    pub fn contains(&self, slot: u32) -> bool {
-        let i = self.ranges.partition_point(|&(_, to)| to <= slot);
-        self.ranges.get(i).is_some_and(|&(from, _)| from <= slot)
+    pub fn contains(&self, slot: Slot) -> bool {
+        let i = self.ranges.partition_point(|&(_, to)| to <= slot.0);
+        self.ranges.get(i).is_some_and(|&(from, _)| from <= slot.0)
     }
 
     /// Whether all of its slots are in the other set.
@@ -227,8 +234,8 @@ impl SlotSet {
     }
 
     /// The slots, ascending.
-    pub fn iter(&self) -> impl Iterator<Item = u32> + '_ {
-        self.ranges.iter().flat_map(|&(from, to)| from..to)
+    pub fn iter(&self) -> impl Iterator<Item = Slot> + '_ {
+        self.ranges.iter().flat_map(|&(from, to)| from..to).map(Slot)
     }
 
     /// The slots of this set that are not in the other.
@@ -244,12 +251,12 @@ mod tests {
 
     #[test]
     fn slot_sets_merge_neighbours_and_answer_membership() {
-        let set = SlotSet::from_slots([5, 1, 2, 2, 9]);
-        assert_eq!(set.iter().collect::<Vec<_>>(), [1, 2, 5, 9]);
+        let set = SlotSet::from_slots([5, 1, 2, 2, 9].map(Slot));
+        assert_eq!(set.iter().collect::<Vec<_>>(), [1, 2, 5, 9].map(Slot));
         assert_eq!(set.len(), 4);
-        assert!(set.contains(2) && !set.contains(3) && !set.contains(10));
+        assert!(set.contains(Slot(2)) && !set.contains(Slot(3)) && !set.contains(Slot(10)));
         assert_eq!(SlotSet::from_ranges([(9, 10), (1, 2), (5, 6), (1, 3), (7, 7)]), set);
-        assert_eq!(set.minus(&SlotSet::range(0, 3)), SlotSet::from_slots([5, 9]));
+        assert_eq!(set.minus(&SlotSet::range(0, 3)), SlotSet::from_slots([5, 9].map(Slot)));
         let others = [(0, 10), (1, 9), (2, 10), (0, 2)].map(|(from, to)| SlotSet::range(from, to));
         assert_eq!(others.map(|other| set.is_within(&other)), [true, false, false, false]);
     }

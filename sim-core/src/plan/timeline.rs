@@ -5,6 +5,7 @@ use wavetank_protocol::{Nanos, app::alertmanager::Receiver};
 pub use wavetank_protocol::serf::payloads::Answer;
 
 use super::{Bandwidth, CorrelatedProbability, Delay, Loss, Reorder, SlotSet};
+use crate::Slot;
 
 /// Index of an [`Entry`] in [`super::Plan::timeline`].
 pub type EntryIndex = u16;
@@ -463,9 +464,9 @@ pub enum Action {
         /// The nodes that they join, tried in slot order; if empty, the first others that run.
         via: SlotSet,
         /// They take the name of the node on this slot. If that runs, two nodes have one name.
-        name_of: Option<u32>,
+        name_of: Option<Slot>,
         /// They take the address of the node on this slot, which does not run.
-        address_of: Option<u32>,
+        address_of: Option<Slot>,
     },
     /// Nodes leave and then stop.
     Leave {

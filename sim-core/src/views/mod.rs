@@ -36,6 +36,8 @@ use wavetank_protocol::{
 pub use node_view::NodeView;
 use push_pull::PushPullState;
 
+use crate::Slot;
+
 /// The member is not known.
 const UNKNOWN: BeliefId = BeliefId(u32::MAX);
 /// The end of a list of columns.
@@ -138,7 +140,7 @@ pub struct Views {
     slots: usize,
     /// Columns that can be used again.
     free_columns: Vec<u32>,
-    private_tables: BTreeMap<u32, PrivateTable>,
+    private_tables: BTreeMap<Slot, PrivateTable>,
     /// Slots with a private table.
     has_private_table: FixedBitSet,
     /// Number of processes with a row.
@@ -170,7 +172,7 @@ impl Views {
     pub fn converge(
         &mut self,
         beliefs: Vec<BeliefId>,
-        holders: &[u32],
+        holders: &[Slot],
         interner: Option<&Interner>,
     ) {
         if self.always_private {
@@ -196,7 +198,7 @@ impl Views {
     }
 
     /// A process starts on a slot and knows no member.
-    pub fn start(&mut self, slot: u32) {
+    pub fn start(&mut self, slot: Slot) {
         if self.known_members == 0 && !self.always_private {
             self.row_count += 1;
         } else {
@@ -206,22 +208,22 @@ impl Views {
     }
 
     /// Gives a node a private table, which is taken to have nothing in common with the baseline.
-    fn add_private_table(&mut self, slot: u32, table: PlainTable) {
-        self.has_private_table.insert(slot as usize);
+    fn add_private_table(&mut self, slot: Slot, table: PlainTable) {
+        self.has_private_table.insert(slot.index());
         let distance = self.known_members + table.member_count();
         self.private_tables.insert(slot, PrivateTable { table, distance });
     }
 
     /// The process on a slot stops, and its beliefs are dropped.
-    pub fn stop(&mut self, slot: u32) {
+    pub fn stop(&mut self, slot: Slot) {
         self.needs_compaction = true;
         if self.private_tables.remove(&slot).is_some() {
-            self.has_private_table.remove(slot as usize);
+            self.has_private_table.remove(slot.index());
             return;
         }
         self.row_count -= 1;
         for (t, tile) in self.tiles.iter().enumerate() {
-            let word = std::mem::take(&mut self.words[slot as usize * self.tiles_per_row + t]);
+            let word = std::mem::take(&mut self.words[slot.index() * self.tiles_per_row + t]);
             each_column(t, word & tile.live, |column| self.columns[column as usize].holders -= 1);
         }
     }
@@ -245,19 +247,19 @@ impl Views {
     /// Whether a slot has a row rather than a private table. Then a unanimous baseline is its
     /// belief too.
     #[inline]
-    pub fn has_row(&self, slot: u32) -> bool {
-        !self.has_private_table.contains(slot as usize)
+    pub fn has_row(&self, slot: Slot) -> bool {
+        !self.has_private_table.contains(slot.index())
     }
 
     /// The belief of the process on a slot about a member, if it knows it.
     #[inline]
-    pub fn get(&self, slot: u32, member: MemberId) -> Option<BeliefId> {
+    pub fn get(&self, slot: Slot, member: MemberId) -> Option<BeliefId> {
         Some(self.belief_id(slot, member)).filter(|b| *b != UNKNOWN)
     }
 
     /// The same, or [`UNKNOWN`].
     #[inline]
-    fn belief_id(&self, slot: u32, member: MemberId) -> BeliefId {
+    fn belief_id(&self, slot: Slot, member: MemberId) -> BeliefId {
         if !self.private_tables.is_empty() && !self.has_row(slot) {
             return self.private_belief(slot, member);
         }
@@ -265,7 +267,7 @@ impl Views {
     }
 
     #[inline(never)]
-    fn private_belief(&self, slot: u32, member: MemberId) -> BeliefId {
+    fn private_belief(&self, slot: Slot, member: MemberId) -> BeliefId {
         self.private_tables[&slot].table.get(member).unwrap_or(UNKNOWN)
     }
 
@@ -278,21 +280,21 @@ impl Views {
     }
 
     #[inline]
-    fn has_bit(&self, slot: u32, column: u32) -> bool {
-        let word = slot as usize * self.tiles_per_row + (column / TILE_COLUMNS) as usize;
+    fn has_bit(&self, slot: Slot, column: u32) -> bool {
+        let word = slot.index() * self.tiles_per_row + (column / TILE_COLUMNS) as usize;
         self.words[word] >> (column % TILE_COLUMNS) & 1 == 1
     }
 
     /// The row of a slot: a word for each tile.
     #[inline]
-    fn row(&self, slot: u32) -> &[u64] {
-        &self.words[slot as usize * self.tiles_per_row..][..self.tiles_per_row]
+    fn row(&self, slot: Slot) -> &[u64] {
+        &self.words[slot.index() * self.tiles_per_row..][..self.tiles_per_row]
     }
 
     /// The word in the row of a slot that has the bit of a column, and that bit.
     #[inline]
-    fn bit(&mut self, slot: u32, column: u32) -> (&mut u64, u64) {
-        let word = slot as usize * self.tiles_per_row + (column / TILE_COLUMNS) as usize;
+    fn bit(&mut self, slot: Slot, column: u32) -> (&mut u64, u64) {
+        let word = slot.index() * self.tiles_per_row + (column / TILE_COLUMNS) as usize;
         (&mut self.words[word], 1 << (column % TILE_COLUMNS))
     }
 
@@ -317,14 +319,14 @@ impl Views {
 
     /// The view of a slot during a call.
     #[inline]
-    pub fn view(&mut self, slot: u32) -> NodeView<'_> {
+    pub fn view(&mut self, slot: Slot) -> NodeView<'_> {
         NodeView { views: self, slot }
     }
 
     /// Hints that the row of a slot will be read soon.
     #[inline]
-    pub fn prefetch(&self, slot: u32) {
-        let first = slot as usize * self.tiles_per_row;
+    pub fn prefetch(&self, slot: Slot) {
+        let first = slot.index() * self.tiles_per_row;
         for word in (first..first + self.tiles_per_row).step_by(8) {
             prefetch(&self.words, word, 1);
         }
@@ -339,7 +341,7 @@ impl Views {
     }
 
     /// Sets what the process on a slot believes about a member.
-    pub fn set(&mut self, slot: u32, member: MemberId, belief: BeliefId) {
+    pub fn set(&mut self, slot: Slot, member: MemberId, belief: BeliefId) {
         if self.baseline.len() <= member.index() {
             self.baseline.resize(member.index() + 1, Baseline::UNKNOWN);
         }
@@ -413,9 +415,9 @@ impl Views {
         let tiles_per_row = self.tiles_per_row + self.tiles_per_row / 2 + 1;
         let mut words = Vec::with_capacity(self.slots * tiles_per_row);
         advise_huge_pages(&words);
-        for slot in 0..self.slots as u32 {
+        for slot in Slot::all(self.slots) {
             words.extend_from_slice(self.row(slot));
-            words.resize((slot as usize + 1) * tiles_per_row, 0);
+            words.resize((slot.index() + 1) * tiles_per_row, 0);
         }
         (self.words, self.tiles_per_row) = (words, tiles_per_row);
     }
@@ -443,10 +445,10 @@ impl Views {
                 self.clear_stale(t);
             }
         }
-        let near = |(&slot, private): (&u32, &PrivateTable)| {
+        let near = |(&slot, private): (&Slot, &PrivateTable)| {
             (private.distance <= MAX_ROW_DISTANCE).then_some(slot)
         };
-        let near: Vec<u32> = self.private_tables.iter().filter_map(near).collect();
+        let near: Vec<Slot> = self.private_tables.iter().filter_map(near).collect();
         for slot in near {
             self.convert_to_row(slot);
         }
@@ -499,9 +501,9 @@ impl Views {
     }
 
     /// Turns the private table of a node, which differs little from the baseline, into a row.
-    fn convert_to_row(&mut self, slot: u32) {
+    fn convert_to_row(&mut self, slot: Slot) {
         let Some(PrivateTable { table, .. }) = self.private_tables.remove(&slot) else { return };
-        self.has_private_table.remove(slot as usize);
+        self.has_private_table.remove(slot.index());
         self.row_count += 1;
         let differs = |m: &u32| {
             table.get(MemberId(*m)).unwrap_or(UNKNOWN) != self.baseline[*m as usize].belief
@@ -514,7 +516,7 @@ impl Views {
     }
 
     /// Number of members that the process on a slot knows.
-    fn known_count(&self, slot: u32) -> u32 {
+    fn known_count(&self, slot: Slot) -> u32 {
         if !self.has_row(slot) {
             return self.private_tables[&slot].table.member_count();
         }

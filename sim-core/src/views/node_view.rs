@@ -7,12 +7,13 @@ use wavetank_protocol::{
 };
 
 use super::{UNKNOWN, Views, each_column};
+use crate::Slot;
 
 /// What the node on `slot` believes, read from and written to the shared [`Views`].
 #[derive(Debug)]
 pub struct NodeView<'a> {
     pub(super) views: &'a mut Views,
-    pub(super) slot: u32,
+    pub(super) slot: Slot,
 }
 
 impl View for NodeView<'_> {

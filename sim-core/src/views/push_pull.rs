@@ -11,6 +11,7 @@ use wavetank_protocol::{
 };
 
 use super::{Baseline, Column, TILE_COLUMNS, UNKNOWN, Views};
+use crate::Slot;
 
 /// The beliefs of a node when it sent its member list.
 #[derive(Debug, Default)]
@@ -52,7 +53,11 @@ impl PushPullState {
 
 impl Views {
     /// Copies the beliefs of the process on a slot.
-    pub(super) fn copy_for_push_pull(&mut self, slot: u32, order: &MemberOrder) -> PushPullStateId {
+    pub(super) fn copy_for_push_pull(
+        &mut self,
+        slot: Slot,
+        order: &MemberOrder,
+    ) -> PushPullStateId {
         let id = self.free_push_pull_states.pop().unwrap_or_else(|| {
             self.push_pull_states.push(PushPullState::default());
             self.push_pull_states.len() as u32 - 1
@@ -63,7 +68,7 @@ impl Views {
         state.row.clear();
         state.private_table = self.private_tables.get(&slot).map(|own| own.table.clone());
         if state.private_table.is_none() {
-            let row = &self.words[slot as usize * self.tiles_per_row..];
+            let row = &self.words[slot.index() * self.tiles_per_row..];
             state.row.extend(self.tiles.iter().zip(row).map(|(tile, word)| word & tile.live));
         }
         state.order.clone_from(order);

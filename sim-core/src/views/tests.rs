@@ -25,12 +25,12 @@ impl Stores {
     }
 
     /// Calls the view of a slot in each store.
-    fn each<R>(&mut self, slot: u32, mut act: impl FnMut(usize, &mut dyn View) -> R) -> [R; 3] {
+    fn each<R>(&mut self, slot: Slot, mut act: impl FnMut(usize, &mut dyn View) -> R) -> [R; 3] {
         let [shared, private] = &mut self.views;
         [
             act(0, &mut shared.view(slot)),
             act(1, &mut private.view(slot)),
-            act(2, &mut self.tables[slot as usize].view(&mut self.lists)),
+            act(2, &mut self.tables[slot.index()].view(&mut self.lists)),
         ]
     }
 }
@@ -64,7 +64,7 @@ fn views_agree_with_tables() {
         let mut stores = Stores::new(slots);
         let mut runs = vec![false; slots as usize];
         if rng.below(2) == 0 {
-            let holders: Vec<u32> = (0..slots).collect();
+            let holders: Vec<Slot> = (0..slots).map(Slot).collect();
             let beliefs: Vec<_> = (0..slots).map(BeliefId).collect();
             for views in &mut stores.views {
                 views.converge(beliefs.clone(), &holders, Some(&interner));
@@ -77,18 +77,18 @@ fn views_agree_with_tables() {
         // all nodes come to hold some of them, and few nodes hold others.
         let (beliefs_per_member, hot_members) = (1 + rng.below(4), 1 + rng.below(members));
         for step in 0..4000 {
-            let slot = rng.below(slots);
-            if !runs[slot as usize] {
-                runs[slot as usize] = true;
+            let slot = Slot(rng.below(slots));
+            if !runs[slot.index()] {
+                runs[slot.index()] = true;
                 stores.views.iter_mut().for_each(|views| views.start(slot));
             }
             let among = if rng.below(4) == 0 { members } else { hot_members };
             let member = MemberId(rng.below(among));
             match rng.below(100) {
                 0 => {
-                    runs[slot as usize] = false;
+                    runs[slot.index()] = false;
                     stores.views.iter_mut().for_each(|views| views.stop(slot));
-                    stores.tables[slot as usize] = PlainTable::default();
+                    stores.tables[slot.index()] = PlainTable::default();
                     continue;
                 }
                 1..5 => _ = stores.each(slot, |_, view| view.forget(member)),
@@ -144,10 +144,10 @@ fn columns_are_used_again() {
     let always_private = false;
     let mut views = Views::new(100, always_private);
     let beliefs: Vec<_> = (0..100).map(BeliefId).collect();
-    let holders: Vec<u32> = (0..100).collect();
+    let holders: Vec<Slot> = Slot::all(100).collect();
     views.converge(beliefs, &holders, Some(&interner));
     for round in 1..200 {
-        for slot in 0..100 {
+        for slot in Slot::all(100) {
             views.set(slot, MemberId(round % 7), BeliefId(1000 + round));
         }
         views.compact(Some(&interner));

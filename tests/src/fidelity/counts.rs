@@ -7,6 +7,7 @@ use rayon::prelude::*;
 use wavetank_protocol::{Time, belief::Status, swim::Event, time::SECOND};
 use wavetank_scenarios::{Overrides, Source, load};
 use wavetank_sim_core::{
+    Slot,
     cluster::Simulation,
     observe::Counts,
     outcome::Outcome,
@@ -26,9 +27,9 @@ pub struct MembershipEvent {
     /// When.
     pub at: Time,
     /// The slot of the application's node.
-    pub observer: u32,
+    pub observer: Slot,
     /// The slot of the other member.
-    pub subject: u32,
+    pub subject: Slot,
 }
 
 /// The deaths and rejoins that an application would be told of.
@@ -41,7 +42,7 @@ pub struct MembershipEvents {
     /// When the partition began.
     pub began: Option<Time>,
     /// The slots that were frozen first.
-    pub paused: Vec<u32>,
+    pub paused: Vec<Slot>,
 }
 
 impl Watch for MembershipEvents {
@@ -52,7 +53,9 @@ impl Watch for MembershipEvents {
             old.map_or(Status::Dead, |old| context.interner.belief(old).status),
             context.interner.belief(new).status,
         );
-        let event = MembershipEvent { at: context.now, observer: context.slot, subject: member.0 };
+        // Members of these clusters are numbered like their slots.
+        let subject = Slot(member.0);
+        let event = MembershipEvent { at: context.now, observer: context.slot, subject };
         if new.is_dead_or_left() && !old.is_dead_or_left() {
             self.deaths.push(event);
         } else if old.is_dead_or_left() && new == Status::Alive {
@@ -60,7 +63,7 @@ impl Watch for MembershipEvents {
         }
     }
 
-    fn script(&mut self, now: Time, _event: &str, verb: &'static str, slots: &[u32]) {
+    fn script(&mut self, now: Time, _event: &str, verb: &'static str, slots: &[Slot]) {
         match verb {
             "partition" => {
                 self.began.get_or_insert(now);
@@ -319,9 +322,15 @@ fn frozen(replicate_count: u64, wanted: &impl Fn(&str) -> bool) -> Vec<Row> {
         let distinct: fn(&Run) -> f64 =
             if frozen == 4 { |r| distinct_of(&r.events, 4) } else { |r| distinct_of(&r.events, 8) };
         let healthy: Statistic = if frozen == 4 {
-            |r| r.events.deaths.iter().filter(|d| d.observer >= 4 && d.subject >= 4).count() as f64
+            |r| {
+                r.events.deaths.iter().filter(|d| d.observer.0 >= 4 && d.subject.0 >= 4).count()
+                    as f64
+            }
         } else {
-            |r| r.events.deaths.iter().filter(|d| d.observer >= 8 && d.subject >= 8).count() as f64
+            |r| {
+                r.events.deaths.iter().filter(|d| d.observer.0 >= 8 && d.subject.0 >= 8).count()
+                    as f64
+            }
         };
         let measures = [
             Measure {
@@ -367,12 +376,12 @@ const NO_LIFEGUARD: &str = ", awareness_max_multiplier: 1, suspicion_max_timeout
 
 /// Number of deaths of the first `frozen` nodes at the others.
 fn deaths_of(events: &MembershipEvents, frozen: u32) -> f64 {
-    events.deaths.iter().filter(|d| d.observer >= frozen && d.subject < frozen).count() as f64
+    events.deaths.iter().filter(|d| d.observer.0 >= frozen && d.subject.0 < frozen).count() as f64
 }
 
 /// Number of the first `frozen` nodes that any of the others declared dead.
 fn distinct_of(events: &MembershipEvents, frozen: u32) -> f64 {
-    let dead = |m: u32| events.deaths.iter().any(|d| d.subject == m && d.observer >= frozen);
+    let dead = |m: u32| events.deaths.iter().any(|d| d.subject.0 == m && d.observer.0 >= frozen);
     (0..frozen).filter(|&m| dead(m)).count() as f64
 }
 
@@ -399,7 +408,7 @@ pub fn run_partition(plan: &Plan, seed: u64, until: f64) -> PartitionResult {
     let Run { outcome, events, .. } = run(plan, seed, BEGIN_NS);
     let begins = events.began.map_or(f64::NAN, |at| at as f64 / 1e9);
     let seconds = |at: Time| at as f64 / 1e9 - begins;
-    let side = |slot: u32| slot < 16;
+    let side = |slot: Slot| slot < Slot(16);
     let across = |d: &&MembershipEvent| side(d.observer) != side(d.subject);
     let joined =
         events.joins.iter().filter(across).map(|j| seconds(j.at) - until).find(|s| *s >= 0.0);

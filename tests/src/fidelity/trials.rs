@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use rayon::prelude::*;
 use wavetank_protocol::belief::MemberId;
 use wavetank_scenarios::{Overrides, Source, load};
-use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, plan::Plan, watch::NoWatch};
+use wavetank_sim_core::{Slot, cluster::Simulation, outcome::Outcome, plan::Plan, watch::NoWatch};
 
 use super::stats;
 use crate::real_serf::{
@@ -233,8 +233,8 @@ impl Case {
         let mut read = |i: usize| {
             let Some((since, slots)) = logs.begin(&format!("t{i}")) else { return vec![None; 4] };
             let log = if self.trial == Trial::AgentCrash {
-                running.retain(|who| !slots.contains(&(*who as u32)));
-                LogLine::Failed(MemberId(slots[0]))
+                running.retain(|who| !slots.contains(&Slot::at(*who)));
+                LogLine::Failed(MemberId(slots[0].0))
             } else {
                 LogLine::EventHeard(i)
             };

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use wavetank_protocol::time::SECOND;
-use wavetank_sim_core::{outcome::Outcome, plan::Plan};
+use wavetank_sim_core::{Slot, outcome::Outcome, plan::Plan};
 
 use super::{
     Measurements,
@@ -81,8 +81,7 @@ impl Simulated {
 
     fn counts(&self, run: &Run) -> Measurements {
         let deaths = &run.events.deaths;
-        // Members of these clusters are numbered like their slots.
-        let was_frozen = |slot: u32| run.events.paused.contains(&slot);
+        let was_frozen = |slot: Slot| run.events.paused.contains(&slot);
         let count = |frozen_observer: Option<bool>, frozen_subject: bool| {
             let counts = |d: &&MembershipEvent| {
                 frozen_observer.is_none_or(|frozen| was_frozen(d.observer) == frozen)
@@ -99,7 +98,7 @@ impl Simulated {
         .into();
         if self.cell.kind == CellKind::Freeze {
             // The program with the real library calls frozen members ill.
-            let dead = |slot: &&u32| deaths.iter().any(|d| d.subject == **slot);
+            let dead = |slot: &&Slot| deaths.iter().any(|d| d.subject == **slot);
             found.insert(
                 "ill_dead".to_owned(),
                 run.events.paused.iter().filter(dead).count() as f64,

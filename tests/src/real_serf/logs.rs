@@ -10,7 +10,10 @@ use wavetank_protocol::{
     },
     swim::{self, Via},
 };
-use wavetank_sim_core::watch::{EventContext, SerfStep, Watch};
+use wavetank_sim_core::{
+    Slot,
+    watch::{EventContext, SerfStep, Watch},
+};
 
 /// A log line that a step is measured by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +44,7 @@ pub enum LogLine {
 #[derive(Debug, Default)]
 pub struct Logs {
     /// When each entry of the script was performed, and at which slots.
-    pub begins: Vec<(Time, String, Vec<u32>)>,
+    pub begins: Vec<(Time, String, Vec<Slot>)>,
     /// Time, agent, line.
     pub lines: Vec<(Time, usize, LogLine)>,
     /// The random id of each query, with its number in the schedule.
@@ -61,7 +64,7 @@ impl Watch for Logs {
     fn event(&mut self, context: EventContext<'_>, event: &swim::Event) {
         let &swim::Event::BeliefChanged { member, new, via, .. } = event else { return };
         if via == Via::Own && context.interner.belief(new).status == Status::Suspect {
-            self.lines.push((context.now, context.slot as usize, LogLine::Suspects(member)));
+            self.lines.push((context.now, context.slot.index(), LogLine::Suspects(member)));
         }
     }
 
@@ -94,17 +97,17 @@ impl Watch for Logs {
             serf::Event::LeaveReturned { .. } => LogLine::LeaveReturned,
             _ => return,
         };
-        self.lines.push((context.now, context.slot as usize, log));
+        self.lines.push((context.now, context.slot.index(), log));
     }
 
-    fn script(&mut self, now: Time, event: &str, _verb: &'static str, slots: &[u32]) {
+    fn script(&mut self, now: Time, event: &str, _verb: &'static str, slots: &[Slot]) {
         self.begins.push((now, event.to_owned(), slots.to_vec()));
     }
 }
 
 impl Logs {
     /// When an entry was performed first, and at which slots.
-    pub fn begin(&self, id: &str) -> Option<(Time, &[u32])> {
+    pub fn begin(&self, id: &str) -> Option<(Time, &[Slot])> {
         self.begins.iter().find(|b| b.1 == id).map(|b| (b.0, b.2.as_slice()))
     }
 

@@ -8,6 +8,7 @@ use rayon::prelude::*;
 use wavetank_protocol::{message::Packet, rng::RngKeys, swim::Event};
 use wavetank_reports::{Format, RenderOptions, Report, ScenarioInfo, render};
 use wavetank_sim_core::{
+    Slot,
     cluster::Simulation,
     net::{Delivery, DropReason, Net},
     outcome::Outcome,
@@ -167,7 +168,7 @@ struct SlotHistories {
 
 impl SlotHistories {
     fn note(&mut self, context: EventContext<'_>, what: impl std::fmt::Display) {
-        let slot = context.slot as usize;
+        let slot = context.slot.index();
         if self.effects.len() <= slot {
             self.effects.resize(slot + 1, Vec::new());
         }
@@ -199,15 +200,15 @@ fn content(context: EventContext<'_>, packet: &Packet<'_>) -> String {
 impl Watch for SlotHistories {
     const DETAILED: bool = true;
 
-    fn sent(&mut self, context: EventContext<'_>, to: u32, packet: &Packet<'_>) {
+    fn sent(&mut self, context: EventContext<'_>, to: Slot, packet: &Packet<'_>) {
         self.note(context, format!("sent to {to}: {}", content(context, packet)));
     }
 
-    fn delivered(&mut self, context: EventContext<'_>, from: u32, packet: &Packet<'_>) {
+    fn delivered(&mut self, context: EventContext<'_>, from: Slot, packet: &Packet<'_>) {
         self.note(context, format!("from {from}: {}", content(context, packet)));
     }
 
-    fn lost(&mut self, context: EventContext<'_>, to: u32, why: Option<DropReason>) {
+    fn lost(&mut self, context: EventContext<'_>, to: Slot, why: Option<DropReason>) {
         self.note(context, format!("lost to {to}: {why:?}"));
     }
 
@@ -227,7 +228,7 @@ impl Watch for SlotHistories {
         self.note(context, what);
     }
 
-    fn stream(&mut self, context: EventContext<'_>, to: u32, step: StreamStep) {
+    fn stream(&mut self, context: EventContext<'_>, to: Slot, step: StreamStep) {
         self.note(context, format!("stream to {to}: {step:?}"));
     }
 }
@@ -284,7 +285,7 @@ fn a_fault_among_others_moves_nobody_else() {
 /// The latency of each of `many` datagrams to slot 4; nothing for lost ones.
 fn latencies(plan: &Plan, many: u64) -> Vec<Option<u64>> {
     let mut net = Net::new(&plan.network, plan.cluster.slots(), RngKeys::new(9));
-    let fate = |nth| match net.send_datagram(1_000, (nth % 4) as u32, 4, nth, 100) {
+    let fate = |nth| match net.send_datagram(1_000, Slot((nth % 4) as u32), Slot(4), nth, 100) {
         Delivery::Arrives { at, .. } => Some(at - 1_000),
         Delivery::Lost(_) => None,
     };
@@ -319,7 +320,7 @@ fn loss_moves_no_latency() {
 struct Verbs(Vec<&'static str>);
 
 impl Watch for Verbs {
-    fn script(&mut self, _now: u64, _entry: &str, verb: &'static str, _slots: &[u32]) {
+    fn script(&mut self, _now: u64, _entry: &str, verb: &'static str, _slots: &[Slot]) {
         self.0.push(verb);
     }
 }

@@ -10,6 +10,7 @@ use wavetank_protocol::{
     time::SECOND,
 };
 use wavetank_sim_core::{
+    Slot,
     cluster::{
         ReferenceModes, Simulation,
         machines::{Machine, MachineFactory, MachineInput, MachineOutbox},
@@ -101,12 +102,12 @@ impl Machine for Pinger {
 struct Pingers;
 
 impl MachineFactory for Pingers {
-    fn is_gossip_member(&self, slot: u32) -> bool {
-        slot >= 2
+    fn is_gossip_member(&self, slot: Slot) -> bool {
+        slot >= Slot(2)
     }
 
-    fn start(&self, slot: u32, now: Time) -> Vec<Box<dyn Machine>> {
-        let peer = AddressId(slot ^ 1);
+    fn start(&self, slot: Slot, now: Time) -> Vec<Box<dyn Machine>> {
+        let peer = AddressId(slot.0 ^ 1);
         vec![Box::new(Pinger { peer, next: now + SECOND, sent: 0, answered: 0, dialled: None })]
     }
 
@@ -119,7 +120,7 @@ impl MachineFactory for Pingers {
 struct Counted([u64; 3]);
 
 impl Measures for Counted {
-    fn machine_event(&mut self, _: u32, _: Port, event: MachineEvent, _: Time) {
+    fn machine_event(&mut self, _: Slot, _: Port, event: MachineEvent, _: Time) {
         self.0[usize::from(event.kind)] += 1;
     }
 
@@ -138,7 +139,7 @@ fn run<W: Watch>(plan: &Plan, seed: u64, watch: W) -> (Outcome, W) {
     let mut sim =
         Simulation::with(ReferenceModes::default(), Some(Box::new(Pingers)), plan, seed, watch);
     sim.advance(plan.duration);
-    assert_eq!((sim.node(0).is_some(), sim.node(2).unwrap().known()), (false, 2));
+    assert_eq!((sim.node(Slot(0)).is_some(), sim.node(Slot(2)).unwrap().known()), (false, 2));
     let held = sim.resource_use();
     assert!(held.packets <= 2 && held.connections <= 2, "{held:?}");
     sim.finish()
@@ -174,7 +175,7 @@ fn faults_of_the_network_and_of_processes_are_theirs_too() {
 
 /// All that a watcher is told of machines and their streams, by slot.
 #[derive(Debug, Default)]
-struct Trace(BTreeMap<u32, Vec<String>>);
+struct Trace(BTreeMap<Slot, Vec<String>>);
 
 impl Watch for Trace {
     const DETAILED: bool = true;
@@ -184,7 +185,7 @@ impl Watch for Trace {
         self.0.entry(context.slot).or_default().push(format!("{} {step:?}", context.now));
     }
 
-    fn stream(&mut self, context: EventContext<'_>, _: u32, step: StreamStep) {
+    fn stream(&mut self, context: EventContext<'_>, _: Slot, step: StreamStep) {
         self.0.entry(context.slot).or_default().push(format!("{} {}", context.now, step.what));
     }
 }
@@ -198,7 +199,7 @@ fn what_they_do_is_in_the_digest_and_in_the_trace() {
     assert_ne!(outcome.digest, run(&lossy, 8, Trace::default()).0.digest);
     let events = trace.0.values().flatten().filter(|line| line.contains("Event"));
     assert_eq!(events.count() as u64, pings(&outcome).iter().sum::<u64>());
-    let of_a = &trace.0[&0];
+    let of_a = &trace.0[&Slot(0)];
     assert_eq!(of_a[0], "1000000000 Sent { to: 1, message: [1, 1] }");
     assert!(of_a.iter().any(|line| line.contains("Delivered { from: 1, message: [2, ")));
     assert!(of_a.iter().any(|line| line.ends_with(" dial")));

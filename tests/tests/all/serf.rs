@@ -19,6 +19,7 @@ use wavetank_protocol::{
     time::SECOND,
 };
 use wavetank_sim_core::{
+    Slot,
     cluster::Simulation,
     watch::{EventContext, NoWatch, SerfStep, Watch},
 };
@@ -43,7 +44,7 @@ impl SerfEvents {
 
 /// When the node on each slot first looked whether to try a failed member again.
 #[derive(Debug, Default)]
-struct FirstReconnects(BTreeMap<u32, u64>);
+struct FirstReconnects(BTreeMap<Slot, u64>);
 
 impl Watch for FirstReconnects {
     fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
@@ -66,9 +67,9 @@ impl Watch for Accused {
     fn event(&mut self, context: EventContext<'_>, event: &swim::Event) {
         let is_suspect = |new| context.interner.belief(new).status == swim_belief::Status::Suspect;
         match *event {
-            swim::Event::Probed { .. } if context.slot == 0 => self.probes += 1,
+            swim::Event::Probed { .. } if context.slot == Slot(0) => self.probes += 1,
             swim::Event::BeliefChanged { new, via: swim::Via::Own, .. }
-                if context.slot == 0 && is_suspect(new) =>
+                if context.slot == Slot(0) && is_suspect(new) =>
             {
                 self.suspects += 1;
             }
@@ -106,7 +107,7 @@ fn members_that_were_started_together_try_the_failed_together() {
     for seed in 1..=20 {
         let (_, FirstReconnects(times)) = Simulation::run(&plan, seed, FirstReconnects::default());
         assert_eq!(times.len(), 7, "{seed}: {times:?}");
-        let first = times[&0];
+        let first = times[&Slot(0)];
         for at in times.values() {
             let apart = (at + 75 * SECOND - first) % (30 * SECOND);
             assert!(apart.abs_diff(15 * SECOND) < 2 * SECOND, "{seed}: {times:?}");
@@ -137,7 +138,7 @@ fn a_member_that_is_not_frozen_forces_a_leave() {
     let plan = plan_of("preset: serf-lan, nodes: 5", "latency: 1ms", "20s", &timeline);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
     sim.advance(18 * SECOND);
-    assert_eq!(sim.serf_members(2)[3].1.status, Status::Left);
+    assert_eq!(sim.serf_members(Slot(2))[3].1.status, Status::Left);
 }
 
 /// A process that comes back under a new name leaves a failed member behind, which is meant.
@@ -148,7 +149,8 @@ fn a_force_leave_means_the_name_that_has_failed() {
     let plan = plan_of("preset: serf-lan, nodes: 4", "latency: 1ms", "25s", &[restart, force]);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
     sim.advance(25 * SECOND);
-    let held: Vec<_> = sim.serf_members(0).into_iter().map(|(_, record)| record.status).collect();
+    let held: Vec<_> =
+        sim.serf_members(Slot(0)).into_iter().map(|(_, record)| record.status).collect();
     assert_eq!(held[3..], [Status::Left, Status::Alive]);
 }
 
@@ -212,7 +214,7 @@ fn an_update_leaves_the_tag_meta() {
     let plan = plan_of("preset: serf-lan, nodes: 4", "latency: 1ms", "9s", &[update, set]);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
     sim.advance(9 * SECOND);
-    let held = sim.belief(1, MemberId(0)).unwrap();
+    let held = sim.belief(Slot(1), MemberId(0)).unwrap();
     let attributes = sim.interner().attributes(held.attributes);
     let tags = sim.payloads().tags(attributes.meta).iter();
     assert!(tags.map(|(name, _)| name).eq(["meta", "x"]));
@@ -236,7 +238,7 @@ fn protocol_2_knows_roles_alone() {
 
 /// Keyrings that changed, by slot: bits of all keys, and the one in use.
 #[derive(Debug, Default)]
-struct Keyrings(BTreeMap<u32, (u64, u8)>);
+struct Keyrings(BTreeMap<Slot, (u64, u8)>);
 
 impl Watch for Keyrings {
     fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
@@ -270,7 +272,7 @@ fn surprise_23_two_of_one_name() {
         for seed in 1..=3 {
             let mut sim = Simulation::new(&plan, seed, SerfEvents::default());
             sim.advance(60 * SECOND);
-            let runs = |slot| sim.serf(slot).is_some();
+            let runs = |slot| sim.serf(Slot(slot)).is_some();
             assert!(!runs(nodes), "{nodes} nodes, seed {seed}: the newcomer has no majority");
             assert_eq!(runs(0), first_stays, "{nodes} nodes, seed {seed}");
         }
@@ -286,7 +288,7 @@ fn who_joins_again_without_a_borrowed_name_has_its_own() {
     let plan = plan_of(cluster, "latency: 1ms", "20s", &joins);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
     sim.advance(20 * SECOND);
-    let newcomer = sim.node(4).expect("nobody has its name").identity().me;
+    let newcomer = sim.node(Slot(4)).expect("nobody has its name").identity().me;
     assert_eq!(sim.interner().name(newcomer), "c-0");
 }
 
@@ -313,10 +315,10 @@ fn surprise_21_small_local_clusters_miss_events() {
 /// change of a status begins with the last one. The keys of its sets begin with the slot.
 #[derive(Debug, Default)]
 struct AgentChecker {
-    heard: BTreeSet<(u32, u64, MessageBodyId)>,
-    handled: BTreeSet<(u32, u64, MessageBodyId)>,
-    queries: BTreeSet<(u32, u64, u32)>,
-    statuses: BTreeMap<(u32, MemberId), Status>,
+    heard: BTreeSet<(Slot, u64, MessageBodyId)>,
+    handled: BTreeSet<(Slot, u64, MessageBodyId)>,
+    queries: BTreeSet<(Slot, u64, u32)>,
+    statuses: BTreeMap<(Slot, MemberId), Status>,
     wrong: Vec<String>,
     events: u32,
 }
@@ -408,10 +410,10 @@ proptest! {
         let scenario = text(&cluster, "latency: 1ms", "75s", &entries);
         let plan = common::plan(&scenario);
         let mut sim = Simulation::new(&plan, seed, AgentChecker::default());
-        let mut clocks: BTreeMap<u32, ([u64; 3], u32)> = BTreeMap::new();
+        let mut clocks: BTreeMap<Slot, ([u64; 3], u32)> = BTreeMap::new();
         for half in 1..=150 {
             sim.advance(half * SECOND / 2);
-            for slot in 0..8 {
+            for slot in Slot::all(8) {
                 let Some(serf) = sim.serf(slot) else {
                     clocks.remove(&slot);
                     continue;

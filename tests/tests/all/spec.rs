@@ -15,6 +15,7 @@ use wavetank_protocol::{
     time::{MILLISECOND, SECOND},
 };
 use wavetank_sim_core::{
+    Slot,
     cluster::{Presence, Simulation},
     plan::Plan,
     watch::{EventContext, NoWatch, Watch},
@@ -34,7 +35,7 @@ impl Watch for Expiries {
 
 /// What each slot believes about each member: status, or nothing.
 fn statuses<W: Watch>(sim: &Simulation<'_, W>, slots: u32) -> Vec<Vec<Option<Status>>> {
-    let of = |slot| move |m| sim.belief(slot, MemberId(m)).map(|b| b.status);
+    let of = |slot| move |m| sim.belief(Slot(slot), MemberId(m)).map(|b| b.status);
     (0..slots).map(|slot| (0..slots).map(of(slot)).collect()).collect()
 }
 
@@ -102,7 +103,7 @@ fn s10_2_a_leaver_is_gone_and_stays_gone() {
         let mut sim = Simulation::new(&plan, seed, NoWatch);
         for second in 8..=30 {
             sim.advance(second * SECOND);
-            for slot in 0..3 {
+            for slot in Slot::all(3) {
                 let held = sim.belief(slot, MemberId(1)).map(|b| b.status);
                 assert_eq!(held, Some(Status::Left), "seed {seed}, slot {slot} at {second} s");
             }
@@ -141,8 +142,9 @@ fn a_node_that_is_leaving_comes_back_if_it_is_asked_to() {
         let plan = lan(4, "30s", &[leave, entry]);
         let mut sim = Simulation::new(&plan, 1, NoWatch);
         sim.advance(30 * SECOND);
-        let held_alive = sim.belief(0, MemberId(3)).is_some_and(|b| b.status == Status::Alive);
-        assert_eq!([sim.node(3).is_some(), held_alive], [comes_back; 2], "{entry}");
+        let held_alive =
+            sim.belief(Slot(0), MemberId(3)).is_some_and(|b| b.status == Status::Alive);
+        assert_eq!([sim.node(Slot(3)).is_some(), held_alive], [comes_back; 2], "{entry}");
     }
 }
 
@@ -157,13 +159,13 @@ fn s9_6_a_new_address_waits_for_the_old_record_to_be_reaped() {
         Some((belief.status, sim.interner().attributes(belief.attributes).address))
     };
     sim.advance(25 * SECOND);
-    let address = sim.host(1).address;
+    let address = sim.host(Slot(1)).address;
     assert_ne!(address, AddressId(1));
-    for slot in [0, 2, 3, 4] {
+    for slot in [0, 2, 3, 4].map(Slot) {
         assert_eq!(held(&sim, slot), Some((Status::Dead, AddressId(1))), "slot {slot}");
     }
     sim.advance(200 * SECOND);
-    for slot in 0..5 {
+    for slot in Slot::all(5) {
         assert_eq!(held(&sim, slot), Some((Status::Alive, address)), "slot {slot}");
     }
     let outcome = sim.finish().0;
@@ -178,7 +180,7 @@ fn find_each_other(preset: &str, network: &str, timeline: &[&str]) -> [bool; 2] 
     let mut sim = Simulation::new(&plan, 1, NoWatch);
     sim.advance(60 * SECOND);
     [(0, 1), (1, 0)].map(|(slot, other)| {
-        sim.belief(slot, MemberId(other)).is_some_and(|b| b.status == Status::Alive)
+        sim.belief(Slot(slot), MemberId(other)).is_some_and(|b| b.status == Status::Alive)
     })
 }
 
@@ -207,7 +209,7 @@ fn a_node_that_is_cut_off_is_buried_although_its_own_host_refuses() {
     let plan = lan(5, "35s", &[block]);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
     sim.advance(35 * SECOND);
-    assert_eq!(sim.belief(0, MemberId(1)).map(|b| b.status), Some(Status::Dead));
+    assert_eq!(sim.belief(Slot(0), MemberId(1)).map(|b| b.status), Some(Status::Dead));
 }
 
 /// Not even the first one, whose time is drawn or depends on another entry.
@@ -233,8 +235,8 @@ struct Deliveries(Vec<u64>);
 impl Watch for Deliveries {
     const DETAILED: bool = true;
 
-    fn delivered(&mut self, context: EventContext<'_>, _from: u32, _packet: &Packet<'_>) {
-        if context.slot == 1 {
+    fn delivered(&mut self, context: EventContext<'_>, _from: Slot, _packet: &Packet<'_>) {
+        if context.slot == Slot(1) {
             self.0.push(context.now);
         }
     }
@@ -324,9 +326,9 @@ fn a_host_can_go_down_after_its_process() {
     let plan = lan(2, "3s", &timeline);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
     sim.advance(2 * SECOND);
-    assert_eq!(sim.host(1).presence(), Presence::Stopped);
+    assert_eq!(sim.host(Slot(1)).presence(), Presence::Stopped);
     sim.advance(3 * SECOND);
-    assert_eq!(sim.host(1).presence(), Presence::Silent);
+    assert_eq!(sim.host(Slot(1)).presence(), Presence::Silent);
 }
 
 /// Half a second after it is back, nothing that was sent to it has been read.
@@ -403,7 +405,7 @@ fn a_new_name_begins_with_the_whole_old_one() {
     let plan = plan_of("groups: [{name: still-life, nodes: 2}]", "latency: 1ms", "2s", &[restart]);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
     sim.advance(2 * SECOND);
-    assert_eq!(sim.interner().name(sim.host(1).member()), "still-life-1-life1");
+    assert_eq!(sim.interner().name(sim.host(Slot(1)).member()), "still-life-1-life1");
 }
 
 /// An offset has no effect on anything.
@@ -477,7 +479,7 @@ fn s30_missed_news_waits_for_a_push_pull() {
         let plan = plan_of(&cluster, "latency: 1ms", "60s", &timeline);
         let mut sim = Simulation::new(&plan, 1, NoWatch);
         sim.advance(60 * SECOND);
-        let holds = |slot| sim.belief(slot, MemberId(2)).map(|b| (b.status, b.incarnation));
+        let holds = |slot| sim.belief(Slot(slot), MemberId(2)).map(|b| (b.status, b.incarnation));
         assert_eq!(holds(0), Some((Status::Alive, 2)));
         assert_eq!(holds(5) == holds(0), learns, "every {interval}: {:?}", holds(5));
     }
@@ -531,9 +533,9 @@ fn s9_6_a_restarted_process_has_the_metadata_it_had() {
             (belief.status, belief.incarnation, belief.attributes)
         };
         sim.advance(4 * SECOND);
-        let before = attributes(&sim, 2).2;
+        let before = attributes(&sim, Slot(2)).2;
         sim.advance(15 * SECOND);
-        for slot in 0..5 {
+        for slot in Slot::all(5) {
             let expected = (Status::Alive, incarnation, before);
             assert_eq!(attributes(&sim, slot), expected, "{timeline:?}, slot {slot}");
         }
@@ -550,7 +552,7 @@ fn a_rolling_restart_is_down_after_its_leave() {
     let (mut down, mut last) = (0, 0);
     for at in (0..20 * SECOND).step_by(step as usize) {
         sim.advance(at);
-        if sim.node(2).is_none() {
+        if sim.node(Slot(2)).is_none() {
             down += step;
             last = at;
         }
@@ -612,7 +614,7 @@ fn restarts_start_nobody_who_is_meant_to_be_down() {
         let plan = plan_of(cluster, "latency: 1ms", "20s", timeline);
         let mut sim = Simulation::new(&plan, 1, NoWatch);
         sim.advance(20 * SECOND);
-        let runs: Vec<u32> = (0..5).filter(|&slot| sim.node(slot).is_some()).collect();
+        let runs: Vec<u32> = (0..5).filter(|&slot| sim.node(Slot(slot)).is_some()).collect();
         assert_eq!(runs, running, "{timeline:?}");
     }
 }
@@ -634,7 +636,7 @@ fn who_is_told_nobody_joins_through_members_that_ran_before_and_answer() {
         let plan = plan_of(cluster, "latency: 1ms", "9s", timeline);
         let mut sim = Simulation::new(&plan, 1, NoWatch);
         sim.advance(9 * SECOND);
-        for slot in 0..8 {
+        for slot in Slot::all(8) {
             assert_eq!(sim.node(slot).unwrap().known(), 8, "{slot}: {timeline:?}");
         }
     }
@@ -650,7 +652,7 @@ fn who_is_told_nobody_joins_through_members_that_have_its_label() {
     let plan = plan_of(cluster, "latency: 1ms", "2m", &[&label(10, "a"), &label(60, "b")]);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
     sim.advance(119 * SECOND);
-    let known = (0..16).map(|slot| sim.node(slot).unwrap().known());
+    let known = Slot::all(16).map(|slot| sim.node(slot).unwrap().known());
     assert_eq!(known.collect::<Vec<_>>(), [16; 16]);
 }
 

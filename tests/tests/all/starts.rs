@@ -9,6 +9,7 @@ use wavetank_protocol::{
     time::MILLISECOND,
 };
 use wavetank_sim_core::{
+    Slot,
     cluster::Simulation,
     watch::{EventContext, Watch},
 };
@@ -18,7 +19,7 @@ const GOSSIP: u64 = 200 * MILLISECOND;
 /// When the entry of the timeline starts processes: a common multiple of both intervals.
 const BEGIN: u64 = 2 * PROBE;
 /// The slots on which it starts them.
-const STARTED: [u32; 2] = [4, 5];
+const STARTED: [Slot; 2] = [Slot(4), Slot(5)];
 
 /// The first probe and the first gossip of each who was started.
 #[derive(Debug, Default)]
@@ -30,7 +31,7 @@ struct FirstSends {
 impl Watch for FirstSends {
     const DETAILED: bool = true;
 
-    fn sent(&mut self, context: EventContext<'_>, _to: u32, packet: &Packet<'_>) {
+    fn sent(&mut self, context: EventContext<'_>, _to: Slot, packet: &Packet<'_>) {
         let Some(i) = STARTED.iter().position(|s| *s == context.slot) else { return };
         if context.now < BEGIN {
             return;

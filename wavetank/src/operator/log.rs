@@ -20,6 +20,7 @@ use wavetank_protocol::{
 };
 use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{
+    Slot,
     plan::{Action, Candidates, Plan, Selector, SerfAction, Start},
     watch::{EventContext, SerfStep, Watch},
 };
@@ -104,14 +105,14 @@ fn date(seconds: u64) -> String {
 #[derive(Debug)]
 pub(super) struct Log<'p> {
     pub(super) plan: &'p Plan,
-    pub(super) slot: u32,
+    pub(super) slot: Slot,
     level: Level,
     /// Whether the node runs the program `serf`, which adds lines of its agent.
     is_agent: bool,
     /// Whether the process on each slot runs.
     running: Vec<bool>,
     /// By slot: the name of the latest process there.
-    names: BTreeMap<u32, String>,
+    names: BTreeMap<Slot, String>,
     /// The name of the process once it has started; that of another slot in a conflict of names.
     pub(super) me: MemberId,
     pub(super) memberlist: MemberlistLog<'p>,
@@ -128,7 +129,7 @@ pub(super) struct Log<'p> {
 }
 
 impl<'p> Log<'p> {
-    pub(super) fn new(scenario: &'p CheckedScenario, slot: u32, level: Level) -> Self {
+    pub(super) fn new(scenario: &'p CheckedScenario, slot: Slot, level: Level) -> Self {
         let plan = &scenario.plan;
         let is_converged = matches!(plan.cluster.start, Start::Converged { .. });
         let groups = plan.cluster.groups.iter();
@@ -136,7 +137,7 @@ impl<'p> Log<'p> {
             .flat_map(|g| std::iter::repeat_n(is_converged && !g.stopped, g.nodes as usize))
             .collect();
         let memberlist = MemberlistLog::new(scenario, plan.cluster.config(slot).clone());
-        let (lines, me) = (Vec::new(), MemberId(slot));
+        let (lines, me) = (Vec::new(), MemberId(slot.0));
         Self {
             plan,
             slot,
@@ -177,8 +178,8 @@ impl<'p> Log<'p> {
         self.write(now, level, format!("memberlist: {text}"));
     }
 
-    fn is_running(&self, slot: u32) -> bool {
-        self.running.get(slot as usize).copied().unwrap_or(false)
+    fn is_running(&self, slot: Slot) -> bool {
+        self.running.get(slot.index()).copied().unwrap_or(false)
     }
 
     /// A member's address as `IP:PORT`.
@@ -188,10 +189,10 @@ impl<'p> Log<'p> {
 
     /// Whether this agent is the one that forces a slot to leave. False if the agent was drawn by a
     /// `pick`, whose result a watcher does not get.
-    fn is_force_leaving(&self, by: Option<&Selector>, slot: u32) -> bool {
-        let runs_serf = |s: u32| self.plan.cluster.config(s).serf.is_some();
-        let has_agent = |&s: &u32| self.is_running(s) && runs_serf(s);
-        let others = (0..self.running.len() as u32).filter(|&s| s != slot);
+    fn is_force_leaving(&self, by: Option<&Selector>, slot: Slot) -> bool {
+        let runs_serf = |s: Slot| self.plan.cluster.config(s).serf.is_some();
+        let has_agent = |&s: &Slot| self.is_running(s) && runs_serf(s);
+        let others = Slot::all(self.running.len()).filter(|&s| s != slot);
         let forcing = match by {
             None => others.into_iter().find(has_agent),
             Some(Selector { candidates: Candidates::Set(set), pick: None, .. }) => {
@@ -448,7 +449,7 @@ impl Watch for Log<'_> {
         }
     }
 
-    fn delivered(&mut self, context: EventContext<'_>, _from: u32, packet: &Packet<'_>) {
+    fn delivered(&mut self, context: EventContext<'_>, _from: Slot, packet: &Packet<'_>) {
         if context.slot == self.slot {
             self.memberlist.delivered(packet);
         }
@@ -487,7 +488,7 @@ impl Watch for Log<'_> {
     }
 
     fn process(&mut self, context: EventContext<'_>, name: MemberId, what: &'static str) {
-        if let Some(running) = self.running.get_mut(context.slot as usize) {
+        if let Some(running) = self.running.get_mut(context.slot.index()) {
             *running = what == "started";
         }
         self.names.insert(context.slot, context.interner.name(name).to_owned());
@@ -516,7 +517,7 @@ impl Watch for Log<'_> {
         }
     }
 
-    fn script(&mut self, now: Time, entry: &str, _verb: &'static str, slots: &[u32]) {
+    fn script(&mut self, now: Time, entry: &str, _verb: &'static str, slots: &[Slot]) {
         let found = self.plan.timeline.iter().find(|e| e.id == entry);
         if let Some(Action::Serf { what: SerfAction::ForceLeave { by, prune }, .. }) =
             found.map(|e| &e.action)

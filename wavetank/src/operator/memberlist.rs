@@ -15,7 +15,7 @@ use wavetank_protocol::{
     wire::MessageType,
 };
 use wavetank_scenarios::CheckedScenario;
-use wavetank_sim_core::{cluster::LONGEST_DATAGRAM, units::write_duration};
+use wavetank_sim_core::{Slot, cluster::LONGEST_DATAGRAM, units::write_duration};
 
 use super::log::Level;
 
@@ -78,8 +78,8 @@ impl<'p> MemberlistLog<'p> {
     }
 
     /// A process has started or stopped. Slots have the addresses of their numbers at first.
-    pub(super) fn process(&mut self, member: MemberId, slot: u32) {
-        self.addresses.entry(member).or_insert(AddressId(slot));
+    pub(super) fn process(&mut self, member: MemberId, slot: Slot) {
+        self.addresses.entry(member).or_insert(AddressId(slot.0));
     }
 
     /// The latest address of a member whose process has started.

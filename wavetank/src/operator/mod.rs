@@ -13,7 +13,7 @@ use std::fmt;
 
 use wavetank_protocol::Time;
 use wavetank_scenarios::CheckedScenario;
-use wavetank_sim_core::{cluster::Simulation, plan::Plan, threshold::nearest};
+use wavetank_sim_core::{Slot, cluster::Simulation, plan::Plan, threshold::nearest};
 
 pub use log::{Level, Line};
 
@@ -38,7 +38,13 @@ pub struct OperatorView {
 impl OperatorView {
     /// Runs a scenario with a seed until `time`, which is included, and returns the view of the
     /// node on a slot. The log has the lines of `level` and above.
-    pub fn new(scenario: &CheckedScenario, seed: u64, slot: u32, time: Time, level: Level) -> Self {
+    pub fn new(
+        scenario: &CheckedScenario,
+        seed: u64,
+        slot: Slot,
+        time: Time,
+        level: Level,
+    ) -> Self {
         let (plan, port) = (&scenario.plan, scenario.preset.port);
         let end = plan.duration.min(time.saturating_add(1));
         let mut sim = Simulation::new(plan, seed, Log::new(scenario, slot, level));
@@ -84,10 +90,10 @@ impl fmt::Display for OperatorView {
 
 /// The slot whose node has this name in a plan. Errors: there is none; the message has similar
 /// names.
-pub fn slot_of(plan: &Plan, name: &str) -> Result<u32, String> {
-    let names: Vec<String> = (0..plan.cluster.slots()).map(|s| plan.cluster.name(s)).collect();
-    if let Some(slot) = names.iter().position(|n| n == name) {
-        return Ok(slot as u32);
+pub fn slot_of(plan: &Plan, name: &str) -> Result<Slot, String> {
+    let names: Vec<String> = plan.cluster.all_slots().map(|s| plan.cluster.name(s)).collect();
+    if let Some(index) = names.iter().position(|n| n == name) {
+        return Ok(Slot::at(index));
     }
     let texts: Vec<&str> = names.iter().map(String::as_str).collect();
     let hint = match (nearest(name, &texts), texts.as_slice()) {

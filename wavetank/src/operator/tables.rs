@@ -6,10 +6,14 @@ use wavetank_protocol::{
     serf::{self, event::QueueName, payloads::PayloadTable},
 };
 use wavetank_reports::document::{Cell, Table};
-use wavetank_sim_core::{cluster::Simulation, watch::Watch};
+use wavetank_sim_core::{Slot, cluster::Simulation, watch::Watch};
 
 /// `serf members`: name, address, status, tags.
-pub(super) fn serf_members<W: Watch>(sim: &Simulation<'_, W>, slot: u32, port: u16) -> Vec<String> {
+pub(super) fn serf_members<W: Watch>(
+    sim: &Simulation<'_, W>,
+    slot: Slot,
+    port: u16,
+) -> Vec<String> {
     let (interner, payloads) = (sim.interner(), sim.payloads());
     let row = |(member, record): (MemberId, serf::members::Record)| {
         let status = record.status.name().to_owned();
@@ -19,7 +23,7 @@ pub(super) fn serf_members<W: Watch>(sim: &Simulation<'_, W>, slot: u32, port: u
 }
 
 /// The member list of a node without Serf.
-pub(super) fn members<W: Watch>(sim: &Simulation<'_, W>, slot: u32, port: u16) -> Vec<String> {
+pub(super) fn members<W: Watch>(sim: &Simulation<'_, W>, slot: Slot, port: u16) -> Vec<String> {
     let interner = sim.interner();
     let rows = (0..interner.member_count()).map(MemberId).filter_map(|member| {
         let belief = sim.belief(slot, member)?;
@@ -72,7 +76,7 @@ fn table(mut rows: Vec<[String; 4]>) -> Vec<String> {
 }
 
 /// The lines of `serf info` that a simulated agent has.
-pub(super) fn info<W: Watch>(sim: &Simulation<'_, W>, slot: u32, is_agent: bool) -> Vec<String> {
+pub(super) fn info<W: Watch>(sim: &Simulation<'_, W>, slot: Slot, is_agent: bool) -> Vec<String> {
     let (Some(node), Some(serf)) = (sim.node(slot), sim.serf(slot)) else { return Vec::new() };
     let me = node.identity();
     let [member_time, event_time, query_time] = serf.clocks();

@@ -9,6 +9,7 @@ use wavetank_protocol::{
 };
 use wavetank_reports::replay::{Change, Message};
 use wavetank_sim_core::{
+    Slot,
     plan::Plan,
     watch::{AppStep, EventContext},
 };
@@ -46,7 +47,7 @@ enum Content {
     /// A silence: processes that start later need it too.
     Silence,
     /// A container in this Docker network, on the node of this slot.
-    Container(u16, u32),
+    Container(u16, Slot),
     /// Anything else.
     Other,
 }
@@ -72,7 +73,7 @@ pub(super) struct Messages {
     /// By slot: whether its process has a delegate that can receive messages.
     can_receive: Vec<bool>,
     /// Each Docker network with each slot whose node is in it.
-    attached: BTreeSet<(u16, u32)>,
+    attached: BTreeSet<(u16, Slot)>,
 }
 
 impl Messages {
@@ -85,7 +86,7 @@ impl Messages {
             listed: Vec::new(),
             spreads: BTreeMap::new(),
             alerts: BTreeMap::new(),
-            can_receive: (0..plan.cluster.slots()).map(can_receive).collect(),
+            can_receive: plan.cluster.all_slots().map(can_receive).collect(),
             attached: BTreeSet::new(),
         }
     }
@@ -97,7 +98,7 @@ impl Messages {
         self.spreads.retain(|_, spreads| {
             let mut remains = true;
             for spread in spreads {
-                spread.receivers[slot as usize] = false;
+                spread.receivers[slot.index()] = false;
                 if matches!(spread.content, Content::Container(_, node) if node == slot) {
                     changes.push(context.now, slot, spread.index, Change::Withdraws);
                     remains = false;
@@ -109,7 +110,7 @@ impl Messages {
 
     /// A process has started, and needs all silences.
     pub fn started(&self, changes: &mut Changes, context: EventContext<'_>) {
-        if self.can_receive[context.slot as usize] {
+        if self.can_receive[context.slot.index()] {
             for spread in self.spreads.values().flatten() {
                 if spread.content == Content::Silence {
                     changes.push(context.now, context.slot, spread.index, Change::Awaits);
@@ -191,16 +192,16 @@ impl Messages {
 
     /// The slots that a message is for: one slot, the members of a network, or all that can receive
     /// messages. `None` for all slots.
-    fn recipients(&self, to: Option<u32>, network: Option<u16>) -> Option<Vec<u32>> {
+    fn recipients(&self, to: Option<Slot>, network: Option<u16>) -> Option<Vec<Slot>> {
         if to.is_none() && network.is_none() && !self.can_receive.contains(&false) {
             return None;
         }
-        let fits = |slot: &u32| {
-            self.can_receive[*slot as usize]
+        let fits = |slot: &Slot| {
+            self.can_receive[slot.index()]
                 && to.is_none_or(|to| to == *slot)
                 && network.is_none_or(|network| self.attached.contains(&(network, *slot)))
         };
-        Some((0..self.can_receive.len() as u32).filter(fits).collect())
+        Some(Slot::all(self.can_receive.len()).filter(fits).collect())
     }
 
     /// Lists a message and returns its index; `None` if there are too many.
@@ -219,7 +220,7 @@ impl Messages {
         context: EventContext<'_>,
         name: &str,
         (key, version, content): (MessageKey, u64, Content),
-        recipients: Option<Vec<u32>>,
+        recipients: Option<Vec<Slot>>,
     ) {
         let message = Message { name: name.to_owned(), at_ns: context.now, notifications: None };
         let Some(index) = self.add_message(message) else { return };
@@ -245,7 +246,7 @@ impl Messages {
         version: u64,
     ) {
         for spread in self.spreads.get_mut(&key).into_iter().flatten() {
-            let has = &mut spread.receivers[context.slot as usize];
+            let has = &mut spread.receivers[context.slot.index()];
             if version >= spread.version && !*has {
                 *has = true;
                 changes.push(context.now, context.slot, spread.index, Change::Has);
@@ -258,9 +259,9 @@ impl Messages {
     fn lost(&mut self, changes: &mut Changes, context: EventContext<'_>, key: MessageKey) {
         for spread in self.spreads.get_mut(&key).into_iter().flatten() {
             let Content::Container(network, node) = spread.content else { continue };
-            let had = std::mem::take(&mut spread.receivers[context.slot as usize]);
+            let had = std::mem::take(&mut spread.receivers[context.slot.index()]);
             let is_attached = self.attached.contains(&(network, context.slot));
-            if had && is_attached && spread.receivers[node as usize] {
+            if had && is_attached && spread.receivers[node.index()] {
                 changes.push(context.now, context.slot, spread.index, Change::Awaits);
             }
         }
@@ -289,7 +290,7 @@ impl Messages {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim_core::{cluster::Simulation, watch::NoWatch};
+    use wavetank_sim_core::{Slot, cluster::Simulation, watch::NoWatch};
 
     use crate::{Scenario, replay::Recorder};
 
@@ -343,7 +344,7 @@ mod tests {
         let messages = record("docker-networkdb", "40s", timeline).messages;
         assert!(messages.spreads.is_empty());
         // All are in Docker's own network.
-        assert_eq!(Vec::from_iter(messages.attached), [(0, 0), (0, 1), (0, 2)]);
+        assert_eq!(Vec::from_iter(messages.attached), [(0, Slot(0)), (0, Slot(1)), (0, Slot(2))]);
     }
 
     #[test]
@@ -361,6 +362,6 @@ mod tests {
         let timeline = "{at: 2s, crash: {nodes: node-1}}, \
                         {at: 3s, join: {nodes: node-1, name_of: node-0}}";
         let recorder = record("memberlist-lan", "5s", timeline);
-        assert!(recorder.slots.contains(&vec![0, 1]), "{:?}", recorder.slots);
+        assert!(recorder.slots.contains(&vec![Slot(0), Slot(1)]), "{:?}", recorder.slots);
     }
 }

@@ -4,7 +4,7 @@
 use std::io::Write;
 
 use wavetank_protocol::Time;
-use wavetank_sim_core::net::Net;
+use wavetank_sim_core::{Slot, net::Net};
 
 use super::{LineKind, TraceWriter};
 
@@ -33,7 +33,7 @@ impl<O: Write> TraceWriter<'_, O> {
     }
 
     /// Writes groups of slots.
-    pub(super) fn groups(&mut self, groups: &[Vec<u32>]) {
+    pub(super) fn groups(&mut self, groups: &[Vec<Slot>]) {
         self.key("groups");
         self.line.push('[');
         for group in groups {
@@ -46,22 +46,22 @@ impl<O: Write> TraceWriter<'_, O> {
 
 /// Groups of slots that have the same round trips to all others, and the round trip between each
 /// two groups (on the diagonal: within a group).
-pub(super) type RoundTrips = (Vec<Vec<u32>>, Vec<Vec<u64>>);
+pub(super) type RoundTrips = (Vec<Vec<Slot>>, Vec<Vec<u64>>);
 
 fn group_by_round_trip(net: &Net) -> RoundTrips {
-    let all = 0..net.slots();
-    let are_alike = |a: u32, b: u32| {
+    let all = (0..net.slots()).map(Slot);
+    let are_alike = |a: Slot, b: Slot| {
         let mut others = all.clone().filter(|&slot| slot != a && slot != b);
         others.all(|slot| net.round_trip(a, slot) == net.round_trip(b, slot))
     };
-    let mut groups: Vec<Vec<u32>> = Vec::new();
+    let mut groups: Vec<Vec<Slot>> = Vec::new();
     for slot in all.clone() {
         match groups.iter_mut().find(|group| are_alike(group[0], slot)) {
             Some(group) => group.push(slot),
             None => groups.push(vec![slot]),
         }
     }
-    let between = |a: &Vec<u32>, b: &Vec<u32>| {
+    let between = |a: &Vec<Slot>, b: &Vec<Slot>| {
         let other = if a[0] == b[0] { b.get(1).unwrap_or(&b[0]) } else { &b[0] };
         net.round_trip(a[0], *other)
     };

@@ -18,6 +18,7 @@ use wavetank_protocol::{
     swim::{Event, Node, ProbeEnd, StreamError, StreamKind, Via},
 };
 use wavetank_sim_core::{
+    Slot,
     net::{DropReason, Net},
     plan::{Plan, Start},
     sanitize::sanitize_json,
@@ -159,9 +160,9 @@ impl<'a, O: Write> TraceWriter<'a, O> {
 
     /// Writes the name of the process on a slot, and the slot's name in the scenario if that is
     /// different.
-    pub(super) fn slot(&mut self, key: &str, interner: &Interner, slot: u32) -> &mut Self {
+    pub(super) fn slot(&mut self, key: &str, interner: &Interner, slot: Slot) -> &mut Self {
         let own = self.plan.cluster.name(slot);
-        let member = self.last_reported.get(slot as usize).and_then(|last| last.member);
+        let member = self.last_reported.get(slot.index()).and_then(|last| last.member);
         let name = member.map_or(own.as_str(), |member| interner.name(member));
         if key == "node" {
             let wanted = self.filter.node.as_deref();
@@ -182,18 +183,18 @@ impl<'a, O: Write> TraceWriter<'a, O> {
     /// Writes which other slot has the name of a process, if one has.
     fn write_name_owner(&mut self, context: EventContext<'_>, name: MemberId) {
         let cluster = &self.plan.cluster;
-        let has_name = |&slot: &u32| {
-            let last = self.last_reported.get(slot as usize);
+        let has_name = |&slot: &Slot| {
+            let last = self.last_reported.get(slot.index());
             let had_name = last.is_some_and(|last| last.member == Some(name));
             slot != context.slot && (had_name || cluster.name(slot) == context.interner.name(name))
         };
-        if let Some(owner) = (0..cluster.slots()).find(has_name) {
+        if let Some(owner) = cluster.all_slots().find(has_name) {
             self.put("name_of", cluster.name(owner));
         }
     }
 
     /// Writes a list of slots, by their names in the scenario.
-    pub(super) fn slots(&mut self, slots: &[u32]) {
+    pub(super) fn slots(&mut self, slots: &[Slot]) {
         self.line.push('[');
         for &slot in slots {
             self.comma();
@@ -397,7 +398,7 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
             }
             SerfStep::Queue(queue, depth) => self.queue_line(context, Some(queue), depth),
             SerfStep::Clocks(clocks) => {
-                let last = &mut self.last_reported[context.slot as usize].clocks;
+                let last = &mut self.last_reported[context.slot.index()].clocks;
                 if std::mem::replace(last, clocks) != clocks
                     && self.begin_at_node(context, LineKind::Serf)
                 {
@@ -430,19 +431,19 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         }
     }
 
-    fn sent(&mut self, context: EventContext<'_>, to: u32, packet: &Packet<'_>) {
+    fn sent(&mut self, context: EventContext<'_>, to: Slot, packet: &Packet<'_>) {
         if self.begin_at_node(context, LineKind::Sent) {
             self.slot("to", context.interner, to).packet(context.interner, packet).end();
         }
     }
 
-    fn delivered(&mut self, context: EventContext<'_>, from: u32, packet: &Packet<'_>) {
+    fn delivered(&mut self, context: EventContext<'_>, from: Slot, packet: &Packet<'_>) {
         if self.begin_at_node(context, LineKind::Delivered) {
             self.slot("from", context.interner, from).packet(context.interner, packet).end();
         }
     }
 
-    fn lost(&mut self, context: EventContext<'_>, to: u32, why: Option<DropReason>) {
+    fn lost(&mut self, context: EventContext<'_>, to: Slot, why: Option<DropReason>) {
         if self.begin_at_node(context, LineKind::Lost) {
             let why = match why {
                 Some(DropReason::Loss) => "loss",
@@ -482,7 +483,7 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         }
     }
 
-    fn stream(&mut self, context: EventContext<'_>, to: u32, step: StreamStep) {
+    fn stream(&mut self, context: EventContext<'_>, to: Slot, step: StreamStep) {
         let load = match step.kind {
             StreamKind::Ping => "ping",
             StreamKind::State => "push/pull",
@@ -498,7 +499,7 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
     }
 
     fn process(&mut self, context: EventContext<'_>, name: MemberId, what: &'static str) {
-        let slot = context.slot as usize;
+        let slot = context.slot.index();
         if slot >= self.last_reported.len() {
             self.last_reported.resize(slot + 1, LastReported::default());
         }
@@ -542,7 +543,7 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         self.end();
     }
 
-    fn converged(&mut self, now: Time, slots: &[u32]) {
+    fn converged(&mut self, now: Time, slots: &[Slot]) {
         if self.begin(now, LineKind::State) {
             self.what("known to each other");
             self.key("nodes");
@@ -567,7 +568,7 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         self.queue_line(context, None, depth);
     }
 
-    fn script(&mut self, now: Time, entry: &str, verb: &'static str, slots: &[u32]) {
+    fn script(&mut self, now: Time, entry: &str, verb: &'static str, slots: &[Slot]) {
         let count = self.occurrences.entry(entry.to_owned()).or_default();
         // All occurrences of an entry last equally long, so they end in the order in which they
         // started.
@@ -577,7 +578,7 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         self.script_line(now, (entry, occurrence), verb, slots);
     }
 
-    fn script_continued(&mut self, now: Time, occurrence: (&str, u32), slots: &[u32]) {
+    fn script_continued(&mut self, now: Time, occurrence: (&str, u32), slots: &[Slot]) {
         self.script_line(now, occurrence, "goes on", slots);
     }
 
@@ -585,7 +586,7 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         self.round_trips(now, net);
     }
 
-    fn reachability(&mut self, now: Time, sides: &[Vec<u32>], apart: &[(u32, u32)]) {
+    fn reachability(&mut self, now: Time, sides: &[Vec<Slot>], apart: &[(u32, u32)]) {
         if self.begin(now, LineKind::Reach) {
             self.groups(sides);
             // Pairs of indices in `sides`: between these, datagrams do not pass both ways.
@@ -598,7 +599,7 @@ impl<O: Write> TraceWriter<'_, O> {
     /// Writes the length of a broadcast queue if it has changed. `queue` is none for memberlist's.
     fn queue_line(&mut self, context: EventContext<'_>, queue: Option<QueueName>, depth: u32) {
         let i = queue.map_or(0, |queue| queue as usize + 1);
-        let last = &mut self.last_reported[context.slot as usize].depths[i];
+        let last = &mut self.last_reported[context.slot.index()].depths[i];
         if std::mem::replace(last, depth) != depth && self.begin_at_node(context, LineKind::Queue) {
             let name = queue.map_or("memberlist".to_owned(), |queue| queue.name().to_lowercase());
             self.put("queue", name).put("depth", depth).end();
@@ -612,7 +613,7 @@ impl<O: Write> TraceWriter<'_, O> {
         now: Time,
         (entry, occurrence): (&str, u32),
         what: &str,
-        slots: &[u32],
+        slots: &[Slot],
     ) {
         if self.begin(now, LineKind::Script) {
             // Occurrences have the same names as in reports.

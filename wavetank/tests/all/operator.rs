@@ -1,7 +1,7 @@
 //! What an operator of one agent sees.
 
 use wavetank::{
-    Scenario,
+    Scenario, Slot,
     operator::{Level, OperatorView, slot_of},
     protocol::time::SECOND,
 };
@@ -204,7 +204,7 @@ timeline: [{at: 1s, crash: {nodes: node-2}}]
 #[test]
 fn a_name_that_nobody_has_is_answered_with_the_nearest() {
     let plan = Scenario::parse(THREE).and_then(|s| Ok(s.check()?)).expect("a scenario").plan;
-    assert_eq!(slot_of(&plan, "n3"), Ok(2));
+    assert_eq!(slot_of(&plan, "n3"), Ok(Slot(2)));
     assert_eq!(slot_of(&plan, "m3"), Err("no node is called `m3`; did you mean `n3`?".into()));
     let far = "no node is called `elsewhere`; the names go from n1 to n3";
     assert_eq!(slot_of(&plan, "elsewhere"), Err(far.into()));

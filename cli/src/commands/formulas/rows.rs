@@ -5,7 +5,7 @@ mod serf;
 
 use serde_json::{Value, json};
 use wavetank::{
-    Plan, Scenario,
+    Plan, Scenario, Slot,
     protocol::{
         Config, Nanos,
         app::Kind,
@@ -70,7 +70,7 @@ fn duration_row(key: &'static str, label: &str, ns: Nanos, formula: &str) -> Row
 /// All sections, for the settings of the first group and names of `name_bytes`.
 pub fn sections(plan: &Plan, name_bytes: u32) -> Vec<Section> {
     let group = &plan.cluster.groups[0];
-    let config = plan.cluster.config(0);
+    let config = plan.cluster.config(Slot(0));
     let n = plan.cluster.slots();
     let address_bytes = plan.cluster.address_bytes;
     let meta_bytes = u32::from(group.meta_bytes);
@@ -343,7 +343,7 @@ pub fn at_other_sizes(scenario: &Scenario, plan: &Plan) -> (Table, Vec<Value>) {
     for n in TABLE_SIZES {
         // Some settings depend on the size. With changes it may be valid at its own size only.
         let resized = scenario.clone().nodes(n).check().ok();
-        let config = resized.as_ref().map_or(plan, |checked| &checked.plan).cluster.config(0);
+        let config = resized.as_ref().map_or(plan, |checked| &checked.plan).cluster.config(Slot(0));
         let limits = suspicion_limits(config, n);
         let copies = retransmit_limit(config.retransmit_mult, n);
         let sent = time_to_send_all(config, n);

@@ -1,9 +1,12 @@
 //! What happens to nodes: processes that start and end, settings, metadata, clocks, slowness.
 
 use wavetank_protocol::Config;
-use wavetank_sim_core::plan::{
-    Action, CPU_TIME_PER_MESSAGE, Candidates, CrashKind, RestartOptions, Selector, SerfAction,
-    SlotSet,
+use wavetank_sim_core::{
+    Slot,
+    plan::{
+        Action, CPU_TIME_PER_MESSAGE, Candidates, CrashKind, RestartOptions, Selector, SerfAction,
+        SlotSet,
+    },
 };
 
 use super::{CHANGE, CONDITION, VIA, Verb, VerbReader, WHO};
@@ -222,11 +225,11 @@ pub(super) static VERBS: &[Verb] = &[
 
 impl VerbReader<'_> {
     /// The node whose name or address a joining process takes.
-    fn other_node(&mut self, key: &'static str, who: Option<&Selector>) -> Option<u32> {
+    fn other_node(&mut self, key: &'static str, who: Option<&Selector>) -> Option<Slot> {
         self.fields.read(key, |value| {
             let name = String::read(value)?;
             let slot = self.scope.slot_named(value)?;
-            let own = Candidates::Set(SlotSet::range(slot, slot + 1));
+            let own = Candidates::Set(SlotSet::from_slots([slot]));
             if self.scope.cluster.is_some() && who.is_some_and(|who| who.candidates == own) {
                 let what = key.trim_end_matches("_of");
                 value.error(format!("the node has this {what} already"), "name another node");

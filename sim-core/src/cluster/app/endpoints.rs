@@ -11,6 +11,7 @@ use wavetank_protocol::{Nanos, Time, app::Event};
 
 use super::measures::{EntryKey, EntryKind};
 use crate::{
+    Slot,
     cluster::delegate::MetricsCollector,
     observe::{
         ClusterRef, MAX_LISTED_NAMES, Occurrence, measures::RunEnd, reachability::Reachability,
@@ -39,7 +40,7 @@ struct ContainerEndpoint {
     occurrence: String,
     /// Name of the node that the container runs on, and its slot.
     node: String,
-    slot: u32,
+    slot: Slot,
     network: u16,
     /// Whether the container runs.
     is_running: bool,
@@ -64,19 +65,19 @@ struct DnsIncident {
     /// How long it lasted at each node, added up.
     held: Nanos,
     /// All slots whose DNS was wrong about it at some time.
-    slots: BTreeSet<u32>,
+    slots: BTreeSet<Slot>,
 }
 
 /// All endpoints of a run.
 #[derive(Debug, Default)]
 pub struct Endpoints {
     /// Which slots are in which network: pairs of both.
-    attached: BTreeSet<(u16, u32)>,
+    attached: BTreeSet<(u16, Slot)>,
     /// All endpoints, by key.
     all: BTreeMap<u32, ContainerEndpoint>,
     /// By endpoint and slot: how the DNS of the slot is wrong about the endpoint now, and since
     /// when.
-    errors: BTreeMap<(u32, u32), (DnsError, Time)>,
+    errors: BTreeMap<(u32, Slot), (DnsError, Time)>,
     /// Incidents that have not ended, by error and endpoint.
     open: BTreeMap<(DnsError, u32), DnsIncident>,
     /// Those that have.
@@ -90,7 +91,7 @@ impl Endpoints {
     }
 
     /// Handles an event of the application on a slot.
-    pub fn on_event(&mut self, slot: u32, event: &Event, now: Time, cuts: &Reachability) {
+    pub fn on_event(&mut self, slot: Slot, event: &Event, now: Time, cuts: &Reachability) {
         match *event {
             Event::NetworkMembership { network, left: false } => {
                 self.attached.insert((network, slot));
@@ -128,7 +129,7 @@ impl Endpoints {
 
     /// The process on a slot has stopped, and its containers with it. Returns the keys of their
     /// endpoints.
-    pub fn stopped(&mut self, slot: u32, now: Time) -> Vec<u32> {
+    pub fn stopped(&mut self, slot: Slot, now: Time) -> Vec<u32> {
         self.attached.retain(|(_, other)| *other != slot);
         let mut gone = Vec::new();
         for (&key, endpoint) in &mut self.all {
@@ -140,7 +141,7 @@ impl Endpoints {
         }
         self.end_all(slot, now, |_| true);
         for &endpoint in &gone {
-            let slots: Vec<u32> = self.all[&endpoint].known_by.iter().collect();
+            let slots: Vec<Slot> = self.all[&endpoint].known_by.iter().collect();
             for slot in slots {
                 self.check(endpoint, slot, now, true);
             }
@@ -169,7 +170,7 @@ impl Endpoints {
 
     /// Checks whether the DNS of a slot is wrong about an endpoint now, and records the beginning
     /// or end of an error.
-    fn check(&mut self, key: u32, slot: u32, now: Time, is_cut: bool) {
+    fn check(&mut self, key: u32, slot: Slot, now: Time, is_cut: bool) {
         let Some(endpoint) = self.all.get(&key).filter(|e| e.slot != slot) else { return };
         // The slot's DNS has listed the endpoint, and that of the endpoint's own node still does.
         let should_list =
@@ -201,7 +202,7 @@ impl Endpoints {
     }
 
     /// Ends the errors of a slot's DNS about the endpoints for which `applies` returns true.
-    fn end_all(&mut self, slot: u32, now: Time, applies: impl Fn(&ContainerEndpoint) -> bool) {
+    fn end_all(&mut self, slot: Slot, now: Time, applies: impl Fn(&ContainerEndpoint) -> bool) {
         let own =
             self.errors.keys().filter(|(key, other)| *other == slot && applies(&self.all[key]));
         let own: Vec<u32> = own.map(|&(endpoint, _)| endpoint).collect();
@@ -211,7 +212,7 @@ impl Endpoints {
     }
 
     /// Ends the error of a slot's DNS about an endpoint, if there is one.
-    fn end(&mut self, endpoint: u32, slot: u32, now: Time) {
+    fn end(&mut self, endpoint: u32, slot: Slot, now: Time) {
         let Some((error, since)) = self.errors.remove(&(endpoint, slot)) else { return };
         let Some(incident) = self.open.get_mut(&(error, endpoint)) else { return };
         incident.wrong_now -= 1;
@@ -272,7 +273,7 @@ impl MetricsCollector {
     pub fn begin_endpoint(
         &mut self,
         occurrence: Occurrence,
-        slot: u32,
+        slot: Slot,
         endpoint: u32,
         network: u16,
         cluster: &ClusterRef<'_>,

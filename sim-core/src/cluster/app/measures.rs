@@ -12,6 +12,7 @@ use wavetank_protocol::{
 
 use super::{endpoints::Endpoints, metrics::AppCounts};
 use crate::{
+    Slot,
     cluster::delegate::MetricsCollector,
     observe::{
         ClusterRef, Occurrence,
@@ -168,7 +169,7 @@ impl AppMeasures {
             let has = configs[usize::from(group.config)].app.is_some();
             has_app.extend(std::iter::repeat_n(has, group.nodes as usize));
         }
-        let peers = plan.running_slots().iter().filter(|&s| has_app[s as usize]).count() as u64;
+        let peers = plan.running_slots().iter().filter(|&s| has_app[s.index()]).count() as u64;
         let mut spreads = Spreads::default();
         if first.kind == Kind::Alertmanager {
             let copies = retransmit_limit(memberlist.gossip_nodes, peers as u32);
@@ -191,8 +192,8 @@ impl AppMeasures {
         }))
     }
 
-    fn has_app(&self, slot: u32) -> bool {
-        self.has_app.get(slot as usize).copied().unwrap_or(false)
+    fn has_app(&self, slot: Slot) -> bool {
+        self.has_app.get(slot.index()).copied().unwrap_or(false)
     }
 
     /// Counts and measures the notifications that receivers have taken, in the order in which they
@@ -245,7 +246,7 @@ impl Measures for AppMeasures {
         self.queues.sum()
     }
 
-    fn stopped(&mut self, slot: u32, _: MemberId, now: Time) {
+    fn stopped(&mut self, slot: Slot, _: MemberId, now: Time) {
         self.queues.set(slot, 0, now);
         for endpoint in self.endpoints.stopped(slot, now) {
             self.spreads.withdraw(EntryKey(EntryKind::Endpoint, endpoint));
@@ -308,7 +309,7 @@ impl Measures for AppMeasures {
 
 impl MetricsCollector {
     /// The application of a node emitted an event.
-    pub fn on_app_event(&mut self, slot: u32, event: &Event, cluster: &ClusterRef<'_>) {
+    pub fn on_app_event(&mut self, slot: Slot, event: &Event, cluster: &ClusterRef<'_>) {
         let Some(app) = self.delegates.app.as_deref_mut() else { return };
         let counts = &mut app.counts;
         match *event {
@@ -330,7 +331,7 @@ impl MetricsCollector {
             Event::StaleInstance { instance } => _ = app.stale_instances.insert(instance),
             Event::PacketDropped => counts.ring_dropped += 1,
             Event::Notified { group, firing, sent, repeat_interval } => {
-                let peer = cluster.interner.name(cluster.hosts[slot as usize].member()).to_owned();
+                let peer = cluster.interner.name(cluster.hosts[slot.index()].member()).to_owned();
                 app.delivered.push(DeliveredNotification {
                     key: (group, firing),
                     peer,
@@ -371,7 +372,7 @@ impl MetricsCollector {
     /// Sets the length of the application's broadcast queue on a slot. Returns whether it has
     /// changed.
     #[inline]
-    pub fn update_app_queue(&mut self, slot: u32, now: Time, depth: u32) -> bool {
+    pub fn update_app_queue(&mut self, slot: Slot, now: Time, depth: u32) -> bool {
         let app = self.delegates.app.as_mut();
         let app = app.filter(|app| app.queues.get(slot) != depth);
         let changed = app.is_some();
@@ -396,8 +397,8 @@ impl MetricsCollector {
     pub fn begin_entry(
         &mut self,
         occurrence: Occurrence,
-        slot: u32,
-        to: Option<u32>,
+        slot: Slot,
+        to: Option<Slot>,
         kind: EntryKind,
         entry: Entry,
         cluster: &ClusterRef<'_>,

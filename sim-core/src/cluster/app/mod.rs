@@ -29,6 +29,7 @@ use super::{
     outbox::{Kernel, NodeOutbox},
 };
 use crate::{
+    Slot,
     net::Leg,
     views::NodeView,
     watch::{AppStep, Watch},
@@ -51,7 +52,7 @@ impl AppOutbox for NodeOutbox<'_> {
     }
 
     fn zone(&self) -> u16 {
-        self.kernel.zone_labels.get(self.slot as usize).copied().unwrap_or(0)
+        self.kernel.zone_labels.get(self.slot.index()).copied().unwrap_or(0)
     }
 
     fn wall_time(&self, now: Time) -> Time {
@@ -72,17 +73,17 @@ impl AppOutbox for NodeOutbox<'_> {
 impl Kernel {
     /// The addresses that DNS has for the service of a slot: those of the other slots with that
     /// service for whose presence `has` returns true.
-    fn peers(&self, slot: u32, has: impl Fn(Presence) -> bool) -> impl Iterator<Item = AddressId> {
-        let service = |slot: u32| self.service_labels.get(slot as usize).copied().unwrap_or(0);
+    fn peers(&self, slot: Slot, has: impl Fn(Presence) -> bool) -> impl Iterator<Item = AddressId> {
+        let service = |slot: Slot| self.service_labels.get(slot.index()).copied().unwrap_or(0);
         let own = service(slot);
-        let is_peer = move |other: u32| other != slot && service(other) == own;
-        let hosts = (0..).zip(&self.hosts);
+        let is_peer = move |other: Slot| other != slot && service(other) == own;
+        let hosts = (0..).map(Slot).zip(&self.hosts);
         let peers = hosts.filter(move |(other, host)| is_peer(*other) && has(host.presence()));
         peers.map(|(_, host)| host.address)
     }
 
     /// Carries out [`AppOutbox::dial_for_packet`] for the node on a slot.
-    fn dial_for_packet(&mut self, slot: u32, wait: Nanos, to: AddressId) -> Result<Nanos, Nanos> {
+    fn dial_for_packet(&mut self, slot: Slot, wait: Nanos, to: AddressId) -> Result<Nanos, Nanos> {
         let (now, target) = (self.now, self.slot_at(to));
         let seq = self.next_leg_seq(slot);
         let dialled = self.net.send_leg(now + wait, slot, target, seq, Leg::Dial);
@@ -102,7 +103,7 @@ impl Kernel {
 
 impl<W: Watch> Simulation<'_, W> {
     /// The application of the node on a slot, if it has one that is not Serf.
-    pub fn app(&self, slot: u32) -> Option<&App> {
+    pub fn app(&self, slot: Slot) -> Option<&App> {
         match self.delegate(slot) {
             Delegate::App(app) => Some(app),
             Delegate::None | Delegate::Serf(_) => None,
@@ -112,11 +113,11 @@ impl<W: Watch> Simulation<'_, W> {
     /// Calls the node on a slot and its application, then handles the events that they emitted.
     pub(super) fn with_app(
         &mut self,
-        slot: u32,
+        slot: Slot,
         act: impl FnOnce(&mut AppNode<'_, NodeView<'_>, NodeOutbox<'_>>),
     ) {
         self.exit_idle(slot);
-        let i = slot as usize;
+        let i = slot.index();
         let Some(swim) = self.nodes[i].as_mut() else { return };
         let Some(Delegate::App(app)) = self.delegates.get_mut(i) else { return };
         let now = super::local_time(&self.kernel, slot);
@@ -131,7 +132,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Makes a call of the application (join, leave, other attributes or settings) to the node on a
     /// slot.
-    pub(super) fn call_app(&mut self, slot: u32, call: ApplicationCall<'_>) {
+    pub(super) fn call_app(&mut self, slot: Slot, call: ApplicationCall<'_>) {
         let kind = self.config(slot).app.map(|app| app.kind);
         self.with_app(slot, |app| match call {
             ApplicationCall::Join(addresses) if kind == Some(Kind::Ring) => {
@@ -157,7 +158,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// After a call: measures the broadcast queue if its length has changed, handles events, and
     /// frees messages that are no longer used if there are many.
     #[inline]
-    pub(super) fn after_app_call(&mut self, slot: u32) {
+    pub(super) fn after_app_call(&mut self, slot: Slot) {
         if let Some(app) = self.app(slot) {
             let depth = app.queued();
             if self.kernel.metrics.update_app_queue(slot, self.kernel.now, depth) {
@@ -172,7 +173,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    fn handle_app_events(&mut self, slot: u32) {
+    fn handle_app_events(&mut self, slot: Slot) {
         let mut events = std::mem::take(&mut self.kernel.delegates.app);
         for mut event in events.drain(..) {
             // The event has the time on the peer's own clock.
@@ -216,7 +217,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// The addresses that a starting process joins, if its application chooses them: an instance of
     /// dskit's ring takes them from DNS, and an Alertmanager joins all peers that its flags name.
-    pub(super) fn app_join_addresses(&mut self, slot: u32) -> Option<Vec<AddressId>> {
+    pub(super) fn app_join_addresses(&mut self, slot: Slot) -> Option<Vec<AddressId>> {
         match self.config(slot).app?.kind {
             Kind::Ring => {
                 let mut addresses = None;
@@ -241,12 +242,12 @@ impl<W: Watch> Simulation<'_, W> {
     /// although the process runs.
     pub(super) fn report_wrong_instances(&mut self) {
         let shared = &self.world.delegates.app;
-        let instances: BTreeMap<u32, Option<u32>> =
+        let instances: BTreeMap<u32, Option<Slot>> =
             shared.instances().map(|(member, key)| (key, self.running_slot(member))).collect();
         if instances.is_empty() {
             return;
         }
-        for slot in 0..self.delegates.len() as u32 {
+        for slot in Slot::all(self.delegates.len()) {
             let Delegate::App(app) = self.delegate(slot) else { continue };
             let wrong = app.instances().filter_map(|instance| match *instances.get(&instance)? {
                 None => Some(Event::StaleInstance { instance }),
@@ -259,14 +260,14 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// The slot on which the process of a member runs, if it does.
-    fn running_slot(&self, member: MemberId) -> Option<u32> {
+    fn running_slot(&self, member: MemberId) -> Option<Slot> {
         let slot = self.slot_of[member.index()];
-        let runs = self.is_running(slot) && self.kernel.hosts[slot as usize].member() == member;
+        let runs = self.is_running(slot) && self.kernel.hosts[slot.index()].member() == member;
         runs.then_some(slot)
     }
 
     /// An event for each running instance that the node on a slot holds unhealthy, by its key.
-    pub(super) fn unhealthy_instances(&self, slot: u32) -> BTreeMap<u32, Event> {
+    pub(super) fn unhealthy_instances(&self, slot: Slot) -> BTreeMap<u32, Event> {
         let Delegate::App(app) = self.delegate(slot) else { return BTreeMap::new() };
         let unhealthy = |(member, key)| {
             let other = self.running_slot(member)?;
@@ -276,23 +277,23 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Reports that the node on a slot held these instances unhealthy until now.
-    pub(super) fn report_unhealthy(&mut self, slot: u32, instances: BTreeMap<u32, Event>) {
+    pub(super) fn report_unhealthy(&mut self, slot: Slot, instances: BTreeMap<u32, Event>) {
         self.kernel.delegates.app.extend(instances.into_values());
         self.handle_app_events(slot);
     }
 
     /// The process on a slot is about to leave or to stop. Reports whom it held unhealthy until
     /// now, and who held it so.
-    pub(super) fn end_unhealthy(&mut self, slot: u32) {
+    pub(super) fn end_unhealthy(&mut self, slot: Slot) {
         let is_ring = self.config(slot).app.is_some_and(|app| app.kind == Kind::Ring);
         if !is_ring || !self.is_active(slot) {
             return;
         }
         let held = self.unhealthy_instances(slot);
         self.report_unhealthy(slot, held);
-        let member = self.kernel.hosts[slot as usize].member();
+        let member = self.kernel.hosts[slot.index()].member();
         let key = self.world.delegates.app.instance_key(member);
-        for observer in 0..self.delegates.len() as u32 {
+        for observer in Slot::all(self.delegates.len()) {
             let held = self.app(observer).and_then(|app| app.entry(key));
             let event = held.and_then(|held| self.unhealthy_instance(observer, slot, held));
             if let Some(event) = event {
@@ -304,7 +305,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// The event that the node on a slot holds the instance on another one unhealthy, if it does.
     /// Nodes that leave do not count: that was reported when they began to.
-    fn unhealthy_instance(&self, slot: u32, other: u32, held: Entry) -> Option<Event> {
+    fn unhealthy_instance(&self, slot: Slot, other: Slot, held: Entry) -> Option<Event> {
         if slot == other || !self.is_active(slot) || !self.is_active(other) {
             return None;
         }
@@ -317,12 +318,12 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Lets the applications of a converged cluster know each other: each node has the whole dskit
     /// ring, or is in Docker's ingress network with all others.
-    pub(super) fn converge_apps(&mut self, slots: &[u32]) {
+    pub(super) fn converge_apps(&mut self, slots: &[Slot]) {
         self.converge_ring(slots);
-        let kind = |&slot: &u32| self.config(slot).app.map(|app| app.kind);
-        let swarm: Vec<u32> =
+        let kind = |&slot: &Slot| self.config(slot).app.map(|app| app.kind);
+        let swarm: Vec<Slot> =
             slots.iter().copied().filter(|slot| kind(slot) == Some(Kind::NetworkDb)).collect();
-        let member = |&slot: &u32| self.kernel.hosts[slot as usize].member();
+        let member = |&slot: &Slot| self.kernel.hosts[slot.index()].member();
         let members: Vec<_> = swarm.iter().map(member).collect();
         for slot in swarm {
             self.with_app(slot, |node| node.converge_ingress(&members));
@@ -330,17 +331,17 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Puts the instances of all these slots into the ring of each of them.
-    fn converge_ring(&mut self, slots: &[u32]) {
+    fn converge_ring(&mut self, slots: &[Slot]) {
         let mut instances = Vec::new();
         for &slot in slots {
             if let Some(app) = self.config(slot).app.filter(|app| app.kind == Kind::Ring) {
-                let member = self.kernel.hosts[slot as usize].member();
+                let member = self.kernel.hosts[slot.index()].member();
                 let key = self.world.delegates.app.instance_key(member);
                 instances.push(ring::instance(key, app.tokens, InstanceState::Active, 0));
             }
         }
         for &slot in slots {
-            if let Some(Delegate::App(app)) = self.delegates.get_mut(slot as usize) {
+            if let Some(Delegate::App(app)) = self.delegates.get_mut(slot.index()) {
                 app.preload(instances.iter().copied());
             }
         }

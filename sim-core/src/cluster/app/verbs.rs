@@ -16,6 +16,7 @@ use wavetank_protocol::{
 
 use super::measures::EntryKind;
 use crate::{
+    Slot,
     cluster::{
         Simulation,
         delegate::Delegate,
@@ -74,7 +75,7 @@ impl<W: Watch> Simulation<'_, W> {
                     for &to in to.iter().filter(|&&to| to != slot) {
                         let entry = self.new_entry(*bytes);
                         self.begin_entry(occurrence, slot, Some(to), EntryKind::Direct, entry);
-                        let address = self.kernel.hosts[to as usize].address;
+                        let address = self.kernel.hosts[to.index()].address;
                         self.with_app(slot, |node| node.send(address, entry, *by_stream));
                     }
                 }
@@ -111,7 +112,7 @@ impl<W: Watch> Simulation<'_, W> {
             }
             AppAction::RingChange => {
                 for slot in slots {
-                    let member = self.kernel.hosts[slot as usize].member();
+                    let member = self.kernel.hosts[slot.index()].member();
                     let key = self.world.delegates.app.instance_key(member);
                     self.world.delegates.app.watch(key);
                     // An instance writes itself as a whole at each heartbeat, so any later version
@@ -128,25 +129,25 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// The slots on whose admin page of the ring an operator can forget the instances on others, in
     /// the order in which they are tried: those that reach fewer others later, the frozen last.
-    fn admin_slots(&self, forgotten: &[u32]) -> Vec<u32> {
+    fn admin_slots(&self, forgotten: &[Slot]) -> Vec<Slot> {
         let (net, hosts) = (&self.kernel.net, &self.kernel.hosts);
-        let all = 0..self.delegates.len() as u32;
-        let serves = |slot: &u32| self.app(*slot).is_some() && !forgotten.contains(slot);
-        let mut slots: Vec<u32> = all.clone().filter(serves).collect();
+        let all = Slot::all(self.delegates.len());
+        let serves = |slot: &Slot| self.app(*slot).is_some() && !forgotten.contains(slot);
+        let mut slots: Vec<Slot> = all.clone().filter(serves).collect();
         let has_cuts = net.has_cuts();
         slots.sort_by_cached_key(|&slot| {
-            let is_reached = |other: &u32| has_cuts && net.can_exchange(slot, *other);
-            (hosts[slot as usize].is_frozen(), Reverse(all.clone().filter(is_reached).count()))
+            let is_reached = |other: &Slot| has_cuts && net.can_exchange(slot, *other);
+            (hosts[slot.index()].is_frozen(), Reverse(all.clone().filter(is_reached).count()))
         });
         slots
     }
 
     /// The first of these slots whose ring has the instance on another one, and the instance's key.
-    fn find_admin_slot(&self, slot: u32, admin_slots: &[u32]) -> Option<(u32, u32)> {
-        let member = self.kernel.hosts[slot as usize].member();
+    fn find_admin_slot(&self, slot: Slot, admin_slots: &[Slot]) -> Option<(Slot, u32)> {
+        let member = self.kernel.hosts[slot.index()].member();
         let mut instances = self.world.delegates.app.instances();
         let (_, key) = instances.find(|(other, _)| *other == member)?;
-        let has_instance = |admin: &&u32| {
+        let has_instance = |admin: &&Slot| {
             let held = self.app(**admin).and_then(|app| app.entry(key));
             held.is_some_and(|held| held.value < InstanceState::Left as u32)
         };
@@ -158,14 +159,14 @@ impl<W: Watch> Simulation<'_, W> {
     fn change_network(
         &mut self,
         occurrence: Occurrence,
-        slots: &[u32],
+        slots: &[Slot],
         name: &str,
         change: NetworkChange,
     ) {
         let duration = self.plan.timeline[occurrence.entry as usize].duration.unwrap_or(0);
         let network = self.world.delegates.app.network(name);
         for &slot in slots {
-            let member = self.kernel.hosts[slot as usize].member();
+            let member = self.kernel.hosts[slot.index()].member();
             let mut endpoint = 0;
             if change == NetworkChange::Start {
                 endpoint =
@@ -207,8 +208,8 @@ impl<W: Watch> Simulation<'_, W> {
     fn begin_entry(
         &mut self,
         occurrence: Occurrence,
-        slot: u32,
-        to: Option<u32>,
+        slot: Slot,
+        to: Option<Slot>,
         kind: EntryKind,
         entry: Entry,
     ) {
@@ -222,8 +223,8 @@ impl<W: Watch> Simulation<'_, W> {
     fn report_spread(
         &mut self,
         occurrence: Occurrence,
-        slot: u32,
-        to: Option<u32>,
+        slot: Slot,
+        to: Option<Slot>,
         kind: EntryKind,
         entry: Entry,
         network: Option<u16>,
@@ -276,7 +277,7 @@ impl<W: Watch> Simulation<'_, W> {
     fn needs_notification(&self, alerts: Alerts, fires: Time, resolved: Option<Time>) -> bool {
         let Some(resolved) = resolved else { return true };
         let [fires, resolved] = [fires, resolved].map(|at| self.first_evaluation(at, &alerts));
-        (0..self.delegates.len() as u32).any(|slot| {
+        Slot::all(self.delegates.len()).any(|slot| {
             let app = self.config(slot).app;
             app.is_some_and(|app| fires + app.group_wait < resolved)
         })
@@ -298,7 +299,7 @@ impl<W: Watch> Simulation<'_, W> {
             let occurrence = &self.kernel.metrics.occurrence_name(occurrence);
             let step =
                 AppStep::Alerts { occurrence, group, firing, silenced, since, notify_within };
-            self.watch.app(event_context!(self, 0), step);
+            self.watch.app(event_context!(self, Slot(0)), step);
         }
         let key = (group, firing);
         self.kernel.metrics.begin_notification(occurrence, key, since, notify_within, silenced);
@@ -329,7 +330,7 @@ impl<W: Watch> Simulation<'_, W> {
         } else {
             self.script.firing.remove(&group);
         }
-        for slot in 0..self.delegates.len() as u32 {
+        for slot in Slot::all(self.delegates.len()) {
             if matches!(self.delegate(slot), Delegate::App(_)) {
                 let size = GroupSize { alerts: alerts.size, one_alert_len: alerts.entry_bytes };
                 self.with_app(slot, |node| node.alert(group, size, firing));
@@ -339,7 +340,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Tells an Alertmanager that has just started of the alerts that fire, at the time when the
     /// next Prometheus server sends them again.
-    pub(in crate::cluster) fn send_alerts_again(&mut self, slot: u32) {
+    pub(in crate::cluster) fn send_alerts_again(&mut self, slot: Slot) {
         if !matches!(self.delegate(slot), Delegate::App(_)) {
             return;
         }

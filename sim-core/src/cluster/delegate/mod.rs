@@ -26,6 +26,7 @@ use super::{
     serf::{self, ConvergedSerfState, measures::SerfMeasures},
 };
 use crate::{
+    Slot,
     observe::{
         self,
         measures::{MeasureSet, Measures},
@@ -96,13 +97,13 @@ impl ApplicationCall<'_> {
 impl<W: Watch> Simulation<'_, W> {
     /// The delegate of the node on a slot.
     #[inline]
-    pub(super) fn delegate(&self, slot: u32) -> &Delegate {
-        self.delegates.get(slot as usize).unwrap_or(&Delegate::None)
+    pub(super) fn delegate(&self, slot: Slot) -> &Delegate {
+        self.delegates.get(slot.index()).unwrap_or(&Delegate::None)
     }
 
     /// Passes an input to the node on a slot, and carries out what it does.
     #[inline]
-    pub(super) fn call(&mut self, slot: u32, input: Input<'_>) {
+    pub(super) fn call(&mut self, slot: Slot, input: Input<'_>) {
         match self.delegate(slot) {
             Delegate::None => self.with_node(slot, |node, env| node.handle(env, input)),
             Delegate::Serf(_) => _ = self.with_agent(slot, |agent| agent.handle(input)),
@@ -111,7 +112,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Calls the node on a slot as its program would.
-    pub(super) fn call_application(&mut self, slot: u32, call: ApplicationCall<'_>) {
+    pub(super) fn call_application(&mut self, slot: Slot, call: ApplicationCall<'_>) {
         match self.delegate(slot) {
             Delegate::None => self.with_node(slot, |node, env| call.apply(node, env)),
             Delegate::Serf(_) => self.call_serf(slot, call),
@@ -121,7 +122,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// When the delegate on a slot wants to be woken.
     #[inline]
-    pub(super) fn delegate_wake(&self, slot: u32) -> Time {
+    pub(super) fn delegate_wake(&self, slot: Slot) -> Time {
         match self.delegate(slot) {
             Delegate::None => NEVER,
             Delegate::Serf(serf) => serf.next_wake(),
@@ -131,7 +132,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// The same if the delegate has nothing to send; else none.
     #[inline]
-    pub(super) fn idle_delegate_wake(&self, slot: u32) -> Option<Time> {
+    pub(super) fn idle_delegate_wake(&self, slot: Slot) -> Option<Time> {
         match self.delegate(slot) {
             Delegate::None => Some(NEVER),
             Delegate::Serf(serf) => serf.queues().is_empty().then(|| serf.next_wake()),
@@ -141,7 +142,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Hints that the delegate on a slot will be called soon.
     #[inline]
-    pub(super) fn prefetch_delegate(&self, slot: u32) {
+    pub(super) fn prefetch_delegate(&self, slot: Slot) {
         if let Delegate::Serf(serf) = self.delegate(slot) {
             prefetch(std::slice::from_ref(&**serf), 0, 4);
         }
@@ -149,7 +150,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Handles what a call changed at the delegate, and the events that it emitted.
     #[inline]
-    pub(super) fn after_delegate_call(&mut self, slot: u32) {
+    pub(super) fn after_delegate_call(&mut self, slot: Slot) {
         match self.delegate(slot) {
             Delegate::None => {}
             Delegate::Serf(_) => self.after_serf_call(slot),
@@ -159,14 +160,14 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// The attributes that the process on a slot announces at its first start, if its delegate
     /// decides them.
-    pub(super) fn delegate_attributes(&mut self, slot: u32) -> Option<Attributes> {
+    pub(super) fn delegate_attributes(&mut self, slot: Slot) -> Option<Attributes> {
         self.config(slot).serf.is_some().then(|| self.first_serf_attributes(slot))
     }
 
     /// Creates the node and the delegate of a process in a converged cluster.
     pub(super) fn create_converged_node(
         &mut self,
-        slot: u32,
+        slot: Slot,
         identity: Identity,
         start: ConvergedStart,
         serfs: &mut ConvergedSerfState,
@@ -183,7 +184,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Creates the node and the delegate of a process that knows only itself.
-    pub(super) fn create_new_node(&mut self, slot: u32, identity: Identity, start: ProcessStart) {
+    pub(super) fn create_new_node(&mut self, slot: Slot, identity: Identity, start: ProcessStart) {
         if self.config(slot).serf.is_some() {
             self.create_new_serf(slot, identity, start);
         } else {
@@ -196,23 +197,23 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Sets the delegate of a new process.
-    pub(super) fn set_delegate(&mut self, slot: u32, delegate: Delegate) {
-        if let Some(place) = self.delegates.get_mut(slot as usize) {
+    pub(super) fn set_delegate(&mut self, slot: Slot, delegate: Delegate) {
+        if let Some(place) = self.delegates.get_mut(slot.index()) {
             *place = delegate;
             self.report_coordinate(slot);
         }
     }
 
     /// Stops the delegate of a process that stops.
-    pub(super) fn stop_delegate(&mut self, slot: u32) {
-        match self.delegates.get_mut(slot as usize).map(std::mem::take) {
+    pub(super) fn stop_delegate(&mut self, slot: Slot) {
+        match self.delegates.get_mut(slot.index()).map(std::mem::take) {
             None | Some(Delegate::None | Delegate::App(_)) => {}
             Some(Delegate::Serf(serf)) => self.stop_serf(slot, *serf),
         }
     }
 
     /// Whether the delegate on a slot is leaving or has left.
-    pub(super) fn delegate_is_leaving(&self, slot: u32) -> bool {
+    pub(super) fn delegate_is_leaving(&self, slot: Slot) -> bool {
         match self.delegate(slot) {
             Delegate::None => false,
             Delegate::App(app) => app.is_leaving(),
@@ -221,7 +222,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// How long a leave may take if the timeline does not limit it; 0: without limit.
-    pub(super) fn default_leave_timeout(&self, slot: u32) -> Nanos {
+    pub(super) fn default_leave_timeout(&self, slot: Slot) -> Nanos {
         match self.delegate(slot) {
             // dskit's `leave_timeout`.
             Delegate::App(_) if self.config(slot).app.is_some_and(|app| app.kind == Kind::Ring) => {
@@ -233,18 +234,18 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Whether a process that starts with its snapshot rejoins by itself.
-    pub(super) fn delegate_rejoins(&self, slot: u32) -> bool {
+    pub(super) fn delegate_rejoins(&self, slot: Slot) -> bool {
         matches!(self.delegate(slot), Delegate::Serf(_))
     }
 
     /// The addresses that a starting process joins, if its delegate chooses them rather than the
     /// timeline.
-    pub(super) fn delegate_join_addresses(&mut self, slot: u32) -> Option<Vec<AddressId>> {
+    pub(super) fn delegate_join_addresses(&mut self, slot: Slot) -> Option<Vec<AddressId>> {
         self.app_join_addresses(slot)
     }
 
     /// Whether each process on a slot has a new name, whatever the timeline says.
-    pub(super) fn delegate_renames(&self, slot: u32) -> bool {
+    pub(super) fn delegate_renames(&self, slot: Slot) -> bool {
         self.config(slot).app.is_some_and(|app| app.kind == Kind::NetworkDb)
     }
 
@@ -276,7 +277,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Compares what the delegate on a slot keeps with what it is derived from.
-    pub(super) fn audit_delegate(&self, slot: u32) -> Result<(), String> {
+    pub(super) fn audit_delegate(&self, slot: Slot) -> Result<(), String> {
         match self.delegate(slot) {
             Delegate::None | Delegate::App(_) => Ok(()),
             Delegate::Serf(serf) => self.audit_serf(slot, serf),
@@ -311,8 +312,8 @@ impl DelegateStores {
 
     /// The payload of an ack from the node on a slot (`PingDelegate.AckPayload`).
     #[inline]
-    pub fn ack_payload(&mut self, slot: u32) -> Option<AckPayload> {
-        self.serf.coordinates.ack_payload(slot)
+    pub fn ack_payload(&mut self, slot: Slot) -> Option<AckPayload> {
+        self.serf.coordinates.ack_payload(slot.0)
     }
 }
 

@@ -37,6 +37,7 @@ use super::{
     start::{purpose, ticker_cycle},
 };
 use crate::{
+    Slot,
     digest::hash_words,
     host::SlowPathReason,
     plan::Plan,
@@ -59,7 +60,7 @@ pub struct Stores {
     /// The coordinates of all nodes, by slot.
     pub coordinates: CoordinateStore,
     /// The snapshot files of stopped processes, by slot.
-    snapshot_files: FxHashMap<u32, SnapshotFile>,
+    snapshot_files: FxHashMap<Slot, SnapshotFile>,
 }
 
 impl Stores {
@@ -113,13 +114,13 @@ impl SerfOutbox for NodeOutbox<'_> {
     #[inline]
     fn coordinate(&mut self) -> CoordinateRef<'_> {
         let store = &mut self.kernel.delegates.serf.coordinates;
-        CoordinateRef { store, slot: self.slot, now: self.kernel.now }
+        CoordinateRef { store, slot: self.slot.0, now: self.kernel.now }
     }
 }
 
 impl<W: Watch> Simulation<'_, W> {
     /// The Serf node on a slot, if one runs there.
-    pub fn serf(&self, slot: u32) -> Option<&Serf> {
+    pub fn serf(&self, slot: Slot) -> Option<&Serf> {
         match self.delegate(slot) {
             Delegate::Serf(serf) => Some(serf),
             Delegate::None | Delegate::App(_) => None,
@@ -136,13 +137,13 @@ impl<W: Watch> Simulation<'_, W> {
     #[inline]
     pub(super) fn ping_completed(
         &mut self,
-        slot: u32,
+        slot: Slot,
         payload: AckPayload,
         member: MemberId,
         rtt: Nanos,
     ) {
         let Stores { coordinates, pending_events, .. } = &mut self.kernel.delegates.serf;
-        if coordinates.update(self.kernel.now, slot, payload, member, rtt).is_err() {
+        if coordinates.update(self.kernel.now, slot.0, payload, member, rtt).is_err() {
             pending_events.push(Event::CoordinateRejected);
             self.handle_serf_events(slot);
         }
@@ -152,7 +153,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// these attributes, by member.
     pub(super) fn converge_serf(
         &mut self,
-        slots: &[u32],
+        slots: &[Slot],
         attributes: &[AttributesId],
     ) -> ConvergedSerfState {
         let ages = chacha(self.seed, purpose::SERF_PHASES);
@@ -171,7 +172,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Starts a Serf node of a converged cluster.
     pub(super) fn create_converged_serf(
         &mut self,
-        slot: u32,
+        slot: Slot,
         identity: Identity,
         start: ConvergedStart,
         ConvergedSerfState { members, ages }: &mut ConvergedSerfState,
@@ -193,7 +194,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Starts a Serf node that knows itself, and what its snapshot says.
-    pub(super) fn create_new_serf(&mut self, slot: u32, identity: Identity, start: ProcessStart) {
+    pub(super) fn create_new_serf(&mut self, slot: Slot, identity: Identity, start: ProcessStart) {
         let Some(config) = self.config(slot).serf else { return };
         let snapshot = self.take_snapshot(slot);
         self.kernel.delegates.serf.views.start(slot);
@@ -204,7 +205,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// The member table of the Serf node on a slot.
-    pub fn serf_members(&self, slot: u32) -> Vec<(MemberId, Record)> {
+    pub fn serf_members(&self, slot: Slot) -> Vec<(MemberId, Record)> {
         let all = (0..self.world.interner.member_count()).map(MemberId);
         let id = |member| Some((member, self.kernel.delegates.serf.views.get(slot, member)?));
         let known = all.filter_map(id);
@@ -213,8 +214,8 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Stops the Serf node on a slot and keeps its snapshot file. A node that is still alive in
     /// Serf's sense has crashed.
-    pub(super) fn stop_serf(&mut self, slot: u32, mut serf: Serf) {
-        self.kernel.delegates.serf.coordinates.close(slot);
+    pub(super) fn stop_serf(&mut self, slot: Slot, mut serf: Serf) {
+        self.kernel.delegates.serf.coordinates.close(slot.0);
         self.kernel.delegates.serf.views.stop(slot);
         let now = super::local_time(&self.kernel, slot);
         let has_crashed = serf.state() == SerfState::Alive;
@@ -225,12 +226,12 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Deletes the snapshot file that the last process on a slot left.
-    pub(super) fn forget_snapshot(&mut self, slot: u32) {
+    pub(super) fn forget_snapshot(&mut self, slot: Slot) {
         self.kernel.delegates.serf.snapshot_files.remove(&slot);
     }
 
     /// Takes the snapshot from which the process on a slot starts; empty if there is none.
-    fn take_snapshot(&mut self, slot: u32) -> SavedSnapshot {
+    fn take_snapshot(&mut self, slot: Slot) -> SavedSnapshot {
         let Some(config) = self.config(slot).serf.filter(|c| c.snapshot) else {
             return SavedSnapshot::default();
         };
@@ -249,13 +250,13 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// The attributes with which the first process on a slot starts.
-    pub(super) fn first_serf_attributes(&mut self, slot: u32) -> Attributes {
+    pub(super) fn first_serf_attributes(&mut self, slot: Slot) -> Attributes {
         let tags = self.plan.cluster.locate(slot).0.tags.clone();
         self.attributes_with_tags(slot, tags)
     }
 
     /// The attributes of a restarted process: it encodes its tags again, maybe in another order.
-    pub(super) fn reencode_tags(&mut self, slot: u32, attributes: Attributes) -> Attributes {
+    pub(super) fn reencode_tags(&mut self, slot: Slot, attributes: Attributes) -> Attributes {
         match self.payloads().tags(attributes.meta) {
             [] => attributes,
             tags => self.attributes_with_tags(slot, tags.to_vec()),
@@ -263,7 +264,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// The attributes of a slot with these tags in its metadata.
-    fn attributes_with_tags(&mut self, slot: u32, mut tags: Tags) -> Attributes {
+    fn attributes_with_tags(&mut self, slot: Slot, mut tags: Tags) -> Attributes {
         let config = self.config(slot);
         let (protocol, is_order_random) = (config.protocol_version, config.quirks.tag_order);
         let version = config.serf.map(|serf| serf.serf_protocol_version);
@@ -274,7 +275,7 @@ impl<W: Watch> Simulation<'_, W> {
         });
         // Go iterates over a small map from a random one of eight positions on.
         let map_order = if is_order_random && tags.len() > 1 {
-            let host = &self.kernel.hosts[slot as usize];
+            let host = &self.kernel.hosts[slot.index()];
             let stream = u64::from(slot) << 8 | TAG_ORDER_STREAM;
             let draw = u64::from(host.generation) << 32 | u64::from(host.hot.datagrams_sent);
             let from = self.world.rng_keys.stream(stream).with_counter(draw).below(8);
@@ -284,12 +285,12 @@ impl<W: Watch> Simulation<'_, W> {
         };
         let payloads = &mut self.world.delegates.serf.payloads;
         let (meta, meta_len) = payloads.intern_tags(&mut self.world.interner, tags, map_order);
-        let address = self.kernel.hosts[slot as usize].address;
+        let address = self.kernel.hosts[slot.index()].address;
         Attributes { address, meta, meta_len: role_len.unwrap_or(meta_len), protocol }
     }
 
     /// Makes a call of the application to the Serf node on a slot.
-    pub(super) fn call_serf(&mut self, slot: u32, call: ApplicationCall<'_>) {
+    pub(super) fn call_serf(&mut self, slot: Slot, call: ApplicationCall<'_>) {
         self.with_agent(slot, |agent| match call {
             ApplicationCall::Join(addresses) => agent.join(addresses),
             ApplicationCall::Leave(timeout) => agent.leave(timeout),
@@ -301,7 +302,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Calls the Serf node on a slot, then handles the events that it emitted.
     pub(super) fn with_agent<R>(
         &mut self,
-        slot: u32,
+        slot: Slot,
         call: impl FnOnce(&mut Agent<'_, NodeView<'_>, NodeOutbox<'_>>) -> R,
     ) -> Option<R> {
         let result = self.call_agent(slot, call)?;
@@ -312,11 +313,11 @@ impl<W: Watch> Simulation<'_, W> {
     /// Calls the Serf node on a slot. The caller must then call [`Self::after_call`].
     fn call_agent<R>(
         &mut self,
-        slot: u32,
+        slot: Slot,
         call: impl FnOnce(&mut Agent<'_, NodeView<'_>, NodeOutbox<'_>>) -> R,
     ) -> Option<R> {
         self.exit_idle(slot);
-        let i = slot as usize;
+        let i = slot.index();
         let node = self.nodes[i].as_mut()?;
         let Some(Delegate::Serf(serf)) = self.delegates.get_mut(i) else { return None };
         let now = super::local_time(&self.kernel, slot);
@@ -330,8 +331,8 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// After a call: measures the queues and clocks if they may have changed, and handles events.
     #[inline]
-    pub(super) fn after_serf_call(&mut self, slot: u32) {
-        if let Some(Delegate::Serf(serf)) = self.delegates.get_mut(slot as usize)
+    pub(super) fn after_serf_call(&mut self, slot: Slot) {
+        if let Some(Delegate::Serf(serf)) = self.delegates.get_mut(slot.index())
             && serf.take_metrics_dirty()
         {
             let depths = QueueName::ALL.map(|queue| serf.depth(queue));
@@ -347,8 +348,8 @@ impl<W: Watch> Simulation<'_, W> {
                 self.watch.serf(context, SerfStep::Clocks(clocks));
             }
             let is_blocked =
-                self.nodes[slot as usize].as_ref().is_some_and(Node::is_delegate_blocked);
-            self.kernel.hosts[slot as usize]
+                self.nodes[slot.index()].as_ref().is_some_and(Node::is_delegate_blocked);
+            self.kernel.hosts[slot.index()]
                 .set_slow_path(SlowPathReason::DelegateBlocked, is_blocked);
         }
         if !self.kernel.delegates.serf.pending_events.is_empty() {
@@ -357,14 +358,14 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// The coordinate of the Serf node on a slot, if it computes one.
-    pub fn coordinate(&self, slot: u32) -> Option<&Coordinate> {
+    pub fn coordinate(&self, slot: Slot) -> Option<&Coordinate> {
         let has_coordinate = self.kernel.delegates.serf.coordinates.is_enabled()
             && self.serf(slot).is_some_and(Serf::has_coordinate);
-        has_coordinate.then(|| self.kernel.delegates.serf.coordinates.coordinate(slot))
+        has_coordinate.then(|| self.kernel.delegates.serf.coordinates.coordinate(slot.0))
     }
 
     /// Reports the coordinate of the node on a slot to a watcher.
-    pub(super) fn report_coordinate(&mut self, slot: u32) {
+    pub(super) fn report_coordinate(&mut self, slot: Slot) {
         if W::DETAILED
             && let Some(&coordinate) = self.coordinate(slot)
         {
@@ -374,13 +375,13 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// How often the coordinate of a slot became invalid and was reset.
-    pub fn coordinate_resets(&self, slot: u32) -> u64 {
-        self.kernel.delegates.serf.coordinates.resets(slot)
+    pub fn coordinate_resets(&self, slot: Slot) -> u64 {
+        self.kernel.delegates.serf.coordinates.resets(slot.0)
     }
 
     /// Adds the final coordinates to the digest.
     pub(super) fn record_coordinates(&mut self) {
-        for slot in 0..self.delegates.len() as u32 {
+        for slot in Slot::all(self.delegates.len()) {
             let Some(coordinate) = self.coordinate(slot) else { continue };
             let word = hash_words(&coordinate.to_words());
             self.kernel.record_effect(slot, EffectKind::Coordinate, word, 0);
@@ -389,7 +390,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Passes the events that the node on a slot emitted to watcher, digest and metrics, and acts
     /// on them.
-    fn handle_serf_events(&mut self, slot: u32) {
+    fn handle_serf_events(&mut self, slot: Slot) {
         let mut events = std::mem::take(&mut self.kernel.delegates.serf.pending_events);
         for event in events.drain(..) {
             self.watch.serf(event_context!(self, slot), SerfStep::Event(&event));
@@ -410,7 +411,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Stops the process or changes its settings if an event of its Serf node requires it.
-    fn act_on_event(&mut self, slot: u32, event: Event) {
+    fn act_on_event(&mut self, slot: Slot, event: Event) {
         match event {
             Event::LeaveReturned { .. } => self.leave_returned(slot),
             Event::Shutdown => {
@@ -436,10 +437,10 @@ impl<W: Watch> Simulation<'_, W> {
         let (delegates, coordinates) =
             (&self.delegates, &mut self.kernel.delegates.serf.coordinates);
         coordinates.apply_pending();
-        let coordinate = |slot: u32| {
-            let Delegate::Serf(serf) = &delegates[slot as usize] else { return None };
+        let coordinate = |slot: Slot| {
+            let Delegate::Serf(serf) = &delegates[slot.index()] else { return None };
             let has_coordinate = coordinates.is_enabled() && serf.has_coordinate();
-            has_coordinate.then(|| *coordinates.coordinate(slot))
+            has_coordinate.then(|| *coordinates.coordinate(slot.0))
         };
         let (metrics, net) = (&mut self.kernel.metrics, &self.kernel.net);
         if let Some(measures) = &mut metrics.delegates.serf {
@@ -451,7 +452,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Checks that the state of a Serf node is consistent. Errors: the first inconsistency, in
     /// words.
-    pub(super) fn audit_serf(&self, slot: u32, serf: &Serf) -> Result<(), String> {
+    pub(super) fn audit_serf(&self, slot: Slot, serf: &Serf) -> Result<(), String> {
         let Some(config) = &self.config(slot).serf else { return Ok(()) };
         let now = super::local_time(&self.kernel, slot);
         serf.audit(config, &self.world, &self.serf_members(slot), now)

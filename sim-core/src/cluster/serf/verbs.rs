@@ -14,6 +14,7 @@ use wavetank_protocol::{
 
 use super::measures::MessageKey;
 use crate::{
+    Slot,
     cluster::Simulation,
     observe::Occurrence,
     plan::{self, KeyOperation, Selector, SerfAction},
@@ -90,9 +91,9 @@ impl<W: Watch> Simulation<'_, W> {
                     };
                     Some((slot, agent?))
                 });
-                let targets: Vec<(u32, u32)> = targets.collect();
+                let targets: Vec<(Slot, Slot)> = targets.collect();
                 // A member is not forced to leave if no agent runs that could do so.
-                let slots: Vec<u32> = targets.iter().map(|(slot, _)| *slot).collect();
+                let slots: Vec<Slot> = targets.iter().map(|(slot, _)| *slot).collect();
                 self.record_action(occurrence, "force-leave", &slots);
                 for (slot, by) in targets {
                     for member in self.members_to_force(slot, by) {
@@ -123,17 +124,17 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// At which agent a slot is forced to leave if the entry does not say: the first other one that
     /// runs. A frozen or leaving one might not tell the others, and is taken only if it is alone.
-    fn default_force_leave_agent(&self, slot: u32) -> Option<u32> {
-        let all = 0..self.kernel.hosts.len() as u32;
+    fn default_force_leave_agent(&self, slot: Slot) -> Option<Slot> {
+        let all = Slot::all(self.kernel.hosts.len());
         let mut others = all.filter(|&s| s != slot && self.serf(s).is_some());
-        let is_able = |&s: &u32| self.is_active(s) && !self.kernel.hosts[s as usize].is_frozen();
+        let is_able = |&s: &Slot| self.is_active(s) && !self.kernel.hosts[s.index()].is_frozen();
         others.clone().find(is_able).or_else(|| others.next())
     }
 
     /// Whom a force-leave of a slot means: the names of its processes that the agent `by` holds
     /// failed. One that restarted under a new name has left its old one behind. If there are none,
     /// the present name.
-    fn members_to_force(&self, slot: u32, by: u32) -> Vec<MemberId> {
+    fn members_to_force(&self, slot: Slot, by: Slot) -> Vec<MemberId> {
         let is_failed = |&member: &MemberId| {
             let record = self.kernel.delegates.serf.views.get(by, member);
             record.is_some_and(|id| {
@@ -143,14 +144,14 @@ impl<W: Watch> Simulation<'_, W> {
         let names = (0..).map(MemberId).zip(&self.slot_of);
         let own = names.filter(|&(_, &owner)| owner == slot).map(|(member, _)| member);
         let failed: Vec<MemberId> = own.filter(is_failed).collect();
-        if failed.is_empty() { vec![self.kernel.hosts[slot as usize].member()] } else { failed }
+        if failed.is_empty() { vec![self.kernel.hosts[slot.index()].member()] } else { failed }
     }
 
     /// Sends a user event from a slot and measures how it spreads.
     fn send_event(
         &mut self,
         occurrence: Occurrence,
-        slot: u32,
+        slot: Slot,
         body: MessageBodyId,
         coalesce: bool,
     ) {
@@ -170,7 +171,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Sends a query from a slot and measures how it spreads and is answered.
-    fn send_query(&mut self, occurrence: Occurrence, slot: u32, params: QueryParamId) {
+    fn send_query(&mut self, occurrence: Occurrence, slot: Slot, params: QueryParamId) {
         let Some(sent) = self.call_agent(slot, |agent| agent.query(params)) else { return };
         // The measurement begins before the events of the call are handled, among which may be the
         // asker's own response.
@@ -186,7 +187,7 @@ impl<W: Watch> Simulation<'_, W> {
     fn set_tags(
         &mut self,
         occurrence: Occurrence,
-        slot: u32,
+        slot: Slot,
         set: &[(String, String)],
         delete: &[String],
     ) {

@@ -23,7 +23,7 @@ fn faults_compose() {
     assert_close(share(&mut net, DropReason::Loss, 200_000), 1.0 - 0.9 * 0.8 * 0.7, 0.005);
     net.apply(2, &fault(delay(2 * MS, 0)));
     net.apply(3, &fault(delay(3 * MS, 0)));
-    assert!(flights(&mut net, 0, 100).iter().flatten().all(|&flight| flight == 6 * MS));
+    assert!(flights(&mut net, Slot(0), 100).iter().flatten().all(|&flight| flight == 6 * MS));
 }
 
 #[test]
@@ -41,7 +41,7 @@ fn a_fault_changes_no_draw_of_another() {
         let mut net = net(LinkSpec { latency: latency.clone(), ..spec() });
         net.apply(4, &fault(delay(20 * MS, 3 * MS)));
         net.apply(5, &fault(loss(0.2)));
-        flights(&mut net, 9, 3000)
+        flights(&mut net, Slot(9), 3000)
     };
     let others = [
         fault(loss(0.4)),
@@ -65,7 +65,7 @@ fn a_fault_changes_no_draw_of_another() {
         let id = net.apply(1, &other);
         net.apply(4, &fault(delay(20 * MS, 3 * MS)));
         net.apply(5, &fault(loss(0.2)));
-        let after = flights(&mut net, 9, 3000);
+        let after = flights(&mut net, Slot(9), 3000);
         let mut both = 0;
         for (before, after) in before.iter().zip(&after) {
             assert!(before.is_some() || after.is_none(), "what was lost stays lost");
@@ -76,7 +76,7 @@ fn a_fault_changes_no_draw_of_another() {
         }
         assert!(both > 1000);
         net.remove(id);
-        let rest = |net: &mut Net| net.send_datagram(0, 9, 1, 5000, 10);
+        let rest = |net: &mut Net| net.send_datagram(0, Slot(9), Slot(1), 5000, 10);
         let mut fresh = super::net(LinkSpec { latency: latency.clone(), ..spec() });
         fresh.apply(5, &fault(loss(0.2)));
         // The delay: the second condition that was applied.
@@ -88,16 +88,18 @@ fn a_fault_changes_no_draw_of_another() {
 #[test]
 fn a_cut_datagram_still_advances_the_markov_losses() {
     let markov = Loss::GilbertElliott { p: p(0.1), r: p(0.1), h: p(0.0), k: p(1.0) };
-    let whole = deliveries(&mut net(LinkSpec { loss: markov, ..spec() }), 2, 600);
+    let whole = deliveries(&mut net(LinkSpec { loss: markov, ..spec() }), Slot(2), 600);
     let mut net = net(LinkSpec { loss: markov, ..spec() });
     let cut = Condition::Block { who: slots(0..100), transport: None, direction: Direction::Both };
     let id = net.apply(0, &cut);
     assert!(
-        deliveries(&mut net, 2, 300).iter().all(|&fate| fate == Delivery::Lost(DropReason::Cut))
+        deliveries(&mut net, Slot(2), 300)
+            .iter()
+            .all(|&fate| fate == Delivery::Lost(DropReason::Cut))
     );
     net.remove(id);
     let rest: Vec<Delivery> =
-        (300..600).map(|seq| net.send_datagram(seq * SECOND, 2, 1, seq, 100)).collect();
+        (300..600).map(|seq| net.send_datagram(seq * SECOND, Slot(2), Slot(1), seq, 100)).collect();
     assert_eq!(rest, whole[300..]);
 }
 
@@ -107,7 +109,7 @@ fn a_fault_applies_to_its_path_and_direction_only() {
         let mut net = net(spec());
         let (from, to) = (slots(0..10), slots(20..30));
         net.apply(0, &Condition::Fault { from, to, both, fault: delay(MS, 0) });
-        let mut flight = |from, to| match net.send_datagram(0, from, to, 0, 1) {
+        let mut flight = |from, to| match net.send_datagram(0, Slot(from), Slot(to), 0, 1) {
             Delivery::Arrives { at, .. } => at / MS,
             Delivery::Lost(_) => 0,
         };
@@ -124,10 +126,10 @@ fn reordering_needs_no_delay_of_its_own() {
     let mut delayed = net(spec());
     delayed.apply(0, &fault(delay(5 * MS, MS)));
     delayed.apply(1, &reorder());
-    assert!(flights(&mut delayed, 0, 50).iter().all(|&f| f == Some(MS)));
+    assert!(flights(&mut delayed, Slot(0), 50).iter().all(|&f| f == Some(MS)));
     let mut bare = net(spec());
     bare.apply(1, &reorder());
-    assert!(flights(&mut bare, 0, 50).iter().all(|&f| f == Some(100 * US)));
+    assert!(flights(&mut bare, Slot(0), 50).iter().all(|&f| f == Some(100 * US)));
     let all = || Selector { candidates: Candidates::Set(slots(0..100)), pick: None, repick: false };
     let entry = |fault| Entry {
         id: String::new(),
@@ -148,7 +150,7 @@ fn rate_limits_are_passed_in_series_one_per_direction() {
     let mut net = net(spec());
     net.apply(0, &limit(128_000));
     net.apply(1, &limit(64_000));
-    let mut send = |from, to| net.send_datagram(0, from, to, 0, 100);
+    let mut send = |from, to| net.send_datagram(0, Slot(from), Slot(to), 0, 100);
     assert_eq!(send(3, 25), Delivery::Arrives { at: 4 * MS, duplicate: None });
     assert_eq!(send(4, 26), Delivery::Lost(DropReason::QueueFull));
     assert_eq!(send(25, 3), Delivery::Arrives { at: 4 * MS, duplicate: None });
@@ -165,7 +167,7 @@ fn who_passes_one_rate_limit_does_not_wait_for_those_held_up_at_another() {
     let cases = [(0, 3, 102), (0, 50, 2), (0, 51, 3), (100 * MS, 52, 103)];
     for (now, from, ms) in cases {
         let arrives = Delivery::Arrives { at: ms * MS, duplicate: None };
-        assert_eq!(net.send_datagram(now, from, 25, 0, 100), arrives, "{from}");
+        assert_eq!(net.send_datagram(now, Slot(from), Slot(25), 0, 100), arrives, "{from}");
     }
 }
 
@@ -182,6 +184,7 @@ fn cuts(condition: &Condition) -> String {
     let id = net.apply(0, condition);
     let pairs = [(0, 10), (10, 0), (0, 30), (30, 0), (10, 20), (20, 10), (0, 1)];
     let word = pairs.map(|(from, to)| {
+        let (from, to) = (Slot(from), Slot(to));
         let udp = net.can_send(from, to);
         let fate = net.send_datagram(0, from, to, 0, 1);
         assert_eq!(udp, fate != Delivery::Lost(DropReason::Cut));
@@ -201,7 +204,7 @@ fn cuts(condition: &Condition) -> String {
         }
     });
     net.remove(id);
-    assert!(net.can_send(0, 10) && net.can_stream(10, 20));
+    assert!(net.can_send(Slot(0), Slot(10)) && net.can_stream(Slot(10), Slot(20)));
     word.iter().collect()
 }
 
@@ -229,7 +232,11 @@ fn a_bridge_reaches_both_of_its_groups() {
     };
     let mut net = net(spec());
     net.apply(0, &bridge);
-    assert!(!net.can_exchange(5, 25) && net.can_exchange(5, 12) && net.can_exchange(12, 25));
+    assert!(
+        !net.can_exchange(Slot(5), Slot(25))
+            && net.can_exchange(Slot(5), Slot(12))
+            && net.can_exchange(Slot(12), Slot(25))
+    );
 }
 
 #[test]
@@ -237,7 +244,7 @@ fn any_number_of_groups_is_kept_apart() {
     let groups = (0..100).map(|slot| slots(slot..slot + 1)).collect();
     let mut net = net(spec());
     net.apply(0, &Condition::Partition { groups, direction: Direction::Both, streams_open: false });
-    assert!((0..100).all(|a| (0..100).all(|b| net.can_exchange(a, b) == (a == b))));
+    assert!(Slot::all(100).all(|a| Slot::all(100).all(|b| net.can_exchange(a, b) == (a == b))));
 }
 
 #[test]
@@ -247,7 +254,9 @@ fn a_fault_that_returns_finds_its_chains_in_another_state() {
     let mut lost = 0;
     for seq in 0..2000 {
         let id = net.apply(0, &fault(PathFault::Loss(markov)));
-        lost += u32::from(net.send_datagram(0, 5, 1, seq, 1) == Delivery::Lost(DropReason::Loss));
+        lost += u32::from(
+            net.send_datagram(0, Slot(5), Slot(1), seq, 1) == Delivery::Lost(DropReason::Loss),
+        );
         net.remove(id);
     }
     assert_close(f64::from(lost) / 2000.0, 0.5, 0.04);

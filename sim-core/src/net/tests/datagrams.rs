@@ -22,7 +22,7 @@ fn delay(latency: Nanos, jitter: Nanos, correlation: f64) -> Delay {
 #[test]
 fn latencies_have_the_median_and_the_tail_asked_for() {
     let mut net = net(LinkSpec { latency: lognormal(), ..spec() });
-    let mut all: Vec<Nanos> = flights(&mut net, 0, MANY).into_iter().flatten().collect();
+    let mut all: Vec<Nanos> = flights(&mut net, Slot(0), MANY).into_iter().flatten().collect();
     all.sort_unstable();
     assert_close(all[all.len() / 2] as f64 / 1e6, 1.0, 0.02);
     assert_close(all[all.len() * 99 / 100] as f64 / 1e6, 10.0, 0.4);
@@ -47,7 +47,7 @@ fn draws_are_the_same_on_every_platform() {
         (jitter(JitterShape::ParetoNormal), 96_091_765_081),
     ];
     for (spec, expected) in cases {
-        let sum: Nanos = flights(&mut net(spec.clone()), 0, 10_000).iter().flatten().sum();
+        let sum: Nanos = flights(&mut net(spec.clone()), Slot(0), 10_000).iter().flatten().sum();
         assert_eq!(sum, expected, "{spec:?}");
     }
 }
@@ -77,7 +77,7 @@ fn losses_have_their_rates_and_bursts() {
     ];
     for (loss, rate, burst) in cases {
         let mut net = net(LinkSpec { loss, ..spec() });
-        let flights = flights(&mut net, 0, MANY);
+        let flights = flights(&mut net, Slot(0), MANY);
         let lost = flights.iter().filter(|f| f.is_none()).count();
         assert_close(lost as f64 / MANY as f64 / rate, 1.0, 0.06);
         assert_close(mean(&bursts(&flights)) / burst, 1.0, 0.04);
@@ -88,7 +88,7 @@ fn losses_have_their_rates_and_bursts() {
 fn correlated_losses_come_in_bursts_and_change_their_rate_as_in_netem() {
     let rate_and_mean_burst = |correlation| {
         let loss = Loss::Correlated { probability: p(0.3), correlation: p(correlation) };
-        let flights = flights(&mut net(LinkSpec { loss, ..spec() }), 0, MANY);
+        let flights = flights(&mut net(LinkSpec { loss, ..spec() }), Slot(0), MANY);
         let lost = flights.iter().filter(|f| f.is_none()).count() as f64 / MANY as f64;
         (lost, mean(&bursts(&flights)))
     };
@@ -109,7 +109,7 @@ fn short_chains_lose_as_much_as_long_ones() {
     let network = network(LinkSpec { loss, ..spec() }, Vec::new());
     let mut net = Net::new(&network, 50_000, RngKeys::new(4));
     let lost = (0..50_000)
-        .flat_map(|from| deliveries(&mut net, from, 3))
+        .flat_map(|from| deliveries(&mut net, Slot(from), 3))
         .filter(|&fate| fate == Delivery::Lost(DropReason::Loss))
         .count();
     assert_close(lost as f64 / 150_000.0, 1.0 / 11.0, 0.004);
@@ -117,7 +117,7 @@ fn short_chains_lose_as_much_as_long_ones() {
 
 #[test]
 fn loss_and_other_impairments_change_no_latency() {
-    let plain = flights(&mut net(LinkSpec { latency: lognormal(), ..spec() }), 3, 2000);
+    let plain = flights(&mut net(LinkSpec { latency: lognormal(), ..spec() }), Slot(3), 2000);
     let markov = Loss::GilbertElliott { p: p(0.1), r: p(0.2), h: p(0.1), k: p(0.9) };
     let specs = [
         LinkSpec { loss: Loss::Independent(p(0.3)), ..spec() },
@@ -132,7 +132,7 @@ fn loss_and_other_impairments_change_no_latency() {
         let spec = LinkSpec { latency: lognormal(), ..spec };
         // A rate limit of u64::MAX still takes the nanosecond it is rounded up to.
         let slack = Nanos::from(spec.bandwidth.is_some());
-        let other = flights(&mut net(spec.clone()), 3, 2000);
+        let other = flights(&mut net(spec.clone()), Slot(3), 2000);
         let arrived =
             plain.iter().zip(&other).filter_map(|(a, b)| Some((a.as_ref()?, b.as_ref()?)));
         assert!(arrived.clone().count() > 500);
@@ -144,10 +144,10 @@ fn loss_and_other_impairments_change_no_latency() {
 fn the_traffic_of_one_node_changes_no_draw_of_another() {
     let loss = Loss::GilbertElliott { p: p(0.1), r: p(0.2), h: p(0.1), k: p(0.9) };
     let spec = LinkSpec { loss, delay: Some(delay(MS, MS, 0.5)), ..spec() };
-    let alone = deliveries(&mut net(spec.clone()), 7, 500);
+    let alone = deliveries(&mut net(spec.clone()), Slot(7), 500);
     let mut net = net(spec);
-    deliveries(&mut net, 8, 333);
-    assert_eq!(deliveries(&mut net, 7, 500), alone);
+    deliveries(&mut net, Slot(8), 333);
+    assert_eq!(deliveries(&mut net, Slot(7), 500), alone);
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn duplicates_and_corruption_have_their_shares() {
     };
     let mut net = net(spec);
     assert_close(share(&mut net, DropReason::Corrupt, MANY), 0.2, 0.01);
-    let fates = deliveries(&mut net, 0, MANY);
+    let fates = deliveries(&mut net, Slot(0), MANY);
     let copies: Vec<(Time, Time)> = fates
         .iter()
         .filter_map(|fate| match *fate {
@@ -177,7 +177,7 @@ fn duplicates_and_corruption_have_their_shares() {
 fn a_delay_adds_its_jitter_with_the_correlation_asked_for() {
     for correlation in [0.0, 0.75] {
         let spec = LinkSpec { delay: Some(delay(10 * MS, 4 * MS, correlation)), ..spec() };
-        let extras: Vec<f64> = flights(&mut net(spec), 0, MANY)
+        let extras: Vec<f64> = flights(&mut net(spec), Slot(0), MANY)
             .into_iter()
             .flatten()
             .map(|flight| (flight - MS) as f64 / 1e6)
@@ -191,7 +191,7 @@ fn a_delay_adds_its_jitter_with_the_correlation_asked_for() {
     }
     // More jitter than delay is cut off at none.
     let spec = LinkSpec { delay: Some(delay(MS, 4 * MS, 0.0)), ..spec() };
-    let none = flights(&mut net(spec), 0, 10_000).iter().filter(|&&f| f == Some(MS)).count();
+    let none = flights(&mut net(spec), Slot(0), 10_000).iter().filter(|&&f| f == Some(MS)).count();
     assert_close(none as f64 / 1e4, 3.0 / 8.0, 0.02);
 }
 
@@ -199,7 +199,7 @@ fn a_delay_adds_its_jitter_with_the_correlation_asked_for() {
 fn a_reordered_datagram_skips_the_extra_delay_or_takes_the_least_latency() {
     let reorder = Some(Reorder { probability: uncorrelated(0.25), gap: 0 });
     for (delay, fast, slow) in [(Some(delay(10 * MS, 0, 0.0)), MS, 11 * MS), (None, MS / 10, MS)] {
-        let flights = flights(&mut net(LinkSpec { reorder, delay, ..spec() }), 0, 20_000);
+        let flights = flights(&mut net(LinkSpec { reorder, delay, ..spec() }), Slot(0), 20_000);
         let overtaking = flights.iter().filter(|&&f| f == Some(fast)).count();
         assert_eq!(flights.iter().filter(|&&f| f == Some(slow)).count(), 20_000 - overtaking);
         assert_close(overtaking as f64 / 2e4, 0.25, 0.01);
@@ -210,7 +210,7 @@ fn a_reordered_datagram_skips_the_extra_delay_or_takes_the_least_latency() {
 fn at_most_one_datagram_in_gap_is_reordered() {
     for (share, gap, period) in [(1.0, 5, 5.0), (1.0, 1, 1.0), (0.25, 5, 4.0 + 4.0)] {
         let reorder = Some(Reorder { probability: uncorrelated(share), gap });
-        let flights = flights(&mut net(LinkSpec { reorder, ..spec() }), 0, 50_000);
+        let flights = flights(&mut net(LinkSpec { reorder, ..spec() }), Slot(0), 50_000);
         let fast: Vec<usize> = flights
             .iter()
             .enumerate()
@@ -227,13 +227,16 @@ fn a_rate_limit_spaces_datagrams_and_drops_what_does_not_fit() {
     // 128 bytes with headers take a millisecond, and two may wait behind the one on the line.
     let bandwidth = Some(Bandwidth { rate: 128_000, limit: 3 * 128 });
     let mut net = net(LinkSpec { bandwidth, ..spec() });
-    let mut send = |from| net.send_datagram(SECOND, from, 1, 0, 100);
+    let mut send = |from| net.send_datagram(SECOND, Slot(from), Slot(1), 0, 100);
     for (from, k) in [(2, 1), (3, 2), (4, 3)] {
         assert_eq!(send(from), Delivery::Arrives { at: SECOND + (k + 1) * MS, duplicate: None });
     }
     assert_eq!(send(5), Delivery::Lost(DropReason::QueueFull));
-    assert_eq!(net.send_datagram(SECOND, 2, 1, 1, 100), Delivery::Lost(DropReason::QueueFull));
-    let later = net.send_datagram(SECOND + 2 * MS, 2, 1, 1, 100);
+    assert_eq!(
+        net.send_datagram(SECOND, Slot(2), Slot(1), 1, 100),
+        Delivery::Lost(DropReason::QueueFull)
+    );
+    let later = net.send_datagram(SECOND + 2 * MS, Slot(2), Slot(1), 1, 100);
     assert_eq!(later, Delivery::Arrives { at: SECOND + 5 * MS, duplicate: None });
 }
 
@@ -250,10 +253,10 @@ fn the_directions_and_links_have_rate_limits_of_their_own() {
     let other = Link { from: slots(0..10), to: slots(10..20), both: true, spec: spec() };
     let mut net = Net::new(&network(spec(), vec![link, other]), 100, RngKeys::new(1));
     let full = Delivery::Lost(DropReason::QueueFull);
-    assert_ne!(net.send_datagram(0, 1, 60, 0, 100), full);
-    assert_eq!(net.send_datagram(0, 30, 70, 0, 100), full);
-    assert_ne!(net.send_datagram(0, 60, 1, 0, 100), full, "the other direction");
-    assert_ne!(net.send_datagram(0, 1, 2, 0, 100), full, "no limit here");
+    assert_ne!(net.send_datagram(0, Slot(1), Slot(60), 0, 100), full);
+    assert_eq!(net.send_datagram(0, Slot(30), Slot(70), 0, 100), full);
+    assert_ne!(net.send_datagram(0, Slot(60), Slot(1), 0, 100), full, "the other direction");
+    assert_ne!(net.send_datagram(0, Slot(1), Slot(2), 0, 100), full, "no limit here");
 }
 
 #[test]
@@ -262,8 +265,9 @@ fn the_default_rate_limit_holds_for_each_pair_of_zones() {
     let link = Link { from: slots(0..50), to: slots(90..91), both: false, spec: spec() };
     let default = LinkSpec { bandwidth, ..spec() };
     let mut net = Net::new(&network(default, vec![link]), 100, RngKeys::new(1));
-    let mut full =
-        |from, to| net.send_datagram(0, from, to, 0, 100) == Delivery::Lost(DropReason::QueueFull);
+    let mut full = |from, to| {
+        net.send_datagram(0, Slot(from), Slot(to), 0, 100) == Delivery::Lost(DropReason::QueueFull)
+    };
     let pairs = [(1, 2), (3, 4), (1, 60), (2, 70), (60, 1), (90, 1), (1, 90), (2, 90)];
     let expected = [false, true, false, true, false, false, false, false];
     assert_eq!(pairs.map(|(from, to)| full(from, to)), expected);
@@ -283,8 +287,9 @@ fn a_datagram_is_lost_with_any_of_its_fragments() {
     const ARRIVES: Delivery = Delivery::Arrives { at: MS, duplicate: None };
     let rate = |loss, bytes| {
         let mut net = net(LinkSpec { mtu: Some(1400), loss, ..spec() });
-        let lost =
-            (0..MANY).filter(|&seq| net.send_datagram(0, 0, 1, seq, bytes) != ARRIVES).count();
+        let lost = (0..MANY)
+            .filter(|&seq| net.send_datagram(0, Slot(0), Slot(1), seq, bytes) != ARRIVES)
+            .count();
         lost as f64 / MANY as f64
     };
     let independent = Loss::Independent(p(0.1));
@@ -307,10 +312,10 @@ fn later_links_win_and_zones_have_equal_links() {
         link(slots(0..5), slots(40..80), false, 20),
     ];
     let mut net = Net::new(&network(spec(), links), 100, RngKeys::new(1));
-    assert_eq!([0, 5, 40, 80].map(|slot| net.topology.zones.class_of(slot)), [0, 1, 2, 3]);
+    assert_eq!([0, 5, 40, 80].map(|slot| net.topology.zones.class_of(Slot(slot))), [0, 1, 2, 3]);
     let sizes: Vec<u32> = net.topology().node_weights().map(|zone| zone.slots).collect();
     assert_eq!((sizes, net.topology().edge_count()), (vec![5, 35, 40, 20], 4));
-    let mut flight = |from, to| net.send_datagram(0, from, to, 0, 1);
+    let mut flight = |from, to| net.send_datagram(0, Slot(from), Slot(to), 0, 1);
     let cases = [(3, 50, 20), (50, 3, 10), (30, 50, 10), (50, 30, 10), (3, 30, 1), (3, 90, 1)];
     for (from, to, ms) in cases {
         assert_eq!(
@@ -328,7 +333,7 @@ fn a_link_between_all_holds_everywhere() {
     let all = Link { from: slots(0..100), to: slots(0..100), both: true, spec: spec_of_link };
     let mut net = Net::new(&network(spec(), vec![all]), 100, RngKeys::new(1));
     let arrives = Delivery::Arrives { at: 10 * MS, duplicate: None };
-    assert_eq!(net.send_datagram(0, 3, 50, 0, 1), arrives);
+    assert_eq!(net.send_datagram(0, Slot(3), Slot(50), 0, 1), arrives);
 }
 
 #[test]

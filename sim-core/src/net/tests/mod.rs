@@ -62,12 +62,12 @@ fn fault(fault: PathFault) -> Condition {
 }
 
 /// The fates of a source's first datagrams of 100 bytes, one a second, to slot 1.
-fn deliveries(net: &mut Net, from: u32, count: u64) -> Vec<Delivery> {
-    (0..count).map(|seq| net.send_datagram(seq * SECOND, from, 1, seq, 100)).collect()
+fn deliveries(net: &mut Net, from: Slot, count: u64) -> Vec<Delivery> {
+    (0..count).map(|seq| net.send_datagram(seq * SECOND, from, Slot(1), seq, 100)).collect()
 }
 
 /// The same as times of flight; none for those that did not arrive.
-fn flights(net: &mut Net, from: u32, count: u64) -> Vec<Option<Nanos>> {
+fn flights(net: &mut Net, from: Slot, count: u64) -> Vec<Option<Nanos>> {
     let flight = |(seq, fate)| match fate {
         Delivery::Arrives { at, .. } => Some(at - seq as u64 * SECOND),
         Delivery::Lost(_) => None,
@@ -77,7 +77,8 @@ fn flights(net: &mut Net, from: u32, count: u64) -> Vec<Option<Nanos>> {
 
 /// The share of fates that are this drop, over ten sources.
 fn share(net: &mut Net, drop: DropReason, count: u64) -> f64 {
-    let all: Vec<Delivery> = (20..30).flat_map(|from| deliveries(net, from, count / 10)).collect();
+    let all: Vec<Delivery> =
+        (20..30).flat_map(|from| deliveries(net, Slot(from), count / 10)).collect();
     all.iter().filter(|&&fate| fate == Delivery::Lost(drop)).count() as f64 / all.len() as f64
 }
 

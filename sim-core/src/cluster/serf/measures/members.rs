@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use wavetank_protocol::{Time, belief::MemberId, serf::Status};
 
 use crate::{
+    Slot,
     observe::{incidents::Incidents, slot_bits::SlotBits},
     outcome::Sample,
 };
@@ -20,7 +21,7 @@ struct Failed {
     has_flapped: bool,
     /// If it can be reached again: since when, its slot, and the name of the occurrence that had
     /// cut it off.
-    reachable: Option<(Time, u32, String)>,
+    reachable: Option<(Time, Slot, String)>,
 }
 
 /// All members that are held failed or leaving in a run.
@@ -52,7 +53,7 @@ impl Members {
     /// The status of a member has changed from `old` to `new` at the node `observer` on a slot.
     pub fn change_status(
         &mut self,
-        slot: u32,
+        slot: Slot,
         observer: MemberId,
         member: MemberId,
         (old, new): (Status, Status),
@@ -107,9 +108,9 @@ impl Members {
     pub fn restarted(
         &mut self,
         member: MemberId,
-        slot: u32,
+        slot: Slot,
         now: Time,
-        is_cut: impl Fn(u32, u32) -> bool,
+        is_cut: impl Fn(Slot, Slot) -> bool,
     ) {
         if let Some(failed) = self.failed.get_mut(&member) {
             let is_reachable = failed.observers.iter().any(|observer| !is_cut(observer, slot));
@@ -123,7 +124,7 @@ impl Members {
         &mut self,
         occurrence: &str,
         now: Time,
-        reach: impl Fn(u32, MemberId) -> Option<u32>,
+        reach: impl Fn(Slot, MemberId) -> Option<Slot>,
     ) {
         for (&member, failed) in &mut self.failed {
             if let Some(slot) = failed.observers.iter().find_map(|observer| reach(observer, member))
@@ -135,7 +136,7 @@ impl Members {
 
     /// Other slots are cut from each other than before. A member that is cut from all nodes that
     /// hold it failed can no longer be reached.
-    pub fn cuts_changed(&mut self, is_cut: impl Fn(u32, u32) -> bool) {
+    pub fn cuts_changed(&mut self, is_cut: impl Fn(Slot, Slot) -> bool) {
         for Failed { observers, reachable, .. } in self.failed.values_mut() {
             reachable
                 .take_if(|(_, slot, _)| observers.iter().all(|observer| is_cut(observer, *slot)));
@@ -143,7 +144,7 @@ impl Members {
     }
 
     /// A process has stopped. What it held no longer counts, and it can no longer be reached.
-    pub fn stopped(&mut self, slot: u32, member: MemberId, now: Time) {
+    pub fn stopped(&mut self, slot: Slot, member: MemberId, now: Time) {
         if let Some(failed) = self.failed.get_mut(&member) {
             failed.reachable = None;
         }
@@ -175,20 +176,27 @@ mod tests {
 
     const M: MemberId = MemberId(3);
 
-    fn failed_at(members: &mut Members, slots: &[u32]) {
+    fn failed_at(members: &mut Members, slots: &[Slot]) {
         for &slot in slots {
-            members.change_status(slot, MemberId(slot), M, (Status::Alive, Status::Failed), 10, 64);
+            members.change_status(
+                slot,
+                MemberId(slot.0),
+                M,
+                (Status::Alive, Status::Failed),
+                10,
+                64,
+            );
         }
     }
 
     #[test]
     fn the_first_node_that_holds_a_member_alive_ends_its_reconnection() {
         let mut members = Members::new(8);
-        failed_at(&mut members, &[0, 1]);
-        members.cut_ended("cut", 100, |_, _| Some(3));
-        members.cut_ended("other", 150, |_, _| Some(3));
-        members.change_status(1, MemberId(1), M, (Status::Failed, Status::Alive), 130, 64);
-        members.change_status(0, MemberId(0), M, (Status::Failed, Status::Alive), 170, 64);
+        failed_at(&mut members, &[Slot(0), Slot(1)]);
+        members.cut_ended("cut", 100, |_, _| Some(Slot(3)));
+        members.cut_ended("other", 150, |_, _| Some(Slot(3)));
+        members.change_status(Slot(1), MemberId(1), M, (Status::Failed, Status::Alive), 130, 64);
+        members.change_status(Slot(0), MemberId(0), M, (Status::Failed, Status::Alive), 170, 64);
         let all = members.finish();
         assert_eq!(all.len(), 1);
         assert_eq!((all[0].0, all[0].1, all[0].2.value), (M, Some(MemberId(1)), Some(30)));
@@ -200,13 +208,13 @@ mod tests {
     fn a_member_that_nobody_holds_alive_is_missing_unless_it_is_cut_off_or_left() {
         for (what, missing) in [(0, 1), (1, 0), (2, 0), (3, 0)] {
             let mut members = Members::new(8);
-            failed_at(&mut members, &[0]);
-            members.restarted(M, 3, 100, |_, _| false);
+            failed_at(&mut members, &[Slot(0)]);
+            members.restarted(M, Slot(3), 100, |_, _| false);
             match what {
-                1 => members.cuts_changed(|observer, slot| (observer, slot) == (0, 3)),
-                2 => members.stopped(3, M, 110),
+                1 => members.cuts_changed(|observer, slot| (observer, slot) == (Slot(0), Slot(3))),
+                2 => members.stopped(Slot(3), M, 110),
                 3 => members.change_status(
-                    0,
+                    Slot(0),
                     MemberId(0),
                     M,
                     (Status::Failed, Status::Left),
@@ -223,31 +231,33 @@ mod tests {
     #[test]
     fn a_flap_counts_once_while_a_node_holds_the_member_failed() {
         let mut members = Members::new(8);
-        failed_at(&mut members, &[0, 1]);
+        failed_at(&mut members, &[Slot(0), Slot(1)]);
         assert!(members.flap(M, 20));
-        members.change_status(0, MemberId(0), M, (Status::Failed, Status::Alive), 20, 64);
-        members.change_status(1, MemberId(1), M, (Status::Failed, Status::Alive), 30, 64);
+        members.change_status(Slot(0), MemberId(0), M, (Status::Failed, Status::Alive), 20, 64);
+        members.change_status(Slot(1), MemberId(1), M, (Status::Failed, Status::Alive), 30, 64);
         assert!(!members.flap(M, 30));
-        failed_at(&mut members, &[0]);
+        failed_at(&mut members, &[Slot(0)]);
         assert!(members.flap(M, 40));
     }
 
     #[test]
     fn a_member_is_held_leaving_until_the_last_observer_changes_or_stops() {
         let mut members = Members::new(8);
-        for slot in [0, 1] {
+        for slot in [Slot(0), Slot(1)] {
             members.change_status(
                 slot,
-                MemberId(slot),
+                MemberId(slot.0),
                 M,
                 (Status::Alive, Status::Leaving),
                 10,
                 64,
             );
         }
-        members.change_status(0, MemberId(0), M, (Status::Leaving, Status::Alive), 20, 64);
-        assert!(members.leaving.has_observer(M, 1) && !members.leaving.has_observer(M, 0));
-        members.stopped(1, MemberId(1), 30);
+        members.change_status(Slot(0), MemberId(0), M, (Status::Leaving, Status::Alive), 20, 64);
+        assert!(
+            members.leaving.has_observer(M, Slot(1)) && !members.leaving.has_observer(M, Slot(0))
+        );
+        members.stopped(Slot(1), MemberId(1), 30);
         assert!(members.leaving.finish_open(40, |_| true).0.is_empty());
     }
 }

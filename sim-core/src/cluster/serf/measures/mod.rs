@@ -22,6 +22,7 @@ use wavetank_protocol::{
 };
 
 use crate::{
+    Slot,
     cluster::delegate::MetricsCollector,
     observe::{
         ClusterRef, Occurrence,
@@ -104,12 +105,12 @@ impl SerfMeasures {
     }
 
     /// Whether a slot's group runs Serf.
-    pub fn has_serf(&self, slot: u32) -> bool {
-        self.has_serf.get(slot as usize).copied().unwrap_or(false)
+    pub fn has_serf(&self, slot: Slot) -> bool {
+        self.has_serf.get(slot.index()).copied().unwrap_or(false)
     }
 
     /// Counts and measures an event of the Serf node on a slot.
-    fn on_event(&mut self, slot: u32, event: &Event, cluster: &ClusterRef<'_>) {
+    fn on_event(&mut self, slot: Slot, event: &Event, cluster: &ClusterRef<'_>) {
         let now = cluster.now;
         let counts = &mut self.counts;
         match *event {
@@ -174,15 +175,15 @@ impl Measures for SerfMeasures {
     }
 
     /// Where Serf runs, its member table decides whether a leave was recorded as a failure.
-    fn decides_failures(&self, slot: u32) -> bool {
+    fn decides_failures(&self, slot: Slot) -> bool {
         self.has_serf(slot)
     }
 
-    fn started(&mut self, slot: u32, member: MemberId, now: Time, cuts: &Reachability) {
+    fn started(&mut self, slot: Slot, member: MemberId, now: Time, cuts: &Reachability) {
         self.members.restarted(member, slot, now, |observer, slot| cuts.is_cut(observer, slot));
     }
 
-    fn stopped(&mut self, slot: u32, member: MemberId, now: Time) {
+    fn stopped(&mut self, slot: Slot, member: MemberId, now: Time) {
         self.periodic.stopped(slot, now);
         self.spreads.exclude(slot, |_| true);
         self.queries.stopped(slot, member);
@@ -192,7 +193,7 @@ impl Measures for SerfMeasures {
     fn cuts_changed(&mut self, occurrence: &str, cuts: &Reachability, cluster: &ClusterRef<'_>) {
         self.members.cut_ended(occurrence, cluster.now, |observer, member| {
             let slot = cluster.slot_of[member.index()];
-            let host = &cluster.hosts[slot as usize];
+            let host = &cluster.hosts[slot.index()];
             let runs = host.is_running() && host.member() == member;
             (runs && cuts.are_reconnected(cuts.epoch(), observer, slot)).then_some(slot)
         });
@@ -231,7 +232,7 @@ impl Measures for SerfMeasures {
 
 impl MetricsCollector {
     /// Measures an event of the Serf node on a slot.
-    pub fn on_serf_event(&mut self, slot: u32, event: &Event, cluster: &ClusterRef<'_>) {
+    pub fn on_serf_event(&mut self, slot: Slot, event: &Event, cluster: &ClusterRef<'_>) {
         let Some(serf) = &mut self.delegates.serf else { return };
         serf.on_event(slot, event, cluster);
         let has_complete = serf.spreads.has_complete();
@@ -254,7 +255,7 @@ impl MetricsCollector {
     pub fn begin_query(
         &mut self,
         occurrence: Occurrence,
-        slot: u32,
+        slot: Slot,
         (ltime, id): (LTime, u32),
         params: QueryParamId,
         payloads: &PayloadTable,
@@ -263,9 +264,9 @@ impl MetricsCollector {
         let param = payloads.query_param(params);
         let mut receivers = self.receivers(slot, |other| self.has_serf(other), cluster);
         receivers.insert(slot);
-        let acknowledges = |slot: u32| {
+        let acknowledges = |slot: Slot| {
             param.ack
-                && cluster.nodes[slot as usize].as_ref().is_some_and(|node| {
+                && cluster.nodes[slot.index()].as_ref().is_some_and(|node| {
                     let identity = node.identity();
                     let tags = payloads.tags(cluster.interner.attributes(identity.attributes).meta);
                     let name = cluster.interner.name(identity.me);
@@ -274,7 +275,7 @@ impl MetricsCollector {
         };
         let acknowledging = receivers.iter().filter(|&slot| acknowledges(slot));
         let expected_acks = acknowledging.map(|slot| cluster.member(slot).index()).collect();
-        let asker = (slot, cluster.hosts[slot as usize].member());
+        let asker = (slot, cluster.hosts[slot.index()].member());
         let name = self.occurrence_name(occurrence);
         if let Some(serf) = &mut self.delegates.serf {
             serf.queries.begin(Query::new(name, asker, cluster.now, (ltime, id), expected_acks));
@@ -282,7 +283,7 @@ impl MetricsCollector {
         self.begin_spread(occurrence, slot, MessageKey::Query(ltime, id), cluster);
     }
 
-    fn has_serf(&self, slot: u32) -> bool {
+    fn has_serf(&self, slot: Slot) -> bool {
         self.delegates.serf.as_ref().is_some_and(|serf| serf.has_serf(slot))
     }
 
@@ -291,7 +292,7 @@ impl MetricsCollector {
     pub fn begin_spread(
         &mut self,
         occurrence: Occurrence,
-        slot: u32,
+        slot: Slot,
         key: MessageKey,
         cluster: &ClusterRef<'_>,
     ) {

@@ -8,6 +8,7 @@ use wavetank_protocol::{
 };
 
 use crate::{
+    Slot,
     observe::{
         levels::{SlotLevels, gauge},
         slot_bits::SlotBits,
@@ -81,7 +82,7 @@ pub struct PeriodicSamples {
     skew: [Gauge; 3],
     samples: Vec<PeriodicSample>,
     /// The coordinates in the last sample, with their slots.
-    coordinates: Vec<(u32, Coordinate)>,
+    coordinates: Vec<(Slot, Coordinate)>,
     /// Their relative errors, for each compared pair.
     errors: Vec<f64>,
 }
@@ -105,9 +106,9 @@ impl PeriodicSamples {
 
     /// Sets the depths of a node's queues, in the order of `QueueName::ALL`, and its clocks.
     #[inline]
-    pub fn update(&mut self, slot: u32, now: Time, depths: [u32; 3], clocks: [LTime; 3]) {
+    pub fn update(&mut self, slot: Slot, now: Time, depths: [u32; 3], clocks: [LTime; 3]) {
         self.set_depths(slot, now, depths);
-        let slot_clocks = &mut self.clocks[slot as usize];
+        let slot_clocks = &mut self.clocks[slot.index()];
         if *slot_clocks != clocks || !self.running.contains(slot) {
             *slot_clocks = clocks;
             self.running.insert(slot);
@@ -116,7 +117,7 @@ impl PeriodicSamples {
     }
 
     #[inline]
-    fn set_depths(&mut self, slot: u32, now: Time, depths: [u32; 3]) {
+    fn set_depths(&mut self, slot: Slot, now: Time, depths: [u32; 3]) {
         let queues = self.depths.iter_mut().zip(&mut self.max_depths);
         for ((queue, greatest), depth) in queues.zip(depths) {
             if queue.get(slot) != depth {
@@ -138,13 +139,13 @@ impl PeriodicSamples {
         &mut self,
         now: Time,
         counts: [u64; 3],
-        coordinate: &dyn Fn(u32) -> Option<Coordinate>,
-        true_round_trip: impl Fn(u32, u32) -> Nanos,
+        coordinate: &dyn Fn(Slot) -> Option<Coordinate>,
+        true_round_trip: impl Fn(Slot, Slot) -> Nanos,
     ) {
         if std::mem::take(&mut self.is_skew_outdated) {
             let mut ranges = [(LTime::MAX, 0); 3];
             for slot in self.running.iter() {
-                for (range, clock) in ranges.iter_mut().zip(self.clocks[slot as usize]) {
+                for (range, clock) in ranges.iter_mut().zip(self.clocks[slot.index()]) {
                     *range = (range.0.min(clock), range.1.max(clock));
                 }
             }
@@ -170,7 +171,7 @@ impl PeriodicSamples {
     /// [`MAX_PAIRS`] pairs.
     fn coordinate_errors(
         &mut self,
-        true_round_trip: impl Fn(u32, u32) -> Nanos,
+        true_round_trip: impl Fn(Slot, Slot) -> Nanos,
     ) -> Option<[f64; 2]> {
         let n = self.coordinates.len();
         self.errors.clear();
@@ -197,14 +198,14 @@ impl PeriodicSamples {
     }
 
     /// The node on a slot has stopped.
-    pub fn stopped(&mut self, slot: u32, now: Time) {
+    pub fn stopped(&mut self, slot: Slot, now: Time) {
         self.set_depths(slot, now, [0; 3]);
         self.is_skew_outdated |= self.running.remove(slot);
     }
 
     /// The gauges, in the order of the catalogue. Those of queues have a value for each node, for
     /// which `uptime` says how long it ran; the others have a value for each sample or pair.
-    pub fn gauges(&self, end: Time, uptime: impl Fn(u32) -> Nanos + Copy) -> Vec<Gauge> {
+    pub fn gauges(&self, end: Time, uptime: impl Fn(Slot) -> Nanos + Copy) -> Vec<Gauge> {
         let mut gauges = Vec::new();
         for i in [0, 2, 1] {
             gauges.push(gauge(QUEUES[i][0], self.depths[i].means(end, uptime)));
@@ -256,9 +257,9 @@ mod tests {
     use super::*;
 
     /// Coordinates at one position, whose distances follow from their heights.
-    fn coordinates(heights: &'static [f64]) -> impl Fn(u32) -> Option<Coordinate> {
+    fn coordinates(heights: &'static [f64]) -> impl Fn(Slot) -> Option<Coordinate> {
         |slot| {
-            let height = heights.get(slot as usize).copied().filter(|height| *height > 0.0)?;
+            let height = heights.get(slot.index()).copied().filter(|height| *height > 0.0)?;
             Some(Coordinate { height, ..Coordinate::NEW })
         }
     }
@@ -266,7 +267,7 @@ mod tests {
     #[test]
     fn coordinates_are_those_of_nodes_that_run() {
         let mut samples = PeriodicSamples::new(700, 1000);
-        (0..2).for_each(|slot| samples.update(slot, 0, [0; 3], [1; 3]));
+        Slot::all(2).for_each(|slot| samples.update(slot, 0, [0; 3], [1; 3]));
         samples.sample(0, [0; 3], &coordinates(&[0.001, 0.001]), |_, _| 2_000_000);
         assert_eq!(samples.errors, [0.0]);
     }
@@ -275,7 +276,7 @@ mod tests {
     fn points_of_long_runs_have_the_greatest_of_several_samples() {
         let mut samples = PeriodicSamples::new(1, 1000);
         for i in 1..=1000 {
-            samples.update(0, i, [u32::from(i == 501), 0, 0], [i, 1, 1]);
+            samples.update(Slot(0), i, [u32::from(i == 501), 0, 0], [i, 1, 1]);
             samples.sample(i, [i / 400, 0, 0], &coordinates(&[]), |_, _| 1);
         }
         let curve = samples.curves().remove(0).points;
@@ -292,16 +293,16 @@ mod tests {
     fn a_sample_has_clock_skews_queue_depths_and_coordinate_errors() {
         let mut samples = PeriodicSamples::new(4, 3000);
         let clocks = |member| [member, 1, 1];
-        samples.update(1, 500, [9, 0, 0], clocks(4));
-        samples.update(1, 700, [2, 0, 0], clocks(4));
-        samples.update(0, 700, [0; 3], clocks(7));
-        samples.update(3, 700, [0; 3], clocks(5));
+        samples.update(Slot(1), 500, [9, 0, 0], clocks(4));
+        samples.update(Slot(1), 700, [2, 0, 0], clocks(4));
+        samples.update(Slot(0), 700, [0; 3], clocks(7));
+        samples.update(Slot(3), 700, [0; 3], clocks(5));
         samples
             .sample(1000, [0; 3], &coordinates(&[0.0005, 0.0005, 0.0, 0.0010]), |_, _| 2_000_000);
-        samples.update(1, 1500, [2, 0, 0], clocks(7));
-        samples.stopped(3, 1600);
+        samples.update(Slot(1), 1500, [2, 0, 0], clocks(7));
+        samples.stopped(Slot(3), 1600);
         samples.sample(2000, [0; 3], &coordinates(&[0.001, 0.001]), |_, _| 2_000_000);
-        samples.update(1, 2000, [0; 3], clocks(8));
+        samples.update(Slot(1), 2000, [0; 3], clocks(8));
         samples.sample(3000, [0; 3], &coordinates(&[0.001]), |_, _| 2_000_000);
         let curve = |name: &str| {
             let curves = samples.curves();

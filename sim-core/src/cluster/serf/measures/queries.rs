@@ -15,6 +15,7 @@ use wavetank_protocol::{
 
 use super::SerfCounts;
 use crate::{
+    Slot,
     observe::{
         ClusterRef, coverage::cumulative_counts, results::curve_from_counts, spread::wants_curve,
     },
@@ -49,7 +50,7 @@ pub struct Query {
     /// The name of the entry's occurrence.
     pub occurrence: String,
     /// The asker's slot and its name at that time.
-    pub asker: (u32, MemberId),
+    pub asker: (Slot, MemberId),
     /// When it was sent.
     pub sent: Time,
     /// Its Lamport time and random number.
@@ -67,7 +68,7 @@ impl Query {
     /// A query to which acks of the members in `expected_acks` are expected.
     pub fn new(
         occurrence: String,
-        asker: (u32, MemberId),
+        asker: (Slot, MemberId),
         sent: Time,
         key: (LTime, u32),
         expected_acks: FixedBitSet,
@@ -120,7 +121,7 @@ impl Queries {
     pub fn received(
         &mut self,
         key: (LTime, u32),
-        (asker, from): (u32, MemberId),
+        (asker, from): (Slot, MemberId),
         is_ack: bool,
         receipt: Receipt,
         now: Time,
@@ -150,7 +151,7 @@ impl Queries {
 
     /// The asker has closed a query. Members that have not answered it count as missing, even if
     /// they stop from now on.
-    pub fn closed(&mut self, key: (LTime, u32), slot: u32) {
+    pub fn closed(&mut self, key: (LTime, u32), slot: Slot) {
         if let Some(query) = self.find(key).filter(|q| q.asker.0 == slot) {
             query.is_open = false;
         }
@@ -158,7 +159,7 @@ impl Queries {
 
     /// The process on a slot, whose name is `member`, has stopped. It is no longer expected to
     /// answer open queries, and nobody is expected to answer its own.
-    pub fn stopped(&mut self, slot: u32, member: MemberId) {
+    pub fn stopped(&mut self, slot: Slot, member: MemberId) {
         for query in self.all.iter_mut().filter(|query| query.is_open) {
             if query.asker.0 == slot {
                 (query.is_open, query.has_asker_stopped) = (false, true);
@@ -233,21 +234,21 @@ mod tests {
         let mut queries = Queries::default();
         let mut counts = SerfCounts::default();
         let key = (7, 99);
-        queries.begin(Query::new("ask".to_owned(), (1, MemberId(1)), 100, key, acks));
+        queries.begin(Query::new("ask".to_owned(), (Slot(1), MemberId(1)), 100, key, acks));
         let mut ack = |queries: &mut Queries, asker, from: u32, receipt, now| {
             queries.received(key, (asker, MemberId(from)), true, receipt, now, &mut counts);
         };
-        ack(&mut queries, 1, 1, Receipt::InTime, 110);
-        ack(&mut queries, 1, 2, Receipt::InTime, 120);
-        ack(&mut queries, 1, 2, Receipt::Duplicate, 121);
-        ack(&mut queries, 3, 2, Receipt::InTime, 122);
-        queries.stopped(5, MemberId(5));
-        queries.closed(key, 1);
-        queries.stopped(4, MemberId(4));
-        ack(&mut queries, 1, 3, Receipt::Late, 130);
-        ack(&mut queries, 1, 3, Receipt::Late, 131);
+        ack(&mut queries, Slot(1), 1, Receipt::InTime, 110);
+        ack(&mut queries, Slot(1), 2, Receipt::InTime, 120);
+        ack(&mut queries, Slot(1), 2, Receipt::Duplicate, 121);
+        ack(&mut queries, Slot(3), 2, Receipt::InTime, 122);
+        queries.stopped(Slot(5), MemberId(5));
+        queries.closed(key, Slot(1));
+        queries.stopped(Slot(4), MemberId(4));
+        ack(&mut queries, Slot(1), 3, Receipt::Late, 130);
+        ack(&mut queries, Slot(1), 3, Receipt::Late, 131);
         // Member 77 came after the query, so its ack does not count.
-        ack(&mut queries, 1, 77, Receipt::Late, 132);
+        ack(&mut queries, Slot(1), 77, Receipt::Late, 132);
         let acks = &queries.all[0].acks;
         assert_eq!((counts.query_acks, counts.query_acks_late, counts.query_duplicates), (2, 1, 1));
         assert_eq!(acks.in_time, [(110, MemberId(1)), (120, MemberId(2))]);

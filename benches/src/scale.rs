@@ -12,7 +12,7 @@ use wavetank::{
     protocol::{
         belief::{BeliefId, MemberId},
         formulas,
-        time::SECOND,
+        time::{SECOND, Time},
     },
     reports::plots::{ConvergenceFormula, LabelledAxis, Line, Lines},
     sim_core::{cluster::Simulation, views::Views, watch::NoWatch},
@@ -102,9 +102,9 @@ fn measure_size(nodes: u32) -> Value {
     drop(cluster);
 
     let mut sim = Simulation::new(&plan, SEED, NoWatch);
-    sim.advance(SECOND);
+    sim.advance(Time(SECOND));
     sim.update_metadata(nodes / 2, 8);
-    sim.advance((1 + SPREAD_SECONDS) * SECOND);
+    sim.advance(Time((1 + SPREAD_SECONDS) * SECOND));
     let (outcome, _) = sim.finish();
     let curve = outcome.curves.iter().find(|c| c.curve == "dissemination");
     let time =
@@ -127,12 +127,12 @@ fn measure_failures(nodes: u32) -> Value {
     let victims = 50;
     let plan = simulator::plan(nodes);
     let mut sim = Simulation::new(&plan, SEED, NoWatch);
-    sim.advance(2 * SECOND);
+    sim.advance(Time(2 * SECOND));
     let before = memory()[0];
     for slot in 0..victims {
         sim.crash(slot);
     }
-    sim.advance(12 * SECOND);
+    sim.advance(Time(12 * SECOND));
     let pairs = u64::from(nodes) * u64::from(victims);
     let each = (memory()[1] - before) / pairs;
     let text = format!(

@@ -8,7 +8,7 @@ use clap::{
     error::{ContextKind, ContextValue},
 };
 use wavetank::{
-    protocol::Time,
+    protocol::Nanos,
     scenarios::{parse_duration, presets::PRESETS},
     sim_core::units::size,
 };
@@ -164,7 +164,7 @@ pub fn one_of<T: Copy + Send + Sync + 'static>(
 }
 
 /// Parses a time as in a scenario file.
-pub fn time(text: &str) -> Result<Time, String> {
+pub fn time(text: &str) -> Result<Nanos, String> {
     parse_duration(text.trim())
         .map_err(|_| "expected a time with its unit, such as 10s or 250ms".to_owned())
 }

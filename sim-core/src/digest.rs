@@ -35,7 +35,7 @@ impl Digest {
     #[inline]
     pub fn add(&mut self, time: Time, slot: u32, seq: u32, kind: u8, a: u64, b: u64) {
         let key = (slot as u64) << 32 | seq as u64;
-        let x = folded_multiply(key ^ 0x9e37_79b9_7f4a_7c15, time ^ 0xa076_1d64_78bd_642f);
+        let x = folded_multiply(key ^ 0x9e37_79b9_7f4a_7c15, time.0 ^ 0xa076_1d64_78bd_642f);
         let y = folded_multiply(a ^ x, b ^ 0xe703_7ed1_a0b4_28db ^ (kind as u64) << 56);
         let low = folded_multiply(x ^ y ^ 0x8ebc_6af0_9c88_c6e3, y | 1);
         let high = folded_multiply(y.rotate_left(32) ^ 0x5899_65cc_7537_4cc3, x | 1);
@@ -69,16 +69,16 @@ mod tests {
             let mut digest = Digest::default();
             for &i in order {
                 let (time, slot, seq, kind, a, b) = effects[i];
-                digest.add(time, slot, seq, kind, a, b);
+                digest.add(Time(time), slot, seq, kind, a, b);
             }
             digest.finalize()
         };
         assert_eq!(sum(&[0, 1, 2]), sum(&[2, 0, 1]));
         assert_ne!(sum(&[0, 1]), sum(&[0, 1, 2]));
         let mut other = Digest::default();
-        other.add(5, 1, 0, 2, 7, 9);
+        other.add(Time(5), 1, 0, 2, 7, 9);
         let mut same = Digest::default();
-        same.add(5, 1, 0, 2, 7, 8);
+        same.add(Time(5), 1, 0, 2, 7, 8);
         assert_ne!(other.finalize(), same.finalize());
     }
 }

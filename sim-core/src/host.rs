@@ -306,8 +306,8 @@ impl Clock {
         if local == NEVER {
             return NEVER;
         }
-        let elapsed = i128::from(local) - i128::from(self.local);
-        if elapsed <= 0 {
+        let elapsed = i128::from(local.saturating_since(self.local));
+        if elapsed == 0 {
             return self.began;
         }
         let rate = (BILLION + i128::from(self.drift)).max(1);

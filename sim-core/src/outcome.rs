@@ -3,7 +3,7 @@
 //! It does not depend on wall time, host, path or thread. Reports are made from outcomes and
 //! nothing else.
 
-use wavetank_protocol::{Nanos, Time};
+use wavetank_protocol::Nanos;
 
 /// Unit of a metric's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -59,7 +59,7 @@ pub struct Sample {
     /// Name of the node that observed it; or empty.
     pub observer: String,
     /// When it began, in simulated time.
-    pub time: Time,
+    pub time: Nanos,
     /// The value in the metric's unit; absent: it never happened (infinite).
     pub value: Option<u64>,
 }
@@ -158,7 +158,7 @@ pub struct Curve {
     /// empty for curves of the whole run.
     pub subject: String,
     /// When that happened; 0 for curves of the whole run.
-    pub at: Time,
+    pub at: Nanos,
     /// For curves of an occurrence: the number of live, reachable members, which is the full height
     /// of the curve; else 0.
     pub members: u64,
@@ -194,11 +194,11 @@ pub struct BeliefTimeline {
     pub subject: String,
     /// When it stopped.
     #[cfg_attr(feature = "serde", serde(rename = "at_ns"))]
-    pub at: Time,
+    pub at: Nanos,
     /// A sample of at most 64 observers, in slot order: name and changes of belief, each with its
     /// time since the start of the run. The first one is the belief at `at`. Observers that stop
     /// before all know are left out.
-    pub observers: Vec<(String, Vec<(Time, BelievedStatus)>)>,
+    pub observers: Vec<(String, Vec<(Nanos, BelievedStatus)>)>,
 }
 
 /// An incident that a counter counts, such as a false death: which observers held something wrong
@@ -215,10 +215,10 @@ pub struct Incident {
     pub subject: String,
     /// When it began.
     #[cfg_attr(feature = "serde", serde(rename = "from_ns"))]
-    pub from: Time,
+    pub from: Nanos,
     /// When it ended at the last observer; absent: not before the run did.
     #[cfg_attr(feature = "serde", serde(rename = "until_ns"))]
-    pub until: Option<Time>,
+    pub until: Option<Nanos>,
     /// How long the observers held it, added up.
     #[cfg_attr(feature = "serde", serde(rename = "held_ns"))]
     pub held: Nanos,
@@ -241,7 +241,7 @@ pub struct PerformedEntry {
     pub verb: String,
     /// When it happened.
     #[cfg_attr(feature = "serde", serde(rename = "at_ns"))]
-    pub at: Time,
+    pub at: Nanos,
     /// Number of nodes that it acted on.
     pub count: u64,
     /// Names of these nodes, at most 32, in slot order.

@@ -198,7 +198,7 @@ impl Queue {
     #[inline]
     pub fn push(&mut self, key: Key, payload: u64) {
         self.len += 1;
-        let window = key.time >> self.window_bits;
+        let window = key.time.0 >> self.window_bits;
         debug_assert!(window >= self.window, "an event was pushed into the past");
         let far = FarEvent { time: key.time, tie_breaker: key.tie_breaker(), payload };
         let near = self.to_near_event(far);
@@ -218,7 +218,7 @@ impl Queue {
     /// Converts an event to the form in which windows keep it.
     #[inline]
     fn to_near_event(&self, FarEvent { time, tie_breaker, payload }: FarEvent) -> NearEvent {
-        let offset = time & ((1 << self.window_bits) - 1);
+        let offset = time.0 & ((1 << self.window_bits) - 1);
         NearEvent { key: offset << TIE_BREAKER_BITS | tie_breaker, payload }
     }
 
@@ -247,7 +247,7 @@ impl Queue {
     /// Adds an event to the list of its era. Events beyond the last era wait in the last list and
     /// are pushed again when that comes.
     fn push_far(&mut self, far: FarEvent) {
-        let era = (far.time >> (self.window_bits + ERA_BITS)) - self.far_era;
+        let era = (far.time.0 >> (self.window_bits + ERA_BITS)) - self.far_era;
         let era = era.min(FAR_ERAS - 1) as usize;
         if self.far.len() <= era {
             self.far.resize_with(era + 1, Vec::new);
@@ -278,7 +278,7 @@ impl Queue {
                 }
                 continue;
             };
-            let time = self.window << self.window_bits | near.key >> TIE_BREAKER_BITS;
+            let time = Time(self.window << self.window_bits | near.key >> TIE_BREAKER_BITS);
             let event_class = near.class();
             if time > end || time == end && event_class >= class {
                 return None;
@@ -321,14 +321,14 @@ impl Queue {
             let era_end = (self.far_era - NEAR_ERAS + 1) << ERA_BITS;
             let next = self.next_occupied(era_end);
             if let Some(window) = next {
-                if window << self.window_bits >= end {
+                if Time(window << self.window_bits) >= end {
                     return false;
                 }
                 self.open(window);
                 return true;
             }
             // This era has no more events, so those of the first far era move into the ring.
-            if era_end << self.window_bits >= end {
+            if Time(era_end << self.window_bits) >= end {
                 return false;
             }
             if self.len == 0 {
@@ -340,11 +340,11 @@ impl Queue {
             if let Some(era) = self.far.pop_front() {
                 self.far_era += 1;
                 for far in &era {
-                    if far.time >> (self.window_bits + ERA_BITS) >= self.far_era {
+                    if far.time.0 >> (self.window_bits + ERA_BITS) >= self.far_era {
                         self.push_far(*far);
                         continue;
                     }
-                    self.push_near(far.time >> self.window_bits, self.to_near_event(*far));
+                    self.push_near(far.time.0 >> self.window_bits, self.to_near_event(*far));
                 }
             } else {
                 self.far_era += 1;
@@ -448,7 +448,10 @@ fn recycle(spare_lists: &mut Vec<Vec<Vec<NearEvent>>>, mut list: Vec<NearEvent>)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wavetank_protocol::rng::{Rng, RngKeys};
+    use wavetank_protocol::{
+        NEVER,
+        rng::{Rng, RngKeys},
+    };
 
     /// Same pushes, same order as a binary heap, whatever the distances in time.
     #[test]
@@ -457,7 +460,7 @@ mod tests {
             let mut rng = RngKeys::new(seed).stream(0);
             let mut queue = Queue::with_bits([20, 14, 17, 19][seed as usize % 4]);
             let mut heap = BinaryHeap::new();
-            let mut now = 0;
+            let mut now = Time::ZERO;
             let mut seq = 0;
             for step in 0..20_000u64 {
                 let pushes = match step {
@@ -504,14 +507,14 @@ mod tests {
                 let mut queue = Queue::with_bits(if parts == 3 { 16 } else { 20 });
                 let mut popped = Vec::new();
                 let key = |i: u64| Key {
-                    time: i * gap + 17,
+                    time: Time(i * gap + 17),
                     class: Class::Timer,
                     source: 1,
                     seq: i as u32,
                 };
                 queue.push(key(1), 1);
                 for part in 1..=20 * parts {
-                    let end = part * gap / parts;
+                    let end = Time(part * gap / parts);
                     while let Some(event) = queue.pop_before(end, Class::Script) {
                         popped.push((event.time, event.payload));
                         queue.push(key(event.payload + 1), event.payload + 1);
@@ -528,11 +531,11 @@ mod tests {
     fn timers_may_be_years_away() {
         let mut queue = Queue::with_bits(14);
         let key = |time| Key { time, class: Class::Timer, source: 1, seq: 1 };
-        queue.push(key(Time::MAX), 1);
-        queue.push(key(1 << 46), 2);
-        assert_eq!(queue.pop_before(1 << 30, Class::Script), None);
+        queue.push(key(NEVER), 1);
+        queue.push(key(Time(1 << 46)), 2);
+        assert_eq!(queue.pop_before(Time(1 << 30), Class::Script), None);
         assert!(queue.far.len() as u64 <= FAR_ERAS);
-        let event = queue.pop_before((1 << 46) + 1, Class::Script);
+        let event = queue.pop_before(Time((1 << 46) + 1), Class::Script);
         assert_eq!(event.map(|event| event.payload), Some(2));
     }
 }

@@ -360,7 +360,7 @@ mod tests {
             let old = belief(&mut interner, member, old, was, member);
             let new = belief(&mut interner, member, new, is, member);
             let (member, from) = (MemberId(member), MemberId(from));
-            let context = EventContext { now: 5, slot: 0, interner: &interner, payloads };
+            let context = EventContext { now: Time(5), slot: 0, interner: &interner, payloads };
             checker.event(
                 context,
                 &Event::BeliefChanged { member, old: Some(old), new, from, via: Via::Packet },
@@ -395,8 +395,8 @@ mod tests {
         let payloads = &PayloadTable::default();
         let context = |now| EventContext { now, slot: 0, interner: &interner, payloads };
         let mut checker = checker();
-        checker.event(context(9), &Event::Probing { target: MemberId(0), seq: 1, score: 0 });
-        checker.event(context(8), &Event::Reaped { member: MemberId(1), old: alive });
+        checker.event(context(Time(9)), &Event::Probing { target: MemberId(0), seq: 1, score: 0 });
+        checker.event(context(Time(8)), &Event::Reaped { member: MemberId(1), old: alive });
         let all = checker.violations.join("; ");
         for what in ["probes itself", "time went back", "not gone"] {
             assert!(all.contains(what), "{what}: {all}");

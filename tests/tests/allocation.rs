@@ -9,7 +9,7 @@ mod counting;
 
 use common::plan_of;
 use counting::Counter;
-use wavetank_protocol::time::SECOND;
+use wavetank_protocol::{Time, time::SECOND};
 use wavetank_sim_core::{cluster::Simulation, plan::Plan, watch::NoWatch};
 
 #[global_allocator]
@@ -20,12 +20,12 @@ static COUNTER: Counter = Counter;
 fn per_second(plan: &Plan, from: u64, to: u64) -> Vec<(u64, u64)> {
     let mut sim = Simulation::new(plan, 1, NoWatch);
     sim.set_audits(false);
-    sim.advance(from * SECOND);
+    sim.advance(Time(from * SECOND));
     let mut seconds = Vec::with_capacity((to - from) as usize);
     counting::trace_next(40);
     for second in from + 1..=to {
         let (allocations, effects) = (counting::count(), sim.effects());
-        sim.advance(second * SECOND);
+        sim.advance(Time(second * SECOND));
         seconds.push((counting::count() - allocations, sim.effects() - effects));
     }
     counting::trace_no_more();

@@ -4,7 +4,7 @@
 mod messages;
 
 use wavetank_protocol::{
-    Time,
+    Nanos, Time,
     belief::{MemberId, Status},
     serf,
     swim::Event,
@@ -58,9 +58,9 @@ struct Changes {
     varints: Varints,
     count: u32,
     /// Time of the last change, in microseconds.
-    last: Time,
+    last: u64,
     /// The time of the first change that was left out, as there were too many.
-    truncated_at: Option<Time>,
+    truncated_at: Option<Nanos>,
 }
 
 impl Changes {
@@ -68,11 +68,11 @@ impl Changes {
     /// message that it is about.
     fn push(&mut self, now: Time, observer: u32, subject: u32, change: Change) {
         if self.count == MAX_CHANGES {
-            self.truncated_at.get_or_insert(now);
+            self.truncated_at.get_or_insert(now.since_start());
             return;
         }
         self.count += 1;
-        let now = now / MICROSECOND;
+        let now = now.since_start() / MICROSECOND;
         self.varints.push(now - self.last);
         self.varints.push(u64::from(observer));
         self.varints.push(u64::from(subject) << 4 | change as u64);
@@ -208,11 +208,17 @@ impl Watch for Recorder {
                 replayed.entry == entry && replayed.until_ns.is_none()
             };
             if let Some(replayed) = self.entries.iter_mut().find(open) {
-                replayed.until_ns = Some(now);
+                replayed.until_ns = Some(now.since_start());
             }
         } else if self.entries.len() < MAX_ENTRIES {
             let (entry, slots) = (entry.to_owned(), slots.to_vec());
-            self.entries.push(ReplayedEntry { entry, verb, at_ns: now, until_ns: None, slots });
+            self.entries.push(ReplayedEntry {
+                entry,
+                verb,
+                at_ns: now.since_start(),
+                until_ns: None,
+                slots,
+            });
         }
     }
 }

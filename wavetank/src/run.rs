@@ -9,7 +9,7 @@ use std::{
     thread,
 };
 
-use wavetank_protocol::Nanos;
+use wavetank_protocol::{Nanos, Time};
 use wavetank_reports::units;
 use wavetank_sim_core::{
     cluster::{MemoryLimit, Simulation},
@@ -194,10 +194,10 @@ fn run_one(
     for step in 1..=u128::from(PROGRESS_STEPS) {
         // The last step ends with the run.
         let at = (u128::from(plan.duration) * step / u128::from(PROGRESS_STEPS)) as Nanos;
-        sim.advance(at);
+        sim.advance(Time(at));
         if sim.exceeds_memory() {
             let [at, end, most] = [
-                (sim.now(), Unit::Nanoseconds),
+                (sim.now().since_start(), Unit::Nanoseconds),
                 (plan.duration, Unit::Nanoseconds),
                 (memory, Unit::Bytes),
             ]

@@ -15,7 +15,7 @@ use wavetank_protocol::{
     formulas::retransmit_limit,
     prefetch::prefetch,
     rng::{Rng as _, RngKeys},
-    time::{MILLISECOND, Nanos, SECOND, Time},
+    time::{MILLISECOND, Nanos, SECOND},
 };
 
 use self::windows::{Event, WINDOW, Windows};
@@ -74,7 +74,7 @@ pub struct Floor {
     nodes: Vec<Record>,
     queue: Windows,
     batch: Vec<Event>,
-    now: Time,
+    now: u64,
     events: u64,
     /// Number of rumours so far.
     rumours: u32,
@@ -159,7 +159,7 @@ impl Floor {
     }
 
     #[inline]
-    fn push(&mut self, time: Time, kind: u64, source: u32, node: u32) {
+    fn push(&mut self, time: u64, kind: u64, source: u32, node: u32) {
         self.queue.push(event(time, kind, source, node));
     }
 }
@@ -192,7 +192,7 @@ impl Subject for Floor {
 /// An event, with its kind, the node that caused it and the node where it happens packed into
 /// `what`.
 #[inline]
-fn event(time: Time, kind: u64, source: u32, node: u32) -> Event {
+fn event(time: u64, kind: u64, source: u32, node: u32) -> Event {
     Event { time, what: kind << (2 * NODE_BITS) | u64::from(source) << NODE_BITS | u64::from(node) }
 }
 

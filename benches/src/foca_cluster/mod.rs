@@ -52,12 +52,12 @@ impl FocaCluster {
             down: vec![false; nodes as usize],
             killed: 0,
             queue: Queue::default(),
-            now: 0,
+            now: Time::ZERO,
         };
         for (index, (node, timers)) in all_converged(nodes, seed).into_iter().enumerate() {
             let start = start_times.below_u64(SECOND);
             for (timer, after) in timers {
-                cluster.queue.push(start + after, index as u32, EventKind::Timer(timer));
+                cluster.queue.push(Time(start) + after, index as u32, EventKind::Timer(timer));
             }
             cluster.nodes.push(node);
         }

@@ -12,7 +12,7 @@ use wavetank::{
     Format, RenderOptions, ScenarioReport, TOO_MANY_QUEUED, estimate_time,
     operator::Level,
     output_folder::{OutputFolder, WrittenFiles},
-    protocol::Time,
+    protocol::Nanos,
     scenarios::CheckedScenario,
     study::Store,
 };
@@ -73,7 +73,7 @@ pub struct Args {
     view: Option<String>,
     /// With --view: at this simulated time, such as 30s; at the end if not given
     #[arg(long, value_name = "T", requires = "view", value_parser = args::time)]
-    at: Option<Time>,
+    at: Option<Nanos>,
     /// With --view: how much of the log, debug, info, warn or err; info if not given
     #[arg(long, value_name = "LEVEL", requires = "view")]
     log_level: Option<Level>,

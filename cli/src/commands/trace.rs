@@ -10,7 +10,7 @@ use std::{
 
 use wavetank::{
     operator::slot_of,
-    protocol::Time,
+    protocol::{Nanos, Time},
     sim_core::cluster::Simulation,
     trace::{Filter, LineKind, TraceWriter},
 };
@@ -47,10 +47,10 @@ pub struct Args {
     about: Option<String>,
     /// Only from this simulated time on, such as 10s
     #[arg(long, value_name = "T", value_parser = args::time)]
-    from: Option<Time>,
+    from: Option<Nanos>,
     /// Only up to this simulated time, where the run ends
     #[arg(long, value_name = "T", value_parser = args::time)]
-    to: Option<Time>,
+    to: Option<Nanos>,
     /// Only these kinds, with commas
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = args::one_of(LineKind::ALL.map(|(kind, name, help)| (name, Some(help), kind))))]
     kinds: Vec<LineKind>,
@@ -72,7 +72,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
             .or_else(|why| slot_of(plan, first).or(Err(why)))
             .map_err(Failure::Usage)?;
     }
-    if args.from.is_some_and(|from| from > plan.duration.min(args.to.unwrap_or(Time::MAX))) {
+    if args.from.is_some_and(|from| from > plan.duration.min(args.to.unwrap_or(Nanos::MAX))) {
         let end = duration(plan.duration);
         let text = format!("nothing lies between --from and --to; the run goes from 0 to {end}");
         return Err(Failure::Usage(text));
@@ -81,14 +81,14 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         node: args.node.clone(),
         about: args.about.clone(),
         from: args.from.unwrap_or(0),
-        to: args.to.unwrap_or(Time::MAX),
+        to: args.to.unwrap_or(Nanos::MAX),
         kinds: args.kinds.clone(),
     };
     let write_error = Cell::new(None);
     let out = BufWriter::with_capacity(1 << 16, io::stdout().lock());
     let writer = TraceWriter::new(out, plan, plan.seed, filter, &write_error);
     let mut sim = Simulation::new(plan, plan.seed, writer);
-    let end = plan.duration.min(args.to.unwrap_or(Time::MAX).saturating_add(1));
+    let end = Time(plan.duration.min(args.to.unwrap_or(Nanos::MAX).saturating_add(1)));
     // Small steps, so that a closed pipe is noticed soon.
     let step = (plan.duration / 1000).max(1);
     while sim.now() < end && write_error.get().is_none() {

@@ -12,7 +12,7 @@ mod settings;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use wavetank::{Scenario, estimate_memory, replay};
-use wavetank_protocol::{Nanos, time::MILLISECOND};
+use wavetank_protocol::{Nanos, Time, time::MILLISECOND};
 use wavetank_reports::{
     answers::{self, headline},
     plots::PlanFacts,
@@ -149,8 +149,9 @@ fn json(value: &impl Serialize) -> String {
 /// Runs one seed and records it. Errors: it has more than [`MAX_EFFECTS`].
 fn simulate(plan: &Plan, seed: u64) -> Result<(Outcome, replay::Recorder), String> {
     let mut simulation = Simulation::new(plan, seed, replay::Recorder::new(plan));
-    while simulation.now() < plan.duration {
-        simulation.advance((simulation.now() + STEP).min(plan.duration));
+    let end = Time(plan.duration);
+    while simulation.now() < end {
+        simulation.advance((simulation.now() + STEP).min(end));
         if simulation.effects() > MAX_EFFECTS {
             return Err(
                 "too much happens for a page; `wavetank run` has the time for it".to_owned()

@@ -153,10 +153,10 @@ impl<O: AppOutbox> Outbox for AppDelegate<'_, O> {
         let Shared { keys, states, .. } = shared(&mut world.delegates);
         let gc_cutoff = match self.config.kind {
             Kind::Alertmanager => log_gc_cutoff(self.config, self.app.started, self.now),
-            _ => 0,
+            _ => Time::ZERO,
         };
         let is_kept = |entry: &&Entry| {
-            entry.version > gc_cutoff
+            Time(entry.version) > gc_cutoff
                 || entry.version > 0 && keys[entry.key as usize].channel == SILENCES
         };
         let entries = self.app.store.iter().filter(is_kept);

@@ -186,7 +186,7 @@ pub trait AppOutbox: Outbox<SharedData: Includes<Shared>> {
     fn wall_time(&self, now: Time) -> Time;
     /// Dials an address after the time `wait`, to send a packet over the connection. Returns the
     /// time from now until the connection is established or, as an error, until it is refused;
-    /// [`NEVER`] if nobody answers.
+    /// `Nanos::MAX` if nobody answers.
     fn dial_for_packet(&mut self, wait: Nanos, to: AddressId) -> Result<Nanos, Nanos>;
     /// Sends a packet over a connection that is established when the time `after` has passed.
     fn send_connected(&mut self, after: Nanos, to: AddressId, packet: Packet<'_>);

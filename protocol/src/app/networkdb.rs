@@ -195,7 +195,8 @@ impl NetworkDb {
         ];
         for ((at, phase), (period, is_wanted)) in self.ticks.iter_mut().zip(wanted) {
             let phase = *phase * period.div_ceil(MINUTE);
-            let next = |period| now + period - (now + period - phase % period) % period;
+            let next =
+                |period| now + period - (now + period - phase % period).since_start() % period;
             *at = if is_wanted && period > 0 { next(period) } else { NEVER };
         }
         let ticks = self.ticks.iter().map(|(at, _)| *at);
@@ -448,14 +449,14 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// instead of the seconds that are left.
     fn to_stored(&self, mut entry: Entry) -> Entry {
         if entry.value & TOMBSTONE != 0 {
-            entry.value += (self.env.now / SECOND) as u32;
+            entry.value += (self.env.now.since_start() / SECOND) as u32;
         }
         entry
     }
 
     /// For how many more seconds a tombstone of the store is kept.
     fn remaining_seconds(&self, entry: &Entry) -> u32 {
-        (entry.value & !TOMBSTONE).saturating_sub((self.env.now / SECOND) as u32)
+        (entry.value & !TOMBSTONE).saturating_sub((self.env.now.since_start() / SECOND) as u32)
     }
 
     /// Replaces the entry of a key in the store, whatever its version, and reports if the node's

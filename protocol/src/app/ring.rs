@@ -63,7 +63,7 @@ pub enum InstanceState {
 /// that of a tombstone is greater than others of the same second.
 pub fn instance(key: u32, tokens: u32, state: InstanceState, wall_time: Time) -> Entry {
     let left = state == InstanceState::Left;
-    let version = (wall_time / SECOND + 1) << 1 | u64::from(left);
+    let version = (wall_time.since_start() / SECOND + 1) << 1 | u64::from(left);
     // A random token takes 4.94 bytes on average.
     let tokens = if left { 0 } else { tokens * 494 / 100 };
     Entry { key, version, value: state as u32, len: INSTANCE_LEN + tokens }
@@ -72,7 +72,7 @@ pub fn instance(key: u32, tokens: u32, state: InstanceState, wall_time: Time) ->
 /// In an idle cluster of `n` instances: the bytes of the ring, and how many of them are written
 /// anew each second.
 pub fn idle_load(config: &Config, n: u32) -> (u64, f64) {
-    let instance = instance(0, config.tokens, InstanceState::Active, 0);
+    let instance = instance(0, config.tokens, InstanceState::Active, Time::ZERO);
     let instances = u64::from(n) * u64::from(instance.len);
     let pairs = u64::from(config.ha_pairs) * u64::from(HA_ENTRY_LEN);
     let rate = |bytes: u64, every: Nanos| bytes as f64 * SECOND as f64 / every.max(1) as f64;
@@ -97,7 +97,7 @@ fn join_backoff(config: &Config, failed: u32) -> (Nanos, Nanos) {
 
 /// When an instance wrote an entry, in wall time.
 const fn write_time(version: u64) -> Time {
-    ((version >> 1) - 1) * SECOND
+    Time(((version >> 1) - 1) * SECOND)
 }
 
 /// What an instance keeps beside its store.
@@ -164,7 +164,7 @@ impl Ring {
     /// sent out (`is_flushed`).
     pub(super) fn deadline(&self, now: Time, is_flushed: bool) -> Time {
         let next_poll =
-            |at: Time| at - at.saturating_sub(now) / LEAVE_POLL_INTERVAL * LEAVE_POLL_INTERVAL;
+            |at: Time| at - at.saturating_since(now) / LEAVE_POLL_INTERVAL * LEAVE_POLL_INTERVAL;
         let leave_at =
             self.leave_at.map_or(NEVER, |at| if is_flushed { next_poll(at) } else { at });
         let others = self.rejoin_at.min(self.join_at).min(self.ha_update_at);
@@ -198,9 +198,9 @@ impl super::Shared {
         now: Time,
         wall_time: Time,
     ) -> Option<Nanos> {
-        let overdue = wall_time.checked_sub(write_time(held.version) + heartbeat_timeout)?;
-        let since = self.running_since.get(&held.key).copied().unwrap_or(0);
-        let running = now.checked_sub(since)?.checked_sub(heartbeat_timeout)?;
+        let overdue = wall_time.checked_since(write_time(held.version) + heartbeat_timeout)?;
+        let since = self.running_since.get(&held.key).copied().unwrap_or(Time::ZERO);
+        let running = now.checked_since(since)?.checked_sub(heartbeat_timeout)?;
         let is_there = held.value < InstanceState::Left as u32;
         Some(overdue.min(running)).filter(|&span| is_there && span > 0)
     }
@@ -319,7 +319,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             shared.ha_keys.push(key);
         }
         let key = shared.ha_keys[pair];
-        let version = (self.wall_time() / SECOND + 1) << 1;
+        let version = (self.wall_time().since_start() / SECOND + 1) << 1;
         let entry = Entry { key, version, value: HA_ENTRY, len: HA_ENTRY_LEN };
         if self.app.store_if_newer(entry) {
             self.queue_own(entry);

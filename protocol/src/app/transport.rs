@@ -81,7 +81,7 @@ mod tests {
         let config = Config::ring();
         let (mut writers, mut dropped) = (Writers::default(), 0);
         for tick in 0..9 {
-            let now = tick * 200 * MILLISECOND;
+            let now = Time(tick * 200 * MILLISECOND);
             if !writers.begin_round(now) {
                 continue;
             }
@@ -100,19 +100,19 @@ mod tests {
         let config = Config::ring();
         let mut writers = Writers::default();
         for until in [2, 3, 4] {
-            assert_eq!(writers.acquire(0, &config), Some(0));
-            writers.occupy(until * SECOND);
+            assert_eq!(writers.acquire(Time::ZERO, &config), Some(0));
+            writers.occupy(Time(until * SECOND));
         }
-        assert_eq!(writers.acquire(SECOND, &config), None);
+        assert_eq!(writers.acquire(Time(SECOND), &config), None);
         let wait = 200 * MILLISECOND;
-        assert_eq!(writers.acquire(2 * SECOND - wait, &config), Some(wait));
-        writers.occupy(5 * SECOND);
-        assert_eq!(writers.acquire(2 * SECOND, &config), None);
+        assert_eq!(writers.acquire(Time(2 * SECOND - wait), &config), Some(wait));
+        writers.occupy(Time(5 * SECOND));
+        assert_eq!(writers.acquire(Time(2 * SECOND), &config), None);
         // There is always one.
         let (none, mut writers) =
             (Config { max_concurrent_writes: 0, ..config }, Writers::default());
-        assert_eq!(writers.acquire(0, &none), Some(0));
-        writers.occupy(SECOND);
-        assert_eq!(writers.acquire(0, &none), None);
+        assert_eq!(writers.acquire(Time::ZERO, &none), Some(0));
+        writers.occupy(Time(SECOND));
+        assert_eq!(writers.acquire(Time::ZERO, &none), None);
     }
 }

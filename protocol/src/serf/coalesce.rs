@@ -213,7 +213,7 @@ mod tests {
         events: &[(MemberEvent, u32)],
     ) -> Vec<(MemberEvent, u32)> {
         for &(kind, member) in events {
-            members.handle(0, AGENT, kind, MemberId(member));
+            members.handle(Time::ZERO, AGENT, kind, MemberId(member));
         }
         let mut out = Vec::new();
         members.flush(|delivery| match delivery {
@@ -246,11 +246,11 @@ mod tests {
             let (mut members, mut users) = (MemberCoalescer::default(), UserCoalescer::default());
             assert_eq!((members.deadline(), users.deadline()), (NEVER, NEVER));
             for &at in times {
-                members.handle(at * MILLISECOND, AGENT, Join, MemberId(1));
-                handle(&mut users, at * MILLISECOND, 1, 1);
+                members.handle(Time(at * MILLISECOND), AGENT, Join, MemberId(1));
+                handle(&mut users, Time(at * MILLISECOND), 1, 1);
             }
-            assert_eq!(members.deadline(), closes * MILLISECOND, "{times:?}");
-            assert_eq!(users.deadline(), closes * MILLISECOND, "{times:?}");
+            assert_eq!(members.deadline(), Time(closes * MILLISECOND), "{times:?}");
+            assert_eq!(users.deadline(), Time(closes * MILLISECOND), "{times:?}");
             members.flush(|_| {});
             users.flush(|_| {});
             assert_eq!((members.deadline(), users.deadline()), (NEVER, NEVER));
@@ -260,12 +260,12 @@ mod tests {
     #[test]
     fn the_next_window_has_a_whole_period_again() {
         let mut members = MemberCoalescer::default();
-        members.handle(0, AGENT, Join, MemberId(1));
+        members.handle(Time::ZERO, AGENT, Join, MemberId(1));
         members.flush(|_| {});
         for at in [5000, 5900, 6800, 7700] {
-            members.handle(at * MILLISECOND, AGENT, Join, MemberId(2));
+            members.handle(Time(at * MILLISECOND), AGENT, Join, MemberId(2));
         }
-        assert_eq!(members.deadline(), 8 * SECOND);
+        assert_eq!(members.deadline(), Time(8 * SECOND));
     }
 
     #[test]
@@ -331,7 +331,7 @@ mod tests {
             for digit in [1, 11, 121, 1331, 14641].map(|unit| history / unit % 11) {
                 if digit < 10 {
                     let (kind, member) = (KINDS[digit as usize % 5], digit / 5);
-                    members.handle(0, AGENT, kind, MemberId(member));
+                    members.handle(Time::ZERO, AGENT, kind, MemberId(member));
                     latest[member as usize] = Some(kind);
                     continue;
                 }
@@ -370,7 +370,7 @@ mod tests {
         for (events, out) in cases {
             let mut users = UserCoalescer::default();
             for &(ltime, body) in events {
-                handle(&mut users, 0, ltime, body);
+                handle(&mut users, Time::ZERO, ltime, body);
             }
             assert_eq!(flushed(&mut users), out, "{events:?}");
             assert_eq!(flushed(&mut users), [], "forgotten");
@@ -380,9 +380,9 @@ mod tests {
     #[test]
     fn an_older_ltime_is_new_in_the_next_window() {
         let mut users = UserCoalescer::default();
-        handle(&mut users, 0, 9, 1);
+        handle(&mut users, Time::ZERO, 9, 1);
         assert_eq!(flushed(&mut users), [(9, 1)]);
-        handle(&mut users, 0, 4, 2);
+        handle(&mut users, Time::ZERO, 4, 2);
         assert_eq!(flushed(&mut users), [(4, 2)]);
     }
 
@@ -390,7 +390,7 @@ mod tests {
     fn surprise_10_a_plain_event_overtakes_a_coalesced_one() {
         // The pipeline passes only events that may be coalesced to the coalescer.
         let (mut users, mut seen) = (UserCoalescer::default(), Vec::new());
-        for (at, ltime, coalesce) in [(0, 1, true), (100 * MILLISECOND, 2, false)] {
+        for (at, ltime, coalesce) in [(Time::ZERO, 1, true), (Time(100 * MILLISECOND), 2, false)] {
             if coalesce {
                 handle(&mut users, at, ltime, 1);
             } else {
@@ -399,6 +399,6 @@ mod tests {
         }
         let at = users.deadline();
         seen.extend(flushed(&mut users).into_iter().map(|(ltime, _)| (at, ltime)));
-        assert_eq!(seen, [(100 * MILLISECOND, 2), (SECOND, 1)]);
+        assert_eq!(seen, [(Time(100 * MILLISECOND), 2), (Time(SECOND), 1)]);
     }
 }

@@ -272,7 +272,7 @@ mod tests {
                     assert_eq!(list.take(member), Some(plain.swap_remove(i)));
                 }
                 None if grows => {
-                    let entry = FailedOrLeft { member, since: step };
+                    let entry = FailedOrLeft { member, since: Time(step) };
                     list.push(entry);
                     plain.push(entry);
                 }

@@ -171,7 +171,7 @@ mod tests {
     /// Which messages go into which packet (serf 6.2); messages are numbered by their lengths.
     #[test]
     fn packets_are_filled_as_by_the_original() {
-        let mut queues = Queues::new(0);
+        let mut queues = Queues::new(Time::ZERO);
         for len in [600, 400, 900, 1396] {
             queues.push(QueueName::Event, len, len, Notify::Call(len), true);
         }
@@ -199,7 +199,7 @@ mod tests {
 
     #[test]
     fn intents_go_first_then_queries_then_events() {
-        let mut queues = Queues::new(0);
+        let mut queues = Queues::new(Time::ZERO);
         for (name, message_id) in
             [(QueueName::Event, 1), (QueueName::Query, 2), (QueueName::Intent, 3)]
         {
@@ -213,7 +213,7 @@ mod tests {
     #[test]
     fn surprise_30_a_new_message_replaces_one_of_equal_length() {
         for (id_reset, left) in [(true, 1), (false, 2)] {
-            let mut queues = Queues::new(0);
+            let mut queues = Queues::new(Time::ZERO);
             let fill = |queues: &mut Queues, limit| {
                 let mut out = Vec::new();
                 let room = DelegateBudget { overhead: 3, limit };
@@ -237,20 +237,22 @@ mod tests {
     #[test]
     fn surprise_16_the_limit_is_enforced_at_checks_only() {
         let config = Config { max_queue_depth: 130, ..Config::agent() };
-        let mut queues = Queues::new(30);
+        let mut queues = Queues::new(Time(30));
         for message_id in 0..127 {
             queues.push(QueueName::Intent, message_id, 20, Notify::Call(message_id), true);
         }
-        queues.arm(1, &config);
+        queues.arm(Time(1), &config);
         assert_eq!(queues.deadline(), NEVER, "nothing to find");
         for message_id in 127..200 {
             let len = 20 + message_id;
             queues.push(QueueName::Intent, message_id, len, Notify::Call(message_id), true);
         }
-        queues.arm(1, &config);
-        assert_eq!(queues.deadline(), 30);
+        queues.arm(Time(1), &config);
+        assert_eq!(queues.deadline(), Time(30));
         let mut found = Vec::new();
-        queues.check(30, &config, 3, true, |name, depth, pruned| found.push((name, depth, pruned)));
+        queues.check(Time(30), &config, 3, true, |name, depth, pruned| {
+            found.push((name, depth, pruned));
+        });
         let pruned = Some((130, 70));
         assert_eq!(found, [(QueueName::Intent, 200, pruned)]);
         let mut released = Vec::new();
@@ -261,7 +263,7 @@ mod tests {
         assert_eq!(released, (0..70).collect::<Vec<_>>(), "shortest and oldest first");
         // With `min_queue_depth` the limit follows the number of members.
         let config = Config { min_queue_depth: 10, ..config };
-        queues.check(60, &config, 50, true, |name, depth, pruned| {
+        queues.check(Time(60), &config, 50, true, |name, depth, pruned| {
             found.push((name, depth, pruned));
         });
         assert_eq!(found[1].2, Some((100, 30)));

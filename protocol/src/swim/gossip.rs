@@ -201,7 +201,7 @@ impl Node {
         let Some(since) = self.gossip.blocked_since.take() else { return };
         self.continue_gossip(env);
         let ticks = |until: Time| {
-            until.saturating_sub(self.first_gossip_tick) / env.config.gossip_interval.max(1)
+            until.saturating_since(self.first_gossip_tick) / env.config.gossip_interval.max(1)
         };
         if ticks(env.now) > ticks(since) {
             self.gossip_tick(env);

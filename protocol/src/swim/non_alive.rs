@@ -57,7 +57,7 @@ impl TableRecord for NonAliveMember {
 
 impl NonAliveMember {
     fn new(member: MemberId, status: Status, since: Time) -> Self {
-        let since_and_status = (status as u64) << SINCE_BITS | since & SINCE;
+        let since_and_status = (status as u64) << SINCE_BITS | since.0 & SINCE;
         Self { member, since_and_status, ..Self::VACANT }
     }
 
@@ -73,7 +73,7 @@ impl NonAliveMember {
     /// When the member got its status; [`NEVER`] if it was never alive here, only inserted as dead.
     pub(super) fn since(&self) -> Time {
         let since = self.since_and_status & SINCE;
-        if since == NEVER & SINCE { NEVER } else { since }
+        if since == NEVER.0 & SINCE { NEVER } else { Time(since) }
     }
 
     /// Whether the member got its status no longer than `span` ago.
@@ -211,7 +211,7 @@ impl NonAliveMembers {
         now: Time,
     ) -> bool {
         let are_deaths_recent = self.dead_or_left() == 0
-            || self.earliest_death > 0 && now - self.earliest_death <= to_the_dead;
+            || self.earliest_death > Time::ZERO && now - self.earliest_death <= to_the_dead;
         if matches!(candidates, Candidates::Gossip) && are_deaths_recent {
             return true;
         }
@@ -322,7 +322,7 @@ impl NonAliveMembers {
         since: Option<Time>,
         status: Status,
     ) {
-        let death = since.filter(|_| status == Status::Dead).unwrap_or(0);
+        let death = since.filter(|_| status == Status::Dead).unwrap_or(Time::ZERO);
         let is_first = self.dead_or_left() == 0;
         self.earliest_death = if is_first { death } else { death.min(self.earliest_death) };
         let old = self.records.insert(NonAliveMember::new(member, status, since.unwrap_or(NEVER)));
@@ -451,7 +451,7 @@ mod tests {
             let (mut non_alive, mut timeouts) = (NonAliveMembers::default(), Timeouts::default());
             let first = timeouts.first_stage(limits);
             let mut plain: Vec<Plain> = Vec::new();
-            let (mut now, mut expired) = (0, 0);
+            let (mut now, mut expired) = (Time::ZERO, 0);
             for _ in 0..6000 {
                 now += rng.below_u64(1_000_000_000);
                 plain.sort_by_key(|p| Reverse((p.deadline, p.member)));

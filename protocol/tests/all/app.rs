@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use wavetank_protocol::{
-    NEVER, Nanos, Time,
+    Nanos, Time,
     app::{
         App, AppNode, AppOutbox, Config, Entry, Event, Shared, StateLen,
         alertmanager::{GroupSize, NOTIFICATIONS, SILENCES},
@@ -69,7 +69,7 @@ impl AppOutbox for Recorder<'_> {
     }
 
     fn dial_for_packet(&mut self, wait: Nanos, to: AddressId) -> Result<Nanos, Nanos> {
-        if to.0 < self.nodes { Ok(wait) } else { Err(NEVER) }
+        if to.0 < self.nodes { Ok(wait) } else { Err(Nanos::MAX) }
     }
 
     fn send_connected(&mut self, _: Nanos, to: AddressId, packet: Packet<'_>) {
@@ -111,7 +111,7 @@ impl Cluster {
             .collect();
         let table = PlainTable::of(beliefs.iter().map(|b| b.1).collect());
         let mut cluster = Self {
-            now: 0,
+            now: Time::ZERO,
             config,
             app_configs: (0..nodes).map(app_config).collect(),
             world,
@@ -184,7 +184,7 @@ impl Cluster {
         }
     }
 
-    fn run(&mut self, span: Time) {
+    fn run(&mut self, span: Nanos) {
         self.deliver();
         let until = self.now + span;
         loop {

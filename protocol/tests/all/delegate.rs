@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use wavetank_protocol::{
-    Quirks, Time,
+    NEVER, Quirks, Time,
     belief::{AddressId, Attributes, Belief, Interner, MemberId, Status},
     config::Config,
     formulas,
@@ -140,7 +140,8 @@ impl Cluster {
         let table = PlainTable::of(beliefs.iter().map(|b| b.1).collect());
         let nodes = beliefs.iter().map(|_| (None, table.clone(), Program::default())).collect();
         let (push_pull_states, sent, streams) = Default::default();
-        let mut cluster = Self { now: 0, config, world, push_pull_states, nodes, sent, streams };
+        let mut cluster =
+            Self { now: Time::ZERO, config, world, push_pull_states, nodes, sent, streams };
         let start =
             ConvergedStart { ticker_age: 0, members: NODES, state_bytes: 0, cluster_age: None };
         for (i, (attributes, _)) in (0..).zip(beliefs) {
@@ -201,7 +202,7 @@ impl Cluster {
     fn run_until(&mut self, until: Time) {
         loop {
             let wake = |(i, n): (u32, &(Option<Node>, _, _))| {
-                (n.0.as_ref().map_or(Time::MAX, Node::next_wake), i)
+                (n.0.as_ref().map_or(NEVER, Node::next_wake), i)
             };
             let next = (0..).zip(&self.nodes).map(wake).min();
             let Some((at, i)) = next.filter(|(at, _)| *at <= until) else { return };
@@ -227,7 +228,7 @@ fn notes_ride_on_gossip_go_directly_and_are_merged() {
     cluster.nodes[0].2.broadcast(gossiped);
     let before_tick = true;
     cluster.call(0, |node, env| node.as_mut().expect("it runs").rearm_gossip(env, before_tick));
-    cluster.run_until(2 * SECOND);
+    cluster.run_until(Time(2 * SECOND));
     assert_eq!(cluster.holders(gossiped), NODES as usize);
     // Two notes are sent to one node each, by datagram and by stream.
     cluster.call(0, |node, env| {
@@ -241,8 +242,8 @@ fn notes_ride_on_gossip_go_directly_and_are_merged() {
     );
     // A note that is neither broadcast nor sent spreads by push/pull only.
     cluster.nodes[4].2.notes.insert(kept);
-    cluster.run_until(3 * SECOND);
+    cluster.run_until(Time(3 * SECOND));
     assert_eq!(cluster.holders(kept), 1);
-    cluster.run_until(60 * SECOND);
+    cluster.run_until(Time(60 * SECOND));
     assert_eq!(cluster.holders(kept), NODES as usize);
 }

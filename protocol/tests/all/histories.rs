@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use common::{LoneNode, ME};
 use proptest::prelude::*;
 use wavetank_protocol::{
-    Compat, NEVER, Quirks,
+    Compat, NEVER, Nanos, Quirks,
     belief::{AddressId, Belief, BeliefId, MemberId, Status},
     config::Config,
     formulas,
@@ -243,7 +243,7 @@ impl History {
         let lone = &mut self.lone;
         match what {
             Operation::Wake => {
-                let wake = lone.node.next_wake();
+                let wake = lone.next_wake();
                 if wake < lone.now + 120 * SECOND {
                     lone.now = lone.now.max(wake);
                     lone.input(Input::Wake);
@@ -347,20 +347,20 @@ impl History {
     /// Wakes the node until no timer is due. That takes many wakes, but not without end.
     fn catch_up(&mut self) {
         let mut wakes = 0;
-        while self.is_late && self.lone.node.next_wake() <= self.lone.now {
+        while self.is_late && self.lone.next_wake() <= self.lone.now {
             self.lone.input(Input::Wake);
             wakes += 1;
             assert!(wakes < 1000, "a late node never gets done");
         }
         self.is_late = false;
-        assert!(self.lone.node.next_wake() >= self.lone.now, "a deadline in the past");
+        assert!(self.lone.next_wake() >= self.lone.now, "a deadline in the past");
     }
 
     /// Wakes the node at each deadline. At any time, few wakes are enough.
     fn run_until(&mut self, until: u64) {
         let mut wakes = 0;
-        while self.lone.node.next_wake() <= until {
-            let at = self.lone.node.next_wake();
+        while self.lone.next_wake() <= until {
+            let at = self.lone.next_wake();
             wakes = if at > self.lone.now { 0 } else { wakes + 1 };
             assert!(wakes < 100, "time stands still at {at}");
             self.lone.now = self.lone.now.max(at);
@@ -373,7 +373,7 @@ impl History {
     fn check(&mut self) {
         self.lone.audit().unwrap();
         let lone = &self.lone;
-        assert!(lone.node.next_wake() == NEVER || lone.node.next_wake() < NEVER / 2);
+        assert!(lone.node.next_wake() == NEVER || lone.next_wake() < Nanos::MAX / 2);
         self.most_known = self.most_known.max(lone.node.known());
         let limit = formulas::retransmit_limit(lone.config.retransmit_mult, self.most_known);
         for (transmits, item) in lone.node.queue().items() {

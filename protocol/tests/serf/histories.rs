@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use wavetank_protocol::{
-    Compat, Config, Quirks,
+    Compat, Config, Quirks, Time,
     belief::{AddressId, MemberId},
     message::Message,
     queue::Notify,
@@ -409,7 +409,7 @@ impl History {
             &self.config.serf.expect("it has Serf"),
             &self.pool.world,
             &records,
-            self.pool.now,
+            Time(self.pool.now),
         )?;
         let TestNode { node, table, .. } = self.pool.agents.get_mut(&m).expect("it runs");
         let view = table.view(&mut self.pool.push_pull_states);
@@ -551,7 +551,7 @@ proptest! {
     ) {
         let config = serf::Config { max_queue_depth: 4, ..serf::Config::library() };
         let members = 5;
-        let mut queues = Queues::new(0);
+        let mut queues = Queues::new(Time::ZERO);
         let mut sent: Vec<(QueueName, u32)> = Vec::new();
         let (mut replaced, mut dropped) = (0, 0);
         let mut returned = BTreeSet::new();
@@ -573,7 +573,7 @@ proptest! {
                     sent.push((queue, 0));
                 }
                 6..=8 => drop(fill(&mut queues, size * 25, &mut sent)),
-                _ if prunes => queues.check(0, &config, members, id_reset, |_, _, pruned| {
+                _ if prunes => queues.check(Time::ZERO, &config, members, id_reset, |_, _, pruned| {
                     dropped += pruned.map_or(0, |(_, dropped)| dropped);
                 }),
                 _ => {}

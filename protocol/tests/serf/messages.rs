@@ -1,7 +1,7 @@
 //! Surprises about events, queries, queues and coordinates.
 
 use wavetank_protocol::{
-    Compat, Config, Nanos, Quirks,
+    Compat, Config, Nanos, Quirks, Time,
     belief::{AddressId, MemberId},
     config::Encryption,
     message::Message,
@@ -495,10 +495,10 @@ fn surprise_31_coordinates_begin_anew_and_slowly() {
     let is_immediate = true;
     let mut coordinates = CoordinateStore::new(RngKeys::new(1), 2, is_immediate);
     // The nodes on slots 0 and 1 start at time 0; 0 pings 1, whose ack comes after 50 ms.
-    coordinates.open(0, 0, 0);
-    coordinates.open(0, 1, 1);
+    coordinates.open(Time::ZERO, 0, 0);
+    coordinates.open(Time::ZERO, 1, 1);
     let said = coordinates.ack_payload(1).unwrap();
-    coordinates.update(0, 0, said, MemberId(1), 50 * MILLISECOND).unwrap();
+    coordinates.update(Time::ZERO, 0, said, MemberId(1), 50 * MILLISECOND).unwrap();
     let first = coordinates.coordinate(0).adjustment;
     // There is one sample, and it is divided by 40.
     assert!(first.abs() <= 0.05 / 40.0 && first != 0.0, "{first}");

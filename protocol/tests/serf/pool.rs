@@ -33,9 +33,9 @@ pub enum Sent {
 /// Records what a node does, in order.
 #[derive(Debug, Default)]
 pub struct RecordingOutbox {
-    pub now: Time,
+    pub now: Nanos,
     pub sent: VecDeque<Sent>,
-    pub events: Vec<(Time, Event)>,
+    pub events: Vec<(Nanos, Event)>,
     pub swim: Vec<swim::Event>,
     /// The pool's coordinates and copies of member tables, during a call.
     coordinates: Option<CoordinateStore>,
@@ -77,7 +77,7 @@ impl SerfOutbox for RecordingOutbox {
 
     fn coordinate(&mut self) -> CoordinateRef<'_> {
         let store = self.coordinates.as_mut().expect("the pool lends them");
-        CoordinateRef { store, slot: self.member, now: self.now }
+        CoordinateRef { store, slot: self.member, now: Time(self.now) }
     }
 }
 
@@ -95,7 +95,7 @@ pub struct TestNode {
 /// of member `m` is `m`.
 #[derive(Debug)]
 pub struct Pool {
-    pub now: Time,
+    pub now: Nanos,
     pub world: World<serf::Shared>,
     pub push_pull_states: PushPullStates,
     /// Coordinates, by member.
@@ -235,7 +235,7 @@ impl Pool {
         let (node, serf) = {
             let mut view = table.view(&mut self.push_pull_states);
             let env = Env {
-                now: self.now,
+                now: Time(self.now),
                 config,
                 world: &mut self.world,
                 view: &mut view,
@@ -265,7 +265,8 @@ impl Pool {
         out.now = now;
         (out.coordinates, out.member_tables) = (self.coordinates.take(), self.member_tables.take());
         let mut view = table.view(&mut self.push_pull_states);
-        let env = Env { now, config, world: &mut self.world, view: &mut view, out: &mut *out };
+        let env =
+            Env { now: Time(now), config, world: &mut self.world, view: &mut view, out: &mut *out };
         let result = act(&mut Agent { swim: node, serf, config: &serf_of(config), env });
         (self.coordinates, self.member_tables) = (out.coordinates.take(), out.member_tables.take());
         result
@@ -552,14 +553,14 @@ impl Pool {
     }
 
     /// The next deadline of a node.
-    pub fn wake_of(&self, m: u32) -> Time {
+    pub fn wake_of(&self, m: u32) -> Nanos {
         let one = &self.agents[&m];
-        one.node.next_wake().min(one.serf.next_wake())
+        one.node.next_wake().min(one.serf.next_wake()).since_start()
     }
 
     /// Wakes all nodes at their deadlines, up to and including a time, and delivers what they send,
     /// unless [`Self::holds_sent`] is set.
-    pub fn run_until(&mut self, until: Time) {
+    pub fn run_until(&mut self, until: Nanos) {
         let all: Vec<u32> = self.agents.keys().copied().collect();
         while let Some(next) = all.iter().map(|m| self.wake_of(*m)).min().filter(|t| *t <= until) {
             self.now = self.now.max(next);
@@ -606,7 +607,7 @@ impl Pool {
     }
 
     /// The times of a node's events for which `what` holds.
-    pub fn times_of(&self, m: u32, what: impl Fn(&Event) -> bool) -> Vec<Time> {
+    pub fn times_of(&self, m: u32, what: impl Fn(&Event) -> bool) -> Vec<Nanos> {
         let told = &self.agents[&m].out.events;
         told.iter().filter(|(_, e)| what(e)).map(|(at, _)| *at).collect()
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wavetank_protocol::{Nanos, Time, formulas::suspicion_limits};
+use wavetank_protocol::{Nanos, formulas::suspicion_limits};
 use wavetank_sim_core::{
     net::mean_loss,
     outcome::{BeliefTimeline, Incident, PerformedEntry},
@@ -144,7 +144,7 @@ pub struct Series<'a> {
     /// Seed of the run.
     pub seed: u64,
     /// When the run ended.
-    pub end: Time,
+    pub end: Nanos,
     /// Nanoseconds since the start of the run, and the value from then on.
     pub points: &'a [(Nanos, f64)],
 }
@@ -156,7 +156,7 @@ pub type Points = Vec<(Nanos, f64)>;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommonEntry {
     /// Its time.
-    pub at: Time,
+    pub at: Nanos,
     /// Its verb.
     pub label: String,
 }
@@ -192,7 +192,7 @@ pub struct Inputs<'a> {
     pub reconnects: Vec<Option<Nanos>>,
     /// Seed and end of each run, and how many running members somebody held dead, from each time
     /// on.
-    pub false_deaths: Vec<(u64, Time, Points)>,
+    pub false_deaths: Vec<(u64, Nanos, Points)>,
     /// Whether there were more false deaths than those, as a run lists only the worst.
     pub has_unlisted_false_deaths: bool,
     /// The first run's seed, and what its nodes believed about those that crashed or left.
@@ -319,7 +319,7 @@ fn held_dead(run: &Run) -> Vec<(Nanos, f64)> {
 /// only one of them.
 fn common_entries(report: &Report) -> Vec<CommonEntry> {
     let Some((first, rest)) = report.runs.split_first() else { return Vec::new() };
-    let rest: Vec<BTreeSet<(&str, Time)>> = rest
+    let rest: Vec<BTreeSet<(&str, Nanos)>> = rest
         .iter()
         .map(|r| r.happened.iter().map(|h| (h.occurrence.as_str(), h.at)).collect())
         .collect();

@@ -152,7 +152,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
     /// Runs a plan with a seed to its end.
     pub fn run(plan: &'p Plan, seed: u64, watch: W) -> (Outcome, W) {
         let mut sim = Self::new(plan, seed, watch);
-        sim.advance(plan.duration);
+        sim.advance(Time(plan.duration));
         sim.finish()
     }
 

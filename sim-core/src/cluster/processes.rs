@@ -502,7 +502,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Random draws for which goroutine of a slot wakes up first at this time.
     fn wake_up_rng(&self, slot: u32) -> CounterRng {
         let stream = self.world.rng_keys.stream(u64::from(slot) << 8 | WAKE_UP_STREAM);
-        stream.with_counter(self.kernel.now)
+        stream.with_counter(self.kernel.now.0)
     }
 
     /// The goroutine that handles gossip wakes up: it empties its queues, and from now on keeps up.

@@ -203,14 +203,14 @@ impl<W: Watch> Simulation<'_, W> {
                 When::Between(from, to) => from + self.entry_rng(entry, 0).below_u64(to - from + 1),
                 When::After { .. } => continue,
             };
-            self.schedule_occurrence(at, Occurrence { entry, nth: 0 });
+            self.schedule_occurrence(Time(at), Occurrence { entry, nth: 0 });
         }
     }
 
     /// Schedules an occurrence, unless its entry ends before.
     fn schedule_occurrence(&mut self, at: Time, Occurrence { entry, nth }: Occurrence) {
         let limit = self.plan.timeline[entry as usize].repeat.map(|repeat| repeat.limit);
-        if !matches!(limit, Some(RepeatLimit::Until(until)) if until < at) {
+        if !matches!(limit, Some(RepeatLimit::Until(until)) if Time(until) < at) {
             self.schedule(at, Task::Occur { entry, nth });
         }
     }
@@ -402,7 +402,7 @@ impl<W: Watch> Simulation<'_, W> {
                 RepeatLimit::Times(times) => nth + 1 < times,
                 RepeatLimit::Until(_) | RepeatLimit::End => true,
             };
-            if more && next < plan.duration {
+            if more && next < Time(plan.duration) {
                 self.schedule_occurrence(next, Occurrence { entry: index, nth: nth + 1 });
             }
         }
@@ -809,7 +809,7 @@ impl<W: Watch> Simulation<'_, W> {
         if rest.is_empty() {
             self.kernel.metrics.open_changes.stop_expecting(occurrence.entry);
         } else {
-            self.schedule(self.kernel.now + every, Task::RestartBatch { occurrence, rest });
+            self.schedule(self.kernel.now + *every, Task::RestartBatch { occurrence, rest });
         }
     }
 }

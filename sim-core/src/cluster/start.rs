@@ -7,7 +7,7 @@ use std::{
 };
 
 use wavetank_protocol::{
-    Config, NEVER, Nanos,
+    Config, NEVER, Nanos, Time,
     app::Kind,
     belief::{Attributes, AttributesId, Belief, Interner, MemberId, Status},
     order::Permutation,
@@ -104,7 +104,7 @@ pub fn empty_simulation<W: Watch>(
     let net = Net::new(&plan.network, slots, keys);
     let queue = Queue::for_cluster(slots, net.least_latency(&plan.timeline));
     let kernel = Kernel {
-        now: 0,
+        now: Time::ZERO,
         queue,
         has_timeout_fifo: !modes.plain_queue,
         timeout_fifo: VecDeque::new(),
@@ -143,8 +143,8 @@ pub fn empty_simulation<W: Watch>(
         nodes,
         delegates: (0..if has_delegates { slots } else { 0 }).map(|_| Delegate::None).collect(),
         machines,
-        next_sample: if has_delegates { 0 } else { NEVER },
-        next_compaction: 0,
+        next_sample: if has_delegates { Time::ZERO } else { NEVER },
+        next_compaction: Time::ZERO,
         views,
         slot_of,
         permutation_cache: Permutation::new(0, 1),
@@ -193,7 +193,7 @@ impl<W: Watch> Simulation<'_, W> {
                     // be in step with others, so they are taken to have started earlier.
                     let ticker_age =
                         if first || every == 0 { self.random_ticker_age(slot) } else { 0 };
-                    self.schedule(at, Task::Join { slot, ticker_age });
+                    self.schedule(Time(at), Task::Join { slot, ticker_age });
                 }
             }
         }
@@ -246,7 +246,7 @@ impl<W: Watch> Simulation<'_, W> {
             .zip(&attributes)
             .map(|(&slot, &id)| (self.kernel.hosts[slot as usize].member(), id))
             .collect();
-        self.kernel.metrics.start_converged(&known, 0);
+        self.kernel.metrics.start_converged(&known, Time::ZERO);
         self.converge_apps(&slots);
         self.watch.converged(self.kernel.now, &slots);
         for slot in without_gossip {

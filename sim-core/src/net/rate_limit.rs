@@ -104,18 +104,22 @@ mod tests {
         // 1000 bytes take a millisecond; two may wait.
         let mut limiter = RateLimiter::new(Bandwidth { rate: 1_000_000, limit: 2000 });
         let ms = 1_000_000;
-        let fates: Vec<_> = (0..4).map(|_| limiter.send_datagram(0, 1000)).collect();
-        assert_eq!(fates, [Some(ms), Some(2 * ms), None, None]);
+        let fates: Vec<_> = (0..4).map(|_| limiter.send_datagram(Time::ZERO, 1000)).collect();
+        assert_eq!(fates, [Some(Time(ms)), Some(Time(2 * ms)), None, None]);
         assert_eq!(
-            limiter.send_datagram(ms / 2, 500),
-            Some(5 * ms / 2),
+            limiter.send_datagram(Time(ms / 2), 500),
+            Some(Time(5 * ms / 2)),
             "half a datagram has left"
         );
-        assert_eq!(limiter.send_leg(0, 3000), 3 * ms, "streams have a queue of their own");
-        assert_eq!(limiter.send_leg(ms, 1000), 4 * ms, "streams wait without limit");
         assert_eq!(
-            limiter.send_datagram(9 * ms, 5000),
-            Some(14 * ms),
+            limiter.send_leg(Time::ZERO, 3000),
+            Time(3 * ms),
+            "streams have a queue of their own"
+        );
+        assert_eq!(limiter.send_leg(Time(ms), 1000), Time(4 * ms), "streams wait without limit");
+        assert_eq!(
+            limiter.send_datagram(Time(9 * ms), 5000),
+            Some(Time(14 * ms)),
             "an idle line takes anything"
         );
     }

@@ -5,7 +5,7 @@
 //! stops meanwhile no longer counts.
 
 use wavetank_protocol::{
-    Time,
+    Nanos, Time,
     belief::{AddressId, Belief, Interner, MemberId, Status},
 };
 
@@ -88,7 +88,7 @@ pub struct Change {
     /// No running node has a record of the member, so there is nothing to detect.
     pub unknown_to_all: bool,
     /// The timeline of beliefs: a sample of observers, with the changes of their belief.
-    pub beliefs: Vec<(u32, Vec<(Time, outcome::BelievedStatus)>)>,
+    pub beliefs: Vec<(u32, Vec<(Nanos, outcome::BelievedStatus)>)>,
 }
 
 impl Change {
@@ -104,7 +104,7 @@ impl Change {
     ) -> bool {
         let is_first_death = self.record_detection(belief, now);
         if let Ok(index) = self.beliefs.binary_search_by_key(&observer, |(o, _)| *o) {
-            self.beliefs[index].1.push((now, outcome_belief(belief)));
+            self.beliefs[index].1.push((now.since_start(), outcome_belief(belief)));
         }
         self.kind.is_known_by(belief, interner) && self.coverage.mark_reached(observer, now)
             || is_first_death

@@ -242,7 +242,7 @@ mod tests {
 
     /// The same arrivals and stops, measured in both ways.
     fn both(seed: u64, arrivals: u32, stops: u32) -> (CoverageResult, CoverageResult) {
-        let mut shares = Coverage::with_curve(100, all());
+        let mut shares = Coverage::with_curve(Time(100), all());
         let mut each = Coverage { arrivals: Arrivals::Exact(Vec::new()), ..shares.clone() };
         let mut rng = chacha(seed, 0);
         let mut order: Vec<u32> = (1..SLOTS).collect();
@@ -250,7 +250,7 @@ mod tests {
             let other = i + rng.below((order.len() - i) as u32) as usize;
             order.swap(i, other);
         }
-        let mut now = 100;
+        let mut now = Time(100);
         let mut stopped = SlotBits::new(SLOTS as usize);
         for (i, &slot) in order.iter().take(arrivals as usize).enumerate() {
             now += rng.below_u64(1000) + 1;
@@ -307,7 +307,7 @@ mod tests {
     /// The first slot is not among the expected ones, and the other has no record of the leaver.
     #[test]
     fn who_did_not_count_when_it_stops_was_not_reached() {
-        let mut coverage = Coverage::with_curve(0, all());
+        let mut coverage = Coverage::with_curve(Time::ZERO, all());
         for slot in [0, 7, 7] {
             coverage.exclude(slot);
         }
@@ -318,9 +318,9 @@ mod tests {
     fn a_stopped_node_no_longer_counts() {
         let mut waiting = SlotBits::new(8);
         (1..6).for_each(|slot| waiting.insert(slot));
-        let mut coverage = Coverage::with_curve(0, waiting);
+        let mut coverage = Coverage::with_curve(Time::ZERO, waiting);
         for (slot, now) in [(3, 10), (1, 20), (2, 30)] {
-            coverage.mark_reached(slot, now);
+            coverage.mark_reached(slot, Time(now));
         }
         coverage.exclude(2);
         coverage.exclude(5);

@@ -192,7 +192,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let began =
             (!cut_explains_it).then(|| self.declarations.since(member, from).unwrap_or(now));
         let is_accused = |&began: &Time| {
-            let accused_since = if began > started { started } else { 0 };
+            let accused_since = if began > started { started } else { Time::ZERO };
             self.accusations.contains(member, new.incarnation, accused_since)
         };
         let Some(suspicion_began) = began.filter(is_accused) else {

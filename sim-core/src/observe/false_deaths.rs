@@ -16,7 +16,7 @@ pub struct FaultTimes {
 impl FaultTimes {
     /// A fault has begun or ended.
     pub fn set(&mut self, slot: u32, now: Time, on: bool) {
-        let entry = self.slots.entry(slot).or_insert((0, 0));
+        let entry = self.slots.entry(slot).or_insert((0, Time::ZERO));
         if on {
             entry.0 += 1;
         } else {

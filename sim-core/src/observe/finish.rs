@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use wavetank_protocol::time::SECOND;
+use wavetank_protocol::{Time, time::SECOND};
 
 use super::{
     ClusterRef, METRICS, MetricsCollector,
@@ -37,7 +37,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             seed,
             digest: digest.finalize(),
             effects: digest.effects(),
-            simulated: cluster.now,
+            simulated: cluster.now.since_start(),
             exposure,
             happened: std::mem::take(&mut self.happened),
             rank_error: self.results.rank_error,
@@ -89,9 +89,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// run ended.
     fn sample_unfinished(&mut self) {
         self.counts.missed = self.results.never_reached;
-        let none = RawSample { began: 0, member: None, occurrence: None, value: None };
+        let none = RawSample { began: Time::ZERO, member: None, occurrence: None, value: None };
         let (began, converged_at) = (self.last_change, self.converged_at);
-        let value = converged_at.map(|time| time.saturating_sub(began));
+        let value = converged_at.map(|time| time.saturating_since(began));
         // Behind a cut that lasts to the end, lists can stay true, as where streams get through:
         // then nothing has converged, but nothing is wrong either.
         let has_sample = value.is_some() || !self.are_lists_true();

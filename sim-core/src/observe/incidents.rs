@@ -77,8 +77,8 @@ impl RawIncident {
             metric: self.metric.to_owned(),
             occurrence,
             subject: cluster.member_name(self.member),
-            from: self.from,
-            until: self.until,
+            from: self.from.since_start(),
+            until: self.until.map(Time::since_start),
             held: self.held,
             count: self.count.into(),
             observers: self.slots.iter().map(name).collect(),
@@ -253,16 +253,21 @@ mod tests {
     #[test]
     fn an_incident_lasts_until_the_last_observer_gives_it_up() {
         let mut incidents = Incidents::new("m", 8);
-        assert!(incidents.add_observer(M, 1, 100, 9) && !incidents.add_observer(M, 2, 110, 9));
-        incidents.remove_observer(M, 1, 130);
-        incidents.remove_observer(M, 7, 135);
-        incidents.stopped(2, 150);
-        assert!(incidents.add_observer(M, 1, 200, 9), "a new one");
-        incidents.add_observer(MemberId(5), 8, 210, 9);
-        incidents.close(MemberId(5), 215);
-        let (all, more) = incidents.finish(300);
-        let facts: Vec<_> =
-            all.iter().map(|c| (c.member.0, c.from, c.until, c.held, c.count)).collect();
+        assert!(
+            incidents.add_observer(M, 1, Time(100), 9)
+                && !incidents.add_observer(M, 2, Time(110), 9)
+        );
+        incidents.remove_observer(M, 1, Time(130));
+        incidents.remove_observer(M, 7, Time(135));
+        incidents.stopped(2, Time(150));
+        assert!(incidents.add_observer(M, 1, Time(200), 9), "a new one");
+        incidents.add_observer(MemberId(5), 8, Time(210), 9);
+        incidents.close(MemberId(5), Time(215));
+        let (all, more) = incidents.finish(Time(300));
+        let facts: Vec<_> = all
+            .iter()
+            .map(|c| (c.member.0, c.from.0, c.until.map(|t| t.0), c.held, c.count))
+            .collect();
         assert_eq!(
             facts,
             [(3, 100, Some(150), 70, 2), (3, 200, None, 100, 1), (5, 210, Some(215), 5, 1)]
@@ -274,11 +279,11 @@ mod tests {
     fn the_worst_of_many_are_listed() {
         let mut incidents = Incidents::new("m", 4);
         for i in 0..100 {
-            incidents.add_observer(MemberId(i), 0, 0, 1);
-            incidents.close(MemberId(i), u64::from(i * 37 % 100));
+            incidents.add_observer(MemberId(i), 0, Time::ZERO, 1);
+            incidents.close(MemberId(i), Time(u64::from(i * 37 % 100)));
         }
-        incidents.add_observer(MemberId(200), 0, 100, 1);
-        let (all, more) = incidents.finish(101);
+        incidents.add_observer(MemberId(200), 0, Time(100), 1);
+        let (all, more) = incidents.finish(Time(101));
         let held: Vec<_> = all.iter().map(|c| c.held).collect();
         assert_eq!(
             (held.iter().copied().sum::<u64>(), held.len(), more),

@@ -66,7 +66,7 @@ impl SlotLevels {
         let (integral, present, greatest) = &mut self.slots[slot as usize];
         let rise = u64::from(level).wrapping_sub(u64::from(*present));
         self.sum = self.sum.wrapping_add(rise);
-        *integral = integral.wrapping_sub(rise.wrapping_mul(now >> self.time_shift));
+        *integral = integral.wrapping_sub(rise.wrapping_mul(now.0 >> self.time_shift));
         *present = level;
         *greatest = level.max(*greatest);
     }
@@ -77,7 +77,7 @@ impl SlotLevels {
         end: Time,
         uptime: impl Fn(u32) -> Nanos,
     ) -> impl Iterator<Item = (f64, Nanos)> {
-        let (end, unit) = (end >> self.time_shift, (1u64 << self.time_shift) as f64);
+        let (end, unit) = (end.0 >> self.time_shift, (1u64 << self.time_shift) as f64);
         (0..).zip(&self.slots).filter_map(move |(slot, &(integral, level, _))| {
             let integral = integral.wrapping_add(u64::from(level).wrapping_mul(end));
             let time = uptime(slot);
@@ -142,7 +142,7 @@ impl Levels {
         let bin = (plan.duration.div_ceil(BINS)).max(SECOND / 1000);
         Self {
             bin,
-            bin_end: bin,
+            bin_end: Time(bin),
             points: Vec::with_capacity(BINS as usize + 1),
             processes: ProcessTable::new(slots),
             queues: SlotLevels::new(slots as usize, plan.duration),
@@ -308,7 +308,7 @@ mod tests {
         let level = || SlotLevels::new(1, 2 * SECOND);
         Levels {
             bin: SECOND,
-            bin_end: SECOND,
+            bin_end: Time(SECOND),
             queues: level(),
             health_scores: level(),
             ..Levels::default()
@@ -323,20 +323,20 @@ mod tests {
     #[test]
     fn a_rate_begins_when_the_bytes_are_sent() {
         let mut levels = levels();
-        levels.record_sent(SECOND + 5, Traffic::Gossip, 1000);
-        levels.close_bins_until(2 * SECOND);
+        levels.record_sent(Time(SECOND + 5), Traffic::Gossip, 1000);
+        levels.close_bins_until(Time(2 * SECOND));
         assert_eq!(points(&levels, "bandwidth.gossip"), [(0, 0.0), (SECOND, 1000.0)]);
     }
 
     #[test]
     fn trouble_that_is_over_before_the_next_point_is_in_it() {
         let mut levels = levels();
-        levels.status_changed(5, None, Some(Status::Suspect));
-        levels.status_changed(6, Some(Status::Suspect), Some(Status::Dead));
-        levels.status_changed(7, Some(Status::Dead), Some(Status::Alive));
-        levels.health_changed(0, 8, 3);
-        levels.health_changed(0, 9, 0);
-        levels.close_bins_until(2 * SECOND);
+        levels.status_changed(Time(5), None, Some(Status::Suspect));
+        levels.status_changed(Time(6), Some(Status::Suspect), Some(Status::Dead));
+        levels.status_changed(Time(7), Some(Status::Dead), Some(Status::Alive));
+        levels.health_changed(0, Time(8), 3);
+        levels.health_changed(0, Time(9), 0);
+        levels.close_bins_until(Time(2 * SECOND));
         for (name, most) in [("suspect", 1.0), ("dead", 1.0), ("health.score.max", 3.0)] {
             assert_eq!(points(&levels, name), [(SECOND, most), (2 * SECOND, 0.0)], "{name}");
         }

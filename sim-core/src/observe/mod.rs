@@ -215,7 +215,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             delegates,
             levels: Levels::new(plan, slots),
             entry_ids: plan.timeline.iter().map(|e| e.id.clone()).collect(),
-            converged_at: Some(0),
+            converged_at: Some(Time::ZERO),
             has_duplicate_names: plan
                 .timeline
                 .iter()
@@ -458,7 +458,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.happened.push(PerformedEntry {
             occurrence: why,
             verb: "end".to_owned(),
-            at: now,
+            at: now.since_start(),
             nodes: Vec::new(),
             count: 0,
         });
@@ -478,7 +478,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.happened.push(PerformedEntry {
             occurrence: "lost votes".to_owned(),
             verb: "quit".to_owned(),
-            at: cluster.now,
+            at: cluster.now.since_start(),
             count: 1,
             nodes: vec![name],
         });
@@ -506,7 +506,13 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let names = slots.iter().map(|&slot| cluster.slot_name(slot));
         let nodes = names.take(MAX_LISTED_NAMES).collect();
         let (verb, count) = (verb.to_owned(), slots.len() as u64);
-        self.happened.push(PerformedEntry { occurrence, verb, at: cluster.now, count, nodes });
+        self.happened.push(PerformedEntry {
+            occurrence,
+            verb,
+            at: cluster.now.since_start(),
+            count,
+            nodes,
+        });
     }
 
     /// The timeline has changed the cluster: convergence is measured from now on.
@@ -615,7 +621,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
             let waiting = change.coverage.waiting();
             let step = waiting.len().div_ceil(SAMPLED_OBSERVERS).max(1);
             let sample = waiting.iter().step_by(step as usize);
-            change.beliefs = sample.map(|o| (o, vec![(now, outcome_belief(belief(o)))])).collect();
+            change.beliefs =
+                sample.map(|o| (o, vec![(now.since_start(), outcome_belief(belief(o)))])).collect();
         }
         change.unknown_to_all = self.levels.processes.running().len() == 0;
         let counts_suffice = self.levels.processes.all_active() && !self.has_duplicate_names;

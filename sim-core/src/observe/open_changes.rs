@@ -118,6 +118,7 @@ mod tests {
         coverage::Coverage,
         slot_bits::SlotBits,
     };
+    use wavetank_protocol::Time;
 
     fn change(entry: EntryIndex, member: u32, slot: u32) -> Change {
         Change {
@@ -125,9 +126,9 @@ mod tests {
             member: MemberId(member),
             slot,
             kind: ChangeKind::Crashed,
-            began: 0,
+            began: Time::ZERO,
             index_in_entry: 0,
-            coverage: Coverage::with_curve(0, SlotBits::default()),
+            coverage: Coverage::with_curve(Time::ZERO, SlotBits::default()),
             first_suspected: None,
             first_dead: None,
             unknown_to_all: false,

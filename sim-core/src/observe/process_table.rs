@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_protocol::{Nanos, Time, belief::MemberId};
+use wavetank_protocol::{NEVER, Nanos, Time, belief::MemberId};
 
 use super::{ClusterRef, slot_bits::SlotBits};
 
@@ -13,8 +13,9 @@ pub struct ProcessTable {
     running: SlotBits,
     /// Those of them that have not called leave.
     active: SlotBits,
-    /// When the present process started, or the last one.
-    since: Vec<Time>,
+    /// When the present process started, or the last one. Not [`Time`]s: a new list of zeros takes
+    /// no memory only if they are integers.
+    since: Vec<Nanos>,
     /// Slots whose processes started at the latest time at which any did, the start of the run
     /// aside.
     latest_started: Vec<u32>,
@@ -43,11 +44,11 @@ impl ProcessTable {
         self.active.insert(slot);
         // A converged cluster starts at 0, and a list of zeros takes memory only where it is
         // written to.
-        if self.since[slot as usize] != now {
-            self.since[slot as usize] = now;
+        if self.since(slot) != now {
+            self.since[slot as usize] = now.since_start();
         }
-        if now > 0 {
-            if self.latest_started.first().is_some_and(|&first| self.since[first as usize] != now) {
+        if now > Time::ZERO {
+            if self.latest_started.first().is_some_and(|&first| self.since(first) != now) {
                 self.latest_started.clear();
             }
             self.latest_started.push(slot);
@@ -61,7 +62,7 @@ impl ProcessTable {
 
     /// The name that the process on a slot had at a time.
     pub fn name_at(&self, slot: u32, at: Time, cluster: &ClusterRef<'_>) -> String {
-        let later = self.earlier_members.range((slot, at + 1)..=(slot, Time::MAX)).next();
+        let later = self.earlier_members.range((slot, at + 1)..=(slot, NEVER)).next();
         cluster.member_name(later.map_or_else(|| cluster.member(slot), |(_, member)| *member))
     }
 
@@ -73,7 +74,7 @@ impl ProcessTable {
     /// A process has stopped. Returns whether it had not called leave.
     pub fn stopped(&mut self, slot: u32, now: Time) -> bool {
         if self.running.remove(slot) {
-            self.uptime[slot as usize] += now - self.since[slot as usize];
+            self.uptime[slot as usize] += now - self.since(slot);
         }
         self.active.remove(slot)
     }
@@ -95,8 +96,8 @@ impl ProcessTable {
 
     /// Whether the present or last process of a slot started before a time, or with the run.
     pub fn started_before(&self, slot: u32, at: Time) -> bool {
-        let since = self.since[slot as usize];
-        since < at || since == 0
+        let since = self.since(slot);
+        since < at || since == Time::ZERO
     }
 
     /// Whether a process runs here that has not called leave.
@@ -118,14 +119,14 @@ impl ProcessTable {
     /// When the present process started, or the last one.
     #[inline]
     pub fn since(&self, slot: u32) -> Time {
-        self.since[slot as usize]
+        Time(self.since[slot as usize])
     }
 
     /// How long each slot ran in all, at the end of the run.
     pub fn finish(&mut self, end: Time) -> Vec<Nanos> {
         let mut uptime = std::mem::take(&mut self.uptime);
         for slot in self.running.iter() {
-            uptime[slot as usize] += end - self.since[slot as usize];
+            uptime[slot as usize] += end - self.since(slot);
         }
         uptime
     }
@@ -138,15 +139,15 @@ mod tests {
     #[test]
     fn the_times_of_all_processes_on_a_slot_are_added() {
         let mut processes = ProcessTable::new(3);
-        processes.started(0, 0);
-        processes.started(1, 10);
-        assert!(processes.all_active() && processes.stopped(0, 30));
-        processes.started(0, 50);
-        assert_eq!(processes.running_before(50).iter().collect::<Vec<_>>(), [1]);
-        assert_eq!(processes.running_before(51).iter().collect::<Vec<_>>(), [0, 1]);
+        processes.started(0, Time::ZERO);
+        processes.started(1, Time(10));
+        assert!(processes.all_active() && processes.stopped(0, Time(30)));
+        processes.started(0, Time(50));
+        assert_eq!(processes.running_before(Time(50)).iter().collect::<Vec<_>>(), [1]);
+        assert_eq!(processes.running_before(Time(51)).iter().collect::<Vec<_>>(), [0, 1]);
         assert!(processes.left(0) && !processes.left(0) && !processes.all_active());
-        assert_eq!((processes.running().len(), processes.since(0)), (2, 50));
-        assert!(!processes.is_active(0) && !processes.stopped(0, 60));
-        assert_eq!(processes.finish(100), [40, 90, 0]);
+        assert_eq!((processes.running().len(), processes.since(0)), (2, Time(50)));
+        assert!(!processes.is_active(0) && !processes.stopped(0, Time(60)));
+        assert_eq!(processes.finish(Time(100)), [40, 90, 0]);
     }
 }

@@ -282,7 +282,7 @@ impl Reachability {
         let (mut epoch_end, mut sum) = (now, 0);
         for epoch in self.epochs.iter().rev() {
             if epoch.is_cut(a, b) {
-                sum += epoch_end.saturating_sub(epoch.from.max(since));
+                sum += epoch_end.saturating_since(epoch.from.max(since));
             }
             if epoch.from <= since {
                 break;
@@ -350,19 +350,21 @@ mod tests {
     #[test]
     fn a_running_third_node_connects_two_others() {
         let open = [(0, 1), (1, 2), (2, 3)];
-        let cut =
-            |runs| epoch(0, &open, runs).cut.iter().filter(|(a, b)| a != b).collect::<Vec<_>>();
+        let cut = |runs| {
+            epoch(Time::ZERO, &open, runs).cut.iter().filter(|(a, b)| a != b).collect::<Vec<_>>()
+        };
         assert_eq!(cut([1; 4]), [(0, 3)], "a fourth is one too many");
         assert_eq!(cut([1, 0, 1, 1]), [(0, 2), (0, 3)], "who does not run joins nobody");
     }
 
     #[test]
     fn a_side_without_processes_connects_nobody() {
-        let mut reach = Reachability { epochs: vec![epoch(0, &[(0, 1), (1, 2), (2, 3)], [1; 4])] };
+        let mut reach =
+            Reachability { epochs: vec![epoch(Time::ZERO, &[(0, 1), (1, 2), (2, 3)], [1; 4])] };
         assert!(!reach.is_cut(0, 2) && reach.separates_active_members());
-        assert!(reach.add_processes(1, -1, -1, 50));
+        assert!(reach.add_processes(1, -1, -1, Time(50)));
         assert!(reach.is_cut(0, 2));
-        assert!(reach.add_processes(1, 1, 1, 70) && !reach.add_processes(1, 1, 1, 80));
+        assert!(reach.add_processes(1, 1, 1, Time(70)) && !reach.add_processes(1, 1, 1, Time(80)));
         let joined = |a, b| reach.are_reconnected(reach.epoch(), a, b);
         assert!(!reach.is_cut(0, 2) && joined(0, 2) && !joined(0, 3));
     }
@@ -371,21 +373,24 @@ mod tests {
     fn a_cut_counts_if_it_lasted_and_ended_late_enough() {
         let all = [(0, 1), (0, 2), (0, 3), (1, 2), (1, 3), (2, 3)];
         let epochs = [(0, &all[..]), (100, &all[3..]), (130, &all[5..]), (160, &all[..])];
-        let reach =
-            Reachability { epochs: epochs.map(|(from, open)| epoch(from, open, [1; 4])).into() };
-        let since = |since, least| reach.was_cut_since(0, 1, since, 200, least);
+        let reach = Reachability {
+            epochs: epochs.map(|(from, open)| epoch(Time(from), open, [1; 4])).into(),
+        };
+        let since = |since, least| reach.was_cut_since(0, 1, Time(since), Time(200), least);
         assert!(since(120, 60) && !since(120, 61), "its length counts from its beginning");
         assert!(since(159, 60) && !since(161, 1) && since(0, 60));
-        assert!(reach.was_cut_since(1, 2, 0, 200, 30) && !reach.was_cut_since(1, 2, 0, 200, 31));
+        let was_cut = |least| reach.was_cut_since(1, 2, Time::ZERO, Time(200), least);
+        assert!(was_cut(30) && !was_cut(31));
     }
 
     #[test]
     fn the_durations_of_all_cuts_are_added() {
         let all = [(0, 1), (0, 2), (0, 3), (1, 2), (1, 3), (2, 3)];
         let epochs = [(0, &all[..]), (100, &all[3..]), (130, &all[..]), (160, &all[5..])];
-        let reach =
-            Reachability { epochs: epochs.map(|(from, open)| epoch(from, open, [1; 4])).into() };
-        let cut = |since| reach.cut_duration(0, 1, since, 200);
+        let reach = Reachability {
+            epochs: epochs.map(|(from, open)| epoch(Time(from), open, [1; 4])).into(),
+        };
+        let cut = |since| reach.cut_duration(0, 1, Time(since), Time(200));
         assert_eq!([0, 110, 140, 170, 200].map(cut), [70, 60, 40, 30, 0]);
     }
 }

@@ -77,7 +77,7 @@ struct RawBeliefTimeline {
     occurrence: Occurrence,
     member: MemberId,
     began: Time,
-    observers: Vec<(u32, Vec<(Time, BelievedStatus)>)>,
+    observers: Vec<(u32, Vec<(Nanos, BelievedStatus)>)>,
 }
 
 /// The results of all changes. Each curve and each timeline of beliefs is kept with the number of
@@ -276,7 +276,7 @@ impl Results {
                 curve: if curve.crash { "detection" } else { "dissemination" },
                 occurrence: name(curve.occurrence),
                 subject: cluster.member_name(curve.member),
-                at: curve.began,
+                at: curve.began.since_start(),
                 members: u64::from(curve.expected + origin),
                 points: curve_from_counts(origin, &curve.points),
             }
@@ -288,7 +288,7 @@ impl Results {
                 BeliefTimeline {
                     occurrence: name(t.occurrence),
                     subject: cluster.member_name(t.member),
-                    at: t.began,
+                    at: t.began.since_start(),
                     observers: t.observers.into_iter().map(named).collect(),
                 }
             });
@@ -340,13 +340,13 @@ mod tests {
         let mut samples = Samples::new(large);
         // The measurements end in another order than they began, and one entry hides no other.
         for turn in 0..500 {
-            let pair = [0, 1].map(|i| change(&mut results, 0, 2 * turn + i, turn >= 10));
+            let pair = [0, 1].map(|i| change(&mut results, 0, Time(2 * turn + i), turn >= 10));
             for (i, change) in pair.into_iter().enumerate().rev() {
-                results.add(2 * turn as u32 + i as u32, change, Some(9999), &mut samples);
+                results.add(2 * turn as u32 + i as u32, change, Some(Time(9999)), &mut samples);
             }
             assert!(results.curves.len() <= Limits::LARGE.curves as usize);
         }
-        let late = change(&mut results, 1, 5000, true);
+        let late = change(&mut results, 1, Time(5000), true);
         results.add(1000, late, None, &mut samples);
         let indices: Vec<u32> =
             results.curves.iter().map(|(_, curve)| curve.index_in_entry).collect();
@@ -356,8 +356,8 @@ mod tests {
         assert!(sorted.windows(2).all(|w| w[1] - w[0] == sorted[1]), "{indices:?}");
         let unlisted = results.unlisted(&["a".into(), "b".into()]);
         assert_eq!(unlisted.curves, [("a".to_owned(), 1000 - sorted.len() as u64)]);
-        let (missed, more) = results.missed(10_000);
+        let (missed, more) = results.missed(Time(10_000));
         assert_eq!((results.never_reached, missed.len(), more), (20, 20, 0));
-        assert_eq!((missed[0].from, missed[0].held), (0, 9999));
+        assert_eq!((missed[0].from, missed[0].held), (Time::ZERO, 9999));
     }
 }

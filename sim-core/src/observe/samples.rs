@@ -95,7 +95,7 @@ impl Samples {
                 occurrence: s.occurrence.map(&name).unwrap_or_default(),
                 subject: s.member.map(|m| cluster.member_name(m)).unwrap_or_default(),
                 observer: String::new(),
-                time: s.began,
+                time: s.began.since_start(),
                 value: s.value,
             }));
         }
@@ -274,7 +274,7 @@ mod tests {
             let value = (began % 10 > 0).then_some(began);
             samples.push(
                 "refutation.time",
-                RawSample { began, member: None, occurrence: None, value },
+                RawSample { began: Time(began), member: None, occurrence: None, value },
             );
         }
         let Trend { raw, buckets, .. } = &samples.trends[0];

@@ -260,7 +260,7 @@ impl<K: SpreadKey> Spreads<K> {
                 occurrence: spread.occurrence_name.clone(),
                 subject: spread.subject.clone(),
                 observer: String::new(),
-                time: spread.began,
+                time: spread.began.since_start(),
                 value,
             });
         }
@@ -273,7 +273,7 @@ impl<K: SpreadKey> Spreads<K> {
             curve: kind.curve,
             occurrence: spread.occurrence_name,
             subject: spread.subject,
-            at: spread.began,
+            at: spread.began.since_start(),
             members: u64::from(reached.expected) + 1,
             points: curve_from_counts(1, &reached.points.unwrap_or_default()),
         });
@@ -294,7 +294,7 @@ impl<K: SpreadKey> Spreads<K> {
                     metric: spread.key.kind().missed.to_owned(),
                     occurrence: spread.occurrence_name.clone(),
                     subject: spread.subject.clone(),
-                    from: spread.began,
+                    from: spread.began.since_start(),
                     until: None,
                     held: (end.cluster.now - spread.began).saturating_mul(count),
                     count,
@@ -355,7 +355,7 @@ mod tests {
         }
     }
 
-    fn value(spreads: &Spreads<Event>, metric: &str, nth: usize) -> Option<Time> {
+    fn value(spreads: &Spreads<Event>, metric: &str, nth: usize) -> Option<Nanos> {
         let mut samples = spreads.samples.list.iter().filter(|s| s.metric == metric);
         samples.nth(nth).expect("a sample").value
     }
@@ -364,12 +364,12 @@ mod tests {
     fn a_spread_is_complete_when_all_running_receivers_have_heard_it() {
         let mut spreads = Spreads::default();
         let what = Event(5);
-        spreads.begin(spread(0, 0, 100, what, &[1, 2, 3, 4]));
-        spreads.heard(what, 1, BY_GOSSIP, 110);
-        spreads.heard(what, 1, BY_GOSSIP, 111);
-        spreads.heard(Event(6), 2, BY_GOSSIP, 112);
-        spreads.heard(what, 2, BY_GOSSIP, 130);
-        spreads.heard(what, 3, BY_PUSH_PULL, 150);
+        spreads.begin(spread(0, 0, Time(100), what, &[1, 2, 3, 4]));
+        spreads.heard(what, 1, BY_GOSSIP, Time(110));
+        spreads.heard(what, 1, BY_GOSSIP, Time(111));
+        spreads.heard(Event(6), 2, BY_GOSSIP, Time(112));
+        spreads.heard(what, 2, BY_GOSSIP, Time(130));
+        spreads.heard(what, 3, BY_PUSH_PULL, Time(150));
         assert!(!spreads.has_complete());
         spreads.exclude(4, |_| true);
         assert_eq!(spreads.take_complete(), [0]);
@@ -388,10 +388,10 @@ mod tests {
     fn receivers_that_stop_no_longer_count() {
         let mut spreads = Spreads::default();
         let what = Event(5);
-        spreads.begin(spread(0, 0, 100, what, &[1, 2]));
-        spreads.heard(what, 1, BY_PUSH_PULL, 150);
+        spreads.begin(spread(0, 0, Time(100), what, &[1, 2]));
+        spreads.heard(what, 1, BY_PUSH_PULL, Time(150));
         spreads.exclude(1, |_| true);
-        spreads.heard(what, 2, BY_GOSSIP, 130);
+        spreads.heard(what, 2, BY_GOSSIP, Time(130));
         assert_eq!(value(&spreads, "t100", 0), Some(30));
         assert_eq!(spreads.tallies["event"].by_push_pull, 0);
         assert_eq!(spreads.curves[0].members, 2);
@@ -401,12 +401,12 @@ mod tests {
     fn the_same_event_from_two_senders_is_heard_once() {
         let mut spreads = Spreads::default();
         let what = Event(5);
-        spreads.begin(spread(0, 0, 100, what, &[1, 2]));
-        spreads.heard(what, 2, BY_GOSSIP, 105);
-        spreads.begin(spread(1, 1, 110, what, &[0, 2]));
+        spreads.begin(spread(0, 0, Time(100), what, &[1, 2]));
+        spreads.heard(what, 2, BY_GOSSIP, Time(105));
+        spreads.begin(spread(1, 1, Time(110), what, &[0, 2]));
         assert_eq!(spreads.take_complete(), [1]);
         assert_eq!(value(&spreads, "t100", 0), Some(0));
-        spreads.heard(what, 1, BY_GOSSIP, 120);
+        spreads.heard(what, 1, BY_GOSSIP, Time(120));
         assert_eq!(value(&spreads, "t100", 1), Some(20));
     }
 
@@ -414,10 +414,10 @@ mod tests {
     fn one_node_can_be_the_last_to_hear_two_spreads_of_the_same_event() {
         let mut spreads = Spreads::default();
         let what = Event(5);
-        spreads.begin(spread(0, 0, 100, what, &[1, 2]));
-        spreads.heard(what, 1, BY_GOSSIP, 100);
-        spreads.begin(spread(0, 1, 100, what, &[0, 2]));
-        spreads.heard(what, 2, BY_GOSSIP, 120);
+        spreads.begin(spread(0, 0, Time(100), what, &[1, 2]));
+        spreads.heard(what, 1, BY_GOSSIP, Time(100));
+        spreads.begin(spread(0, 1, Time(100), what, &[0, 2]));
+        spreads.heard(what, 2, BY_GOSSIP, Time(120));
         assert_eq!(spreads.take_complete(), [0, 0]);
         assert!(spreads.open.is_empty() && spreads.by_key.is_empty());
     }
@@ -428,8 +428,8 @@ mod tests {
         for (entry, count) in [(0, 300), (1, 20)] {
             for i in 0..count {
                 let what = Event(1000 * u32::from(entry) + i);
-                spreads.begin(spread(entry, 0, 100, what, &[1]));
-                spreads.heard(what, 1, BY_GOSSIP, 110);
+                spreads.begin(spread(entry, 0, Time(100), what, &[1]));
+                spreads.heard(what, 1, BY_GOSSIP, Time(110));
             }
         }
         assert_eq!(spreads.curves.len(), 256 + 16);
@@ -445,10 +445,10 @@ mod tests {
         let mut spreads = Spreads::default();
         spreads.begin(Spread {
             heard_by_push_pull: waiting.empty_like(),
-            coverage: Coverage::with_curve(100, waiting),
-            ..spread(0, 0, 100, what, &[])
+            coverage: Coverage::with_curve(Time(100), waiting),
+            ..spread(0, 0, Time(100), what, &[])
         });
-        (1..all).for_each(|slot| spreads.heard(what, slot, BY_GOSSIP, 100 + u64::from(slot)));
+        (1..all).for_each(|slot| spreads.heard(what, slot, BY_GOSSIP, Time(100 + u64::from(slot))));
         assert_eq!(spreads.take_complete(), [0]);
         for (metric, value) in [("t50", 2500), ("t99", 4950), ("t100", 4999)] {
             assert_eq!(self::value(&spreads, metric, 0), Some(value), "{metric}");

@@ -94,13 +94,13 @@ pub fn run(plan: &Plan, seed: u64, begin: Time) -> Run {
     let mut sim = Simulation::new(plan, seed, MembershipEvents::default());
     sim.advance(begin);
     let before = *sim.counts();
-    sim.advance(plan.duration);
+    sim.advance(Time(plan.duration));
     let (outcome, mut events) = sim.finish();
     events.deaths.retain(|d| d.at >= begin);
     Run { outcome, events, before }
 }
 
-const BEGIN_NS: Time = BEGIN as Time * SECOND;
+const BEGIN_NS: Time = Time(BEGIN as u64 * SECOND);
 
 impl Run {
     /// The count of a counter during the measurement.
@@ -397,8 +397,8 @@ pub struct PartitionResult {
 /// seconds.
 pub fn run_partition(plan: &Plan, seed: u64, until: f64) -> PartitionResult {
     let Run { outcome, events, .. } = run(plan, seed, BEGIN_NS);
-    let begins = events.began.map_or(f64::NAN, |at| at as f64 / 1e9);
-    let seconds = |at: Time| at as f64 / 1e9 - begins;
+    let begins = events.began.map_or(f64::NAN, |at| at.since_start() as f64 / 1e9);
+    let seconds = |at: Time| at.since_start() as f64 / 1e9 - begins;
     let side = |slot: u32| slot < 16;
     let across = |d: &&MembershipEvent| side(d.observer) != side(d.subject);
     let joined =

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use wavetank_protocol::time::SECOND;
+use wavetank_protocol::{Time, time::SECOND};
 use wavetank_sim_core::{outcome::Outcome, plan::Plan};
 
 use super::{
@@ -37,7 +37,7 @@ impl Simulated {
 
     /// Simulates one cluster and returns its measures.
     pub fn run(&self, seed: u64) -> Measurements {
-        let run = run(&self.plan, seed, u64::from(self.begin) * SECOND);
+        let run = run(&self.plan, seed, Time(u64::from(self.begin) * SECOND));
         match self.cell.kind {
             CellKind::Crash => self.trials(&run.outcome, "detection", f64::MAX),
             CellKind::Update => self.trials(&run.outcome, "dissemination", 3000.0),

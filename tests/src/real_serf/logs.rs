@@ -1,7 +1,7 @@
 //! The lines that simulated agents would log, as far as the comparisons need them.
 
 use wavetank_protocol::{
-    Time,
+    Nanos, Time,
     belief::{MemberId, Status},
     serf::{
         self,
@@ -127,10 +127,10 @@ impl Logs {
     /// When the last of `expected` lines was logged, if all were.
     pub fn last(&self, since: Time, log: LogLine, expected: usize) -> Option<f64> {
         let times: Vec<Time> = self.lines.iter().filter(|l| l.2 == log).map(|l| l.0).collect();
-        times.last().filter(|_| times.len() == expected).map(|t| ms(t - since))
+        times.last().filter(|_| times.len() == expected).map(|&t| ms(t - since))
     }
 }
 
-fn ms(span: Time) -> f64 {
+fn ms(span: Nanos) -> f64 {
     span as f64 / 1e6
 }

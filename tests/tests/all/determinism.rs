@@ -5,7 +5,7 @@ use crate::common;
 
 use common::plan_of;
 use rayon::prelude::*;
-use wavetank_protocol::{message::Packet, rng::RngKeys, swim::Event};
+use wavetank_protocol::{Time, message::Packet, rng::RngKeys, swim::Event};
 use wavetank_reports::{Format, RenderOptions, Report, ScenarioInfo, render};
 use wavetank_sim_core::{
     cluster::Simulation,
@@ -149,7 +149,7 @@ fn a_run_does_not_notice_that_it_is_watched() {
         let whole = run(&plan, 3);
         let mut sim = Simulation::new(&plan, 3, NoWatch);
         for part in 1..=1000 {
-            sim.advance(plan.duration * part / 1000);
+            sim.advance(Time(plan.duration * part / 1000));
         }
         let parts = sim.finish().0;
         assert!(parts == whole, "{name}, in parts: {}", differing(&parts, &whole));
@@ -284,8 +284,8 @@ fn a_fault_among_others_moves_nobody_else() {
 /// The latency of each of `many` datagrams to slot 4; nothing for lost ones.
 fn latencies(plan: &Plan, many: u64) -> Vec<Option<u64>> {
     let mut net = Net::new(&plan.network, plan.cluster.slots(), RngKeys::new(9));
-    let fate = |nth| match net.send_datagram(1_000, (nth % 4) as u32, 4, nth, 100) {
-        Delivery::Arrives { at, .. } => Some(at - 1_000),
+    let fate = |nth| match net.send_datagram(Time(1_000), (nth % 4) as u32, 4, nth, 100) {
+        Delivery::Arrives { at, .. } => Some(at - Time(1_000)),
         Delivery::Lost(_) => None,
     };
     (0..many).map(fate).collect()
@@ -319,7 +319,7 @@ fn loss_moves_no_latency() {
 struct Verbs(Vec<&'static str>);
 
 impl Watch for Verbs {
-    fn script(&mut self, _now: u64, _entry: &str, verb: &'static str, _slots: &[u32]) {
+    fn script(&mut self, _now: Time, _entry: &str, verb: &'static str, _slots: &[u32]) {
         self.0.push(verb);
     }
 }

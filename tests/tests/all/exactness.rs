@@ -12,6 +12,7 @@ use common::plan;
 use proptest::{prelude::*, test_runner::TestRunner};
 use rayon::prelude::*;
 use wavetank::strategies::{self, Cluster, Fault};
+use wavetank_protocol::Time;
 use wavetank_scenarios::{Overrides, Source, library, load};
 use wavetank_sim_core::{
     cluster::{ReferenceModes, Simulation},
@@ -45,7 +46,7 @@ fn shorten(plan: &mut Plan, nodes: u32) {
 
 fn digest(modes: ReferenceModes, plan: &Plan, seed: u64) -> String {
     let mut sim = Simulation::with(modes, None, plan, seed, NoWatch);
-    sim.advance(plan.duration);
+    sim.advance(Time(plan.duration));
     sim.finish().0.digest
 }
 

@@ -137,7 +137,7 @@ fn plan(timeline: &[&str]) -> Plan {
 fn run<W: Watch>(plan: &Plan, seed: u64, watch: W) -> (Outcome, W) {
     let mut sim =
         Simulation::with(ReferenceModes::default(), Some(Box::new(Pingers)), plan, seed, watch);
-    sim.advance(plan.duration);
+    sim.advance(Time(plan.duration));
     assert_eq!((sim.node(0).is_some(), sim.node(2).unwrap().known()), (false, 2));
     let held = sim.resource_use();
     assert!(held.packets <= 2 && held.connections <= 2, "{held:?}");

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use common::{plan, text};
 use proptest::prelude::*;
-use wavetank_protocol::{Config, formulas, time::SECOND};
+use wavetank_protocol::{Config, Time, formulas, time::SECOND};
 use wavetank_sim_core::{
     cluster::{ReferenceModes, Simulation},
     plan::Plan,
@@ -168,7 +168,7 @@ fn run_checked(plan: &Plan, seed: u64) -> Result<BTreeSet<String>, String> {
     let slots = plan.cluster.slots();
     let mut sim = Simulation::new(plan, seed, HistoryChecker::new(plan));
     for second in 1..=plan.duration.div_ceil(SECOND) {
-        sim.advance((second * SECOND).min(plan.duration));
+        sim.advance(Time((second * SECOND).min(plan.duration)));
         sim.audit()?;
         let held = sim.resource_use();
         if held.connections > 4 * slots as usize || held.push_pull_states > 2 * held.connections {
@@ -209,7 +209,7 @@ proptest! {
         // Nor do the reference implementations make a difference.
         let history = |modes| {
             let mut sim = Simulation::with(modes, None, &plan, case.seed, NoWatch);
-            sim.advance(plan.duration);
+            sim.advance(Time(plan.duration));
             sim.finish().0.digest
         };
         let plain = ReferenceModes { plain_views: true, plain_queue: true };
@@ -290,7 +290,7 @@ fn gentle_case() -> impl Strategy<Value = Case> {
 /// in touch with anybody.
 fn recovers(plan: &Plan, seed: u64) -> Option<Result<u64, String>> {
     let slots = plan.cluster.slots();
-    let end = u64::from(FAULTS_END) * 1_000_000;
+    let end = Time(u64::from(FAULTS_END) * 1_000_000);
     let due = end + recovery(&plan.cluster.configs[0], slots);
     let mut sim = Simulation::new(plan, seed, HistoryChecker::new(plan));
     sim.advance(end);

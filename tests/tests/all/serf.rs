@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use common::{plan_of, text};
 use proptest::prelude::*;
 use wavetank_protocol::{
+    Time,
     belief::{self as swim_belief, MemberId},
     serf::{
         Event, Status,
@@ -48,7 +49,7 @@ struct FirstReconnects(BTreeMap<u32, u64>);
 impl Watch for FirstReconnects {
     fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
         if let SerfStep::Event(Event::Reconnecting { .. } | Event::ForgoingReconnect) = step {
-            self.0.entry(context.slot).or_insert(context.now);
+            self.0.entry(context.slot).or_insert(context.now.since_start());
         }
     }
 }
@@ -136,7 +137,7 @@ fn a_member_that_is_not_frozen_forces_a_leave() {
     let timeline = ["at: 1s, crash: node-3", freeze, force];
     let plan = plan_of("preset: serf-lan, nodes: 5", "latency: 1ms", "20s", &timeline);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
-    sim.advance(18 * SECOND);
+    sim.advance(Time(18 * SECOND));
     assert_eq!(sim.serf_members(2)[3].1.status, Status::Left);
 }
 
@@ -147,7 +148,7 @@ fn a_force_leave_means_the_name_that_has_failed() {
     let force = "at: 20s, force-leave: node-3";
     let plan = plan_of("preset: serf-lan, nodes: 4", "latency: 1ms", "25s", &[restart, force]);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
-    sim.advance(25 * SECOND);
+    sim.advance(Time(25 * SECOND));
     let held: Vec<_> = sim.serf_members(0).into_iter().map(|(_, record)| record.status).collect();
     assert_eq!(held[3..], [Status::Left, Status::Alive]);
 }
@@ -211,7 +212,7 @@ fn an_update_leaves_the_tag_meta() {
     let set = "at: 2s, set-tags: {nodes: node-0, tags: {x: y}}";
     let plan = plan_of("preset: serf-lan, nodes: 4", "latency: 1ms", "9s", &[update, set]);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
-    sim.advance(9 * SECOND);
+    sim.advance(Time(9 * SECOND));
     let held = sim.belief(1, MemberId(0)).unwrap();
     let attributes = sim.interner().attributes(held.attributes);
     let tags = sim.payloads().tags(attributes.meta).iter();
@@ -269,7 +270,7 @@ fn surprise_23_two_of_one_name() {
         let plan = plan_of(&cluster, "latency: 1ms", "60s", &[join]);
         for seed in 1..=3 {
             let mut sim = Simulation::new(&plan, seed, SerfEvents::default());
-            sim.advance(60 * SECOND);
+            sim.advance(Time(60 * SECOND));
             let runs = |slot| sim.serf(slot).is_some();
             assert!(!runs(nodes), "{nodes} nodes, seed {seed}: the newcomer has no majority");
             assert_eq!(runs(0), first_stays, "{nodes} nodes, seed {seed}");
@@ -285,7 +286,7 @@ fn who_joins_again_without_a_borrowed_name_has_its_own() {
     let joins = ["at: 1s, join: {nodes: c-0, name_of: a-0}", "at: 10s, join: c-0"];
     let plan = plan_of(cluster, "latency: 1ms", "20s", &joins);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
-    sim.advance(20 * SECOND);
+    sim.advance(Time(20 * SECOND));
     let newcomer = sim.node(4).expect("nobody has its name").identity().me;
     assert_eq!(sim.interner().name(newcomer), "c-0");
 }
@@ -350,7 +351,8 @@ impl Watch for AgentChecker {
             _ => false,
         };
         if is_wrong {
-            self.wrong.push(format!("{} s, slot {slot}: {event:?}", context.now / SECOND));
+            self.wrong
+                .push(format!("{} s, slot {slot}: {event:?}", context.now.since_start() / SECOND));
         }
     }
 }
@@ -410,7 +412,7 @@ proptest! {
         let mut sim = Simulation::new(&plan, seed, AgentChecker::default());
         let mut clocks: BTreeMap<u32, ([u64; 3], u32)> = BTreeMap::new();
         for half in 1..=150 {
-            sim.advance(half * SECOND / 2);
+            sim.advance(Time(half * SECOND / 2));
             for slot in 0..8 {
                 let Some(serf) = sim.serf(slot) else {
                     clocks.remove(&slot);

@@ -7,7 +7,7 @@ use crate::common;
 
 use common::plan_of;
 use wavetank_protocol::{
-    Config,
+    Config, Time,
     belief::{AddressId, MemberId, Status},
     formulas,
     message::Packet,
@@ -27,7 +27,7 @@ struct Expiries(Vec<(u64, u32)>);
 impl Watch for Expiries {
     fn event(&mut self, context: EventContext<'_>, event: &Event) {
         if let Event::SuspicionExpired { confirmations, since, .. } = event {
-            self.0.push((context.now - since, *confirmations));
+            self.0.push((context.now - *since, *confirmations));
         }
     }
 }
@@ -63,10 +63,10 @@ fn s17_a_partition_of_two_and_two_never_heals() {
         while !split(&sim) {
             let next = sim.now() + 100 * MILLISECOND;
             sim.advance(next);
-            assert!(next < 25 * SECOND, "seed {seed}: {:?}", statuses(&sim, 4));
+            assert!(next < Time(25 * SECOND), "seed {seed}: {:?}", statuses(&sim, 4));
         }
-        last = last.max(sim.now());
-        sim.advance(120 * SECOND);
+        last = last.max(sim.now().since_start());
+        sim.advance(Time(120 * SECOND));
         assert!(split(&sim), "seed {seed}: {:?}", statuses(&sim, 4));
         let (_, expiries) = sim.finish();
         assert!(!expiries.0.is_empty());
@@ -86,7 +86,7 @@ fn s17_a_bridge_keeps_the_sides_together() {
     let plan = lan(5, "120s", &[cut]);
     for seed in 1..=5 {
         let mut sim = Simulation::new(&plan, seed, NoWatch);
-        sim.advance(120 * SECOND);
+        sim.advance(Time(120 * SECOND));
         let all = statuses(&sim, 5);
         assert!(all.iter().flatten().all(|s| *s == Some(Status::Alive)), "seed {seed}: {all:?}");
     }
@@ -101,7 +101,7 @@ fn s10_2_a_leaver_is_gone_and_stays_gone() {
     for seed in 1..=40 {
         let mut sim = Simulation::new(&plan, seed, NoWatch);
         for second in 8..=30 {
-            sim.advance(second * SECOND);
+            sim.advance(Time(second * SECOND));
             for slot in 0..3 {
                 let held = sim.belief(slot, MemberId(1)).map(|b| b.status);
                 assert_eq!(held, Some(Status::Left), "seed {seed}, slot {slot} at {second} s");
@@ -140,7 +140,7 @@ fn a_node_that_is_leaving_comes_back_if_it_is_asked_to() {
     ] {
         let plan = lan(4, "30s", &[leave, entry]);
         let mut sim = Simulation::new(&plan, 1, NoWatch);
-        sim.advance(30 * SECOND);
+        sim.advance(Time(30 * SECOND));
         let held_alive = sim.belief(0, MemberId(3)).is_some_and(|b| b.status == Status::Alive);
         assert_eq!([sim.node(3).is_some(), held_alive], [comes_back; 2], "{entry}");
     }
@@ -156,13 +156,13 @@ fn s9_6_a_new_address_waits_for_the_old_record_to_be_reaped() {
         let belief = sim.belief(slot, MemberId(1))?;
         Some((belief.status, sim.interner().attributes(belief.attributes).address))
     };
-    sim.advance(25 * SECOND);
+    sim.advance(Time(25 * SECOND));
     let address = sim.host(1).address;
     assert_ne!(address, AddressId(1));
     for slot in [0, 2, 3, 4] {
         assert_eq!(held(&sim, slot), Some((Status::Dead, AddressId(1))), "slot {slot}");
     }
-    sim.advance(200 * SECOND);
+    sim.advance(Time(200 * SECOND));
     for slot in 0..5 {
         assert_eq!(held(&sim, slot), Some((Status::Alive, address)), "slot {slot}");
     }
@@ -176,7 +176,7 @@ fn find_each_other(preset: &str, network: &str, timeline: &[&str]) -> [bool; 2] 
     let cluster = format!("preset: {preset}, nodes: 2");
     let plan = plan_of(&cluster, network, "60s", timeline);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
-    sim.advance(60 * SECOND);
+    sim.advance(Time(60 * SECOND));
     [(0, 1), (1, 0)].map(|(slot, other)| {
         sim.belief(slot, MemberId(other)).is_some_and(|b| b.status == Status::Alive)
     })
@@ -206,7 +206,7 @@ fn a_node_that_is_cut_off_is_buried_although_its_own_host_refuses() {
     let block = "at: 5s, block: {nodes: node-1, protocol: both, refused: true}";
     let plan = lan(5, "35s", &[block]);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
-    sim.advance(35 * SECOND);
+    sim.advance(Time(35 * SECOND));
     assert_eq!(sim.belief(0, MemberId(1)).map(|b| b.status), Some(Status::Dead));
 }
 
@@ -235,7 +235,7 @@ impl Watch for Deliveries {
 
     fn delivered(&mut self, context: EventContext<'_>, _from: u32, _packet: &Packet<'_>) {
         if context.slot == 1 {
-            self.0.push(context.now);
+            self.0.push(context.now.since_start());
         }
     }
 }
@@ -323,9 +323,9 @@ fn a_host_can_go_down_after_its_process() {
     let timeline = ["at: 1s, crash: node-1", "at: 2s, crash: {nodes: node-1, kind: host}"];
     let plan = lan(2, "3s", &timeline);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
-    sim.advance(2 * SECOND);
+    sim.advance(Time(2 * SECOND));
     assert_eq!(sim.host(1).presence(), Presence::Stopped);
-    sim.advance(3 * SECOND);
+    sim.advance(Time(3 * SECOND));
     assert_eq!(sim.host(1).presence(), Presence::Silent);
 }
 
@@ -381,7 +381,7 @@ fn a_partition_between_random_nodes_is_one() {
     for seed in 1..=9 {
         let plan = lan(8, "90s", &[cut]);
         let mut sim = Simulation::new(&plan, seed, NoWatch);
-        sim.advance(90 * SECOND);
+        sim.advance(Time(90 * SECOND));
         for held in statuses(&sim, 8) {
             let alive = held.iter().filter(|status| **status == Some(Status::Alive)).count();
             assert_eq!(alive, 4, "seed {seed}: {held:?}");
@@ -402,7 +402,7 @@ fn a_new_name_begins_with_the_whole_old_one() {
     let restart = "at: 1s, restart: {nodes: all, name: new}";
     let plan = plan_of("groups: [{name: still-life, nodes: 2}]", "latency: 1ms", "2s", &[restart]);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
-    sim.advance(2 * SECOND);
+    sim.advance(Time(2 * SECOND));
     assert_eq!(sim.interner().name(sim.host(1).member()), "still-life-1-life1");
 }
 
@@ -476,7 +476,7 @@ fn s30_missed_news_waits_for_a_push_pull() {
         ];
         let plan = plan_of(&cluster, "latency: 1ms", "60s", &timeline);
         let mut sim = Simulation::new(&plan, 1, NoWatch);
-        sim.advance(60 * SECOND);
+        sim.advance(Time(60 * SECOND));
         let holds = |slot| sim.belief(slot, MemberId(2)).map(|b| (b.status, b.incarnation));
         assert_eq!(holds(0), Some((Status::Alive, 2)));
         assert_eq!(holds(5) == holds(0), learns, "every {interval}: {:?}", holds(5));
@@ -493,7 +493,7 @@ fn s1_a_life_has_one_grid() {
         const DETAILED: bool = true;
         fn event(&mut self, context: EventContext<'_>, event: &Event) {
             if matches!(event, Event::Probing { .. }) {
-                self.0.push(context.now % SECOND);
+                self.0.push(context.now.since_start() % SECOND);
             }
         }
     }
@@ -530,9 +530,9 @@ fn s9_6_a_restarted_process_has_the_metadata_it_had() {
             let belief = sim.belief(slot, MemberId(2)).unwrap();
             (belief.status, belief.incarnation, belief.attributes)
         };
-        sim.advance(4 * SECOND);
+        sim.advance(Time(4 * SECOND));
         let before = attributes(&sim, 2).2;
-        sim.advance(15 * SECOND);
+        sim.advance(Time(15 * SECOND));
         for slot in 0..5 {
             let expected = (Status::Alive, incarnation, before);
             assert_eq!(attributes(&sim, slot), expected, "{timeline:?}, slot {slot}");
@@ -549,7 +549,7 @@ fn a_rolling_restart_is_down_after_its_leave() {
     let step = 10 * MILLISECOND;
     let (mut down, mut last) = (0, 0);
     for at in (0..20 * SECOND).step_by(step as usize) {
-        sim.advance(at);
+        sim.advance(Time(at));
         if sim.node(2).is_none() {
             down += step;
             last = at;
@@ -611,7 +611,7 @@ fn restarts_start_nobody_who_is_meant_to_be_down() {
     ] {
         let plan = plan_of(cluster, "latency: 1ms", "20s", timeline);
         let mut sim = Simulation::new(&plan, 1, NoWatch);
-        sim.advance(20 * SECOND);
+        sim.advance(Time(20 * SECOND));
         let runs: Vec<u32> = (0..5).filter(|&slot| sim.node(slot).is_some()).collect();
         assert_eq!(runs, running, "{timeline:?}");
     }
@@ -633,7 +633,7 @@ fn who_is_told_nobody_joins_through_members_that_ran_before_and_answer() {
     ] {
         let plan = plan_of(cluster, "latency: 1ms", "9s", timeline);
         let mut sim = Simulation::new(&plan, 1, NoWatch);
-        sim.advance(9 * SECOND);
+        sim.advance(Time(9 * SECOND));
         for slot in 0..8 {
             assert_eq!(sim.node(slot).unwrap().known(), 8, "{slot}: {timeline:?}");
         }
@@ -649,7 +649,7 @@ fn who_is_told_nobody_joins_through_members_that_have_its_label() {
     };
     let plan = plan_of(cluster, "latency: 1ms", "2m", &[&label(10, "a"), &label(60, "b")]);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
-    sim.advance(119 * SECOND);
+    sim.advance(Time(119 * SECOND));
     let known = (0..16).map(|slot| sim.node(slot).unwrap().known());
     assert_eq!(known.collect::<Vec<_>>(), [16; 16]);
 }

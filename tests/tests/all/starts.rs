@@ -32,7 +32,7 @@ impl Watch for FirstSends {
 
     fn sent(&mut self, context: EventContext<'_>, _to: u32, packet: &Packet<'_>) {
         let Some(i) = STARTED.iter().position(|s| *s == context.slot) else { return };
-        if context.now < BEGIN {
+        if context.now.since_start() < BEGIN {
             return;
         }
         let of = match (packet.purpose, packet.primary) {
@@ -40,7 +40,7 @@ impl Watch for FirstSends {
             (Purpose::Gossip, _) => &mut self.gossip,
             _ => return,
         };
-        of[i].get_or_insert(context.now);
+        of[i].get_or_insert(context.now.since_start());
     }
 }
 

@@ -74,7 +74,13 @@ pub struct Line {
 
 impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} [{}] {}", date(self.time / SECOND), self.level.name(), self.text)
+        write!(
+            f,
+            "{} [{}] {}",
+            date(self.time.since_start() / SECOND),
+            self.level.name(),
+            self.text
+        )
     }
 }
 

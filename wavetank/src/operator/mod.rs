@@ -11,7 +11,7 @@ mod tables;
 
 use std::fmt;
 
-use wavetank_protocol::Time;
+use wavetank_protocol::{Nanos, Time};
 use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{cluster::Simulation, plan::Plan, threshold::nearest};
 
@@ -38,11 +38,17 @@ pub struct OperatorView {
 impl OperatorView {
     /// Runs a scenario with a seed until `time`, which is included, and returns the view of the
     /// node on a slot. The log has the lines of `level` and above.
-    pub fn new(scenario: &CheckedScenario, seed: u64, slot: u32, time: Time, level: Level) -> Self {
+    pub fn new(
+        scenario: &CheckedScenario,
+        seed: u64,
+        slot: u32,
+        time: Nanos,
+        level: Level,
+    ) -> Self {
         let (plan, port) = (&scenario.plan, scenario.preset.port);
         let end = plan.duration.min(time.saturating_add(1));
         let mut sim = Simulation::new(plan, seed, Log::new(scenario, slot, level));
-        sim.advance(end);
+        sim.advance(Time(end));
         let is_running = sim.node(slot).is_some();
         let members = match (is_running, sim.serf(slot)) {
             (false, _) => Vec::new(),

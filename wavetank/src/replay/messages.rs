@@ -150,8 +150,11 @@ impl Messages {
             }
             AppStep::Alerts { occurrence, group, firing, silenced, since, .. } => {
                 let name = format!("{occurrence}{}", if firing { "" } else { " resolved" });
-                let message =
-                    Message { name, at_ns: since, notifications: Some(u32::from(!silenced)) };
+                let message = Message {
+                    name,
+                    at_ns: since.since_start(),
+                    notifications: Some(u32::from(!silenced)),
+                };
                 if let Some(index) = self.add_message(message) {
                     self.alerts.insert((group, firing), Alerts { index, first: None });
                 }
@@ -221,7 +224,11 @@ impl Messages {
         (key, version, content): (MessageKey, u64, Content),
         recipients: Option<Vec<u32>>,
     ) {
-        let message = Message { name: name.to_owned(), at_ns: context.now, notifications: None };
+        let message = Message {
+            name: name.to_owned(),
+            at_ns: context.now.since_start(),
+            notifications: None,
+        };
         let Some(index) = self.add_message(message) else { return };
         match recipients {
             None => changes.push(context.now, context.slot, index, Change::Spreads),
@@ -278,7 +285,8 @@ impl Messages {
         let first = *alerts.first.get_or_insert(sent);
         if sent >= first + repeat_interval {
             // After `repeat_interval` the next notification is no duplicate.
-            let message = Message { at_ns: sent, ..self.listed[alerts.index as usize].clone() };
+            let message =
+                Message { at_ns: sent.since_start(), ..self.listed[alerts.index as usize].clone() };
             let Some(index) = self.add_message(message) else { return };
             alerts = Alerts { index, first: Some(sent) };
         }

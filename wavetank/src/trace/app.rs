@@ -44,7 +44,7 @@ impl<O: Write> TraceWriter<'_, O> {
                     .put("event", occurrence)
                     .put("number", group)
                     .put("silenced", silenced)
-                    .put("since_ns", since);
+                    .put("since_ns", since.since_start());
                 match notify_within {
                     Some(span) => self.put("patience_ns", span),
                     None => self,
@@ -73,7 +73,7 @@ impl<O: Write> TraceWriter<'_, O> {
                 .what("notified")
                 .put("number", group)
                 .put("firing", firing)
-                .put("sent_ns", sent)
+                .put("sent_ns", sent.since_start())
                 .put("repeat_ns", repeat_interval),
             Event::NotificationTimedOut { group } => {
                 self.what("notification given up").put("number", group)

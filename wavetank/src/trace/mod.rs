@@ -11,7 +11,7 @@ mod writer;
 
 use std::cell::Cell;
 
-use wavetank_protocol::Time;
+use wavetank_protocol::Nanos;
 use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, plan::Plan};
 
 pub use writer::TraceWriter;
@@ -97,16 +97,16 @@ pub struct Filter {
     /// Only lines that name this node.
     pub about: Option<String>,
     /// Only events at or after this time.
-    pub from: Time,
+    pub from: Nanos,
     /// Only events at or before this time.
-    pub to: Time,
+    pub to: Nanos,
     /// Only these kinds; empty: all.
     pub kinds: Vec<LineKind>,
 }
 
 impl Default for Filter {
     fn default() -> Self {
-        Self { node: None, about: None, from: 0, to: Time::MAX, kinds: Vec::new() }
+        Self { node: None, about: None, from: 0, to: Nanos::MAX, kinds: Vec::new() }
     }
 }
 

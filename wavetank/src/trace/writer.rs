@@ -98,7 +98,7 @@ impl<'a, O: Write> TraceWriter<'a, O> {
 
     /// Writes the first line, with the scenario and the seed.
     fn run_line(&mut self, seed: u64) {
-        if !self.begin(0, LineKind::Run) {
+        if !self.begin(Time::ZERO, LineKind::Run) {
             return;
         }
         let plan = self.plan;
@@ -122,8 +122,7 @@ impl<'a, O: Write> TraceWriter<'a, O> {
     /// Begins a line. Returns false if the filter excludes its kind or time.
     pub(super) fn begin(&mut self, now: Time, kind: LineKind) -> bool {
         let kinds = &self.filter.kinds;
-        if now < self.filter.from
-            || now > self.filter.to
+        if !(self.filter.from..=self.filter.to).contains(&now.since_start())
             || !(kinds.is_empty() || kinds.contains(&kind))
             || self.write_error.get().is_some()
         {
@@ -327,10 +326,11 @@ impl<'a, O: Write> TraceWriter<'a, O> {
                 .member("about", interner, member)
                 .put("confirmations", confirmations)
                 .put("expected", expected)
-                .put("since_ns", since),
-            Event::SuspicionOverruled { member, since } => {
-                self.what("overruled").member("about", interner, member).put("since_ns", since)
-            }
+                .put("since_ns", since.since_start()),
+            Event::SuspicionOverruled { member, since } => self
+                .what("overruled")
+                .member("about", interner, member)
+                .put("since_ns", since.since_start()),
             Event::Accused { member, incarnation, after } => self
                 .what("accuses")
                 .member("about", interner, member)

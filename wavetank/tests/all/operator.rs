@@ -145,7 +145,7 @@ timeline:
 fn an_event_is_in_the_log_when_its_handler_begins_and_each_copy_when_it_comes() {
     let view = view(BUSY, "node-0", 20 * SECOND, Level::Debug);
     let at = |text: &str| -> Vec<u64> {
-        view.log.iter().filter(|l| l.text == text).map(|l| l.time / SECOND).collect()
+        view.log.iter().filter(|l| l.text == text).map(|l| l.time.since_start() / SECOND).collect()
     };
     assert_eq!(at("agent: Received event: user-event: first"), [5], "{view}");
     assert_eq!(at("agent: Received event: user-event: second"), [8], "{view}");
@@ -169,7 +169,7 @@ fn what_the_operator_asks_for_is_in_the_log_of_the_agent_asked() {
 #[test]
 fn a_view_ends_at_its_time_and_keeps_to_its_level() {
     let early = view(THREE, "n3", 20 * SECOND, Level::Debug);
-    assert!(early.log.iter().all(|l| l.time <= 20 * SECOND));
+    assert!(early.log.iter().all(|l| l.time.since_start() <= 20 * SECOND));
     assert!(early.members[2].contains("leaving"), "{early}");
     let first = early.log.first().expect("a line").to_string();
     assert_eq!(first, "2000/01/01 00:00:00 [INFO] serf: EventMemberJoin: n3 10.0.0.3");
@@ -519,13 +519,15 @@ fn a_leave_tells_each_wait_that_runs_out_when_it_does() {
         );
         let view = view(&text, "node-0", 30 * SECOND, Level::Info);
         let told = |l: &&wavetank::operator::Line| {
-            l.time >= 20 * SECOND && !l.text.contains("Event") && !l.text.contains("event")
+            l.time.since_start() >= 20 * SECOND
+                && !l.text.contains("Event")
+                && !l.text.contains("event")
         };
         let lines: Vec<(u64, &str)> = view
             .log
             .iter()
             .filter(told)
-            .map(|l| (l.time / (SECOND / 1000), l.text.as_str()))
+            .map(|l| (l.time.since_start() / (SECOND / 1000), l.text.as_str()))
             .collect();
         assert_eq!(lines, expected, "{view}");
     }

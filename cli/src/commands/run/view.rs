@@ -2,7 +2,7 @@
 
 use wavetank::{
     operator::{Level, OperatorView, slot_of},
-    protocol::Time,
+    protocol::Nanos,
 };
 
 use super::Args;
@@ -20,7 +20,7 @@ pub(super) fn perform(args: &Args, node: &str, screen: &Screen) -> Result<Exit, 
         let (seed, seeds) = (plan.seed, plan.seeds);
         screen.note(&format!("the run of seed {seed}, the first of {seeds}; choose with --seed"));
     }
-    let at = args.at.unwrap_or(Time::MAX);
+    let at = args.at.unwrap_or(Nanos::MAX);
     if args.at.is_some_and(|at| at > plan.duration) {
         screen.note("the run ends before that time; this is its end");
     }

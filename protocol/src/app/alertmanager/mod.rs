@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{AppNode, AppOutbox, Config, Entry, ReceivedVia, shared};
 use crate::{
     rng::{CounterRng, Rng},
-    time::{HOUR, MILLISECOND, MINUTE, Nanos, Time},
+    time::{HOUR, MILLISECOND, MINUTE, NEVER, Nanos, Time},
     view::View,
 };
 use notify::Group;
@@ -100,8 +100,8 @@ impl Alertmanager {
 
     /// The earliest deadline.
     pub(super) fn deadline(&self) -> Time {
-        let due = self.due.first().map_or(Time::MAX, |due| due.0);
-        let settling = self.settling.as_ref().map_or(Time::MAX, |settling| settling.poll_at);
+        let due = self.due.first().map_or(NEVER, |due| due.0);
+        let settling = self.settling.as_ref().map_or(NEVER, |settling| settling.poll_at);
         due.min(settling).min(self.peers.deadline())
     }
 }
@@ -112,7 +112,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let mut rng = self.app.rng(self.env.world.rng_keys);
         let len = data_len(bytes).saturating_sub(timestamp_bytes_saved(&mut rng)).max(1);
         self.app.store_rng(&rng);
-        let version = self.env.now.max(1);
+        let version = self.env.now.since_start().max(1);
         self.publish(Entry { key, version, value: 0, len });
     }
 

@@ -186,14 +186,14 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                 let event = Event::Notified { group: key, firing, sent, repeat_interval };
                 self.env.out.emit_app(event);
                 let held = self.app.entry(key).map_or(0, |entry| entry.version);
-                if held <= now {
+                if held <= now.since_start() {
                     let mut rng = self.app.rng(self.env.world.rng_keys);
                     let GroupSize { alerts, one_alert_len } = group.size;
                     let len = notification_len(alerts, one_alert_len, &mut rng);
                     self.app.store_rng(&rng);
                     self.store_and_broadcast(Entry {
                         key,
-                        version: now,
+                        version: now.since_start(),
                         value: u32::from(flush.firing),
                         len,
                     });
@@ -223,7 +223,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         match self.app.entry(key) {
             None | Some(Entry { value: 0, .. }) => flush.firing,
             Some(_) if !flush.firing => true,
-            Some(entry) => entry.version + self.config.repeat_interval < flush.began,
+            Some(entry) => Time(entry.version) + self.config.repeat_interval < flush.began,
         }
     }
 

@@ -4,7 +4,7 @@ use super::*;
 use crate::{
     belief::MemberId,
     rng::{CounterRng, RngKeys},
-    time::SECOND,
+    time::{SECOND, Time},
 };
 
 const NODE: MemberId = MemberId(7);
@@ -19,13 +19,13 @@ impl Client {
 
     fn of(keys: RngKeys) -> Self {
         let mut store = CoordinateStore::new(keys, 40, true);
-        store.open(0, 0, 2);
+        store.open(Time::ZERO, 0, 2);
         Self(store)
     }
 
     fn update(&mut self, node: MemberId, other: &Coordinate, rtt: i64) -> Result<i64, Rejected> {
-        let payload = self.0.payload_with(0, other);
-        let estimate = self.0.update(0, 0, payload, node, rtt as u64)?;
+        let payload = self.0.payload_with(Time::ZERO, other);
+        let estimate = self.0.update(Time::ZERO, 0, payload, node, rtt as u64)?;
         Ok(estimate.expect("updates are not deferred"))
     }
 
@@ -385,11 +385,11 @@ fn deferred_updates_are_equal_to_immediate_ones() {
         let (mut plain, mut store) =
             (CoordinateStore::new(keys, 0, true), CoordinateStore::new(keys, nodes, false));
         for node in 0..nodes {
-            plain.open(0, node, node);
-            store.open(0, node, node);
+            plain.open(Time::ZERO, node, node);
+            store.open(Time::ZERO, node, node);
         }
         let mut in_flight = Vec::new();
-        let (mut now, mut late, mut compared) = (0, 0, 0);
+        let (mut now, mut late, mut compared) = (Time::ZERO, 0, 0);
         for step in 0..60_000u32 {
             now += rng.below_u64(4_000_000);
             let (a, b) = (rng.below(nodes), rng.below(nodes));
@@ -447,8 +447,8 @@ fn updates_made_together_are_equal_to_single_ones() {
     let (mut alone, mut together) =
         (CoordinateStore::new(keys, 64, true), CoordinateStore::new(keys, 64, false));
     for node in 0..64 {
-        alone.open(0, node, node);
-        together.open(0, node, node);
+        alone.open(Time::ZERO, node, node);
+        together.open(Time::ZERO, node, node);
     }
     for round in 0..20_000 {
         let random_coordinate = |mut rng: CounterRng| {
@@ -465,8 +465,10 @@ fn updates_made_together_are_equal_to_single_ones() {
             let other = random_coordinate(rng.with_counter(u64::from(node) << 32 | round as u64));
             let rtt = rng.below_u64(900_000_000);
             for store in [&mut alone, &mut together] {
-                let payload = store.payload_with(round as u64 * SECOND, &other);
-                store.update(round as u64 * SECOND, node, payload, NODE, rtt).expect("accepted");
+                let payload = store.payload_with(Time(round as u64 * SECOND), &other);
+                store
+                    .update(Time(round as u64 * SECOND), node, payload, NODE, rtt)
+                    .expect("accepted");
             }
         }
         together.apply_pending();

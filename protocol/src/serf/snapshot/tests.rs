@@ -8,14 +8,15 @@ use crate::time::{MILLISECOND, SECOND};
 use MemberEvent::{Failed, Join, Leave, Reap, Update};
 
 const ADDRESS: &str = "10.0.0.1:7946";
+const START: Time = Time::ZERO;
 
 fn fresh() -> Snapshotter {
-    Snapshotter::open(0, SnapshotFile::default(), false)
+    Snapshotter::open(START, SnapshotFile::default(), false)
 }
 
 /// The latest time of each clock in a file: member, event, query.
 fn clocks(file: &SnapshotFile, rejoin_after_leave: bool) -> [LTime; 3] {
-    let written = Snapshotter::open(0, file.clone(), rejoin_after_leave).written_clocks();
+    let written = Snapshotter::open(START, file.clone(), rejoin_after_leave).written_clocks();
     [written.member, written.event, written.query]
 }
 
@@ -41,21 +42,21 @@ fn filler(bytes: usize) -> String {
 #[test]
 fn each_event_has_its_line() {
     let mut snapshotter = fresh();
-    snapshotter.process_member_event(0, Join, "a", ADDRESS);
-    snapshotter.clock_changed(0, 3);
-    snapshotter.process_member_event(0, Join, "b c", "[::1]:7946");
-    snapshotter.process_member_event(0, Update, "a", ADDRESS);
-    snapshotter.process_member_event(0, Failed, "b c", ADDRESS);
-    snapshotter.process_user_event(0, 5);
-    snapshotter.process_user_event(0, 5);
-    snapshotter.process_user_event(0, 4);
-    snapshotter.process_query(0, 2);
-    snapshotter.process_query(0, 1);
-    snapshotter.clock_changed(0, 4);
-    snapshotter.process_member_event(0, Reap, "b c", ADDRESS);
-    snapshotter.process_member_event(0, Leave, "a", ADDRESS);
+    snapshotter.process_member_event(START, Join, "a", ADDRESS);
+    snapshotter.clock_changed(START, 3);
+    snapshotter.process_member_event(START, Join, "b c", "[::1]:7946");
+    snapshotter.process_member_event(START, Update, "a", ADDRESS);
+    snapshotter.process_member_event(START, Failed, "b c", ADDRESS);
+    snapshotter.process_user_event(START, 5);
+    snapshotter.process_user_event(START, 5);
+    snapshotter.process_user_event(START, 4);
+    snapshotter.process_query(START, 2);
+    snapshotter.process_query(START, 1);
+    snapshotter.clock_changed(START, 4);
+    snapshotter.process_member_event(START, Reap, "b c", ADDRESS);
+    snapshotter.process_member_event(START, Leave, "a", ADDRESS);
     assert_eq!(
-        text(&snapshotter.shutdown(0)),
+        text(&snapshotter.shutdown(START)),
         "alive: a 10.0.0.1:7946\nalive: b c [::1]:7946\nclock: 2\nnot-alive: b c\nevent-clock: 5\n\
          query-clock: 2\nclock: 3\nnot-alive: a\n"
     );
@@ -75,19 +76,20 @@ fn a_tick_writes_the_clock_as_it_was_then() {
     for (changes, expected) in cases {
         let mut snapshotter = fresh();
         for &(at, clock) in changes {
-            snapshotter.clock_changed(at * MILLISECOND, clock);
+            snapshotter.clock_changed(Time(at * MILLISECOND), clock);
         }
-        assert_eq!(text(&snapshotter.shutdown(2 * SECOND)), expected, "{changes:?}");
+        assert_eq!(text(&snapshotter.shutdown(Time(2 * SECOND))), expected, "{changes:?}");
     }
 }
 
 #[test]
 fn ticks_count_from_the_start_of_the_process() {
-    let mut snapshotter = Snapshotter::open(300 * MILLISECOND, SnapshotFile::default(), false);
-    snapshotter.clock_changed(700 * MILLISECOND, 2);
-    assert_eq!(text(&snapshotter.clone().crash(799 * MILLISECOND)), "");
+    let mut snapshotter =
+        Snapshotter::open(Time(300 * MILLISECOND), SnapshotFile::default(), false);
+    snapshotter.clock_changed(Time(700 * MILLISECOND), 2);
+    assert_eq!(text(&snapshotter.clone().crash(Time(799 * MILLISECOND))), "");
     assert_eq!(
-        text(&snapshotter.crash(800 * MILLISECOND)),
+        text(&snapshotter.crash(Time(800 * MILLISECOND))),
         "clock: 1\n",
         "the first line is flushed at once"
     );
@@ -101,9 +103,9 @@ fn only_a_line_after_more_than_500_ms_flushes() {
     for (times, left) in cases {
         let mut snapshotter = fresh();
         for (i, &at) in times.iter().enumerate() {
-            snapshotter.process_user_event(at * MILLISECOND, i as LTime + 1);
+            snapshotter.process_user_event(Time(at * MILLISECOND), i as LTime + 1);
         }
-        let file = snapshotter.crash(100 * SECOND);
+        let file = snapshotter.crash(Time(100 * SECOND));
         assert_eq!(clocks(&file, false), [0, left, 0], "{times:?}");
         assert!(text(&file).ends_with('\n'));
     }
@@ -112,51 +114,51 @@ fn only_a_line_after_more_than_500_ms_flushes() {
 #[test]
 fn surprise_24_a_crash_loses_the_last_lines() {
     let mut snapshotter = fresh();
-    snapshotter.process_member_event(0, Join, "a", ADDRESS);
-    snapshotter.process_member_event(SECOND, Join, "b", ADDRESS);
-    snapshotter.process_member_event(SECOND + MILLISECOND, Failed, "b", ADDRESS);
-    let crashed = snapshotter.clone().crash(60 * SECOND);
+    snapshotter.process_member_event(START, Join, "a", ADDRESS);
+    snapshotter.process_member_event(Time(SECOND), Join, "b", ADDRESS);
+    snapshotter.process_member_event(Time(SECOND + MILLISECOND), Failed, "b", ADDRESS);
+    let crashed = snapshotter.clone().crash(Time(60 * SECOND));
     assert_eq!(alive(text(&crashed), false), ["a", "b"], "b is still alive in the file");
-    assert_eq!(alive(text(&snapshotter.shutdown(60 * SECOND)), false), ["a"]);
+    assert_eq!(alive(text(&snapshotter.shutdown(Time(60 * SECOND))), false), ["a"]);
 }
 
 #[test]
 fn surprise_24_a_node_that_saw_all_others_fail_cannot_rejoin() {
     let mut snapshotter = fresh();
     for name in ["a", "b"] {
-        snapshotter.process_member_event(0, Join, name, ADDRESS);
+        snapshotter.process_member_event(START, Join, name, ADDRESS);
     }
     for name in ["a", "b"] {
-        snapshotter.process_member_event(5 * SECOND, Failed, name, ADDRESS);
+        snapshotter.process_member_event(Time(5 * SECOND), Failed, name, ADDRESS);
     }
-    assert_eq!(snapshotter.shutdown(6 * SECOND).alive(false), []);
+    assert_eq!(snapshotter.shutdown(Time(6 * SECOND)).alive(false), []);
 }
 
 #[test]
 fn an_overflow_flushes_whole_buffers_and_may_cut_a_line() {
     let mut snapshotter = fresh();
-    snapshotter.process_user_event(0, 1);
+    snapshotter.process_user_event(START, 1);
     let first = snapshotter.text.len();
     // Each line has 22 bytes, as the names have two letters.
     for name in (0..179).map(|i| format!("{}{}", (b'a' + i / 26) as char, (b'a' + i % 26) as char))
     {
-        snapshotter.process_member_event(MILLISECOND, Join, &name, "10.0.0.1:79");
+        snapshotter.process_member_event(Time(MILLISECOND), Join, &name, "10.0.0.1:79");
     }
     assert_eq!(snapshotter.text.len() - first, 179 * 22);
-    assert_eq!(snapshotter.clone().crash(1).bytes().len(), first, "the buffer holds it all");
+    assert_eq!(snapshotter.clone().crash(Time(1)).bytes().len(), first, "the buffer holds it all");
     let room = BUFFER - 179 * 22;
     // A line that just fits fills the buffer, which is not flushed yet.
     let name = "n".repeat(room - "not-alive: \n".len());
-    snapshotter.process_member_event(MILLISECOND, Failed, &name, "");
-    assert_eq!(snapshotter.clone().crash(1).bytes().len(), first);
-    snapshotter.process_member_event(MILLISECOND, Failed, "x", "");
-    assert_eq!(snapshotter.clone().crash(1).bytes().len(), first + BUFFER);
-    assert!(text(&snapshotter.clone().crash(1)).ends_with('\n'));
+    snapshotter.process_member_event(Time(MILLISECOND), Failed, &name, "");
+    assert_eq!(snapshotter.clone().crash(Time(1)).bytes().len(), first);
+    snapshotter.process_member_event(Time(MILLISECOND), Failed, "x", "");
+    assert_eq!(snapshotter.clone().crash(Time(1)).bytes().len(), first + BUFFER);
+    assert!(text(&snapshotter.clone().crash(Time(1))).ends_with('\n'));
     // The next overflow cuts a line.
     for _ in 0..BUFFER / 13 {
-        snapshotter.process_member_event(MILLISECOND, Failed, "y", "");
+        snapshotter.process_member_event(Time(MILLISECOND), Failed, "y", "");
     }
-    let file = snapshotter.crash(1);
+    let file = snapshotter.crash(Time(1));
     assert_eq!(file.bytes().len(), first + 2 * BUFFER);
     assert!(text(&file).ends_with(&"\nnot-alive: y\n"[..=(BUFFER - 13) % 13]));
 }
@@ -173,11 +175,11 @@ fn a_cut_last_line_spoils_the_first_line_of_the_next_process() {
     ];
     for (fragment, expected) in cases {
         let file = SnapshotFile::new(format!("alive: a 1:1\n{fragment}"));
-        let mut snapshotter = Snapshotter::open(0, file, false);
-        snapshotter.process_member_event(0, Join, "b", "2:2");
+        let mut snapshotter = Snapshotter::open(START, file, false);
+        snapshotter.process_member_event(START, Join, "b", "2:2");
         let expected: Vec<_> =
             expected.iter().map(|&(name, at)| (name.to_owned(), at.to_owned())).collect();
-        assert_eq!(snapshotter.shutdown(0).alive(false), expected, "{fragment}");
+        assert_eq!(snapshotter.shutdown(START).alive(false), expected, "{fragment}");
     }
 }
 
@@ -196,16 +198,16 @@ fn replay_takes_lines_in_their_order() {
 #[test]
 fn a_leave_clears_all_unless_rejoin_after_leave_is_set() {
     let mut snapshotter = fresh();
-    snapshotter.process_member_event(0, Join, "a", ADDRESS);
-    snapshotter.process_user_event(0, 4);
-    snapshotter.process_query(0, 6);
-    snapshotter.clock_changed(0, 8);
-    snapshotter.leave(SECOND);
+    snapshotter.process_member_event(START, Join, "a", ADDRESS);
+    snapshotter.process_user_event(START, 4);
+    snapshotter.process_query(START, 6);
+    snapshotter.clock_changed(START, 8);
+    snapshotter.leave(Time(SECOND));
     // The tick at 500 ms wrote the clock before the leave; later events are not recorded.
-    snapshotter.process_member_event(2 * SECOND, Leave, "a", ADDRESS);
-    snapshotter.process_user_event(2 * SECOND, 5);
-    snapshotter.process_query(2 * SECOND, 7);
-    let file = snapshotter.shutdown(3 * SECOND);
+    snapshotter.process_member_event(Time(2 * SECOND), Leave, "a", ADDRESS);
+    snapshotter.process_user_event(Time(2 * SECOND), 5);
+    snapshotter.process_query(Time(2 * SECOND), 7);
+    let file = snapshotter.shutdown(Time(3 * SECOND));
     assert!(text(&file).ends_with("clock: 7\nleave\n"), "{}", text(&file));
     assert_eq!((clocks(&file, false), file.alive(false)), ([0; 3], Vec::new()));
     assert_eq!(clocks(&file, true), [7, 4, 6]);
@@ -215,16 +217,16 @@ fn a_leave_clears_all_unless_rejoin_after_leave_is_set() {
 #[test]
 fn a_clock_written_after_a_leave_is_read_again() {
     let mut snapshotter = fresh();
-    snapshotter.process_member_event(0, Join, "a", ADDRESS);
-    snapshotter.leave(SECOND);
-    snapshotter.clock_changed(1100 * MILLISECOND, 5);
-    let file = snapshotter.crash(2 * SECOND);
+    snapshotter.process_member_event(START, Join, "a", ADDRESS);
+    snapshotter.leave(Time(SECOND));
+    snapshotter.clock_changed(Time(1100 * MILLISECOND), 5);
+    let file = snapshotter.crash(Time(2 * SECOND));
     // The leave was a timed flush too, and the tick came no more than 500 ms after it.
     assert!(text(&file).ends_with("leave\n"));
     let mut snapshotter = fresh();
-    snapshotter.leave(0);
-    snapshotter.clock_changed(600 * MILLISECOND, 5);
-    let file = snapshotter.crash(2 * SECOND);
+    snapshotter.leave(START);
+    snapshotter.clock_changed(Time(600 * MILLISECOND), 5);
+    let file = snapshotter.crash(Time(2 * SECOND));
     assert_eq!(text(&file), "leave\nclock: 4\n");
     assert_eq!(clocks(&file, false), [4, 0, 0]);
 }
@@ -232,27 +234,27 @@ fn a_clock_written_after_a_leave_is_read_again() {
 #[test]
 fn a_leave_is_on_the_disk_at_once() {
     let mut snapshotter = fresh();
-    snapshotter.process_member_event(0, Join, "a", ADDRESS);
-    snapshotter.process_user_event(MILLISECOND, 1);
-    snapshotter.leave(2 * MILLISECOND);
-    assert!(text(&snapshotter.crash(2 * MILLISECOND)).ends_with("event-clock: 1\nleave\n"));
+    snapshotter.process_member_event(START, Join, "a", ADDRESS);
+    snapshotter.process_user_event(Time(MILLISECOND), 1);
+    snapshotter.leave(Time(2 * MILLISECOND));
+    assert!(text(&snapshotter.crash(Time(2 * MILLISECOND))).ends_with("event-clock: 1\nleave\n"));
 }
 
 #[test]
 fn a_long_file_is_rewritten_with_the_living_and_the_clocks() {
     let lines = "alive: b 2:2\nalive: a 1:1\nclock: 3\nquery-clock: 9\n";
     let content = filler(MIN_COMPACT_SIZE - lines.len()) + lines;
-    let mut snapshotter = Snapshotter::open(0, SnapshotFile::new(content), false);
-    snapshotter.clock_changed(0, 4);
+    let mut snapshotter = Snapshotter::open(START, SnapshotFile::new(content), false);
+    snapshotter.clock_changed(START, 4);
     assert_eq!(snapshotter.text.len(), MIN_COMPACT_SIZE, "exactly the size is not too long");
-    snapshotter.process_user_event(0, 2);
+    snapshotter.process_user_event(START, 2);
     let rewritten = "alive: a 1:1\nalive: b 2:2\nclock: 3\nevent-clock: 2\nquery-clock: 9\n";
-    assert_eq!(text(&snapshotter.clone().crash(0)), rewritten);
+    assert_eq!(text(&snapshotter.clone().crash(START)), rewritten);
     // After this the entries refer to the new text.
-    snapshotter.process_member_event(SECOND, Failed, "a", "");
-    snapshotter.process_member_event(SECOND, Join, "b", "5:5");
+    snapshotter.process_member_event(Time(SECOND), Failed, "a", "");
+    snapshotter.process_member_event(Time(SECOND), Join, "b", "5:5");
     assert_eq!(
-        text(&snapshotter.shutdown(SECOND)),
+        text(&snapshotter.shutdown(Time(SECOND))),
         format!("{rewritten}not-alive: a\nalive: b 5:5\n")
     );
 }
@@ -262,21 +264,22 @@ fn many_living_members_allow_a_longer_file() {
     let living = MIN_COMPACT_SIZE / BYTES_PER_NODE + 1;
     let lines = (0..living).map(|i| format!("alive: {i} 1:1\n")).collect::<Vec<_>>().concat();
     let content = filler(BYTES_PER_NODE * living - lines.len()) + &lines;
-    let mut snapshotter = Snapshotter::open(0, SnapshotFile::new(content), false);
+    let mut snapshotter = Snapshotter::open(START, SnapshotFile::new(content), false);
     assert_eq!(snapshotter.alive.0.len(), living);
-    snapshotter.process_member_event(0, Update, "0", "");
+    snapshotter.process_member_event(START, Update, "0", "");
     assert_eq!(snapshotter.text.len(), BYTES_PER_NODE * living);
-    snapshotter.process_member_event(0, Failed, "0", "");
-    let file = snapshotter.crash(0);
+    snapshotter.process_member_event(START, Failed, "0", "");
+    let file = snapshotter.crash(START);
     assert!(!text(&file).contains("not-alive"));
     assert_eq!(file.alive(false).len(), living - 1);
 }
 
 #[test]
 fn a_leave_that_makes_the_file_too_long_is_lost_in_the_rewriting() {
-    let mut snapshotter = Snapshotter::open(0, SnapshotFile::new(filler(MIN_COMPACT_SIZE)), false);
-    snapshotter.leave(0);
-    let file = snapshotter.crash(0);
+    let mut snapshotter =
+        Snapshotter::open(START, SnapshotFile::new(filler(MIN_COMPACT_SIZE)), false);
+    snapshotter.leave(START);
+    let file = snapshotter.crash(START);
     assert_eq!(text(&file), "clock: 0\nevent-clock: 0\nquery-clock: 0\n");
 }
 
@@ -284,12 +287,12 @@ fn a_leave_that_makes_the_file_too_long_is_lost_in_the_rewriting() {
 fn clocks_continue_from_the_former_process() {
     let file = SnapshotFile::new("clock: 9\nevent-clock: 7\nquery-clock: 5\n");
     assert_eq!(clocks(&file, false), [9, 7, 5]);
-    let mut snapshotter = Snapshotter::open(0, file, false);
-    snapshotter.clock_changed(0, 10);
-    snapshotter.process_user_event(SECOND, 7);
-    snapshotter.process_query(SECOND, 6);
+    let mut snapshotter = Snapshotter::open(START, file, false);
+    snapshotter.clock_changed(START, 10);
+    snapshotter.process_user_event(Time(SECOND), 7);
+    snapshotter.process_query(Time(SECOND), 6);
     assert_eq!(
-        text(&snapshotter.shutdown(2 * SECOND)),
+        text(&snapshotter.shutdown(Time(2 * SECOND))),
         "clock: 9\nevent-clock: 7\nquery-clock: 5\nquery-clock: 6\n"
     );
 }
@@ -297,7 +300,7 @@ fn clocks_continue_from_the_former_process() {
 #[test]
 fn each_process_continues_from_what_was_flushed() {
     let mut rng = RngKeys::new(4).stream(9);
-    let (mut file, mut now) = (SnapshotFile::default(), 0);
+    let (mut file, mut now) = (SnapshotFile::default(), START);
     let (mut compactions, mut cut) = (0, 0);
     for process in 0..40 {
         let mut model: BTreeMap<String, String> = file.alive(false).into_iter().collect();

@@ -19,7 +19,7 @@ use wavetank_protocol::{
 /// A packet that the node sent.
 #[derive(Clone, Debug)]
 pub struct SentPacket {
-    pub at: Time,
+    pub at: Nanos,
     pub to: AddressId,
     pub primary: Primary,
     pub messages: Vec<Message>,
@@ -30,9 +30,9 @@ pub struct SentPacket {
 #[derive(Debug, Default)]
 pub struct Recorder {
     pub sent: Vec<SentPacket>,
-    pub actions: Vec<(Time, StreamAction)>,
-    pub events: Vec<(Time, Event)>,
-    pub now: Time,
+    pub actions: Vec<(Nanos, StreamAction)>,
+    pub events: Vec<(Nanos, Event)>,
+    pub now: Nanos,
     pub broadcasts: BroadcastQueue,
 }
 
@@ -64,6 +64,7 @@ impl Outbox for Recorder {
 }
 
 /// A node (member 0) with the context of its calls. The address of member `m` is `m`.
+/// Times are given and recorded as [`Nanos`] since the start.
 #[derive(Debug)]
 pub struct LoneNode {
     pub config: Config,
@@ -72,7 +73,7 @@ pub struct LoneNode {
     pub push_pull_states: PushPullStates,
     pub out: Recorder,
     pub node: Node,
-    pub now: Time,
+    pub now: Nanos,
 }
 
 pub const ME: MemberId = MemberId(0);
@@ -137,8 +138,13 @@ impl LoneNode {
         let mut out = Recorder::default();
         let node = {
             let mut view = table.view(&mut push_pull_states);
-            let mut env =
-                Env { now: 0, config: &config, world: &mut world, view: &mut view, out: &mut out };
+            let mut env = Env {
+                now: Time::ZERO,
+                config: &config,
+                world: &mut world,
+                view: &mut view,
+                out: &mut out,
+            };
             make(&mut env, identity)
         };
         Self { config, world, table, push_pull_states, out, node, now: 0 }
@@ -149,7 +155,7 @@ impl LoneNode {
         self.out.now = self.now;
         let mut view = self.table.view(&mut self.push_pull_states);
         let mut env = Env {
-            now: self.now,
+            now: Time(self.now),
             config: &self.config,
             world: &mut self.world,
             view: &mut view,
@@ -162,19 +168,24 @@ impl LoneNode {
         self.call(|node, env| node.handle(env, input));
     }
 
+    /// The node's next deadline.
+    pub fn next_wake(&self) -> Nanos {
+        self.node.next_wake().since_start()
+    }
+
     /// Wakes the node at its deadlines, up to and including a time.
-    pub fn run_until(&mut self, until: Time) {
-        while self.node.next_wake() <= until {
-            self.now = self.now.max(self.node.next_wake());
+    pub fn run_until(&mut self, until: Nanos) {
+        while self.next_wake() <= until {
+            self.now = self.now.max(self.next_wake());
             self.input(Input::Wake);
         }
         self.now = self.now.max(until);
     }
 
     /// The same, and the members for which `answers` holds answer pings at once.
-    pub fn run_answered(&mut self, until: Time, answers: impl Fn(u32) -> bool) {
-        while self.node.next_wake() <= until {
-            self.now = self.now.max(self.node.next_wake());
+    pub fn run_answered(&mut self, until: Nanos, answers: impl Fn(u32) -> bool) {
+        while self.next_wake() <= until {
+            self.now = self.now.max(self.next_wake());
             let before = self.out.sent.len();
             self.input(Input::Wake);
             for i in before..self.out.sent.len() {
@@ -276,9 +287,9 @@ impl LoneNode {
     }
 
     /// When the node's probes began.
-    pub fn probe_starts(&self) -> Vec<Time> {
+    pub fn probe_starts(&self) -> Vec<Nanos> {
         let probing =
-            |(at, event): &(Time, Event)| matches!(event, Event::Probing { .. }).then_some(*at);
+            |(at, event): &(Nanos, Event)| matches!(event, Event::Probing { .. }).then_some(*at);
         self.out.events.iter().filter_map(probing).collect()
     }
 

@@ -227,7 +227,7 @@ impl Endpoints {
     pub fn finish(&mut self, end: &RunEnd<'_>, outcome: &mut Outcome) -> [u64; 2] {
         for ((endpoint, _), (error, since)) in &self.errors {
             if let Some(incident) = self.open.get_mut(&(*error, *endpoint)) {
-                incident.held += end.cluster.now - since;
+                incident.held += end.cluster.now - *since;
             }
         }
         self.closed.extend(std::mem::take(&mut self.open).into_values());
@@ -243,15 +243,15 @@ impl Endpoints {
                 occurrence: occurrence.clone(),
                 subject: node.clone(),
                 observer: String::new(),
-                time: incident.from,
+                time: incident.from.since_start(),
                 value: incident.until.map(|until| until - incident.from),
             });
             outcome.troubles.push(Incident {
                 metric: counter.to_owned(),
                 occurrence: occurrence.clone(),
                 subject: node.clone(),
-                from: incident.from,
-                until: incident.until,
+                from: incident.from.since_start(),
+                until: incident.until.map(Time::since_start),
                 held: incident.held,
                 count,
                 observers: incident

@@ -212,18 +212,18 @@ impl AppMeasures {
             self.counts.notifications_silenced += 1;
             return;
         }
-        let mut sample = |metric, time| {
+        let mut sample = |metric, time: Time| {
             self.samples.push(Sample {
                 metric,
                 occurrence: notification.occurrence.clone(),
                 subject: delivered.peer.clone(),
                 observer: String::new(),
-                time,
+                time: time.since_start(),
                 value: Some(sent.abs_diff(time)),
             });
         };
         let last_sent = notification.last_sent;
-        if let Some(last_sent) = last_sent.filter(|last| sent < last + delivered.repeat_interval) {
+        if let Some(last_sent) = last_sent.filter(|&last| sent < last + delivered.repeat_interval) {
             if !std::mem::replace(&mut notification.sent_twice, true) {
                 self.counts.notifications_duplicates += 1;
                 sample("notifications.duplicates.after", last_sent);

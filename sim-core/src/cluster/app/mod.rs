@@ -86,16 +86,16 @@ impl Kernel {
         let (now, target) = (self.now, self.slot_at(to));
         let seq = self.next_leg_seq(slot);
         let dialled = self.net.send_leg(now + wait, slot, target, seq, Leg::Dial);
-        let Some(at) = dialled else { return Err(NEVER) };
+        let Some(at) = dialled else { return Err(Nanos::MAX) };
         let presence = self.presence_at(target, to);
         if matches!(presence, Presence::Absent | Presence::Silent) {
-            return Err(NEVER);
+            return Err(Nanos::MAX);
         }
         let seq = self.next_leg_seq(target);
         match self.net.send_leg(at, target, slot, seq, Leg::Answer) {
             Some(at) if presence == Presence::Running => Ok(at - now),
             Some(at) => Err(at - now),
-            None => Err(NEVER),
+            None => Err(Nanos::MAX),
         }
     }
 }
@@ -336,7 +336,7 @@ impl<W: Watch> Simulation<'_, W> {
             if let Some(app) = self.config(slot).app.filter(|app| app.kind == Kind::Ring) {
                 let member = self.kernel.hosts[slot as usize].member();
                 let key = self.world.delegates.app.instance_key(member);
-                instances.push(ring::instance(key, app.tokens, InstanceState::Active, 0));
+                instances.push(ring::instance(key, app.tokens, InstanceState::Active, Time::ZERO));
             }
         }
         for &slot in slots {
@@ -353,7 +353,7 @@ fn digest_words(event: &Event) -> Option<(u64, u64)> {
     match *event {
         Event::Learned { entry, via } => Some((1 << 56 | u64::from(entry.key), via as u64)),
         Event::Notified { group, firing, sent, .. } => {
-            Some((2 << 56 | u64::from(group) << 1 | u64::from(firing), sent))
+            Some((2 << 56 | u64::from(group) << 1 | u64::from(firing), sent.0))
         }
         Event::NotificationTimedOut { group } => Some((3 << 56 | u64::from(group), 0)),
         Event::Unhealthy { instance, duration } => Some((4 << 56 | u64::from(instance), duration)),

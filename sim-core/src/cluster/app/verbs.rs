@@ -311,8 +311,8 @@ impl<W: Watch> Simulation<'_, W> {
             return at;
         }
         let stream = self.world.rng_keys.stream(purpose::EVALUATIONS);
-        let phase = stream.with_counter(u64::from(server)).below_u64(interval);
-        phase + at.saturating_sub(phase).div_ceil(interval) * interval
+        let phase = Time(stream.with_counter(u64::from(server)).below_u64(interval));
+        phase + at.saturating_since(phase).div_ceil(interval) * interval
     }
 
     /// When the first Prometheus server evaluates its rules from `at` on.

@@ -76,7 +76,7 @@ fn a_fault_changes_no_draw_of_another() {
         }
         assert!(both > 1000);
         net.remove(id);
-        let rest = |net: &mut Net| net.send_datagram(0, 9, 1, 5000, 10);
+        let rest = |net: &mut Net| net.send_datagram(Time::ZERO, 9, 1, 5000, 10);
         let mut fresh = super::net(LinkSpec { latency: latency.clone(), ..spec() });
         fresh.apply(5, &fault(loss(0.2)));
         // The delay: the second condition that was applied.
@@ -97,7 +97,7 @@ fn a_cut_datagram_still_advances_the_markov_losses() {
     );
     net.remove(id);
     let rest: Vec<Delivery> =
-        (300..600).map(|seq| net.send_datagram(seq * SECOND, 2, 1, seq, 100)).collect();
+        (300..600).map(|seq| net.send_datagram(Time(seq * SECOND), 2, 1, seq, 100)).collect();
     assert_eq!(rest, whole[300..]);
 }
 
@@ -107,8 +107,8 @@ fn a_fault_applies_to_its_path_and_direction_only() {
         let mut net = net(spec());
         let (from, to) = (slots(0..10), slots(20..30));
         net.apply(0, &Condition::Fault { from, to, both, fault: delay(MS, 0) });
-        let mut flight = |from, to| match net.send_datagram(0, from, to, 0, 1) {
-            Delivery::Arrives { at, .. } => at / MS,
+        let mut flight = |from, to| match net.send_datagram(Time::ZERO, from, to, 0, 1) {
+            Delivery::Arrives { at, .. } => at.since_start() / MS,
             Delivery::Lost(_) => 0,
         };
         let backward = if both { 2 } else { 1 };
@@ -148,11 +148,11 @@ fn rate_limits_are_passed_in_series_one_per_direction() {
     let mut net = net(spec());
     net.apply(0, &limit(128_000));
     net.apply(1, &limit(64_000));
-    let mut send = |from, to| net.send_datagram(0, from, to, 0, 100);
-    assert_eq!(send(3, 25), Delivery::Arrives { at: 4 * MS, duplicate: None });
+    let mut send = |from, to| net.send_datagram(Time::ZERO, from, to, 0, 100);
+    assert_eq!(send(3, 25), Delivery::Arrives { at: Time(4 * MS), duplicate: None });
     assert_eq!(send(4, 26), Delivery::Lost(DropReason::QueueFull));
-    assert_eq!(send(25, 3), Delivery::Arrives { at: 4 * MS, duplicate: None });
-    assert_eq!(send(3, 4), Delivery::Arrives { at: MS, duplicate: None });
+    assert_eq!(send(25, 3), Delivery::Arrives { at: Time(4 * MS), duplicate: None });
+    assert_eq!(send(3, 4), Delivery::Arrives { at: Time(MS), duplicate: None });
 }
 
 #[test]
@@ -164,8 +164,8 @@ fn who_passes_one_rate_limit_does_not_wait_for_those_held_up_at_another() {
     // one to arrive.
     let cases = [(0, 3, 102), (0, 50, 2), (0, 51, 3), (100 * MS, 52, 103)];
     for (now, from, ms) in cases {
-        let arrives = Delivery::Arrives { at: ms * MS, duplicate: None };
-        assert_eq!(net.send_datagram(now, from, 25, 0, 100), arrives, "{from}");
+        let arrives = Delivery::Arrives { at: Time(ms * MS), duplicate: None };
+        assert_eq!(net.send_datagram(Time(now), from, 25, 0, 100), arrives, "{from}");
     }
 }
 
@@ -183,11 +183,11 @@ fn cuts(condition: &Condition) -> String {
     let pairs = [(0, 10), (10, 0), (0, 30), (30, 0), (10, 20), (20, 10), (0, 1)];
     let word = pairs.map(|(from, to)| {
         let udp = net.can_send(from, to);
-        let fate = net.send_datagram(0, from, to, 0, 1);
+        let fate = net.send_datagram(Time::ZERO, from, to, 0, 1);
         assert_eq!(udp, fate != Delivery::Lost(DropReason::Cut));
         assert_eq!(net.can_exchange(from, to), udp && net.can_send(to, from));
-        let leg = net.send_leg(0, from, to, 0, Leg::Data(1)).is_some();
-        let dial = net.send_leg(0, from, to, 0, Leg::Dial).is_some();
+        let leg = net.send_leg(Time::ZERO, from, to, 0, Leg::Data(1)).is_some();
+        let dial = net.send_leg(Time::ZERO, from, to, 0, Leg::Dial).is_some();
         assert_eq!(dial, net.can_stream(from, to));
         match (udp, leg, dial) {
             (true, true, true) => '.',
@@ -247,7 +247,9 @@ fn a_fault_that_returns_finds_its_chains_in_another_state() {
     let mut lost = 0;
     for seq in 0..2000 {
         let id = net.apply(0, &fault(PathFault::Loss(markov)));
-        lost += u32::from(net.send_datagram(0, 5, 1, seq, 1) == Delivery::Lost(DropReason::Loss));
+        lost += u32::from(
+            net.send_datagram(Time::ZERO, 5, 1, seq, 1) == Delivery::Lost(DropReason::Loss),
+        );
         net.remove(id);
     }
     assert_close(f64::from(lost) / 2000.0, 0.5, 0.04);

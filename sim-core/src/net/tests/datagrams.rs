@@ -227,14 +227,20 @@ fn a_rate_limit_spaces_datagrams_and_drops_what_does_not_fit() {
     // 128 bytes with headers take a millisecond, and two may wait behind the one on the line.
     let bandwidth = Some(Bandwidth { rate: 128_000, limit: 3 * 128 });
     let mut net = net(LinkSpec { bandwidth, ..spec() });
-    let mut send = |from| net.send_datagram(SECOND, from, 1, 0, 100);
+    let mut send = |from| net.send_datagram(Time(SECOND), from, 1, 0, 100);
     for (from, k) in [(2, 1), (3, 2), (4, 3)] {
-        assert_eq!(send(from), Delivery::Arrives { at: SECOND + (k + 1) * MS, duplicate: None });
+        assert_eq!(
+            send(from),
+            Delivery::Arrives { at: Time(SECOND + (k + 1) * MS), duplicate: None }
+        );
     }
     assert_eq!(send(5), Delivery::Lost(DropReason::QueueFull));
-    assert_eq!(net.send_datagram(SECOND, 2, 1, 1, 100), Delivery::Lost(DropReason::QueueFull));
-    let later = net.send_datagram(SECOND + 2 * MS, 2, 1, 1, 100);
-    assert_eq!(later, Delivery::Arrives { at: SECOND + 5 * MS, duplicate: None });
+    assert_eq!(
+        net.send_datagram(Time(SECOND), 2, 1, 1, 100),
+        Delivery::Lost(DropReason::QueueFull)
+    );
+    let later = net.send_datagram(Time(SECOND + 2 * MS), 2, 1, 1, 100);
+    assert_eq!(later, Delivery::Arrives { at: Time(SECOND + 5 * MS), duplicate: None });
 }
 
 #[test]
@@ -250,10 +256,10 @@ fn the_directions_and_links_have_rate_limits_of_their_own() {
     let other = Link { from: slots(0..10), to: slots(10..20), both: true, spec: spec() };
     let mut net = Net::new(&network(spec(), vec![link, other]), 100, RngKeys::new(1));
     let full = Delivery::Lost(DropReason::QueueFull);
-    assert_ne!(net.send_datagram(0, 1, 60, 0, 100), full);
-    assert_eq!(net.send_datagram(0, 30, 70, 0, 100), full);
-    assert_ne!(net.send_datagram(0, 60, 1, 0, 100), full, "the other direction");
-    assert_ne!(net.send_datagram(0, 1, 2, 0, 100), full, "no limit here");
+    assert_ne!(net.send_datagram(Time::ZERO, 1, 60, 0, 100), full);
+    assert_eq!(net.send_datagram(Time::ZERO, 30, 70, 0, 100), full);
+    assert_ne!(net.send_datagram(Time::ZERO, 60, 1, 0, 100), full, "the other direction");
+    assert_ne!(net.send_datagram(Time::ZERO, 1, 2, 0, 100), full, "no limit here");
 }
 
 #[test]
@@ -262,8 +268,9 @@ fn the_default_rate_limit_holds_for_each_pair_of_zones() {
     let link = Link { from: slots(0..50), to: slots(90..91), both: false, spec: spec() };
     let default = LinkSpec { bandwidth, ..spec() };
     let mut net = Net::new(&network(default, vec![link]), 100, RngKeys::new(1));
-    let mut full =
-        |from, to| net.send_datagram(0, from, to, 0, 100) == Delivery::Lost(DropReason::QueueFull);
+    let mut full = |from, to| {
+        net.send_datagram(Time::ZERO, from, to, 0, 100) == Delivery::Lost(DropReason::QueueFull)
+    };
     let pairs = [(1, 2), (3, 4), (1, 60), (2, 70), (60, 1), (90, 1), (1, 90), (2, 90)];
     let expected = [false, true, false, true, false, false, false, false];
     assert_eq!(pairs.map(|(from, to)| full(from, to)), expected);
@@ -280,11 +287,12 @@ fn thousands_of_links_between_single_nodes_compile() {
 
 #[test]
 fn a_datagram_is_lost_with_any_of_its_fragments() {
-    const ARRIVES: Delivery = Delivery::Arrives { at: MS, duplicate: None };
+    const ARRIVES: Delivery = Delivery::Arrives { at: Time(MS), duplicate: None };
     let rate = |loss, bytes| {
         let mut net = net(LinkSpec { mtu: Some(1400), loss, ..spec() });
-        let lost =
-            (0..MANY).filter(|&seq| net.send_datagram(0, 0, 1, seq, bytes) != ARRIVES).count();
+        let lost = (0..MANY)
+            .filter(|&seq| net.send_datagram(Time::ZERO, 0, 1, seq, bytes) != ARRIVES)
+            .count();
         lost as f64 / MANY as f64
     };
     let independent = Loss::Independent(p(0.1));
@@ -310,12 +318,12 @@ fn later_links_win_and_zones_have_equal_links() {
     assert_eq!([0, 5, 40, 80].map(|slot| net.topology.zones.class_of(slot)), [0, 1, 2, 3]);
     let sizes: Vec<u32> = net.topology().node_weights().map(|zone| zone.slots).collect();
     assert_eq!((sizes, net.topology().edge_count()), (vec![5, 35, 40, 20], 4));
-    let mut flight = |from, to| net.send_datagram(0, from, to, 0, 1);
+    let mut flight = |from, to| net.send_datagram(Time::ZERO, from, to, 0, 1);
     let cases = [(3, 50, 20), (50, 3, 10), (30, 50, 10), (50, 30, 10), (3, 30, 1), (3, 90, 1)];
     for (from, to, ms) in cases {
         assert_eq!(
             flight(from, to),
-            Delivery::Arrives { at: ms * MS, duplicate: None },
+            Delivery::Arrives { at: Time(ms * MS), duplicate: None },
             "{from} {to}"
         );
     }
@@ -327,8 +335,8 @@ fn a_link_between_all_holds_everywhere() {
     let spec_of_link = LinkSpec { latency, ..spec() };
     let all = Link { from: slots(0..100), to: slots(0..100), both: true, spec: spec_of_link };
     let mut net = Net::new(&network(spec(), vec![all]), 100, RngKeys::new(1));
-    let arrives = Delivery::Arrives { at: 10 * MS, duplicate: None };
-    assert_eq!(net.send_datagram(0, 3, 50, 0, 1), arrives);
+    let arrives = Delivery::Arrives { at: Time(10 * MS), duplicate: None };
+    assert_eq!(net.send_datagram(Time::ZERO, 3, 50, 0, 1), arrives);
 }
 
 #[test]

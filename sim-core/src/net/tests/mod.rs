@@ -63,13 +63,13 @@ fn fault(fault: PathFault) -> Condition {
 
 /// The fates of a source's first datagrams of 100 bytes, one a second, to slot 1.
 fn deliveries(net: &mut Net, from: u32, count: u64) -> Vec<Delivery> {
-    (0..count).map(|seq| net.send_datagram(seq * SECOND, from, 1, seq, 100)).collect()
+    (0..count).map(|seq| net.send_datagram(Time(seq * SECOND), from, 1, seq, 100)).collect()
 }
 
 /// The same as times of flight; none for those that did not arrive.
 fn flights(net: &mut Net, from: u32, count: u64) -> Vec<Option<Nanos>> {
     let flight = |(seq, fate)| match fate {
-        Delivery::Arrives { at, .. } => Some(at - seq as u64 * SECOND),
+        Delivery::Arrives { at, .. } => Some(at - Time(seq as u64 * SECOND)),
         Delivery::Lost(_) => None,
     };
     deliveries(net, from, count).into_iter().enumerate().map(flight).collect()

@@ -13,7 +13,7 @@ fn resent(waited: Nanos, rto: Nanos) -> u32 {
 fn without_loss_a_leg_takes_the_latency() {
     let mut net = net(spec());
     for leg in [Leg::Dial, Leg::Answer, Leg::Data(900)] {
-        assert_eq!(net.send_leg(5, 0, 1, 0, leg), Some(5 + MS));
+        assert_eq!(net.send_leg(Time(5), 0, 1, 0, leg), Some(Time(5 + MS)));
     }
 }
 
@@ -21,7 +21,11 @@ fn without_loss_a_leg_takes_the_latency() {
 fn long_transfers_take_the_round_trips_of_slow_start() {
     let mut net = net(spec());
     for (bytes, ms) in [(0, 1), (14_600, 1), (14_601, 3), (43_800, 3), (43_801, 5), (1 << 20, 13)] {
-        assert_eq!(net.send_leg(0, 0, 1, 0, Leg::Data(bytes)), Some(ms * MS), "{bytes}");
+        assert_eq!(
+            net.send_leg(Time::ZERO, 0, 1, 0, Leg::Data(bytes)),
+            Some(Time(ms * MS)),
+            "{bytes}"
+        );
     }
 }
 
@@ -32,10 +36,10 @@ fn lost_segments_cost_time_outs_that_double() {
     for (leg, rto) in [(Leg::Dial, SECOND), (Leg::Data(10), SECOND / 5)] {
         let mut counts = [0u32; 8];
         for seq in 0..u64::from(n) {
-            let Some(at) = lossy.send_leg(0, 4, 5, seq, leg) else { continue };
-            let resent = resent(at - MS, rto);
+            let Some(at) = lossy.send_leg(Time::ZERO, 4, 5, seq, leg) else { continue };
+            let resent = resent(at - Time(MS), rto);
             // Beyond, Linux's two minutes cap them.
-            assert!(resent > 6 || at == MS + ((1 << resent) - 1) * rto, "{leg:?}: {at}");
+            assert!(resent > 6 || at == Time(MS) + ((1 << resent) - 1) * rto, "{leg:?}: {at}");
             counts[resent.min(7) as usize] += 1;
         }
         let mut expected = 0.7;
@@ -54,7 +58,8 @@ fn streams_have_the_long_run_loss_or_their_own() {
         network.streams.loss = own.map(p);
         let mut net = Net::new(&network, 10, RngKeys::new(1));
         net.apply(0, &fault(PathFault::Loss(Loss::Independent(p(0.5)))));
-        let again = (0..20_000).filter(|&seq| net.send_leg(0, 0, 1, seq, Leg::Data(1)) != Some(MS));
+        let again = (0..20_000)
+            .filter(|&seq| net.send_leg(Time::ZERO, 0, 1, seq, Leg::Data(1)) != Some(Time(MS)));
         again.count() as f64 / 2e4
     };
     assert_close(share_resent(None), 1.0 - 0.8 * 0.5, 0.01);
@@ -65,8 +70,8 @@ fn streams_have_the_long_run_loss_or_their_own() {
 #[test]
 fn a_path_that_loses_everything_is_cut() {
     let mut net = net(LinkSpec { loss: Loss::Independent(p(1.0)), ..spec() });
-    assert_eq!(net.send_leg(0, 0, 1, 0, Leg::Dial), None);
-    assert_eq!(net.send_leg(0, 0, 1, 0, Leg::Data(1)), None);
+    assert_eq!(net.send_leg(Time::ZERO, 0, 1, 0, Leg::Dial), None);
+    assert_eq!(net.send_leg(Time::ZERO, 0, 1, 0, Leg::Data(1)), None);
 }
 
 #[test]
@@ -74,7 +79,7 @@ fn loss_changes_no_latency_of_a_stream() {
     let run = |loss| {
         let mut net = net(LinkSpec { latency: lognormal(), loss, ..spec() });
         (0..500)
-            .map(|seq| net.send_leg(0, 0, 1, seq, Leg::Data(1)).expect("it arrives"))
+            .map(|seq| net.send_leg(Time::ZERO, 0, 1, seq, Leg::Data(1)).expect("it arrives"))
             .collect::<Vec<_>>()
     };
     for (plain, lossy) in run(Loss::None).into_iter().zip(run(Loss::Independent(p(0.2)))) {
@@ -93,14 +98,14 @@ fn streams_and_datagrams_have_separate_queues_at_a_rate_limit() {
         distribution: JitterShape::Normal,
     };
     net.apply(0, &fault(PathFault::Delay(delay)));
-    assert_eq!(net.send_leg(0, 0, 1, 0, Leg::Data(1)), Some(5 * MS));
-    assert_eq!(net.send_leg(0, 0, 1, 0, Leg::Data(20_000)), Some(15 * MS));
+    assert_eq!(net.send_leg(Time::ZERO, 0, 1, 0, Leg::Data(1)), Some(Time(5 * MS)));
+    assert_eq!(net.send_leg(Time::ZERO, 0, 1, 0, Leg::Data(20_000)), Some(Time(15 * MS)));
     net.apply(1, &fault(PathFault::Bandwidth(Bandwidth { rate: 1_000_000, limit: 0 })));
     // 1000 bytes and the headers of a segment at a byte a microsecond.
-    assert_eq!(net.send_leg(0, 0, 1, 0, Leg::Data(1000)), Some(5 * MS + 1040 * US));
-    assert_eq!(net.send_leg(0, 0, 1, 0, Leg::Data(1000)), Some(5 * MS + 2080 * US));
+    assert_eq!(net.send_leg(Time::ZERO, 0, 1, 0, Leg::Data(1000)), Some(Time(5 * MS + 1040 * US)));
+    assert_eq!(net.send_leg(Time::ZERO, 0, 1, 0, Leg::Data(1000)), Some(Time(5 * MS + 2080 * US)));
     assert_eq!(
-        net.send_datagram(0, 0, 1, 0, 72),
-        Delivery::Arrives { at: 5 * MS + 100 * US, duplicate: None }
+        net.send_datagram(Time::ZERO, 0, 1, 0, 72),
+        Delivery::Arrives { at: Time(5 * MS + 100 * US), duplicate: None }
     );
 }

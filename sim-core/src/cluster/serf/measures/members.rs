@@ -39,7 +39,14 @@ pub struct Members {
 
 fn sample(occurrence: String, time: Time, value: Option<u64>) -> Sample {
     let (subject, observer) = (String::new(), String::new());
-    Sample { metric: "reconnect.time", occurrence, subject, observer, time, value }
+    Sample {
+        metric: "reconnect.time",
+        occurrence,
+        subject,
+        observer,
+        time: time.since_start(),
+        value,
+    }
 }
 
 impl Members {
@@ -177,7 +184,14 @@ mod tests {
 
     fn failed_at(members: &mut Members, slots: &[u32]) {
         for &slot in slots {
-            members.change_status(slot, MemberId(slot), M, (Status::Alive, Status::Failed), 10, 64);
+            members.change_status(
+                slot,
+                MemberId(slot),
+                M,
+                (Status::Alive, Status::Failed),
+                Time(10),
+                64,
+            );
         }
     }
 
@@ -185,10 +199,10 @@ mod tests {
     fn the_first_node_that_holds_a_member_alive_ends_its_reconnection() {
         let mut members = Members::new(8);
         failed_at(&mut members, &[0, 1]);
-        members.cut_ended("cut", 100, |_, _| Some(3));
-        members.cut_ended("other", 150, |_, _| Some(3));
-        members.change_status(1, MemberId(1), M, (Status::Failed, Status::Alive), 130, 64);
-        members.change_status(0, MemberId(0), M, (Status::Failed, Status::Alive), 170, 64);
+        members.cut_ended("cut", Time(100), |_, _| Some(3));
+        members.cut_ended("other", Time(150), |_, _| Some(3));
+        members.change_status(1, MemberId(1), M, (Status::Failed, Status::Alive), Time(130), 64);
+        members.change_status(0, MemberId(0), M, (Status::Failed, Status::Alive), Time(170), 64);
         let all = members.finish();
         assert_eq!(all.len(), 1);
         assert_eq!((all[0].0, all[0].1, all[0].2.value), (M, Some(MemberId(1)), Some(30)));
@@ -201,16 +215,16 @@ mod tests {
         for (what, missing) in [(0, 1), (1, 0), (2, 0), (3, 0)] {
             let mut members = Members::new(8);
             failed_at(&mut members, &[0]);
-            members.restarted(M, 3, 100, |_, _| false);
+            members.restarted(M, 3, Time(100), |_, _| false);
             match what {
                 1 => members.cuts_changed(|observer, slot| (observer, slot) == (0, 3)),
-                2 => members.stopped(3, M, 110),
+                2 => members.stopped(3, M, Time(110)),
                 3 => members.change_status(
                     0,
                     MemberId(0),
                     M,
                     (Status::Failed, Status::Left),
-                    120,
+                    Time(120),
                     64,
                 ),
                 _ => {}
@@ -224,12 +238,12 @@ mod tests {
     fn a_flap_counts_once_while_a_node_holds_the_member_failed() {
         let mut members = Members::new(8);
         failed_at(&mut members, &[0, 1]);
-        assert!(members.flap(M, 20));
-        members.change_status(0, MemberId(0), M, (Status::Failed, Status::Alive), 20, 64);
-        members.change_status(1, MemberId(1), M, (Status::Failed, Status::Alive), 30, 64);
-        assert!(!members.flap(M, 30));
+        assert!(members.flap(M, Time(20)));
+        members.change_status(0, MemberId(0), M, (Status::Failed, Status::Alive), Time(20), 64);
+        members.change_status(1, MemberId(1), M, (Status::Failed, Status::Alive), Time(30), 64);
+        assert!(!members.flap(M, Time(30)));
         failed_at(&mut members, &[0]);
-        assert!(members.flap(M, 40));
+        assert!(members.flap(M, Time(40)));
     }
 
     #[test]
@@ -241,13 +255,13 @@ mod tests {
                 MemberId(slot),
                 M,
                 (Status::Alive, Status::Leaving),
-                10,
+                Time(10),
                 64,
             );
         }
-        members.change_status(0, MemberId(0), M, (Status::Leaving, Status::Alive), 20, 64);
+        members.change_status(0, MemberId(0), M, (Status::Leaving, Status::Alive), Time(20), 64);
         assert!(members.leaving.has_observer(M, 1) && !members.leaving.has_observer(M, 0));
-        members.stopped(1, MemberId(1), 30);
-        assert!(members.leaving.finish_open(40, |_| true).0.is_empty());
+        members.stopped(1, MemberId(1), Time(30));
+        assert!(members.leaving.finish_open(Time(40), |_| true).0.is_empty());
     }
 }

@@ -227,7 +227,7 @@ impl PeriodicSamples {
         let points: Vec<PeriodicSample> =
             self.samples.chunks(samples_per_point).filter_map(greatest).collect();
         let curve = |curve: &'static str, value: &dyn Fn(&PeriodicSample) -> Option<f64>| {
-            let points = points.iter().filter_map(|p| Some((p.time, value(p)?)));
+            let points = points.iter().filter_map(|p| Some((p.time.since_start(), value(p)?)));
             Curve { curve, points: points.collect(), ..Curve::default() }
         };
         let mut curves = Vec::new();
@@ -266,8 +266,8 @@ mod tests {
     #[test]
     fn coordinates_are_those_of_nodes_that_run() {
         let mut samples = PeriodicSamples::new(700, 1000);
-        (0..2).for_each(|slot| samples.update(slot, 0, [0; 3], [1; 3]));
-        samples.sample(0, [0; 3], &coordinates(&[0.001, 0.001]), |_, _| 2_000_000);
+        (0..2).for_each(|slot| samples.update(slot, Time::ZERO, [0; 3], [1; 3]));
+        samples.sample(Time::ZERO, [0; 3], &coordinates(&[0.001, 0.001]), |_, _| 2_000_000);
         assert_eq!(samples.errors, [0.0]);
     }
 
@@ -275,8 +275,8 @@ mod tests {
     fn points_of_long_runs_have_the_greatest_of_several_samples() {
         let mut samples = PeriodicSamples::new(1, 1000);
         for i in 1..=1000 {
-            samples.update(0, i, [u32::from(i == 501), 0, 0], [i, 1, 1]);
-            samples.sample(i, [i / 400, 0, 0], &coordinates(&[]), |_, _| 1);
+            samples.update(0, Time(i), [u32::from(i == 501), 0, 0], [i, 1, 1]);
+            samples.sample(Time(i), [i / 400, 0, 0], &coordinates(&[]), |_, _| 1);
         }
         let curve = samples.curves().remove(0).points;
         assert!(curve.len() <= MAX_POINTS, "{}", curve.len());
@@ -292,17 +292,18 @@ mod tests {
     fn a_sample_has_clock_skews_queue_depths_and_coordinate_errors() {
         let mut samples = PeriodicSamples::new(4, 3000);
         let clocks = |member| [member, 1, 1];
-        samples.update(1, 500, [9, 0, 0], clocks(4));
-        samples.update(1, 700, [2, 0, 0], clocks(4));
-        samples.update(0, 700, [0; 3], clocks(7));
-        samples.update(3, 700, [0; 3], clocks(5));
-        samples
-            .sample(1000, [0; 3], &coordinates(&[0.0005, 0.0005, 0.0, 0.0010]), |_, _| 2_000_000);
-        samples.update(1, 1500, [2, 0, 0], clocks(7));
-        samples.stopped(3, 1600);
-        samples.sample(2000, [0; 3], &coordinates(&[0.001, 0.001]), |_, _| 2_000_000);
-        samples.update(1, 2000, [0; 3], clocks(8));
-        samples.sample(3000, [0; 3], &coordinates(&[0.001]), |_, _| 2_000_000);
+        samples.update(1, Time(500), [9, 0, 0], clocks(4));
+        samples.update(1, Time(700), [2, 0, 0], clocks(4));
+        samples.update(0, Time(700), [0; 3], clocks(7));
+        samples.update(3, Time(700), [0; 3], clocks(5));
+        samples.sample(Time(1000), [0; 3], &coordinates(&[0.0005, 0.0005, 0.0, 0.0010]), |_, _| {
+            2_000_000
+        });
+        samples.update(1, Time(1500), [2, 0, 0], clocks(7));
+        samples.stopped(3, Time(1600));
+        samples.sample(Time(2000), [0; 3], &coordinates(&[0.001, 0.001]), |_, _| 2_000_000);
+        samples.update(1, Time(2000), [0; 3], clocks(8));
+        samples.sample(Time(3000), [0; 3], &coordinates(&[0.001]), |_, _| 2_000_000);
         let curve = |name: &str| {
             let curves = samples.curves();
             curves.into_iter().find(|c| c.curve == name).expect("a curve").points

@@ -8,7 +8,7 @@
 use fixedbitset::FixedBitSet;
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{
-    Time,
+    Nanos, Time,
     belief::MemberId,
     serf::{event::Receipt, lamport::LTime},
 };
@@ -191,7 +191,7 @@ impl Queries {
                         occurrence: query.occurrence.clone(),
                         subject,
                         observer: asker.clone(),
-                        time: query.sent,
+                        time: query.sent.since_start(),
                         value,
                     });
                 };
@@ -204,7 +204,8 @@ impl Queries {
                     *missing += 1;
                 }
             }
-            let times: Vec<Time> = query.acks.in_time.iter().map(|(t, _)| t - query.sent).collect();
+            let times: Vec<Nanos> =
+                query.acks.in_time.iter().map(|&(t, _)| t - query.sent).collect();
             let late_or_missing = query.acks.late.len() + query.acks.expected.count_ones(..);
             let expected = (times.len() + late_or_missing) as u64;
             if expected > 0 && wants_curve(curves, "query.acks", &query.occurrence) {
@@ -213,7 +214,7 @@ impl Queries {
                     curve: "query.acks",
                     occurrence: query.occurrence,
                     subject: asker,
-                    at: query.sent,
+                    at: query.sent.since_start(),
                     members: expected,
                     points,
                 });
@@ -233,24 +234,24 @@ mod tests {
         let mut queries = Queries::default();
         let mut counts = SerfCounts::default();
         let key = (7, 99);
-        queries.begin(Query::new("ask".to_owned(), (1, MemberId(1)), 100, key, acks));
+        queries.begin(Query::new("ask".to_owned(), (1, MemberId(1)), Time(100), key, acks));
         let mut ack = |queries: &mut Queries, asker, from: u32, receipt, now| {
             queries.received(key, (asker, MemberId(from)), true, receipt, now, &mut counts);
         };
-        ack(&mut queries, 1, 1, Receipt::InTime, 110);
-        ack(&mut queries, 1, 2, Receipt::InTime, 120);
-        ack(&mut queries, 1, 2, Receipt::Duplicate, 121);
-        ack(&mut queries, 3, 2, Receipt::InTime, 122);
+        ack(&mut queries, 1, 1, Receipt::InTime, Time(110));
+        ack(&mut queries, 1, 2, Receipt::InTime, Time(120));
+        ack(&mut queries, 1, 2, Receipt::Duplicate, Time(121));
+        ack(&mut queries, 3, 2, Receipt::InTime, Time(122));
         queries.stopped(5, MemberId(5));
         queries.closed(key, 1);
         queries.stopped(4, MemberId(4));
-        ack(&mut queries, 1, 3, Receipt::Late, 130);
-        ack(&mut queries, 1, 3, Receipt::Late, 131);
+        ack(&mut queries, 1, 3, Receipt::Late, Time(130));
+        ack(&mut queries, 1, 3, Receipt::Late, Time(131));
         // Member 77 came after the query, so its ack does not count.
-        ack(&mut queries, 1, 77, Receipt::Late, 132);
+        ack(&mut queries, 1, 77, Receipt::Late, Time(132));
         let acks = &queries.all[0].acks;
         assert_eq!((counts.query_acks, counts.query_acks_late, counts.query_duplicates), (2, 1, 1));
-        assert_eq!(acks.in_time, [(110, MemberId(1)), (120, MemberId(2))]);
+        assert_eq!(acks.in_time, [(Time(110), MemberId(1)), (Time(120), MemberId(2))]);
         assert_eq!(acks.expected.ones().collect::<Vec<_>>(), [4]);
     }
 }

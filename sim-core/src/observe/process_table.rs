@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_protocol::{Nanos, Time, belief::MemberId};
+use wavetank_protocol::{NEVER, Nanos, Time, belief::MemberId};
 
 use super::{ClusterRef, slot_bits::SlotBits};
 use crate::Slot;
@@ -14,8 +14,9 @@ pub struct ProcessTable {
     running: SlotBits,
     /// Those of them that have not called leave.
     active: SlotBits,
-    /// When the present process started, or the last one.
-    since: Vec<Time>,
+    /// When the present process started, or the last one. Not [`Time`]s: a new list of zeros takes
+    /// no memory only if they are integers.
+    since: Vec<Nanos>,
     /// Slots whose processes started at the latest time at which any did, the start of the run
     /// aside.
     latest_started: Vec<Slot>,
@@ -44,11 +45,11 @@ impl ProcessTable {
         self.active.insert(slot);
         // A converged cluster starts at 0, and a list of zeros takes memory only where it is
         // written to.
-        if self.since[slot.index()] != now {
-            self.since[slot.index()] = now;
+        if self.since(slot) != now {
+            self.since[slot.index()] = now.since_start();
         }
-        if now > 0 {
-            if self.latest_started.first().is_some_and(|&first| self.since[first.index()] != now) {
+        if now > Time::ZERO {
+            if self.latest_started.first().is_some_and(|&first| self.since(first) != now) {
                 self.latest_started.clear();
             }
             self.latest_started.push(slot);
@@ -62,7 +63,7 @@ impl ProcessTable {
 
     /// The name that the process on a slot had at a time.
     pub fn name_at(&self, slot: Slot, at: Time, cluster: &ClusterRef<'_>) -> String {
-        let later = self.earlier_members.range((slot, at + 1)..=(slot, Time::MAX)).next();
+        let later = self.earlier_members.range((slot, at + 1)..=(slot, NEVER)).next();
         cluster.member_name(later.map_or_else(|| cluster.member(slot), |(_, member)| *member))
     }
 
@@ -74,7 +75,7 @@ impl ProcessTable {
     /// A process has stopped. Returns whether it had not called leave.
     pub fn stopped(&mut self, slot: Slot, now: Time) -> bool {
         if self.running.remove(slot) {
-            self.uptime[slot.index()] += now - self.since[slot.index()];
+            self.uptime[slot.index()] += now - self.since(slot);
         }
         self.active.remove(slot)
     }
@@ -96,8 +97,8 @@ impl ProcessTable {
 
     /// Whether the present or last process of a slot started before a time, or with the run.
     pub fn started_before(&self, slot: Slot, at: Time) -> bool {
-        let since = self.since[slot.index()];
-        since < at || since == 0
+        let since = self.since(slot);
+        since < at || since == Time::ZERO
     }
 
     /// Whether a process runs here that has not called leave.
@@ -119,14 +120,14 @@ impl ProcessTable {
     /// When the present process started, or the last one.
     #[inline]
     pub fn since(&self, slot: Slot) -> Time {
-        self.since[slot.index()]
+        Time(self.since[slot.index()])
     }
 
     /// How long each slot ran in all, at the end of the run.
     pub fn finish(&mut self, end: Time) -> Vec<Nanos> {
         let mut uptime = std::mem::take(&mut self.uptime);
         for slot in self.running.iter() {
-            uptime[slot.index()] += end - self.since[slot.index()];
+            uptime[slot.index()] += end - self.since(slot);
         }
         uptime
     }
@@ -139,15 +140,18 @@ mod tests {
     #[test]
     fn the_times_of_all_processes_on_a_slot_are_added() {
         let mut processes = ProcessTable::new(3);
-        processes.started(Slot(0), 0);
-        processes.started(Slot(1), 10);
-        assert!(processes.all_active() && processes.stopped(Slot(0), 30));
-        processes.started(Slot(0), 50);
-        assert_eq!(processes.running_before(50).iter().collect::<Vec<_>>(), [Slot(1)]);
-        assert_eq!(processes.running_before(51).iter().collect::<Vec<_>>(), [Slot(0), Slot(1)]);
+        processes.started(Slot(0), Time::ZERO);
+        processes.started(Slot(1), Time(10));
+        assert!(processes.all_active() && processes.stopped(Slot(0), Time(30)));
+        processes.started(Slot(0), Time(50));
+        assert_eq!(processes.running_before(Time(50)).iter().collect::<Vec<_>>(), [Slot(1)]);
+        assert_eq!(
+            processes.running_before(Time(51)).iter().collect::<Vec<_>>(),
+            [Slot(0), Slot(1)]
+        );
         assert!(processes.left(Slot(0)) && !processes.left(Slot(0)) && !processes.all_active());
-        assert_eq!((processes.running().len(), processes.since(Slot(0))), (2, 50));
-        assert!(!processes.is_active(Slot(0)) && !processes.stopped(Slot(0), 60));
-        assert_eq!(processes.finish(100), [40, 90, 0]);
+        assert_eq!((processes.running().len(), processes.since(Slot(0))), (2, Time(50)));
+        assert!(!processes.is_active(Slot(0)) && !processes.stopped(Slot(0), Time(60)));
+        assert_eq!(processes.finish(Time(100)), [40, 90, 0]);
     }
 }

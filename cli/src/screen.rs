@@ -10,7 +10,7 @@ use serde_json::Value;
 use wavetank::{
     Format, Problems, RenderOptions,
     output_folder::WrittenFiles,
-    reports::{format::style, units::plural},
+    reports::{terminal::style, units::plural},
     sim_core::sanitize::{sanitize, sanitize_json},
 };
 

@@ -11,11 +11,10 @@ use wavetank_sim_core::{
 
 use crate::{
     report::{
-        Interval, MEDIAN, MetricView, Number, Report, Run, SeedVerdict, ThresholdVerdict,
-        depends_on_maximum,
+        MEDIAN, MetricView, Number, Report, Run, SeedVerdict, ThresholdVerdict, depends_on_maximum,
     },
     stats::{
-        TAIL,
+        Interval, TAIL,
         order::{min_samples, share},
         poisson,
         special::{binomial_at_least, binomial_at_most},

@@ -10,12 +10,15 @@ pub mod document;
 pub mod format;
 pub mod json;
 mod judge;
+mod keys;
 pub mod plots;
 pub mod replay;
 pub mod report;
 pub mod stats;
 pub mod study;
+pub mod terminal;
 pub mod units;
+pub mod vocabulary;
 
 pub use format::{Format, RenderOptions, render};
 pub use report::{Figure, Report, ScenarioInfo};

@@ -5,7 +5,7 @@
 //! selector matches any node.
 
 use serde_json::{Map, Value, json};
-use wavetank_sim_core::{observe::METRICS, outcome::Unit};
+use wavetank_sim_core::{metrics::METRICS, outcome::Unit};
 
 use crate::{
     config_keys::{CONFIG_KEYS, ConfigKey},

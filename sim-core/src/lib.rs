@@ -4,6 +4,7 @@ pub mod arena;
 pub mod cluster;
 pub mod digest;
 pub mod host;
+mod metric_table;
 pub mod metrics;
 pub mod net;
 pub mod observe;

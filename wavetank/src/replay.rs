@@ -18,12 +18,13 @@ use wavetank_reports::{
 };
 use wavetank_sim_core::{
     Slot,
+    cluster::Simulation,
     outcome::Outcome,
     plan::Plan,
     watch::{AppStep, EventContext, NodeFault, SerfStep, Watch},
 };
 
-use crate::Scenario;
+use crate::{Error, Scenario};
 use messages::Messages;
 
 /// Largest cluster whose beliefs a page can show.
@@ -35,6 +36,15 @@ const MAX_ENTRIES: usize = 1000;
 
 /// Runs with more effects ([`Outcome::effects`]) than this take too long to be repeated for a page.
 const MAX_EFFECTS: u64 = 2_000_000;
+
+impl Scenario {
+    /// Runs one seed and records it for a page that replays it. Errors: invalid.
+    pub fn replay(&self, seed: u64) -> Result<Replay, Error> {
+        let plan = self.check()?.plan;
+        let (outcome, recorder) = Simulation::run(&plan, seed, Recorder::new(&plan));
+        Ok(recorder.replay(&plan, &outcome))
+    }
+}
 
 /// Repeats the run with the worst value of the report's headline, and records it. `None` if that
 /// takes too long, or if the run has another digest than in the report.

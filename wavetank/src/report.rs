@@ -1,4 +1,4 @@
-//! The report of a scenario's runs, with the scenario that reproduces them.
+//! Runs a scenario's seeds and makes their report, with the scenario that reproduces them.
 
 use std::{fmt::Write, ops::Deref};
 
@@ -6,10 +6,15 @@ use wavetank_reports::{
     Format, RenderOptions,
     answers::blame,
     plots::{self, Inputs, PlanFacts, Plot},
-    report::ThresholdVerdict,
+    report::{RunWithCurves, ThresholdVerdict},
 };
 
-use crate::{Scenario, replay};
+use crate::{
+    Error, Scenario, replay,
+    run::{FinishedRun, Options},
+    scenario::scenario_info,
+    study::{Job, Store, run_or_load},
+};
 
 /// The report of a scenario, together with the scenario: everything of
 /// [`wavetank_reports::Report`], and assertions that print how to reproduce a failure.
@@ -20,6 +25,55 @@ pub struct ScenarioReport {
     pub file: String,
     /// What plots show of the plan beside the results, such as the suspicion times.
     pub(crate) plan_facts: PlanFacts,
+}
+
+impl Scenario {
+    /// Runs all seeds on all processors. Errors: invalid, no threads.
+    pub fn run(&self) -> Result<ScenarioReport, Error> {
+        self.run_with(Options::default())
+    }
+
+    /// Runs all seeds. Errors: invalid, no threads.
+    pub fn run_with(&self, options: Options<'_>) -> Result<ScenarioReport, Error> {
+        self.run_resumable(options, None)
+    }
+
+    /// The same, but finished runs are stored, and those that the store has are not made again. The
+    /// caller has to [clear](Store::clear) the store when the report is written. Errors: also if a
+    /// run cannot be stored.
+    pub fn run_resumable(
+        &self,
+        options: Options<'_>,
+        store: Option<&Store>,
+    ) -> Result<ScenarioReport, Error> {
+        let checked = self.check()?;
+        let plan = &checked.plan;
+        let seeds = (0..u64::from(plan.seeds)).map(|nth| plan.seed.wrapping_add(nth));
+        let jobs: Vec<Job<'_>> = seeds.map(|seed| Job::new(plan, &checked.hash, seed)).collect();
+        let result = |ran: FinishedRun| Ok(RunWithCurves::from(ran.outcome));
+        let runs = run_or_load(&jobs, options, store, None, &mut Vec::new(), result)?;
+        Ok(self.report_of(&checked, runs.into_iter().filter_map(|(_, run)| run).collect()))
+    }
+
+    /// The report of runs that were already made; `checked` is this scenario.
+    pub fn report_of(
+        &self,
+        checked: &wavetank_scenarios::CheckedScenario,
+        runs: Vec<RunWithCurves>,
+    ) -> ScenarioReport {
+        let (finished, wanted) = (runs.len(), checked.plan.seeds as usize);
+        let mut info = scenario_info(checked);
+        if finished < wanted {
+            info.facts.insert("stopped after".to_owned(), format!("{finished} of {wanted} runs"));
+        }
+        let inner = wavetank_reports::Report::pool(info, runs, &checked.thresholds);
+        let inner = match wanted - finished {
+            0 => inner,
+            missing => inner.with_unfinished(format!("{missing} of {wanted} runs were not made")),
+        };
+        let plan_facts = PlanFacts::from_plan(&checked.plan);
+        ScenarioReport { inner, file: self.file(), plan_facts }
+    }
 }
 
 impl ScenarioReport {

@@ -11,13 +11,7 @@ use std::{
 
 use wavetank_products::Imported;
 use wavetank_protocol::formulas;
-use wavetank_reports::{
-    ScenarioInfo,
-    plots::PlanFacts,
-    replay::Replay,
-    report::{OrderedMap, RunWithCurves},
-    units,
-};
+use wavetank_reports::{ScenarioInfo, report::OrderedMap, units};
 use wavetank_scenarios::{
     Overrides, Problems, Source,
     files::{MAX_FILE_BYTES, files_in, read_text},
@@ -30,13 +24,6 @@ use wavetank_sim_core::{
     plan::{LinkSpec, Plan},
     threshold::{Threshold, nearest},
     watch::Watch,
-};
-
-use crate::{
-    replay::Recorder,
-    report::ScenarioReport,
-    run::{FinishedRun, Options},
-    study::{Job, Store, run_or_load},
 };
 
 /// Why a command or a call failed.
@@ -217,64 +204,10 @@ impl Scenario {
         }
     }
 
-    /// Runs all seeds on all processors. Errors: invalid, no threads.
-    pub fn run(&self) -> Result<ScenarioReport, Error> {
-        self.run_with(Options::default())
-    }
-
-    /// Runs all seeds. Errors: invalid, no threads.
-    pub fn run_with(&self, options: Options<'_>) -> Result<ScenarioReport, Error> {
-        self.run_resumable(options, None)
-    }
-
-    /// The same, but finished runs are stored, and those that the store has are not made again. The
-    /// caller has to [clear](Store::clear) the store when the report is written. Errors: also if a
-    /// run cannot be stored.
-    pub fn run_resumable(
-        &self,
-        options: Options<'_>,
-        store: Option<&Store>,
-    ) -> Result<ScenarioReport, Error> {
-        let checked = self.check()?;
-        let plan = &checked.plan;
-        let seeds = (0..u64::from(plan.seeds)).map(|nth| plan.seed.wrapping_add(nth));
-        let jobs: Vec<Job<'_>> = seeds.map(|seed| Job::new(plan, &checked.hash, seed)).collect();
-        let result = |ran: FinishedRun| Ok(RunWithCurves::from(ran.outcome));
-        let runs = run_or_load(&jobs, options, store, None, &mut Vec::new(), result)?;
-        Ok(self.report_of(&checked, runs.into_iter().filter_map(|(_, run)| run).collect()))
-    }
-
-    /// The report of runs that were already made; `checked` is this scenario.
-    pub fn report_of(
-        &self,
-        checked: &wavetank_scenarios::CheckedScenario,
-        runs: Vec<RunWithCurves>,
-    ) -> ScenarioReport {
-        let (finished, wanted) = (runs.len(), checked.plan.seeds as usize);
-        let mut info = scenario_info(checked);
-        if finished < wanted {
-            info.facts.insert("stopped after".to_owned(), format!("{finished} of {wanted} runs"));
-        }
-        let inner = wavetank_reports::Report::pool(info, runs, &checked.thresholds);
-        let inner = match wanted - finished {
-            0 => inner,
-            missing => inner.with_unfinished(format!("{missing} of {wanted} runs were not made")),
-        };
-        let plan_facts = PlanFacts::from_plan(&checked.plan);
-        ScenarioReport { inner, file: self.file(), plan_facts }
-    }
-
     /// Runs one seed with a watcher, which is told of everything that happens. Errors: invalid.
     pub fn watch<W: Watch>(&self, seed: u64, watch: W) -> Result<(Outcome, W), Error> {
         let plan = self.check()?.plan;
         Ok(Simulation::run(&plan, seed, watch))
-    }
-
-    /// Runs one seed and records it for a page that replays it. Errors: invalid.
-    pub fn replay(&self, seed: u64) -> Result<Replay, Error> {
-        let plan = self.check()?.plan;
-        let (outcome, recorder) = Simulation::run(&plan, seed, Recorder::new(&plan));
-        Ok(recorder.replay(&plan, &outcome))
     }
 
     /// A self-contained scenario file with all changes: the text itself if it has no changes and

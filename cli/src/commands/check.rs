@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use wavetank::{
     Plan, Scenario, estimate_memory, estimate_time, plan_memory,
     protocol::formulas::{push_pull_scale, retransmit_limit, suspicion_limits},
-    reports::format::style,
+    reports::terminal::style,
     sim_core::plan::{Group, Start},
 };
 

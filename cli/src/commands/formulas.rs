@@ -13,7 +13,7 @@ use wavetank::{
     products::Imported,
     reports::{
         document::{Cell, Table},
-        format::style,
+        terminal::style,
         units::plural,
     },
     scenarios::{MAX_NODES, presets},

@@ -5,7 +5,7 @@ use std::{fmt::Write, path::PathBuf};
 use serde_json::{Value, json};
 use wavetank::{
     products::{Imported, Note, NoteKind, Origin, Setting},
-    reports::format::style,
+    reports::terminal::style,
 };
 
 use super::check::wrap;

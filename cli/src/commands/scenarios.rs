@@ -6,7 +6,7 @@ use std::{fmt::Write, path::PathBuf};
 
 use clap::Subcommand;
 use serde_json::{Value, json};
-use wavetank::{Scenario, reports::format::style, scenarios::library};
+use wavetank::{Scenario, reports::terminal::style, scenarios::library};
 
 use super::check::wrap;
 use crate::{

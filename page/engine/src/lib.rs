@@ -15,6 +15,7 @@ use wavetank::{Scenario, estimate_memory, replay};
 use wavetank_protocol::{Nanos, time::MILLISECOND};
 use wavetank_reports::{
     answers::{self, headline},
+    document::MetricByRun,
     plots::PlanFacts,
     report::RunWithCurves,
 };
@@ -167,7 +168,7 @@ fn report(text: &str, runs: &str, metric: Option<&str>, subject: &str) -> Result
     let report = scenario.report_of(&checked, runs);
     if let Some(metric) = metric {
         let report = answers::only_about(&report, subject, metric);
-        return Ok(json!({ "figure": headline::MetricByRun::of(&report, metric) }));
+        return Ok(json!({ "figure": MetricByRun::of(&report, metric) }));
     }
     let answers = answers::all(&report);
     let answers = answers.iter().map(|answer| {

@@ -1,17 +1,18 @@
 //! A report as a document: the answers, then all metrics.
 
 use wavetank_sim_core::{
-    observe::metric,
+    metrics::metric,
     outcome::{Metric, Unit},
 };
 
 use super::{Answer, blame, cases, headline, next_steps, sentence, verdict};
 use crate::{
     document::{Block, Cell, Document, Table, Visibility},
-    format::text::{bars, bins},
     plots::{PlanFacts, Plot},
     replay::Replay,
-    report::{CounterSummary, Interval, OrderedMap, Report, Run, Summary},
+    report::{CounterSummary, OrderedMap, Report, Run, Summary},
+    stats::Interval,
+    terminal::bars::{bars, bins},
     units::{from_name, human},
 };
 

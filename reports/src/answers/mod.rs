@@ -18,50 +18,17 @@ pub mod verdict;
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use wavetank_sim_core::outcome::Unit;
 
 use crate::{
-    format::style,
     report::{CounterSummary, GaugeSummary, Report, Summary},
+    terminal::Tone,
     units::{brief, from_name},
 };
 
 use cases::Case;
 pub use times::only_about;
-
-/// Whether a statement is good or bad news.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Tone {
-    /// Neither: a fact.
-    #[default]
-    Plain,
-    /// Good news.
-    Good,
-    /// Bad news.
-    Bad,
-}
-
-impl Tone {
-    /// The mark before a verdict, and its style on a terminal.
-    pub fn mark(self) -> (&'static str, &'static str) {
-        match self {
-            Self::Good => ("✓", style::BOLD_GREEN),
-            Self::Bad => ("✗", style::BOLD_RED),
-            Self::Plain => ("○", style::BOLD),
-        }
-    }
-
-    /// The mark of a verdict in Markdown.
-    pub fn emoji(self) -> &'static str {
-        match self {
-            Self::Good => "✅",
-            Self::Bad => "❌",
-            Self::Plain => "🌊",
-        }
-    }
-}
 
 /// What a report says about a subject.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]

@@ -1,9 +1,9 @@
 //! Suggestions for what to do next: commands to be pasted into a shell, each with its reason.
 
-use wavetank_sim_core::{observe::metric, outcome::MetricKind};
+use wavetank_sim_core::{metrics::metric, outcome::MetricKind};
 
 use super::{Answer, blame, blame::RunLocation};
-use crate::report::Report;
+use crate::{document::Block, report::Report};
 
 /// A command and why one would run it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,6 +12,15 @@ pub struct Step {
     pub why: String,
     /// The command, a word each, not yet quoted.
     pub command: Vec<String>,
+}
+
+impl Block {
+    /// A command and its reason; none if [`shell_words`] refuses the command.
+    pub fn step(step: &Step) -> Vec<Self> {
+        let words = shell_words(&step.command).filter(|words| !words.is_empty());
+        let code = words.map(|words| Self::Code("sh", words.join(" ")));
+        code.map_or_else(Vec::new, |code| vec![Self::Text(step.why.clone()), code])
+    }
 }
 
 /// Larger numbers of runs are not suggested.

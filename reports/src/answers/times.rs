@@ -6,7 +6,7 @@ use std::{
 };
 
 use wavetank_sim_core::{
-    observe::METRICS,
+    metrics::METRICS,
     outcome::{Incident, Unit},
 };
 

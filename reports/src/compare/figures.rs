@@ -1,16 +1,18 @@
 //! Chooses the figures that are compared, and judges conditions on them.
 
 use wavetank_sim_core::{
-    observe::{METRICS, metric, renamed, suggestion},
+    metrics::{METRICS, metric, renamed, suggestion},
     outcome::{Metric, MetricKind},
     threshold::Aggregate,
 };
 
 use super::{
-    CompareOptions, ConditionResult, FigureComparison, SIGNIFICANCE, Verdict,
-    phrases::usual_figures, test::Sides,
+    CompareOptions, ConditionResult, FigureComparison, SIGNIFICANCE, Verdict, test::Sides,
 };
-use crate::report::{self, Figure, MEDIAN, Report, Run, RunMetric};
+use crate::{
+    report::{self, Figure, MEDIAN, Report, Run, RunMetric},
+    vocabulary::usual_figures,
+};
 
 /// Counters that are shown even if they are zero on both sides.
 const INFORMATIVE_ZEROS: [&str; 2] = ["false_deaths.episodes", "missed"];

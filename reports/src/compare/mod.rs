@@ -7,6 +7,7 @@
 
 mod document;
 mod figures;
+mod forest;
 mod phrases;
 mod power;
 mod screen;
@@ -17,25 +18,23 @@ mod words;
 
 use serde::Serialize;
 use wavetank_sim_core::{
-    observe::renamed,
+    metrics::renamed,
     outcome::{MetricKind, Unit},
     sanitize::sanitize_json,
 };
 
 use crate::{
-    plots::{Plot, forest},
-    report::{self, Figure, Interval, MetricView, Report, Run},
-    stats::{holm, permutations::Permutations},
+    plots::Plot,
+    report::{self, Figure, MetricView, Report, Run},
+    stats::{Interval, holm, permutations::Permutations},
     units::{self, plural},
+    vocabulary::{noun, with_spaces},
 };
 
 pub use figures::{Condition, default_figures, margin};
-pub use phrases::{noun, rate_in_words};
+pub use phrases::rate_in_words;
 pub use sentence::changes;
-pub(crate) use {
-    phrases::{metric_noun, priority, topic, with_spaces},
-    sentence::{claimed_figures, claims, too_few_seeds},
-};
+pub(crate) use sentence::{claimed_figures, claims, too_few_seeds};
 
 /// The schema of the JSON form.
 pub const SCHEMA: &str = "wavetank.compare/1";

@@ -6,19 +6,17 @@ use wavetank_sim_core::sanitize::sanitize;
 use super::{Comparison, FigureComparison, Verdict, document, phrases, sentence, words};
 use crate::{
     answers::{
-        Tone,
         next_steps::{Step, seeds_option},
         verdict::all_hold,
     },
     document::{Cell, Table},
-    format::{
-        RenderOptions,
-        text::{
-            MAX_LINES, TextPage,
-            lines::{columns, without_controls, wrap_to},
-            style,
-        },
+    format::{RenderOptions, text::MAX_LINES},
+    terminal::{
+        TextPage, Tone,
+        lines::{columns, without_controls, wrap_to},
+        style,
     },
+    vocabulary,
 };
 
 /// The longest name of a figure.
@@ -165,7 +163,7 @@ fn topics(page: &mut TextPage, all: &[&FigureComparison], max_rows: usize) {
         page.line(&page.style(style::FAINT, &format!("    and {} more", more.len())));
     }
     if !same.is_empty() {
-        let names: Vec<String> = same.iter().map(|row| phrases::noun(&row.spec)).collect();
+        let names: Vec<String> = same.iter().map(|row| vocabulary::noun(&row.spec)).collect();
         page.paragraph(2, style::FAINT, &format!("= the same with both: {}", names.join(", ")));
     }
 }
@@ -174,13 +172,13 @@ fn topics(page: &mut TextPage, all: &[&FigureComparison], max_rows: usize) {
 fn has_finding(row: &FigureComparison) -> bool {
     phrases::phrase(row).is_some()
         || row.verdict == Verdict::None
-        || phrases::priority(&row.spec) == 0
+        || vocabulary::priority(&row.spec) == 0
 }
 
 /// Figures in words: both values, and the difference.
 fn table(rows: &[&FigureComparison]) -> Table {
     let row = |row: &&FigureComparison| {
-        let noun = phrases::noun(&row.spec);
+        let noun = vocabulary::noun(&row.spec);
         let name = if columns(&noun) <= MAX_NAME_WIDTH { noun } else { row.figure.clone() };
         let phrase = phrases::phrase(row);
         let (mark, tone) = match row.verdict {

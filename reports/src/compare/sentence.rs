@@ -2,7 +2,7 @@
 //! seeds that rests.
 
 use super::{Comparison, FigureComparison, SettingDifference, Verdict, phrases, words};
-use crate::{report::Figure, study::keys};
+use crate::{keys, report::Figure, vocabulary};
 
 /// Largest number of differences in a sentence; the others are counted.
 const MAX_CLAIMS: usize = 3;
@@ -102,10 +102,10 @@ impl Comparison {
     /// `None` if there are none.
     pub fn regressions_besides(&self, figures: &[Figure], max: usize) -> Option<String> {
         let is_loss = |row: &&FigureComparison| {
-            let topic = phrases::topic(&row.spec);
+            let topic = vocabulary::topic(&row.spec);
             row.verdict == Verdict::Worse
-                && phrases::is_primary_outcome(&row.spec)
-                && figures.iter().all(|figure| phrases::topic(figure) != topic)
+                && vocabulary::is_primary_outcome(&row.spec)
+                && figures.iter().all(|figure| vocabulary::topic(figure) != topic)
         };
         claims_about(
             &representative_rows(self).into_iter().filter(is_loss).collect::<Vec<_>>(),
@@ -135,12 +135,12 @@ fn claims_about(rows: &[&FigureComparison], max: usize) -> Option<String> {
     (!claims.is_empty()).then(|| claims[..claims.len().min(max)].join(", ") + &more)
 }
 
-/// The figures that the sentence mentions. Causes and symptoms ([`phrases::is_primary_outcome`])
+/// The figures that the sentence mentions. Causes and symptoms ([`vocabulary::is_primary_outcome`])
 /// are left out if a more important figure differs, unless the user named the figures.
 fn rows_to_mention(c: &Comparison) -> Vec<&FigureComparison> {
     let mut rows = representative_rows(c);
     let is_primary =
-        |row: &&FigureComparison| c.figures_named || phrases::is_primary_outcome(&row.spec);
+        |row: &&FigureComparison| c.figures_named || vocabulary::is_primary_outcome(&row.spec);
     if rows.iter().any(|row| is_primary(row) && phrases::phrase(row).is_some()) {
         rows.retain(is_primary);
     }
@@ -152,15 +152,17 @@ fn undecided(rows: &[&FigureComparison], all: bool) -> Vec<String> {
     const FALSE_DEATHS: &str = "false deaths";
     let insignificant = rows.iter().filter(|row| phrases::phrase(row).is_none());
     let (none, some): (Vec<&FigureComparison>, Vec<&FigureComparison>) = insignificant
-        .filter(|row| !lacks_seeds(row) && (all || phrases::topic(&row.spec) == FALSE_DEATHS))
+        .filter(|row| !lacks_seeds(row) && (all || vocabulary::topic(&row.spec) == FALSE_DEATHS))
         .partition(|row| phrases::bound_without_events(row).is_some());
-    let names: Vec<&str> = some.iter().map(|row| phrases::topic(&row.spec)).collect();
+    let names: Vec<&str> = some.iter().map(|row| vocabulary::topic(&row.spec)).collect();
     let mut parts = Vec::new();
     if !names.is_empty() {
         parts.push(format!("no difference shown in {}", topic_list(&names)));
     }
-    let of_false_deaths = none.iter().find(|row| phrases::topic(&row.spec) == FALSE_DEATHS);
-    parts.extend(of_false_deaths.map(|row| format!("no {} with either", phrases::noun(&row.spec))));
+    let of_false_deaths = none.iter().find(|row| vocabulary::topic(&row.spec) == FALSE_DEATHS);
+    parts.extend(
+        of_false_deaths.map(|row| format!("no {} with either", vocabulary::noun(&row.spec))),
+    );
     parts
 }
 
@@ -177,7 +179,7 @@ pub(crate) fn too_few_seeds<'a>(
 ) -> Option<String> {
     let mut topics: Vec<&str> = Vec::new();
     for row in comparisons.into_iter().flat_map(rows_to_mention).filter(|row| lacks_seeds(row)) {
-        let topic = phrases::topic(&row.spec);
+        let topic = vocabulary::topic(&row.spec);
         if !topics.contains(&topic) {
             topics.push(topic);
         }
@@ -219,16 +221,16 @@ pub(super) fn representative_rows(c: &Comparison) -> Vec<&FigureComparison> {
     if c.figures_named {
         return rows;
     }
-    rows.sort_by_key(|row| phrases::priority(&row.spec));
+    rows.sort_by_key(|row| vocabulary::priority(&row.spec));
     let mut representative_rows: Vec<&FigureComparison> = Vec::new();
     let mut topics: Vec<&str> = Vec::new();
     for row in &rows {
-        let topic = phrases::topic(&row.spec);
+        let topic = vocabulary::topic(&row.spec);
         if topics.contains(&topic) {
             continue;
         }
         topics.push(topic);
-        let of_topic = || rows.iter().filter(|r| phrases::topic(&r.spec) == topic);
+        let of_topic = || rows.iter().filter(|r| vocabulary::topic(&r.spec) == topic);
         // That something never happens matters more than how long it takes otherwise.
         let shown = |verdict: Verdict| {
             of_topic()
@@ -237,7 +239,7 @@ pub(super) fn representative_rows(c: &Comparison) -> Vec<&FigureComparison> {
         };
         let mut both: Vec<&FigureComparison> =
             [Verdict::Better, Verdict::Worse].into_iter().filter_map(shown).copied().collect();
-        both.sort_by_key(|row| phrases::priority(&row.spec));
+        both.sort_by_key(|row| vocabulary::priority(&row.spec));
         representative_rows.extend(if both.is_empty() { vec![*row] } else { both });
     }
     representative_rows

@@ -15,8 +15,9 @@ use wavetank_sim_core::{
 };
 
 use crate::{
-    report::{Figure, Interval, MEDIAN, Run, RunMetric},
+    report::{Figure, MEDIAN, Run, RunMetric},
     stats::{
+        Interval,
         paired::Difference,
         permutations::Permutations,
         poisson,

@@ -9,6 +9,7 @@ use super::*;
 use crate::{
     format::{Format, RenderOptions, render},
     report::ScenarioInfo,
+    vocabulary,
 };
 
 const SECOND: f64 = 1e9;
@@ -734,6 +735,6 @@ fn troubles_that_reports_tell_of_are_compared() {
         ("stuck_leaving", "count"),
     ] {
         let figure = Figure::parse(&format!("{metric}:{aggregate}")).expect(metric);
-        assert!(phrases::usual_figures().any(|usual| usual == figure), "{metric}");
+        assert!(vocabulary::usual_figures().any(|usual| usual == figure), "{metric}");
     }
 }

@@ -6,8 +6,8 @@ use wavetank_sim_core::{outcome::Unit, threshold::Aggregate};
 
 use super::{Comparison, FigureComparison, Pairing, SideInfo, Verdict};
 use crate::{
-    answers::Tone,
-    report::Interval,
+    stats::Interval,
+    terminal::Tone,
     units::{digits, human, human_or_never, plural},
 };
 

@@ -8,10 +8,9 @@ use minijinja::{Environment, Value, context, escape_formatter, value::Serde};
 use wavetank_page::{BASE_STYLE, PLAYER_STYLE};
 use wavetank_sim_core::sanitize::{sanitize_json, sanitize_plain};
 
-use super::{Document, table};
+use super::{Document, Headline, table};
 use crate::{
-    answers::headline::Headline, format::text::lines::words, plots::Plot, replay::Replay,
-    report::Figure, study::full_name,
+    plots::Plot, replay::Replay, report::Figure, terminal::lines::words, vocabulary::full_name,
 };
 
 const TEMPLATE: &str = include_str!("template.html");

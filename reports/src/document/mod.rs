@@ -4,6 +4,7 @@
 //! turns into text, Markdown and HTML. The short screen on a terminal is not made from it, but by a
 //! module for each kind of report.
 
+mod headline;
 mod html;
 pub(crate) mod markdown;
 mod table;
@@ -12,16 +13,9 @@ mod text;
 use serde::Serialize;
 use wavetank_sim_core::sanitize::sanitize_plain;
 
-use crate::{
-    answers::{
-        Tone,
-        headline::Headline,
-        next_steps::{Step, shell_words},
-    },
-    plots::Plot,
-    replay::Replay,
-};
+use crate::{plots::Plot, replay::Replay, terminal::Tone};
 
+pub use headline::{Headline, MetricByRun};
 pub use table::{Cell, Table};
 
 /// A report for people.
@@ -94,13 +88,6 @@ impl Block {
             Self::Answers(answers) => answers.is_empty(),
             Self::Table(table) => table.rows.is_empty(),
         }
-    }
-
-    /// A command and its reason; none if [`shell_words`] refuses the command.
-    pub fn step(step: &Step) -> Vec<Self> {
-        let words = shell_words(&step.command).filter(|words| !words.is_empty());
-        let code = words.map(|words| Self::Code("sh", words.join(" ")));
-        code.map_or_else(Vec::new, |code| vec![Self::Text(step.why.clone()), code])
     }
 }
 

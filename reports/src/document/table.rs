@@ -4,13 +4,12 @@ use serde::Serialize;
 use wavetank_sim_core::outcome::Unit;
 
 use crate::{
-    answers::Tone,
-    format::text::{
-        TextPage,
+    stats::Interval,
+    terminal::{
+        TextPage, Tone,
         lines::{clip, columns, without_controls, wrap},
         style,
     },
-    report::Interval,
     units::human_with_interval,
 };
 

@@ -1,10 +1,7 @@
 //! Writes a document as text for a terminal, to be followed by the short screen.
 
 use super::{Block, Document, Visibility};
-use crate::{
-    answers::Tone,
-    format::{TextPage, style},
-};
+use crate::terminal::{TextPage, Tone, style};
 
 /// Largest number of rows of a table; the others are in the files.
 const MAX_ROWS: usize = 60;

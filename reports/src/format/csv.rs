@@ -7,7 +7,7 @@ use std::{
 };
 
 use serde::Serialize;
-use wavetank_sim_core::{observe::METRICS, sanitize::sanitize_line};
+use wavetank_sim_core::{metrics::METRICS, sanitize::sanitize_line};
 
 use crate::{
     report::{Number, Origin, Report, RunMetric},

@@ -14,7 +14,7 @@ use wavetank_sim_core::{sanitize::sanitize, threshold::nearest};
 use crate::report::Report;
 
 pub use csv::{curves as curves_csv, samples as samples_csv};
-pub use text::{MAX_LINES, TextPage, clip, style, wrap};
+pub use text::MAX_LINES;
 
 /// An output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, fmt::Write};
 
-use wavetank_sim_core::observe::METRICS;
+use wavetank_sim_core::metrics::METRICS;
 
 use crate::report::{Report, RunCurve, Summary, TrendSummary};
 

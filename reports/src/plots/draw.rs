@@ -187,7 +187,7 @@ fn register_fonts() {
 }
 
 /// Width of a text in units.
-pub(super) fn text_width(text: &str, font: Font) -> f64 {
+pub(crate) fn text_width(text: &str, font: Font) -> f64 {
     register_fonts();
     // Measured large, because the measure is in whole pixels.
     let style = if font.bold { FontStyle::Bold } else { FontStyle::Normal };

@@ -15,6 +15,6 @@ pub(super) const fn png(_: &Sheet, _name: &str, _scale: u32) -> Vec<u8> {
     Vec::new()
 }
 
-pub(super) const fn text_width(_text: &str, _font: Font) -> f64 {
+pub(crate) const fn text_width(_text: &str, _font: Font) -> f64 {
     0.0
 }

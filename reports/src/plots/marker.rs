@@ -14,7 +14,7 @@ use super::{
 
 /// The outline of a marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Shape {
+pub(crate) enum Shape {
     Circle,
     Square,
     Diamond,
@@ -27,7 +27,7 @@ pub(super) enum Shape {
 
 /// A marker: its outline, colour, radius, and whether it is filled.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Marker {
+pub(crate) struct Marker {
     pub shape: Shape,
     pub color: Rgb,
     pub radius: f64,
@@ -46,7 +46,7 @@ impl Marker {
 
 /// How an interval is drawn.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Whisker {
+pub(crate) struct Whisker {
     /// Whether it runs along the vertical axis.
     pub vertical: bool,
     pub color: Rgb,

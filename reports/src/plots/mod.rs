@@ -14,7 +14,6 @@ pub(crate) mod dots;
 #[cfg_attr(target_arch = "wasm32", path = "draw_wasm.rs")]
 mod draw;
 mod ecdf;
-pub(crate) mod forest;
 mod frames;
 pub(crate) mod front;
 pub(crate) mod heat;
@@ -24,11 +23,11 @@ mod lines;
 mod marker;
 mod png;
 pub(crate) mod scale;
-mod sheet;
+pub(crate) mod sheet;
 mod spread;
 mod stack;
 mod steps;
-mod ticks;
+pub(crate) mod ticks;
 
 use std::borrow::Cow;
 
@@ -60,7 +59,7 @@ pub struct Plot {
 }
 
 impl Plot {
-    fn new(
+    pub(crate) fn new(
         name: String,
         title: String,
         caption: impl Into<Cow<'static, str>>,

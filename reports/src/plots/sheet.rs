@@ -4,52 +4,52 @@
 //! units stays legible there. The two backends differ only in how many pixels a unit has. Text is
 //! measured with the embedded font, so that the system's fonts have no effect.
 
-pub(super) use super::draw::text_width;
+pub(crate) use super::draw::text_width;
 use super::{marker::Marker, ticks::Axis};
 
 /// Width of every sheet, in units.
-pub(super) const WIDTH: f64 = 400.0;
+pub(crate) const WIDTH: f64 = 400.0;
 /// Coordinates of the SVG per unit: backends round to whole coordinates, and this makes the
 /// rounding small.
-pub(super) const SVG_SCALE: f64 = 4.0;
+pub(crate) const SVG_SCALE: f64 = 4.0;
 /// Size of ordinary text.
-pub(super) const TEXT: f64 = 12.0;
+pub(crate) const TEXT: f64 = 12.0;
 /// Height of a line, as a multiple of the size of its text.
 const LINE_HEIGHT: f64 = 1.3;
 /// Free space at the edges.
-pub(super) const EDGE: f64 = 10.0;
+pub(crate) const EDGE: f64 = 10.0;
 /// The lines of annotations.
-pub(super) const ANNOTATION_LINE: Stroke = Stroke::dashed(SECONDARY, 1.0, 1.5, 2.5);
+pub(crate) const ANNOTATION_LINE: Stroke = Stroke::dashed(SECONDARY, 1.0, 1.5, 2.5);
 /// Height of the embedded font from ascender to descender, as a multiple of its size.
-pub(super) const FONT_HEIGHT: f64 = 1.164;
+pub(crate) const FONT_HEIGHT: f64 = 1.164;
 
 /// Red, green and blue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Rgb(pub u8, pub u8, pub u8);
 
 /// Text and axes.
-pub(super) const INK: Rgb = Rgb(0x1F, 0x24, 0x2B);
+pub(crate) const INK: Rgb = Rgb(0x1F, 0x24, 0x2B);
 /// Secondary text.
-pub(super) const SECONDARY: Rgb = Rgb(0x55, 0x5E, 0x6A);
+pub(crate) const SECONDARY: Rgb = Rgb(0x55, 0x5E, 0x6A);
 /// Grid lines.
-pub(super) const GRID: Rgb = Rgb(0xDF, 0xE3, 0xE8);
+pub(crate) const GRID: Rgb = Rgb(0xDF, 0xE3, 0xE8);
 /// The paper.
-pub(super) const PAPER: Rgb = Rgb(0xFF, 0xFF, 0xFF);
+pub(crate) const PAPER: Rgb = Rgb(0xFF, 0xFF, 0xFF);
 /// The colour of lines of single seeds, and of nothing else: by it they get a class in the SVG,
 /// with which a page can hide them.
-pub(super) const SEED_COLOR: Rgb = Rgb(0x7D, 0xA7, 0xC9);
+pub(crate) const SEED_COLOR: Rgb = Rgb(0x7D, 0xA7, 0xC9);
 // The palette of Okabe and Ito, told apart by people with any colour vision.
-pub(super) const BLUE: Rgb = Rgb(0x00, 0x72, 0xB2);
-pub(super) const SKY: Rgb = Rgb(0x56, 0xB4, 0xE9);
-pub(super) const ORANGE: Rgb = Rgb(0xE6, 0x9F, 0x00);
-pub(super) const VERMILION: Rgb = Rgb(0xD5, 0x5E, 0x00);
-pub(super) const YELLOW: Rgb = Rgb(0xF0, 0xE4, 0x42);
-pub(super) const GREEN: Rgb = Rgb(0x00, 0x9E, 0x73);
-pub(super) const PURPLE: Rgb = Rgb(0xCC, 0x79, 0xA7);
+pub(crate) const BLUE: Rgb = Rgb(0x00, 0x72, 0xB2);
+pub(crate) const SKY: Rgb = Rgb(0x56, 0xB4, 0xE9);
+pub(crate) const ORANGE: Rgb = Rgb(0xE6, 0x9F, 0x00);
+pub(crate) const VERMILION: Rgb = Rgb(0xD5, 0x5E, 0x00);
+pub(crate) const YELLOW: Rgb = Rgb(0xF0, 0xE4, 0x42);
+pub(crate) const GREEN: Rgb = Rgb(0x00, 0x9E, 0x73);
+pub(crate) const PURPLE: Rgb = Rgb(0xCC, 0x79, 0xA7);
 
 /// Horizontal place of a text relative to its point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Anchor {
+pub(crate) enum Anchor {
     Start,
     Middle,
     End,
@@ -57,7 +57,7 @@ pub(super) enum Anchor {
 
 /// A stroke.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Stroke {
+pub(crate) struct Stroke {
     pub color: Rgb,
     pub width: f64,
     /// Lengths of dash and gap.
@@ -76,7 +76,7 @@ impl Stroke {
 
 /// A size of text, and whether it is bold.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Font {
+pub(crate) struct Font {
     pub size: f64,
     pub bold: bool,
 }
@@ -93,7 +93,7 @@ impl Font {
 
 /// A piece of text, centred vertically on its point.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Label {
+pub(crate) struct Label {
     pub at: (f64, f64),
     pub text: String,
     pub font: Font,
@@ -103,7 +103,7 @@ pub(super) struct Label {
 
 /// One mark, in the order of drawing.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Mark {
+pub(crate) enum Mark {
     Path { points: Vec<(f64, f64)>, stroke: Stroke },
     Area { points: Vec<(f64, f64)>, color: Rgb },
     Rect { from: (f64, f64), to: (f64, f64), color: Rgb },
@@ -112,7 +112,7 @@ pub(super) enum Mark {
 
 /// What a legend shows beside its words.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Swatch {
+pub(crate) enum Swatch {
     /// A line.
     Line(Stroke),
     /// A line in the middle of a band.
@@ -140,7 +140,7 @@ impl Swatch {
 
 /// A plot under construction.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Sheet {
+pub(crate) struct Sheet {
     pub height: f64,
     /// Where the title ends, from the top.
     pub title_end: f64,
@@ -155,7 +155,7 @@ pub(super) struct Sheet {
 
 /// A panel with the titles of its axes.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Frame {
+pub(crate) struct Frame {
     pub panel: Panel,
     pub x: String,
     pub y: String,
@@ -163,7 +163,7 @@ pub(super) struct Frame {
 
 /// A rectangle with two axes.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Panel {
+pub(crate) struct Panel {
     pub left: f64,
     pub right: f64,
     pub top: f64,
@@ -173,7 +173,7 @@ pub(super) struct Panel {
 }
 
 /// Times that are marked on the horizontal axis.
-pub(super) struct Annotations<'a> {
+pub(crate) struct Annotations<'a> {
     /// The times in ascending order, each with its words.
     pub named: &'a [(f64, String)],
     /// Whether the words are written, and not only the lines drawn.
@@ -185,7 +185,7 @@ impl Annotations<'_> {
 }
 
 /// The left end of panels with these vertical axes, so that panels one above the other line up.
-pub(super) fn left_margin<'a>(axes: impl IntoIterator<Item = &'a Axis>) -> f64 {
+pub(crate) fn left_margin<'a>(axes: impl IntoIterator<Item = &'a Axis>) -> f64 {
     let labels = axes.into_iter().flat_map(|a| &a.ticks);
     EDGE + 6.0 + labels.map(|t| text_width(&t.1, Font::TEXT)).fold(0.0, f64::max)
 }
@@ -402,13 +402,13 @@ impl Sheet {
 
 /// A colour mixed with that of the paper, of which `share` remains. Unlike opacity, it looks the
 /// same in both backends.
-pub(super) fn tint(color: Rgb, share: f64) -> Rgb {
+pub(crate) fn tint(color: Rgb, share: f64) -> Rgb {
     let mix = |c: u8| (f64::from(c) * share + 255.0 * (1.0 - share)).round() as u8;
     Rgb(mix(color.0), mix(color.1), mix(color.2))
 }
 
 /// Breaks a text into lines that fit.
-pub(super) fn wrap(text: &str, font: Font, width: f64) -> Vec<String> {
+pub(crate) fn wrap(text: &str, font: Font, width: f64) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in words(text) {
         let word = word.as_str();
@@ -445,7 +445,7 @@ fn words(text: &str) -> Vec<String> {
 
 /// Shortens a text that does not fit by an ellipsis in its middle, since the names of nodes differ
 /// at their ends.
-pub(super) fn shorten(text: &str, font: Font, width: f64) -> String {
+pub(crate) fn shorten(text: &str, font: Font, width: f64) -> String {
     let chars: Vec<char> = text.chars().collect();
     let mut short = text.to_string();
     let mut keep = chars.len();

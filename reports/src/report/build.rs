@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use wavetank_sim_core::{
-    observe::METRICS,
+    metrics::METRICS,
     outcome::{self, Metric, MetricKind, Outcome, PerformedEntry, Sample, Unit},
     threshold::{Percent, Threshold},
 };

@@ -6,14 +6,16 @@
 use std::fmt;
 
 use wavetank_sim_core::{
-    metrics::parts_of_whole,
-    observe::{metric, suggestion},
+    metrics::{metric, parts_of_whole, suggestion},
     outcome::{Metric, MetricKind, Unit},
     threshold::{Aggregate, Threshold},
 };
 
-use super::{Interval, MetricView, Report, Run, build::MEDIAN};
-use crate::{judge::measure, stats::order};
+use super::{MetricView, Report, Run, build::MEDIAN};
+use crate::{
+    judge::measure,
+    stats::{Interval, order},
+};
 
 /// A metric and an aggregate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -20,7 +20,7 @@ use wavetank_sim_core::{
     threshold::Threshold,
 };
 
-use crate::{json, units};
+use crate::{json, stats::Interval, units};
 
 pub(crate) use build::{MEDIAN, depends_on_maximum};
 pub use figure::Figure;
@@ -90,9 +90,6 @@ pub enum Summary {
     /// Levels, such as the traffic of each node.
     Gauge(GaugeSummary),
 }
-
-/// A lower and an upper bound; `None` if it is unbounded on that side.
-pub type Interval<T> = [Option<T>; 2];
 
 /// A trend over all samples of all runs. A value of `None` is infinite: it never happened.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -2,15 +2,15 @@
 //! `report.metric("detection.all").percentile(99.0)`.
 
 use wavetank_sim_core::{
-    observe::{metric, suggestion},
+    metrics::{metric, suggestion},
     outcome::{Metric, MetricKind, Unit},
     threshold::{Percent, Threshold},
 };
 
-use super::{Interval, Level, Origin, Report, Run, RunMetric, ThresholdVerdict};
+use super::{Level, Origin, Report, Run, RunMetric, ThresholdVerdict};
 use crate::{
     judge::judge,
-    stats::{percentile::Samples, poisson, pooled_mean, rates},
+    stats::{Interval, percentile::Samples, poisson, pooled_mean, rates},
 };
 
 /// One metric over some runs.

@@ -19,3 +19,6 @@ pub mod student;
 
 /// The probability outside a two-sided 95 % interval on each side.
 pub const TAIL: f64 = 0.025;
+
+/// A lower and an upper bound; `None` if it is unbounded on that side.
+pub type Interval<T> = [Option<T>; 2];

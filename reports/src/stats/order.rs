@@ -8,11 +8,10 @@
 use wavetank_sim_core::threshold::Percent;
 
 use super::{
-    TAIL,
+    Interval, TAIL,
     percentile::Samples,
     special::{binomial_at_least, binomial_at_most},
 };
-use crate::report::Interval;
 
 /// A percentage as a share from 0 to 1.
 pub fn share(p: Percent) -> f64 {

@@ -8,10 +8,9 @@
 //! variances are involved", Biometrika 34, 1947).
 
 use super::{
-    TAIL,
+    Interval, TAIL,
     student::{critical_value, two_sided_p_value},
 };
-use crate::report::Interval;
 
 /// A difference B - A and its uncertainty.
 #[derive(Clone, Copy, Debug, PartialEq)]

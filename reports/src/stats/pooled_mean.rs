@@ -6,8 +6,7 @@
 //! ed., sections 2.11 and 9A.1). With equally many samples in each run this is the t interval over
 //! the run means.
 
-use super::student::critical_value_95;
-use crate::report::Interval;
+use super::{Interval, student::critical_value_95};
 
 /// 95 % interval of `sum of values / sum of weights` from (value, weight) of each run; no bounds
 /// with fewer than two runs of positive weight.

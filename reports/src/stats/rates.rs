@@ -7,10 +7,9 @@
 //! agree.
 
 use super::{
-    TAIL,
+    Interval, TAIL,
     special::{binomial_at_least, binomial_at_most, invert},
 };
-use crate::report::Interval;
 
 /// Events of one side, and over how many hours or runs they were counted.
 pub type EventsAndExposure = (u64, f64);

@@ -14,8 +14,11 @@
 
 use wavetank_sim_core::threshold::Percent;
 
-use super::{TAIL, order, permutations, permutations::Permutations, ranks::minus};
-use crate::report::Interval;
+use super::{
+    Interval, TAIL, order,
+    permutations::{self, Permutations},
+    ranks::minus,
+};
 
 /// Number of bisection steps for a bound.
 const BISECTIONS: u32 = 16;

@@ -8,7 +8,8 @@ use wavetank_sim_core::sanitize::sanitize_json;
 use super::Study;
 use crate::{
     format::csv::{ResultRow, quote, results},
-    report::{Interval, OrderedMap, Summary},
+    report::{OrderedMap, Summary},
+    stats::Interval,
 };
 
 /// A result with the settings that it was made with.

@@ -1,11 +1,11 @@
 //! A sweep as a document: the best points, the thresholds, all points, and the effect of each key.
 
-use super::{effects, sentence, summary::StudySummary, words};
+use super::{effects, sentence, summary::StudySummary};
 use crate::{
-    answers::Tone,
-    compare::metric_noun,
     document::{Block, Cell, Document, Table, Visibility},
+    terminal::Tone,
     units::plural,
+    vocabulary::{self, metric_noun},
 };
 
 /// Largest number of rows in the table of points.
@@ -74,7 +74,7 @@ pub(super) fn points(
         if full {
             format!(">{}\n{}", figure.metric.name, figure.aggregate)
         } else {
-            format!(">{}\n{}", metric_noun(figure), words::aggregate(figure))
+            format!(">{}\n{}", metric_noun(figure), vocabulary::aggregate(figure))
         }
     }));
     head.extend(judged.then(|| ">thresholds".to_owned()));

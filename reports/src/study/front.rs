@@ -3,17 +3,20 @@
 
 use std::fmt::Write;
 
-use super::{keys, words};
+use super::words;
 use crate::{
-    answers::{Tone, capitalized},
+    answers::capitalized,
     document::{Cell, Table},
+    keys,
     plots::{
         Plot,
         front::{self, Dot, Goal, Scatter},
         scale::Estimate,
     },
     report::Figure,
+    terminal::Tone,
     units::plural,
+    vocabulary,
 };
 
 pub use crate::plots::front::Role;
@@ -126,7 +129,7 @@ impl ParetoFront {
             },
         };
         let goal = |g: usize| Goal {
-            title: words::full_name(&self.goals[g]),
+            title: vocabulary::full_name(&self.goals[g]),
             unit: self.goals[g].unit(),
             less_is_better: !self.goals[g].more_is_better(),
             limit: self.limits.get(g).copied().flatten(),

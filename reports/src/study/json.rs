@@ -7,7 +7,8 @@ use super::{
     summary::{PointFigure, StudySummary},
 };
 use crate::{
-    report::{self, Figure, Interval, Number, OrderedMap},
+    report::{self, Figure, Number, OrderedMap},
+    stats::Interval,
     units,
 };
 

@@ -9,7 +9,6 @@ mod document;
 mod effects;
 pub mod front;
 mod json;
-pub(crate) mod keys;
 mod plots;
 pub mod robustness;
 mod screen;
@@ -20,15 +19,15 @@ mod words;
 #[cfg(test)]
 mod tests;
 
-pub use keys::words as key_words;
+pub use crate::keys::words as key_words;
 use summary::StudySummary;
 use wavetank_sim_core::sanitize::sanitize;
-pub(crate) use words::full_name;
 
 use crate::{
-    format::{RenderOptions, TextPage, json::pretty},
+    format::{RenderOptions, json::pretty},
     plots::Plot,
     report::{Figure, OrderedMap, Report},
+    terminal::TextPage,
 };
 
 /// The schema of [`Study::json`].

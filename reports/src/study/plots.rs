@@ -11,9 +11,10 @@ use std::{
     fmt::Write,
 };
 
-use super::{Study, keys, summary::StudySummary, words};
+use super::{Study, summary::StudySummary, words};
 use crate::{
     answers::capitalized,
+    keys,
     plots::{
         Plot,
         bands::{self, Bands, KeyAxis, Line, PanelData},
@@ -22,6 +23,7 @@ use crate::{
         scale::Estimate,
     },
     report::Figure,
+    vocabulary,
 };
 
 /// Largest number of lines in a panel.
@@ -171,7 +173,7 @@ impl<'a> Grid<'a> {
                 labels: key.values.clone(),
             },
             unit: figure.unit(),
-            y: words::full_name(figure),
+            y: vocabulary::full_name(figure),
             limits: self.summary.limits(figure),
             panels,
         };
@@ -325,7 +327,7 @@ impl<'a> Grid<'a> {
             title: self.finding(f),
             subtitle: format!("{} By {}.", words::meaning(figure), names.join(" · ")),
             unit: figure.unit(),
-            x: words::full_name(figure),
+            x: vocabulary::full_name(figure),
             limits: self.summary.limits(figure),
             base: None,
             rows,

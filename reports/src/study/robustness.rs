@@ -11,7 +11,7 @@ use crate::{
         scale::Estimate,
     },
     report::Figure,
-    units,
+    units, vocabulary,
 };
 
 /// A figure under changes of the environment.
@@ -73,7 +73,7 @@ impl RobustnessTable {
             title,
             subtitle: words::meaning(&self.figure),
             unit: self.figure.unit(),
-            x: words::full_name(&self.figure),
+            x: vocabulary::full_name(&self.figure),
             limits: self.limit.iter().cloned().collect(),
             base: base.map(|v| (v, self.base.label.clone())),
             rows: self.all().enumerate().map(row).collect(),

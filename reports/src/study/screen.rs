@@ -2,17 +2,15 @@
 
 use super::{document, sentence, summary::StudySummary};
 use crate::{
-    compare::{priority, topic},
     document::Table,
-    format::{
-        RenderOptions,
-        text::{
-            MAX_LINES, TextPage,
-            lines::{clip, without_controls},
-            style,
-        },
+    format::{RenderOptions, text::MAX_LINES},
+    terminal::{
+        TextPage,
+        lines::{clip, without_controls},
+        style,
     },
     units::plural,
+    vocabulary::{priority, topic},
 };
 
 /// Largest width of a value that names a point.

@@ -3,10 +3,10 @@
 
 use super::{effects, summary::StudySummary};
 use crate::{
-    answers::Tone,
     compare::{Comparison, SettingDifference, changes, claimed_figures, claims, too_few_seeds},
     report::Figure,
     stats::ranks::minus,
+    terminal::Tone,
     units::plural,
 };
 

@@ -5,9 +5,11 @@ use std::fmt::Write;
 
 use wavetank_sim_core::threshold::Threshold;
 
-use super::{Study, keys, words};
+use super::{Study, words};
 use crate::{
-    report::{Figure, Interval, ThresholdVerdict},
+    keys,
+    report::{Figure, ThresholdVerdict},
+    stats::Interval,
     units::plural,
 };
 

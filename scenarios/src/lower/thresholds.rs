@@ -2,8 +2,8 @@
 
 use wavetank_protocol::rng::Probability;
 use wavetank_sim_core::{
+    metrics::{METRICS, metric, renamed, suggestion},
     net::mean_loss,
-    observe::{METRICS, metric, renamed, suggestion},
     plan::{Action, Cluster, Entry, PathFault, SerfAction, Transport},
     threshold::Threshold,
 };

@@ -9,7 +9,7 @@ use std::{env, fmt::Write as _, fs, path::Path};
 
 use serde_json::Value;
 use wavetank_scenarios::{Overrides, Source, load, schema};
-use wavetank_sim_core::observe::METRICS;
+use wavetank_sim_core::metrics::METRICS;
 
 const HEAD: &str = "version: 1\nname: t\nduration: 60s\n";
 const CLUSTER: &str = "cluster: {groups: [{name: a, nodes: 12, labels: {zone: east, rack: r1}}, \

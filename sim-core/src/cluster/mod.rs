@@ -64,6 +64,7 @@ use wavetank_protocol::{
 use crate::{
     Slot,
     arena::Block,
+    metrics::METRICS,
     net::DropReason,
     observe::Occurrence,
     outcome::Outcome,
@@ -231,7 +232,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
     pub fn finish(mut self) -> (Outcome, W) {
         self.finish_delegates();
         let (cluster, digest) = (cluster_ref!(self), &self.kernel.digest);
-        let outcome = self.kernel.metrics.finish(self.plan, self.seed, digest, &cluster);
+        let outcome = self.kernel.metrics.finish(self.plan, self.seed, digest, &cluster, &METRICS);
         (outcome, self.watch)
     }
 

@@ -1,6 +1,6 @@
 //! The counters of memberlist, over all nodes.
 
-crate::metrics::counters! {
+crate::metric_table::counters! {
     /// The counters of a run.
     Counts;
     false_deaths: "false_deaths.episodes" Count

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use wavetank_protocol::time::SECOND;
 
 use super::{
-    ClusterRef, METRICS, MetricsCollector,
+    ClusterRef, MetricsCollector,
     levels::gauge,
     measures::{MeasureSet, RunEnd},
     occurrence_name,
@@ -15,18 +15,19 @@ use crate::{
     Slot,
     digest::Digest,
     host::{Host, Traffic},
-    outcome::{Counter, Gauge, Incident, Outcome},
+    outcome::{Counter, Gauge, Incident, Metric, Outcome},
     plan::{Plan, When},
 };
 
 impl<M: MeasureSet> MetricsCollector<M> {
-    /// Makes the outcome of the run.
+    /// Makes the outcome of the run, with its lists in the order of the catalogue.
     pub fn finish(
         &mut self,
         plan: &Plan,
         seed: u64,
         digest: &Digest,
         cluster: &ClusterRef<'_>,
+        catalogue: &[Metric],
     ) -> Outcome {
         // How long all slots ran, added up: counters are divided by it.
         let exposure = self.levels.finish(cluster.now);
@@ -57,13 +58,15 @@ impl<M: MeasureSet> MetricsCollector<M> {
         outcome.curves.extend(self.levels.curves());
         let end = RunEnd { cluster, levels: &self.levels, convergence: &self.convergence };
         self.delegates.each_mut().for_each(|m| m.finish(&end, &mut outcome));
-        self.samples.finish(cluster, name, &mut outcome);
+        self.samples.finish(cluster, name, catalogue, &mut outcome);
         self.list_incidents(cluster, &mut outcome);
+        let catalogue_index = |t: &Incident| catalogue.iter().position(|m| m.name == t.metric);
+        outcome.troubles.sort_by_key(catalogue_index);
         outcome
     }
 
     /// Adds the incidents behind the counters to [`Outcome::troubles`], where those of the
-    /// delegates are already, and sorts all by metric in catalogue order.
+    /// delegates are already.
     fn list_incidents(&mut self, cluster: &ClusterRef<'_>, outcome: &mut Outcome) {
         let kinds = [
             &mut self.false_deaths,
@@ -82,8 +85,6 @@ impl<M: MeasureSet> MetricsCollector<M> {
                 one.with_names(occurrence, &self.levels.processes, cluster)
             }));
         }
-        let catalogue_index = |t: &Incident| METRICS.iter().position(|m| m.name == t.metric);
-        outcome.troubles.sort_by_key(catalogue_index);
     }
 
     /// Adds the samples that are taken once per run, and those of what had not happened when the

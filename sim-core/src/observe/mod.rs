@@ -41,7 +41,6 @@ use crate::{
     views::Views,
 };
 
-pub use crate::metrics::{METRICS, metric, renamed, suggestion};
 use changes::Change;
 pub use changes::{ChangeKind, Occurrence};
 use convergence::Convergence;

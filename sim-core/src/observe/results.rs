@@ -18,10 +18,13 @@ use super::{
 };
 use crate::{
     Slot,
-    metrics::DISSEMINATION,
-    outcome::{BeliefTimeline, BelievedStatus, Curve, Unlisted},
+    metric_table::spread_times,
+    outcome::{BeliefTimeline, BelievedStatus, Curve, Metric, Unlisted},
     plan::EntryIndex,
 };
+
+/// The times that a change takes to reach the other members.
+pub(crate) const DISSEMINATION: [Metric; 5] = spread_times!("dissemination", "change", "have it");
 
 /// How much of each entry of the timeline a run lists.
 #[derive(Clone, Copy, Debug, Default)]

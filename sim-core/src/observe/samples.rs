@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 
 use wavetank_protocol::{Time, belief::MemberId};
 
-use super::{ClusterRef, METRICS, changes::Occurrence};
-use crate::outcome::{Histogram, Outcome, Sample};
+use super::{ClusterRef, changes::Occurrence};
+use crate::outcome::{Histogram, Metric, Outcome, Sample};
 
 /// Greatest number of samples of a metric that are kept with their origins.
 const MAX_SAMPLES: usize = 1 << 16;
@@ -79,9 +79,10 @@ impl Samples {
         &mut self,
         cluster: &ClusterRef<'_>,
         name: impl Fn(Occurrence) -> String,
+        catalogue: &[Metric],
         Outcome { samples, histograms, .. }: &mut Outcome,
     ) {
-        for metric in METRICS.iter().map(|m| m.name) {
+        for metric in catalogue.iter().map(|m| m.name) {
             let of_metric = || samples.iter().filter(|s| s.metric == metric);
             if of_metric().count() > self.max {
                 histograms.push(Buckets::of(of_metric().map(|s| s.value)).histogram(metric));
@@ -99,7 +100,7 @@ impl Samples {
                 value: s.value,
             }));
         }
-        let catalogue_index = |metric: &str| METRICS.iter().position(|m| m.name == metric);
+        let catalogue_index = |metric: &str| catalogue.iter().position(|m| m.name == metric);
         samples.sort_by(|a, b| {
             (a.time, &a.subject, &a.occurrence).cmp(&(b.time, &b.subject, &b.occurrence))
         });

@@ -1,8 +1,11 @@
 //! `make fidelity`: simulates the measured cases and prints the comparison.
 
-use wavetank_tests::fidelity::{
-    agents, cases, counts,
-    table::{self, Row},
+use wavetank_tests::{
+    fidelity::{
+        agents, cases, counts,
+        table::{self, Row},
+    },
+    real_serf::compare,
 };
 
 fn main() {
@@ -36,6 +39,10 @@ fn main() {
     }
     rows.extend(counts::rows(replicate_count, wanted));
     rows.extend(agents::rows(replicate_count, wanted));
+    if wanted("serf-steps-n16") {
+        eprintln!("serf-steps-n16 ...");
+        rows.extend(compare::recorded_medians(replicate_count));
+    }
     let judgement = table::judge(&rows);
     print!("{}\n{judgement}", table::markdown(&rows, &judgement));
     if !table::holds(&rows, &judgement) {

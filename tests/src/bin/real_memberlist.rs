@@ -3,12 +3,13 @@
 use std::{path::PathBuf, process::ExitCode};
 
 use rayon::prelude::*;
-use wavetank_tests::real_memberlist::{
-    Measurements,
-    cell::{self, Cell},
-    library::Library,
-    permutation_test::{self, Clusters},
-    simulated::Simulated,
+use wavetank_tests::{
+    fidelity::permutation_test::{self, Clusters, Measurements},
+    real_memberlist::{
+        cell::{self, Cell},
+        library::Library,
+        simulated::Simulated,
+    },
 };
 
 const USAGE: &str = "usage: real_memberlist [--seconds S] [--only PART-OF-A-CELL] [--cell JSON] [--seed N]

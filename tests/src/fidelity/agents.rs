@@ -1,5 +1,4 @@
-//! Rows for Serf: a partition that its reconnector heals, and the recorded steps of sixteen agents
-//! (`make real-serf`).
+//! Rows for Serf: a partition that its reconnector heals.
 
 use rayon::prelude::*;
 
@@ -8,7 +7,6 @@ use super::{
     table::Row,
     trials::scenario_head,
 };
-use crate::real_serf::{compare, record::Record, simulated};
 
 /// All rows of this file.
 pub fn rows(replicate_count: u64, wanted: impl Fn(&str) -> bool) -> Vec<Row> {
@@ -16,10 +14,6 @@ pub fn rows(replicate_count: u64, wanted: impl Fn(&str) -> bool) -> Vec<Row> {
     if wanted("serf-partition-60s") {
         eprintln!("serf-partition-60s ...");
         rows.extend(partition(replicate_count));
-    }
-    if wanted("serf-steps-n16") {
-        eprintln!("serf-steps-n16 ...");
-        rows.extend(steps(replicate_count));
     }
     rows
 }
@@ -62,13 +56,4 @@ fn partition(replicate_count: u64) -> Vec<Row> {
         rows.extend(range_rows(id, name, range, &replicates, of));
     }
     rows
-}
-
-/// The medians of the recorded steps of sixteen agents.
-fn steps(replicate_count: u64) -> Vec<Row> {
-    let text = include_str!("../../data/real-serf-16.json");
-    let measured: Record = serde_json::from_str(text).expect("the record is valid JSON");
-    let runs = simulated::runs(measured.delay_us, measured.handler_us, replicate_count);
-    let runs = runs.unwrap_or_else(|e| panic!("{e}"));
-    compare::medians(&compare::rows(&measured, &runs))
 }

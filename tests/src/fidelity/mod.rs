@@ -7,6 +7,8 @@
 pub mod agents;
 pub mod cases;
 pub mod counts;
+pub mod logs;
+pub mod permutation_test;
 pub mod stats;
 pub mod table;
 pub mod trials;

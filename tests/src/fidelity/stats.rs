@@ -45,6 +45,13 @@ pub fn deviation(values: &[f64]) -> f64 {
     (squares / (values.len() as f64 - 1.0)).sqrt()
 }
 
+/// When this share of the nodes had it; none: never.
+pub fn quantile_time(times: &[Option<f64>], share: f64) -> Option<f64> {
+    let sorted = sorted(times.iter().copied());
+    let wanted = (times.len() as f64 * share).ceil() as usize;
+    sorted.get(wanted.max(1) - 1).copied()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -56,5 +63,14 @@ mod tests {
         assert_eq!(ks_distance(&a, &a), 0.0);
         assert_eq!(ks_distance(&a, &[5.0]), 1.0);
         assert_eq!(ks_distance(&[1.0, 3.0], &[2.0, 4.0]), 0.5);
+    }
+
+    #[test]
+    fn a_share_is_reached_by_the_one_that_completes_it() {
+        let times = [Some(4.0), Some(1.0), None, Some(2.0)];
+        assert_eq!(quantile_time(&times, 0.5), Some(2.0));
+        assert_eq!(quantile_time(&times, 0.6), Some(4.0));
+        assert_eq!(quantile_time(&times, 1.0), None);
+        assert_eq!(quantile_time(&times, 0.0), Some(1.0));
     }
 }

@@ -2,8 +2,10 @@
 
 use std::fmt::Write as _;
 
-use super::stats;
-use crate::real_memberlist::permutation_test::{self, Clusters, Judgement};
+use super::{
+    permutation_test::{self, Clusters, Judgement},
+    stats,
+};
 
 /// One measured statistic beside its simulation.
 #[derive(Clone, Debug)]

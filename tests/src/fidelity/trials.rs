@@ -8,10 +8,9 @@ use wavetank_protocol::belief::MemberId;
 use wavetank_scenarios::{Overrides, Source, load};
 use wavetank_sim_core::{Slot, cluster::Simulation, outcome::Outcome, plan::Plan, watch::NoWatch};
 
-use super::stats;
-use crate::real_serf::{
+use super::{
     logs::{LogLine, Logs},
-    steps::quantile_time,
+    stats::{self, quantile_time},
 };
 
 /// Times beyond this many milliseconds count as not reached by gossip.

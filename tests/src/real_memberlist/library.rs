@@ -6,7 +6,8 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::{Measurements, cell::Cell};
+use super::cell::Cell;
+use crate::fidelity::permutation_test::Measurements;
 
 /// The folder of Debian's package `golang-github-hashicorp-memberlist-dev`.
 const DEBIAN: &str = "/usr/share/gocode";

@@ -5,12 +5,10 @@ use std::fmt::Write as _;
 use wavetank_protocol::time::SECOND;
 use wavetank_sim_core::{Slot, outcome::Outcome, plan::Plan};
 
-use super::{
-    Measurements,
-    cell::{Cell, CellKind},
-};
+use super::cell::{Cell, CellKind};
 use crate::fidelity::{
     counts::{MembershipEvent, Run, plan, run},
+    permutation_test::Measurements,
     trials::curve_quantile_time,
 };
 

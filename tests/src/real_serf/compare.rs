@@ -2,11 +2,8 @@
 
 use std::fmt::Write as _;
 
-use super::{record::Record, schedule::STEPS};
-use crate::{
-    fidelity::{stats, table},
-    real_memberlist::permutation_test::Judgement,
-};
+use super::{record::Record, schedule::STEPS, simulated};
+use crate::fidelity::{permutation_test::Judgement, stats, table};
 
 /// One column of one step.
 #[derive(Clone, Debug)]
@@ -79,6 +76,15 @@ pub fn medians(rows: &[Row]) -> Vec<table::Row> {
     rows.iter().map(row).collect()
 }
 
+/// The medians of the recorded steps of sixteen agents.
+pub fn recorded_medians(replicate_count: u64) -> Vec<table::Row> {
+    let text = include_str!("../../data/real-serf-16.json");
+    let measured: Record = serde_json::from_str(text).expect("the record is valid JSON");
+    let runs = simulated::runs(measured.delay_us, measured.handler_us, replicate_count);
+    let runs = runs.unwrap_or_else(|e| panic!("{e}"));
+    medians(&rows(&measured, &runs))
+}
+
 /// The table as Markdown.
 pub fn markdown(rows: &[Row], judgement: &Judgement) -> String {
     let mut text = String::from(
@@ -114,7 +120,6 @@ pub fn markdown(rows: &[Row], judgement: &Judgement) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::real_serf::simulated;
 
     /// The recorded file is what the program writes, its steps can be simulated, and a wrong
     /// simulation is detected.

@@ -6,7 +6,6 @@
 
 pub mod compare;
 pub mod fleet;
-pub mod logs;
 pub mod program;
 pub mod record;
 pub mod schedule;

@@ -8,14 +8,16 @@ use wavetank_scenarios::{Overrides, Source, load};
 use wavetank_sim_core::{cluster::Simulation, plan::Plan};
 
 use super::{
-    logs::{LogLine, Logs},
     record::Record,
     schedule::{
         AGENTS, ALONE_BEFORE_JOIN, EVENT, INITIAL_AGENTS, JOIN, KILL, KILL_AFTER, KILL_PATIENCE,
         LEAVE, LONG_LOG_TIMEOUT, QUERY, QUERY_TIMEOUT, SHORT_LOG_TIMEOUT, START_EVERY,
         START_JITTER, Step, leaver, name, sender, via, victim,
     },
-    steps::quantile_time,
+};
+use crate::fidelity::{
+    logs::{LogLine, Logs},
+    stats::quantile_time,
 };
 
 /// The steps as a scenario; one-way delay and a handler's time as measured, in microseconds.

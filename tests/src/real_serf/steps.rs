@@ -13,7 +13,7 @@ use super::{
     },
 };
 use crate::{
-    fidelity::stats,
+    fidelity::stats::{self, quantile_time},
     real_programs::{Program, guard::Guard, jitter::Jitter},
 };
 
@@ -252,26 +252,5 @@ impl Run<'_> {
         let trips = stats::sorted(trips.into_iter().map(Some));
         let middle = stats::quantile(&trips, 0.5);
         if middle.is_nan() { 300 } else { (middle * 1e3 / 2.0).round() as u64 }
-    }
-}
-
-/// When this share of the nodes had it; none: never.
-pub fn quantile_time(times: &[Option<f64>], share: f64) -> Option<f64> {
-    let sorted = stats::sorted(times.iter().copied());
-    let wanted = (times.len() as f64 * share).ceil() as usize;
-    sorted.get(wanted.max(1) - 1).copied()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_share_is_reached_by_the_one_that_completes_it() {
-        let times = [Some(4.0), Some(1.0), None, Some(2.0)];
-        assert_eq!(quantile_time(&times, 0.5), Some(2.0));
-        assert_eq!(quantile_time(&times, 0.6), Some(4.0));
-        assert_eq!(quantile_time(&times, 1.0), None);
-        assert_eq!(quantile_time(&times, 0.0), Some(1.0));
     }
 }

@@ -16,7 +16,7 @@ use wavetank::{
     Scenario,
     trace::{self, Filter, LineKind},
 };
-use wavetank_sim_core::{observe::METRICS, outcome::Outcome};
+use wavetank_sim_core::{metrics::METRICS, outcome::Outcome};
 
 use super::{
     Recount, application_scenarios::application, differences, random_scenarios::random_scenario,

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt::Write as _};
 
 use wavetank_sim_core::{
-    observe::metric,
+    metrics::metric,
     outcome::{self, Outcome},
 };
 

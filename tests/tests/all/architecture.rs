@@ -118,24 +118,128 @@ fn a_citation_names_its_document_and_a_section_that_is_there() {
     assert_eq!(wrong("The specification 9.3, or appendix C."), ["specification 9", "appendix C"]);
 }
 
-/// Whether a source names this module of its crate, comments and its own tests aside.
-fn names_module(source: &str, module: &str) -> bool {
-    let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-    let path = Regex::new(&format!(r"\b(?:crate|super)::{module}\b|^    {module}::")).unwrap();
-    code.lines().filter(|line| !line.trim_start().starts_with("//")).any(|line| path.is_match(line))
+/// The first names of the paths that go on in a text: `a` of `a::b`, `a` and `d` of `{a::{b, c}, d}`.
+fn first_names(text: &str) -> Vec<&str> {
+    static TOKEN: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\w+|\S").unwrap());
+    let (mut names, mut depth, mut last) = (Vec::new(), 0, ",");
+    for token in TOKEN.find_iter(text).map(|found| found.as_str()) {
+        match token {
+            "{" => depth += 1,
+            "}" => depth -= 1,
+            name if depth <= 1 && matches!(last, "{" | ",") => names.push(name),
+            _ => {}
+        }
+        if depth == 0 {
+            break;
+        }
+        last = token;
+    }
+    names
+}
+
+/// A file below a crate's `src`, its top-level module, and another one that it names.
+type Import<'a> = (&'a str, &'a str, &'a str);
+
+/// The imports between the top-level modules in `src`, comments and unit tests aside. What `lib.rs`
+/// re-exports counts for the module that it comes from.
+fn imports<'a>(sources: &'a [(String, String)], src: &str) -> BTreeSet<Import<'a>> {
+    let [comment, export, word, start] = [
+        r#"("(?:\\.|[^"\\\n])*")|//.*"#,
+        r"\buse (?:crate::)?(\w+)::([^;]*);",
+        r"(\w+)\s*(?:[,}]|$)",
+        r"\bcrate::|\b(?:super::)+",
+    ]
+    .map(|pattern| Regex::new(pattern).unwrap());
+    let module = |file: &'a str| file.split(['/', '.']).next().unwrap();
+    let files = sources.iter().filter_map(|(path, source)| {
+        let code = source.split("#[cfg(test)]\nmod tests {").next()?;
+        let file = path.strip_prefix(src).filter(|file| !file.contains("tests"))?;
+        Some((file, comment.replace_all(code, "$1")))
+    });
+    let (roots, files): (Vec<_>, Vec<_>) =
+        files.partition(|(file, _)| matches!(*file, "lib.rs" | "main.rs"));
+    let mut homes: BTreeMap<_, _> = files.iter().map(|f| (module(f.0), module(f.0))).collect();
+    for found in roots.iter().flat_map(|(_, code)| export.captures_iter(code)) {
+        let (_, [from, names]) = found.extract();
+        let Some(&home) = homes.get(from) else { continue };
+        for (_, [name]) in word.captures_iter(names).map(|found| found.extract()) {
+            homes.entry(name).or_insert(home);
+        }
+    }
+    let mut imports = BTreeSet::new();
+    for (file, code) in &files {
+        let up = "super::".repeat(file.trim_end_matches("/mod.rs").split('/').count());
+        for path in start.find_iter(code).filter(|path| ["crate::", &up].contains(&path.as_str())) {
+            let named = first_names(&code[path.end()..]).into_iter().filter_map(|n| homes.get(n));
+            imports.extend(named.map(|&to| (*file, module(file), to)));
+        }
+    }
+    imports.retain(|(_, from, to)| from != to);
+    imports
+}
+
+/// The imports of all circles that join two folders in `src`, each as `file -> module`.
+fn circles(sources: &[(String, String)], src: &str) -> Vec<String> {
+    let imports = imports(sources, src);
+    let mut reaches: BTreeSet<_> = imports.iter().map(|&(_, from, to)| (from, to)).collect();
+    for via in imports.iter().map(|import| import.1).collect::<BTreeSet<_>>() {
+        let next: Vec<_> = reaches.iter().filter(|way| way.0 == via).map(|way| way.1).collect();
+        let before = reaches.iter().filter(|way| way.1 == via).map(|way| way.0);
+        let ways: Vec<_> = before.flat_map(|from| next.iter().map(move |&to| (from, to))).collect();
+        reaches.extend(ways);
+    }
+    let folders = sources.iter().filter_map(|(path, _)| path.strip_prefix(src)?.split_once('/'));
+    let folders: BTreeSet<_> = folders.map(|(folder, _)| folder).collect();
+    let joined = |a, b| reaches.contains(&(a, b)) && reaches.contains(&(b, a));
+    imports
+        .iter()
+        .filter(|(_, from, to)| joined(*from, *to))
+        .filter(|(_, from, _)| folders.iter().filter(|folder| joined(*from, **folder)).count() > 1)
+        .map(|(file, _, to)| format!("{src}{file} -> {to}"))
+        .collect()
 }
 
 #[test]
-fn memberlist_names_no_serf_and_neither_names_the_simulator() {
+fn no_circle_of_imports_joins_two_folders() {
     let sources = sources();
-    let protocol = sources.iter().filter(|(path, _)| path.starts_with("protocol/src/"));
-    let (serf, memberlist): (Vec<_>, Vec<_>) =
-        protocol.partition(|(path, _)| path.starts_with("protocol/src/serf/"));
-    assert!(serf.len() > 20 && memberlist.len() > 40);
-    for (path, source) in &memberlist {
-        assert!(!names_module(source, "serf"), "{path}");
+    let crates = sources.iter().filter_map(|(path, _)| Some(&path[..path.find("/src/")? + 5]));
+    let crates: BTreeSet<_> = crates.collect();
+    assert!(crates.contains("reports/src/"), "{crates:?}");
+    let circles: Vec<_> = crates.into_iter().flat_map(|src| circles(&sources, src)).collect();
+    assert!(circles.is_empty(), "in a circle:\n{}", circles.join("\n"));
+}
+
+#[test]
+fn a_circle_is_found_through_files_trees_and_exports() {
+    let with = |last: &str| {
+        let sources = [
+            ("lib.rs", "pub use c::{inner::Thing, Other};"),
+            ("a/mod.rs", "use super::{d::{self, e}, b::Item};"),
+            ("b.rs", "fn f() -> crate::Thing {}"),
+            ("c/inner.rs", last),
+            ("c/tests.rs", "use crate::a;"),
+            ("d/mod.rs", ""),
+        ];
+        circles(&sources.map(|(file, code)| (file.to_owned(), code.to_owned())), "")
+    };
+    for back in ["use crate::{\n    d::{x, y},\n    a,\n};", "f(\"//\", super::super::a::X)"] {
+        assert_eq!(with(back), ["a/mod.rs -> b", "b.rs -> c", "c/inner.rs -> a"]);
     }
-    for (path, source) in serf.into_iter().chain(memberlist) {
+    let unit_test = "#[cfg(test)]\nmod tests {\n    use crate::a;\n}";
+    for harmless in ["// crate::a", unit_test, "use super::a;", "use crate::{b, d::{x, a}};"] {
+        assert_eq!(with(harmless), [""; 0], "{harmless}");
+    }
+}
+
+#[test]
+fn memberlist_names_nothing_above_it_and_no_protocol_names_the_simulator() {
+    let sources = sources();
+    let imports = imports(&sources, "protocol/src/");
+    assert!(imports.iter().any(|&(_, from, to)| (from, to) == ("serf", "swim")));
+    // `NodeConfig`, beside the settings of Serf, has those of the other applications too.
+    let upward = imports.iter().filter(|(_, _, to)| matches!(*to, "serf" | "app"));
+    assert_eq!(upward.collect::<Vec<_>>(), [&("serf/config.rs", "serf", "app")]);
+    for (path, source) in sources.iter().filter(|(path, _)| path.starts_with("protocol/src/")) {
         assert!(!source.contains("wavetank_sim_core"), "{path}");
     }
 }

@@ -8,7 +8,7 @@ use wavetank::{
     Scenario,
     trace::{self, Filter},
 };
-use wavetank_sim_core::{observe::METRICS, outcome::Outcome};
+use wavetank_sim_core::{metrics::METRICS, outcome::Outcome};
 use wavetank_tests::recount::{
     campaign::{Campaign, count_twice},
     differences,

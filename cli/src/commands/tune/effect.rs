@@ -3,8 +3,9 @@
 use wavetank::{
     reports::{
         Report,
-        answers::Tone,
-        compare::{CompareOptions, Comparison, SettingDifference, noun, rate_in_words},
+        compare::{CompareOptions, Comparison, SettingDifference, rate_in_words},
+        terminal::Tone,
+        vocabulary::noun,
     },
     tune::{EndReason, EventRate, ThresholdResult, TuneResult},
 };

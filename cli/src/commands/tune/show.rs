@@ -4,10 +4,9 @@ use serde_json::{Map, Value, json};
 use wavetank::{
     RenderOptions,
     reports::{
-        answers::Tone,
         compare::rate_in_words,
         document::{Block, Cell, Document, Table, Visibility},
-        format::TextPage,
+        terminal::{TextPage, Tone},
         units::{human, human_or_never, plural},
     },
     sim_core::outcome::Unit,

@@ -7,7 +7,8 @@ use wavetank::{
     reports::{
         answers::next_steps::Step,
         document::{Cell, Table},
-        format::{MAX_LINES, TextPage, clip, style},
+        format::MAX_LINES,
+        terminal::{TextPage, clip, style},
         units::{human_or_never, plural},
     },
     tune::EndReason,

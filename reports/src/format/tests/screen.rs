@@ -3,17 +3,15 @@
 use expect_test::{Expect, expect};
 use unicode_width::UnicodeWidthStr;
 use wavetank_sim_core::{
-    observe::METRICS,
+    metrics::METRICS,
     outcome::{Counter, Gauge, Incident, MetricKind, Outcome, PerformedEntry, Sample},
     threshold::Threshold,
 };
 
 use super::{Format, HOUR, RenderOptions, outcome, render, scenario_info, thresholds};
 use crate::{
-    answers::{
-        blame, cases,
-        headline::{Headline, choose},
-    },
+    answers::{blame, cases, headline::choose},
+    document::Headline,
     plots::PlanFacts,
     report::{Report, ScenarioInfo},
 };

@@ -2,16 +2,17 @@
 
 use wavetank_sim_core::outcome::Unit;
 
-use super::{
-    TextPage, bars, bins, fit,
-    lines::{clip, columns, pad, without_controls, wrap_to},
-    screen::NO_LIMIT,
-    style,
-};
+use super::{fit, screen::NO_LIMIT};
 use crate::{
     answers::{
-        Answer, Tone, TroubleCases,
+        Answer, TroubleCases,
         cases::{self, Case},
+    },
+    terminal::{
+        TextPage, Tone,
+        bars::{bars, bins},
+        lines::{clip, columns, pad, without_controls, wrap_to},
+        style,
     },
     units::{brief, uncapitalized},
 };

@@ -3,11 +3,7 @@
 
 use wavetank_sim_core::outcome::Unit;
 
-use super::{
-    TextPage, fit,
-    lines::{clip, columns, without_controls, wrap_to},
-    style,
-};
+use super::fit;
 use crate::{
     answers::{
         self, Answer, document,
@@ -16,6 +12,11 @@ use crate::{
     },
     format::RenderOptions,
     report::Report,
+    terminal::{
+        TextPage,
+        lines::{clip, columns, without_controls, wrap_to},
+        style,
+    },
     units::{brief, plural},
 };
 

@@ -1,15 +1,15 @@
 //! The thresholds on the short screen: a line each, and if one failed the reason beside or below
 //! it.
 
-use super::{
-    TextPage,
-    lines::{clip, columns, pad, without_controls, wrap_to},
-    screen::NO_LIMIT,
-    style,
-};
+use super::screen::NO_LIMIT;
 use crate::{
     answers::blame,
     report::{Report, ThresholdVerdict},
+    terminal::{
+        TextPage,
+        lines::{clip, columns, pad, without_controls, wrap_to},
+        style,
+    },
 };
 
 /// Largest width of a condition; longer ones are cut.

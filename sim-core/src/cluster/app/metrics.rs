@@ -1,7 +1,7 @@
 //! The metrics of applications other than Serf.
 
 use crate::{
-    metrics::{counters, metrics, spread_times},
+    metric_table::{counters, metrics, spread_times},
     outcome::Metric,
 };
 

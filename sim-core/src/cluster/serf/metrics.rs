@@ -1,7 +1,7 @@
 //! The metrics of Serf, except counters.
 
 use crate::{
-    metrics::{metrics, spread_times},
+    metric_table::{metrics, spread_times},
     outcome::Metric,
 };
 

@@ -1,6 +1,6 @@
 //! The counters of Serf.
 
-crate::metrics::counters! {
+crate::metric_table::counters! {
     /// The counters of a run with Serf.
     SerfCounts;
     event_missed: "event.missed" Count "live, reachable members that never heard a user event"

@@ -7,9 +7,12 @@
 //! So one right table in a hundred fails by chance, however many rows it has and however these are
 //! correlated (Westfall and Young 1993, max T).
 
+use std::collections::BTreeMap;
+
 use wavetank_protocol::rng::{Rng, RngKeys};
 
-pub use super::Measurements;
+/// The results of one cluster, by name of the measure. A measure that was never reached is missing.
+pub type Measurements = BTreeMap<String, f64>;
 
 /// Probability that a right simulator fails.
 const SIGNIFICANCE_LEVEL: f64 = 0.01;

@@ -1,17 +1,17 @@
 //! Differences of many figures, one below the other: how much more B has than A, as a share of A,
 //! with its interval; the line of no difference runs through all of them.
 
-use super::{
-    Plot,
-    sheet::{
-        Anchor, BLUE, EDGE, Font, GRID, INK, Rgb, SECONDARY, Sheet, Stroke, Swatch, TEXT,
-        VERMILION, WIDTH, shorten,
-    },
-    ticks::Axis,
-};
+use super::{Comparison, FigureComparison, Verdict, claims};
 use crate::{
     answers::capitalized,
-    compare::{Comparison, FigureComparison, Verdict, claims},
+    plots::{
+        Plot,
+        sheet::{
+            Anchor, BLUE, EDGE, Font, GRID, INK, PAPER, Rgb, SECONDARY, Sheet, Stroke, Swatch,
+            TEXT, VERMILION, WIDTH, shorten, text_width, tint,
+        },
+        ticks::Axis,
+    },
 };
 
 /// Height of a figure's row: its name, then its interval.
@@ -22,7 +22,7 @@ const MAX_CLAIMS: usize = 2;
 const MAX_DIFFERENCE: f64 = 4.0;
 
 /// The plot of a comparison; absent when no figure has a relative difference.
-pub(crate) fn plot(c: &Comparison) -> Option<Plot> {
+pub(super) fn plot(c: &Comparison) -> Option<Plot> {
     let rows: Vec<&FigureComparison> = c.figures.iter().filter(|r| r.relative.is_some()).collect();
     if rows.is_empty() {
         return None;
@@ -55,7 +55,7 @@ fn sheet(c: &Comparison, rows: &[&FigureComparison], title: &str) -> Sheet {
     let top = sheet.height;
     let bottom = top + ROW_HEIGHT * rows.len() as f64;
     if c.margin > 0.0 {
-        let band = super::sheet::tint(SECONDARY, 0.15);
+        let band = tint(SECONDARY, 0.15);
         sheet.bar((at(-c.margin), top), (at(c.margin), bottom), band);
     }
     for (value, _) in &axis.ticks {
@@ -85,13 +85,13 @@ fn mark(sheet: &mut Sheet, row: &FigureComparison, y: f64, axis: &Axis, (left, r
     let color = color(row.verdict);
     let share = row.relative.unwrap_or(0.0);
     let numbers = format!("{}{} %", if share > 0.0 { "+" } else { "" }, percent(share));
-    let width = super::sheet::text_width(&numbers, Font::TEXT);
+    let width = text_width(&numbers, Font::TEXT);
     let noun = row.noun();
     let name = shorten(&noun, Font::TEXT, right - left - width - 12.0);
     // Paper below the words, so that no grid line runs through them.
-    let name_width = super::sheet::text_width(&name, Font::TEXT);
+    let name_width = text_width(&name, Font::TEXT);
     for (from, to) in [(left - 2.0, left + name_width + 2.0), (right - width - 2.0, right + 2.0)] {
-        sheet.bar((from, y + 3.0), (to, y + 3.0 + TEXT * 1.25), super::sheet::PAPER);
+        sheet.bar((from, y + 3.0), (to, y + 3.0 + TEXT * 1.25), PAPER);
     }
     let line = y + 3.0 + TEXT * 0.65;
     sheet.text((left, line), &name, Anchor::Start, INK);

@@ -55,7 +55,7 @@ enum Dimension {
 }
 
 /// The values as numbers on one axis; `None` if one is no number, two are equal, or kinds differ.
-pub(super) fn numbers(values: &[String]) -> Option<Vec<f64>> {
+pub(crate) fn numbers(values: &[String]) -> Option<Vec<f64>> {
     let parsed = values.iter().map(|v| number(v)).collect::<Option<Vec<_>>>()?;
     let kind =
         parsed.iter().map(|p| p.1).find(|k| *k != Dimension::Number).unwrap_or(Dimension::Number);

@@ -9,6 +9,7 @@ pub mod belief;
 pub mod config;
 pub mod formulas;
 pub mod message;
+mod node_config;
 pub mod order;
 pub mod prefetch;
 pub mod queue;
@@ -25,5 +26,5 @@ pub mod wire;
 pub use config::{Compat, Encryption, Label, Lifeguard, ProbeScaling, Quirks};
 /// All settings of a node: those of memberlist ([`config::Config`], to which it dereferences), and
 /// of Serf or another application above it.
-pub use serf::config::NodeConfig as Config;
+pub use node_config::NodeConfig as Config;
 pub use time::{NEVER, Nanos, Time};

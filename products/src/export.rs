@@ -32,7 +32,7 @@ pub struct ExportOptions<'a> {
 pub enum Form {
     /// The product's usual one: HCL, JSON, YAML, flags or Go.
     #[default]
-    Usual,
+    ProductDefault,
     /// Flags of its command line.
     Flags,
     /// JSON.
@@ -54,7 +54,7 @@ impl Form {
             {
                 Self::Flags
             }
-            _ => Self::Usual,
+            _ => Self::ProductDefault,
         }
     }
 }

@@ -264,7 +264,7 @@ impl<'a> ImportBuilder<'a> {
             product: self.product,
             pool: self.pool,
             preset: self.preset,
-            form: Form::Usual,
+            form: Form::ProductDefault,
             settings: settings.collect(),
             cluster: self.cluster,
             nodes: self.nodes.unwrap_or(usual),

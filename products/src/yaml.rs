@@ -67,8 +67,9 @@ pub(crate) fn embedded_documents(
 }
 
 fn read(sources: &mut SourceFiles<'_>, file: usize, part: Range<usize>) -> Option<Vec<Node>> {
-    let lenient = true;
-    let (documents, errors) = yaml::documents(sources.text(file), file, part, lenient);
+    let allows_tags_and_documents = true;
+    let (documents, errors) =
+        yaml::documents(sources.text(file), file, part, allows_tags_and_documents);
     let complete = errors.is_empty();
     for error in errors {
         sources.syntax_error(file, error);

@@ -84,8 +84,8 @@ fn validated(text: String) -> Result<String, String> {
 
 /// The tree of a scenario's text; `None` if the text is empty or no YAML.
 fn tree(text: &str) -> Option<Node> {
-    let lenient = false;
-    documents(text, 0, 0..text.len(), lenient).0?.pop()
+    let allows_tags_and_documents = false;
+    documents(text, 0, 0..text.len(), allows_tags_and_documents).0?.pop()
 }
 
 /// Whether a list or map stands in brackets.

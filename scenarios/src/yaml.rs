@@ -170,16 +170,18 @@ pub(crate) fn parse(
 
 /// Parses the documents in a part of `text`, which is text number `index` of a [`SourceMap`]. The
 /// first of repeated keys is kept, and the others are returned as errors; any other error ends the
-/// reading without documents. `lenient` allows several documents, and ignores tags.
+/// reading without documents. With `allows_tags_and_documents` there may be several documents, and
+/// tags are ignored.
 pub fn documents(
     text: &str,
     index: usize,
     part: Range<usize>,
-    lenient: bool,
+    allows_tags_and_documents: bool,
 ) -> (Option<Vec<Node>>, Vec<SyntaxError>) {
     let events = Parser::new_from_str(text.get(part.clone()).unwrap_or_default());
     let (errors, anchors) = (Vec::new(), BTreeMap::new());
-    let mut builder = Builder { events, text, index, part, lenient, errors, anchors, nodes: 0 };
+    let mut builder =
+        Builder { events, text, index, part, allows_tags_and_documents, errors, anchors, nodes: 0 };
     match builder.documents() {
         Ok(documents) => (Some(documents), builder.errors),
         Err(error) => {
@@ -195,7 +197,7 @@ struct Builder<'a> {
     text: &'a str,
     index: usize,
     part: Range<usize>,
-    lenient: bool,
+    allows_tags_and_documents: bool,
     /// Errors that do not end the reading: repeated keys.
     errors: Vec<SyntaxError>,
     /// Nodes by the number of their anchor, which aliases repeat.
@@ -214,7 +216,7 @@ impl<'a> Builder<'a> {
         while let Some((event, at)) = self.event()? {
             if !matches!(event, Event::DocumentStart(..)) {
                 documents.push(self.node(event, at, 0)?);
-            } else if started && !self.lenient {
+            } else if started && !self.allows_tags_and_documents {
                 return Err(SyntaxError::new(at, "a second document", "one scenario a file"));
             }
             started = true;
@@ -236,7 +238,7 @@ impl<'a> Builder<'a> {
                 let message = format!("not YAML: {}", error.info());
                 SyntaxError::new(start + at..start + end, message, "here")
             })?;
-            if let (Some(tag), false) = (span.tag_span(), self.lenient) {
+            if let (Some(tag), false) = (span.tag_span(), self.allows_tags_and_documents) {
                 let at = moved(tag.byte_range());
                 return Err(SyntaxError::new(at, "a tag has no meaning here", "remove this"));
             }

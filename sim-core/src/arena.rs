@@ -50,8 +50,14 @@ impl Arena {
             offset
         };
         let first = offset as usize * MIN_BLOCK_WORDS;
-        self.words[first] = words.len() as u64;
-        self.words[first + 1..first + needed].copy_from_slice(words);
+        let block = &mut self.words[first..first + needed];
+        if let &[a, b, c] = words {
+            // A bare ping or ack, by far the most frequent packet, is copied without a call.
+            block.copy_from_slice(&[3, a, b, c]);
+        } else {
+            block[0] = words.len() as u64;
+            block[1..].copy_from_slice(words);
+        }
         self.used_blocks += 1;
         Block { offset }
     }

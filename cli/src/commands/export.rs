@@ -80,7 +80,7 @@ fn inexpressible() -> impl TypedValueParser<Value = OnInexpressible> {
 /// Parses `--form`.
 fn form() -> impl TypedValueParser<Value = Form> {
     args::one_of([
-        ("usual", Some("What its users mostly write: HCL, YAML, flags, Go"), Form::Usual),
+        ("usual", Some("What its users mostly write: HCL, YAML, flags, Go"), Form::ProductDefault),
         ("flags", Some("Flags of its command line, where it has them"), Form::Flags),
         ("json", Some("JSON, where it reads that"), Form::Json),
     ])

@@ -69,7 +69,7 @@ fn files_set_what_they_say() {
 
 #[test]
 fn files_come_back_equal() {
-    kit::assert_files_round_trip(ALERTMANAGER, &[Form::Usual]);
+    kit::assert_files_round_trip(ALERTMANAGER, &[Form::ProductDefault]);
 }
 
 #[test]
@@ -217,13 +217,15 @@ fn a_group_interval_of_0_is_refused() {
 #[test]
 fn gossip_nodes_above_three_needs_more_peers() {
     let config = read(ALERTMANAGER, &peers(10)).config;
-    let refused = refusals(ALERTMANAGER, &config, Form::Usual);
+    let refused = refusals(ALERTMANAGER, &config, Form::ProductDefault);
     assert_eq!(refused.len(), 1);
     let Inexpressible { name, instead, why, .. } = &refused[0];
     assert_eq!((name.as_str(), instead.as_str()), ("gossip_nodes", "3"));
     assert!(why.contains("name 10 or 11 of them with `--cluster.peer`"), "{why}");
     let fewer = config.with(|c| c.gossip_nodes = 2);
-    assert!(refusals(ALERTMANAGER, &fewer, Form::Usual)[0].why.contains("never fewer than 3"));
+    assert!(
+        refusals(ALERTMANAGER, &fewer, Form::ProductDefault)[0].why.contains("never fewer than 3")
+    );
 }
 
 #[test]
@@ -422,7 +424,7 @@ proptest! {
     ) {
         let [tcp, push, gossip, probe, timeout] = times.map(|t| t * unit);
         let config = (read(ALERTMANAGER, "").config).with(|c| { c.tcp_timeout = tcp; c.push_pull_interval = push; c.gossip_interval = gossip; c.probe_interval = probe; c.probe_timeout = timeout; });
-        let written = write(ALERTMANAGER, &config, Form::Usual).text;
+        let written = write(ALERTMANAGER, &config, Form::ProductDefault).text;
         prop_assert_eq!(read(ALERTMANAGER, &written).config, config, "{}", written);
     }
 }

@@ -27,7 +27,7 @@ fn read_wan(text: &str) -> Imported {
 
 #[test]
 fn files_come_back_equal() {
-    kit::assert_files_round_trip(CONSUL, &[Form::Usual, Form::Json]);
+    kit::assert_files_round_trip(CONSUL, &[Form::ProductDefault, Form::Json]);
     for (name, text) in kit::files(CONSUL) {
         let first = read_wan(&text);
         let config = without_key_and_label(&first.config);
@@ -84,7 +84,7 @@ fn settings_that_consul_fixes_have_no_key() {
     assert_eq!(setting(&imported, "reconnect_timeout").1, Origin::Product, "72h, with a key");
     assert_eq!(setting(&imported, "push_pull_interval").1, Origin::Profile);
     let wanted = preset("consul-lan").with(|c| c.push_pull_interval = 60 * SECOND);
-    let refused = refusals(CONSUL, &wanted, Form::Usual);
+    let refused = refusals(CONSUL, &wanted, Form::ProductDefault);
     assert_eq!(refused.len(), 1);
     assert_eq!([&refused[0].name, &refused[0].instead], ["push_pull_interval", "30s"]);
 }
@@ -104,7 +104,7 @@ fn servers_do_not_vote_about_their_names() {
     for (text, votes) in [("server = true", false), ("server = false", true), ("", true)] {
         let config = read(CONSUL, text).config;
         assert_eq!(config.serf.map(|s| s.enable_name_conflict_resolution), Some(votes), "{text}");
-        assert!(refusals(CONSUL, &config, Form::Usual).is_empty(), "{text}");
+        assert!(refusals(CONSUL, &config, Form::ProductDefault).is_empty(), "{text}");
     }
 }
 
@@ -125,7 +125,7 @@ fn a_reconnect_timeout_of_zero_is_the_default() {
     let mut wanted = preset("consul-lan");
     wanted.serf =
         wanted.serf.map(|s| wavetank_protocol::serf::Config { reconnect_timeout: 0, ..s });
-    assert_eq!(refusals(CONSUL, &wanted, Form::Usual)[0].name, "reconnect_timeout");
+    assert_eq!(refusals(CONSUL, &wanted, Form::ProductDefault)[0].name, "reconnect_timeout");
 }
 
 #[test]
@@ -345,7 +345,7 @@ proptest! {
             serf.reconnect_timeout = times[3] * 1000;
             serf.rejoin_after_leave = flags[2];
         }
-        for form in [Form::Usual, Form::Json] {
+        for form in [Form::ProductDefault, Form::Json] {
             let options = ExportOptions { form, ..ExportOptions::default() };
             let written = export(CONSUL, pool, &config, options).map(|w| w.text).unwrap_or_default();
             let file = File { name: "file", text: &written };

@@ -25,7 +25,7 @@ fn files_set_what_they_say() {
 
 #[test]
 fn files_come_back_equal() {
-    kit::assert_files_round_trip(DOCKER, &[Form::Usual, Form::Flags]);
+    kit::assert_files_round_trip(DOCKER, &[Form::ProductDefault, Form::Flags]);
 }
 
 #[test]
@@ -45,20 +45,20 @@ fn packets_are_the_mtu_minus_100() {
     let rule = "network-control-plane-mtu 9000 - 100, file:2".to_owned();
     let found = setting(&read(DOCKER, text), "udp_buffer_size");
     assert_eq!(found, ("8900".to_owned(), Origin::Derived { rule }));
-    assert_eq!(write(DOCKER, &read(DOCKER, text).config, Form::Usual).text, text);
+    assert_eq!(write(DOCKER, &read(DOCKER, text).config, Form::ProductDefault).text, text);
 }
 
 #[test]
 fn nothing_else_has_a_key() {
     let config = (read(DOCKER, "{}").config).with(|c| c.gossip_nodes = 5);
-    let refused = refusals(DOCKER, &config, Form::Usual);
+    let refused = refusals(DOCKER, &config, Form::ProductDefault);
     assert_eq!(refused.len(), 1);
     assert_eq!(refused[0].name, "gossip_nodes");
     let wide = config.with(|c| {
         c.udp_buffer_size = 1 << 20;
         c.gossip_nodes = 3;
     });
-    assert!(refusals(DOCKER, &wide, Form::Usual)[0].why.contains("at most 65535"));
+    assert!(refusals(DOCKER, &wide, Form::ProductDefault)[0].why.contains("at most 65535"));
 }
 
 #[test]
@@ -125,7 +125,7 @@ proptest! {
     #[test]
     fn settings_come_back_equal(bytes in 512..=65_435u32, flags: bool) {
         let config = (read(DOCKER, "{}").config).with(|c| c.udp_buffer_size = bytes);
-        let form = if flags { Form::Flags } else { Form::Usual };
+        let form = if flags { Form::Flags } else { Form::ProductDefault };
         let written = write(DOCKER, &config, form).text;
         prop_assert_eq!(read(DOCKER, &written).config, config, "{}", written);
     }

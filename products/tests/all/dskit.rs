@@ -89,7 +89,7 @@ fn files_set_what_they_say() {
 
 #[test]
 fn files_come_back_equal() {
-    kit::assert_files_round_trip(DSKIT, &[Form::Usual, Form::Flags]);
+    kit::assert_files_round_trip(DSKIT, &[Form::ProductDefault, Form::Flags]);
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn probes_are_fixed_in_code() {
         c.probe_interval = SECOND;
         c.suspicion_mult = 6;
     });
-    let refused = refusals(DSKIT, &tuned, Form::Usual);
+    let refused = refusals(DSKIT, &tuned, Form::ProductDefault);
     assert_eq!(refused.len(), 2);
     assert!(refused.iter().all(|one| one.why.contains("grafana/dskit#1034")), "{refused:?}");
     assert_eq!([&refused[0].name, &refused[0].instead], ["probe_interval", "5s"]);
@@ -197,7 +197,7 @@ fn zones_and_bridges_are_read() {
     assert_eq!(none.config, default());
     // In the file the key stands in a map.
     let aware = read(DSKIT, "-memberlist.zone-aware-routing.enabled").config;
-    let text = write(DSKIT, &aware, Form::Usual).text;
+    let text = write(DSKIT, &aware, Form::ProductDefault).text;
     assert_eq!(text, "memberlist:\n  zone_aware_routing: {enabled: true}\n");
 }
 
@@ -470,7 +470,7 @@ proptest! {
     ) {
         let [tcp, push, gossip, dead, reclaim] = times.map(|t| t * unit);
         let config = default().with(|c| { c.tcp_timeout = tcp; c.push_pull_interval = push; c.gossip_interval = gossip; c.gossip_to_the_dead_time = dead; c.dead_node_reclaim_time = reclaim; c.gossip_nodes = nodes; c.retransmit_mult = mult; c.handoff_queue_depth = depth; c.enable_compression = compression; });
-        let form = if flags { Form::Flags } else { Form::Usual };
+        let form = if flags { Form::Flags } else { Form::ProductDefault };
         let written = write(DSKIT, &config, form).text;
         prop_assert_eq!(read(DSKIT, &written).config, config, "{}", written);
     }
@@ -489,7 +489,7 @@ fn cluster_label_verification_disabled_is_told_and_not_taken_for_skip_inbound_la
         assert_eq!(notes.contains("grafana/dskit#187"), told, "{text}");
     }
     let config = default().with(|c| c.skip_inbound_label_check = true);
-    for form in [Form::Usual, Form::Flags] {
+    for form in [Form::ProductDefault, Form::Flags] {
         let refused = refusals(DSKIT, &config, form);
         assert_eq!(refused.len(), 1);
         assert!(refused[0].why.contains("grafana/dskit#187"), "{refused:?}");

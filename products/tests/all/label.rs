@@ -10,7 +10,7 @@ fn a_label_comes_back_in_every_syntax_that_has_one() {
     for (product, form, text, wanted) in [
         (
             Product::Dskit,
-            Form::Usual,
+            Form::ProductDefault,
             "memberlist:\n  cluster_label: loki-prod\n",
             "memberlist:\n  cluster_label: \"loki-prod\"\n",
         ),
@@ -20,10 +20,10 @@ fn a_label_comes_back_in_every_syntax_that_has_one() {
             "memberlist:\n  cluster_label: it's mine\n",
             "-memberlist.cluster-label='it'\\''s mine'\n",
         ),
-        (Product::Alertmanager, Form::Usual, "--cluster.label a", "--cluster.label=a\n"),
+        (Product::Alertmanager, Form::ProductDefault, "--cluster.label a", "--cluster.label=a\n"),
         (
             Product::Memberlist,
-            Form::Usual,
+            Form::ProductDefault,
             "{\"Label\": \"a \\\"b\\\"\"}",
             "conf := memberlist.DefaultLANConfig()\nconf.Label = \"a \\\"b\\\"\"\n",
         ),

@@ -86,13 +86,13 @@ fn go_source_starts_from_the_nearest_profile() {
         ("DefaultLocalConfig", Config::local()),
     ] {
         let start = format!("conf := memberlist.{call}()\n");
-        assert_eq!(write(MEMBERLIST, &config, Form::Usual).text, start);
+        assert_eq!(write(MEMBERLIST, &config, Form::ProductDefault).text, start);
         let changed = config.clone().with(|c| {
             c.gossip_nodes = 9;
             c.probe_timeout = 2 * SECOND;
         });
         let wanted = "conf.ProbeTimeout = 2 * time.Second\nconf.GossipNodes = 9\n";
-        assert_eq!(write(MEMBERLIST, &changed, Form::Usual).text, start + wanted);
+        assert_eq!(write(MEMBERLIST, &changed, Form::ProductDefault).text, start + wanted);
         for (nanos, written) in [
             (0, "0"),
             (HOUR, "time.Hour"),
@@ -101,7 +101,7 @@ fn go_source_starts_from_the_nearest_profile() {
             (7, "7 * time.Nanosecond"),
         ] {
             let changed = config.clone().with(|c| c.tcp_timeout = nanos);
-            let text = write(MEMBERLIST, &changed, Form::Usual).text;
+            let text = write(MEMBERLIST, &changed, Form::ProductDefault).text;
             assert!(text.ends_with(&format!("conf.TCPTimeout = {written}\n")), "{text}");
         }
     }
@@ -150,7 +150,7 @@ fn a_program_with_serf_starts_from_serfs_defaults() {
         c.gossip_nodes = 6;
         c.serf = Some(serf);
     });
-    let written = write(MEMBERLIST, &config, Form::Usual).text;
+    let written = write(MEMBERLIST, &config, Form::ProductDefault).text;
     assert_eq!(
         written,
         "conf := serf.DefaultConfig()\nconf.MemberlistConfig = memberlist.DefaultWANConfig()\n\

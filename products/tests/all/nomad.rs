@@ -15,7 +15,7 @@ fn default() -> Config {
 
 #[test]
 fn files_come_back_equal() {
-    kit::assert_files_round_trip(NOMAD, &[Form::Usual, Form::Json]);
+    kit::assert_files_round_trip(NOMAD, &[Form::ProductDefault, Form::Json]);
 }
 
 #[test]
@@ -23,7 +23,7 @@ fn the_published_defaults_change_nothing() {
     let (_, text) =
         kit::files(NOMAD).into_iter().find(|(name, _)| name == "default.hcl").unwrap_or_default();
     assert_eq!(read(NOMAD, &text).config, default());
-    assert_eq!(write(NOMAD, &default(), Form::Usual).text, "");
+    assert_eq!(write(NOMAD, &default(), Form::ProductDefault).text, "");
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn servers_run_the_wan_profile_and_nothing_can_be_set() {
         c.gossip_nodes = 2;
     });
     let names: Vec<String> =
-        refusals(NOMAD, &wanted, Form::Usual).into_iter().map(|one| one.name).collect();
+        refusals(NOMAD, &wanted, Form::ProductDefault).into_iter().map(|one| one.name).collect();
     assert_eq!(names, ["suspicion_mult", "gossip_nodes"]);
 }
 
@@ -60,7 +60,7 @@ fn joining_encryption_and_heartbeats_are_seen() {
     assert!(notes(&imported, NoteKind::NotModelled).contains("server.server_join.retry_join"));
     assert!(notes(&imported, NoteKind::NotModelled).contains("older form of `server_join`"));
     assert!(notes(&imported, NoteKind::NotModelled).contains("clients do not gossip"));
-    let written = write(NOMAD, &imported.config, Form::Usual);
+    let written = write(NOMAD, &imported.config, Form::ProductDefault);
     assert!(written.text.contains("# gossip is encrypted"), "{}", written.text);
     assert!(written.text.contains("rejoin_after_leave = true"), "{}", written.text);
     let broken = problems(NOMAD, &[("file", "server { encrypt = \"CANARY\" oops }")]);

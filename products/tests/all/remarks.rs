@@ -36,7 +36,7 @@ fn remarks_are_written_as_comments_and_do_not_change_the_settings() {
     let per_setting =
         changed_names.map(|name| (name.to_owned(), "alone: 9 % less\ntraffic".to_owned()));
     for product in Product::ALL {
-        for form in [Form::Usual, Form::Flags, Form::Json] {
+        for form in [Form::ProductDefault, Form::Flags, Form::Json] {
             let config = changed(product);
             let plain = ExportOptions { form, ..ExportOptions::default() };
             let remarks = Some(Remarks { header: &head, per_setting: &per_setting });

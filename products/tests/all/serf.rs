@@ -25,7 +25,7 @@ fn serf(text: &str) -> Serf {
 
 #[test]
 fn files_come_back_equal() {
-    kit::assert_files_round_trip(SERF, &[Form::Usual]);
+    kit::assert_files_round_trip(SERF, &[Form::ProductDefault]);
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn the_published_defaults_change_nothing() {
         kit::files(SERF).into_iter().find(|(name, _)| name == "default.json").unwrap_or_default();
     assert_eq!(read(SERF, &text).config, preset("serf-lan"));
     assert_eq!(read(SERF, "{}").config, preset("serf-lan"));
-    assert_eq!(write(SERF, &preset("serf-lan"), Form::Usual).text, "{}\n");
+    assert_eq!(write(SERF, &preset("serf-lan"), Form::ProductDefault).text, "{}\n");
 }
 
 #[test]
@@ -46,14 +46,14 @@ fn memberlist_settings_follow_from_the_profile() {
             panic!("the profile decides")
         };
         assert_eq!(rule, format!("profile {profile}, file:1"));
-        let back = write(SERF, &imported.config, Form::Usual).text;
+        let back = write(SERF, &imported.config, Form::ProductDefault).text;
         assert_eq!(back.contains("profile"), profile != "lan", "{back}");
     }
     let over = read_all(SERF, &[("a", "{\"profile\": \"wan\"}"), ("b", "{\"profile\": \"\"}")]);
     assert_eq!(over.preset, "serf-wan", "an empty text is absent");
     // No single setting of memberlist can be exported; the value of the nearest profile stays.
     let wanted = preset("serf-wan").with(|c| c.gossip_nodes = 9);
-    let refused = refusals(SERF, &wanted, Form::Usual);
+    let refused = refusals(SERF, &wanted, Form::ProductDefault);
     assert_eq!(refused.len(), 1, "{refused:?}");
     assert_eq!([&refused[0].name, &refused[0].instead], ["gossip_nodes", "4"]);
 }
@@ -89,7 +89,7 @@ fn compression_is_on_whatever_the_file_says() {
         assert!(notes(&imported, NoteKind::Quirk).contains("-disable-compression"));
     }
     let wanted = preset("serf-lan").with(|c| c.enable_compression = false);
-    let refused = refusals(SERF, &wanted, Form::Usual);
+    let refused = refusals(SERF, &wanted, Form::ProductDefault);
     assert!(refused[0].why.contains("-disable-compression"), "{refused:?}");
 }
 
@@ -100,7 +100,7 @@ fn broadcast_timeout_is_at_least_a_second() {
     assert!(notes(&imported, NoteKind::Quirk).contains("raised to 1s"));
     let mut wanted = preset("serf-lan");
     wanted.serf = wanted.serf.map(|s| Serf { broadcast_timeout: SECOND / 2, ..s });
-    assert_eq!(refusals(SERF, &wanted, Form::Usual)[0].instead, "1s");
+    assert_eq!(refusals(SERF, &wanted, Form::ProductDefault)[0].instead, "1s");
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn a_key_or_a_keyring_encrypts_and_is_not_read() {
     for text in ["{\"encrypt_key\": \"CANARY\"}", "{\"keyring_file\": \"CANARY\"}"] {
         let imported = read(SERF, text);
         assert!(imported.config.encryption.is_some(), "{text}");
-        let written = write(SERF, &imported.config, Form::Usual);
+        let written = write(SERF, &imported.config, Form::ProductDefault);
         assert!(written.notes.iter().any(|n| n.contains("`encrypt_key`, which is not copied")));
         let all = format!("{imported:?}{written:?}{}", imported.scenario(3, None, None));
         assert!(!all.contains("CANARY"), "{all}");
@@ -224,7 +224,7 @@ proptest! {
             disable_coordinates: flags[4],
             ..serf
         });
-        let written = write(SERF, &config, Form::Usual).text;
+        let written = write(SERF, &config, Form::ProductDefault).text;
         prop_assert_eq!(&read(SERF, &written).config, &config, "{}", written);
     }
 }

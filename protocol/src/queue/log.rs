@@ -212,6 +212,7 @@ impl Log {
     #[cold]
     fn new_bitmap(&mut self) -> Bitmap {
         let first = self.bitmaps.len();
+        self.bitmaps.reserve_exact(self.words());
         self.bitmaps.resize(first + self.words(), 0);
         Bitmap(first as u32)
     }
@@ -317,7 +318,9 @@ impl Log {
         let have_ids_restarted =
             self.gap.start > 0 && self.entries[self.gap.start - 1].id > item.id;
         if self.gap.is_empty() || have_ids_restarted {
-            self.rewrite(item.id, self.len as usize / 2 + 16);
+            // A queue from which items leave fills its log sooner than one that only grows.
+            let (len, left) = (self.len as usize, self.entries.len() - self.len as usize);
+            self.rewrite(item.id, (len / 4 + left).min(len / 2) + 16);
         }
         while self.entries.get(self.gap.end).is_some_and(|entry| entry.id <= item.id) {
             self.cross_gap();

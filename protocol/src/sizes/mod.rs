@@ -80,7 +80,8 @@ impl<D: SharedDelegateData> Sizes<D> {
     }
 
     /// Length of a ping, indirect ping, ack or nack sent by `me`; 0 for none.
-    #[inline]
+    #[expect(clippy::inline_always, reason = "most callers know the kind of message")]
+    #[inline(always)]
     pub fn primary_len(&self, interner: &Interner, me: MemberId, primary: Primary) -> u32 {
         let bytes = interner.address_bytes();
         match primary {
@@ -156,7 +157,9 @@ impl<D: SharedDelegateData> Sizes<D> {
     ) -> u32 {
         let mut len = primary_len;
         if config.enable_compression && len > MAX_INCOMPRESSIBLE {
-            len = self.packets.len(contents.messages(), me, primary, &[], len);
+            let known = self.packets.known_primary_len(primary, len);
+            len = known
+                .unwrap_or_else(|| self.packets.len(contents.messages(), me, primary, &[], len));
         }
         config.packet_len(len, false)
     }

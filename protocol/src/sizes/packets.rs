@@ -165,12 +165,8 @@ impl<D: MessageData> Packets<D> {
             self.start(contents.interner);
         }
         if messages.is_empty() && (raw as usize) < PRIMARY_TABLE_LEN {
-            let known =
-                self.primary_lens[usize::from(primary_index(primary))].get(raw as usize).copied();
-            return match known {
-                Some(known @ 1..) => u32::from(known),
-                _ => self.lone_primary(contents, primary, raw),
-            };
+            let known = self.known_primary_len(primary, raw);
+            return known.unwrap_or_else(|| self.lone_primary(contents, primary, raw));
         }
         if let (Primary::None, &[message]) = (primary, messages)
             && message.kind() == MessageKind::User
@@ -185,6 +181,13 @@ impl<D: MessageData> Packets<D> {
         }
         let measured = self.measured(contents, shape, user);
         raw.min(measured.len::<D>(shape, user, bytes, raw))
+    }
+
+    /// The same for a packet with a primary message alone, if it was asked for before.
+    #[inline]
+    pub fn known_primary_len(&self, primary: Primary, raw: u32) -> Option<u32> {
+        let len = *self.primary_lens[usize::from(primary_index(primary))].get(raw as usize)?;
+        (len > 0).then_some(len.into())
     }
 
     /// The lengths of a shape's typical packets; measures them at the first call.

@@ -84,10 +84,15 @@ fn sheet(bands: &Bands) -> Option<Sheet> {
     if all.is_empty() || bands.key_axis.values.len() < 2 {
         return None;
     }
-    let mut near = Estimate::bounds(&all);
-    near.extend(bands.limits.iter().map(|l| l.0));
+    let mut soft_bounds = Estimate::bounds(&all);
+    soft_bounds.extend(bands.limits.iter().map(|l| l.0));
     let ticks = if bands.panels.len() > 1 { 3 } else { 5 };
-    let extent = Extent { values: &Estimate::values(&all), near: &near, from_zero: true, ticks };
+    let extent = Extent {
+        values: &Estimate::values(&all),
+        soft_bounds: &soft_bounds,
+        from_zero: true,
+        ticks,
+    };
     let y = Scale::new(&extent, bands.unit);
     let several = bands.panels.iter().any(|p| p.lines.len() > 1);
     let whiskers = !several || bands.has_whiskers();

@@ -60,10 +60,15 @@ fn sheet(dots: &Dots) -> Option<Sheet> {
     if all.is_empty() {
         return None;
     }
-    let mut near = Estimate::bounds(&all);
-    near.extend(dots.limits.iter().map(|l| l.0));
-    near.extend(dots.base.iter().map(|b| b.0));
-    let extent = Extent { values: &Estimate::values(&all), near: &near, from_zero: true, ticks: 4 };
+    let mut soft_bounds = Estimate::bounds(&all);
+    soft_bounds.extend(dots.limits.iter().map(|l| l.0));
+    soft_bounds.extend(dots.base.iter().map(|b| b.0));
+    let extent = Extent {
+        values: &Estimate::values(&all),
+        soft_bounds: &soft_bounds,
+        from_zero: true,
+        ticks: 4,
+    };
     let x = Scale::new(&extent, dots.unit);
     let mut sheet = Sheet::new();
     let subtitle = dots.subtitle.clone() + &open_ends_note(&all, &x);

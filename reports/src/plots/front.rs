@@ -113,10 +113,14 @@ fn sheet(scatter: &Scatter) -> Option<Sheet> {
     let scale = |of: fn(&Dot) -> &Estimate, goal: &Goal, ticks| {
         let all: Vec<Estimate> = scatter.dots.iter().map(|d| *of(d)).collect();
         let shown = scatter.dots.iter().filter(|d| d.on_front || d.role != Role::Other);
-        let mut near: Vec<f64> = shown.flat_map(|d| of(d).interval).flatten().collect();
-        near.extend(goal.limit);
-        let extent =
-            Extent { values: &Estimate::values(&all), near: &near, from_zero: false, ticks };
+        let mut soft_bounds: Vec<f64> = shown.flat_map(|d| of(d).interval).flatten().collect();
+        soft_bounds.extend(goal.limit);
+        let extent = Extent {
+            values: &Estimate::values(&all),
+            soft_bounds: &soft_bounds,
+            from_zero: false,
+            ticks,
+        };
         Scale::new(&extent, goal.unit)
     };
     let (x, y) = (scale(|d| &d.x, &scatter.x, 5), scale(|d| &d.y, &scatter.y, 5));

@@ -64,7 +64,7 @@ pub(super) struct Extent<'a> {
     /// Values that must be on it; infinite ones add the tick `never`.
     pub values: &'a [f64],
     /// Values that it should hold if they are not far off: bounds of intervals, limits.
-    pub near: &'a [f64],
+    pub soft_bounds: &'a [f64],
     /// Whether it begins at zero if it is linear.
     pub from_zero: bool,
     /// About how many ticks it has.
@@ -85,7 +85,7 @@ impl Scale {
         let near = |v: &&f64| {
             v.is_finite() && **v <= high * max_factor && (!log || **v >= low / max_factor)
         };
-        let near = || extent.near.iter().filter(near).copied();
+        let near = || extent.soft_bounds.iter().filter(near).copied();
         let (low, high) = (near().fold(low, f64::min), near().fold(high, f64::max));
         let mut scale = if log {
             Self::logarithmic(low / 1.2, high * 1.2, extent.ticks, unit)
@@ -244,7 +244,7 @@ mod tests {
     use super::*;
 
     fn labels(values: &[f64], unit: Unit) -> String {
-        let extent = Extent { values, near: &[], from_zero: true, ticks: 5 };
+        let extent = Extent { values, soft_bounds: &[], from_zero: true, ticks: 5 };
         let scale = Scale::new(&extent, unit);
         let words: Vec<_> = scale.axis.ticks.iter().map(|t| t.1.as_str()).collect();
         format!("{} [{}]", words.join(" | "), scale.title("x"))
@@ -254,7 +254,7 @@ mod tests {
     fn an_axis_of_zeros_holds_their_bounds() {
         let never = Estimate { value: 0.0, interval: [Some(0.0), Some(3.7)] };
         let values = Estimate::values(&[never]);
-        let extent = Extent { values: &values, near: &[], from_zero: true, ticks: 4 };
+        let extent = Extent { values: &values, soft_bounds: &[], from_zero: true, ticks: 4 };
         assert!(Scale::new(&extent, Unit::Count).contains(3.7));
     }
 

@@ -336,7 +336,7 @@ impl Run {
     }
 
     /// Whether the run ended before its time, as by `most_queued`.
-    pub(crate) fn ended_early(&self) -> bool {
+    pub fn ended_early(&self) -> bool {
         self.happened.iter().any(build::is_early_end)
     }
 

@@ -10,7 +10,11 @@
 //! - the probe loops of idle nodes, and gossip that is known already, both handled without the node
 //!   (`idle`).
 
-use wavetank_protocol::{NEVER, Time, prefetch::prefetch, swim::Node};
+use wavetank_protocol::{
+    NEVER, Time,
+    prefetch::prefetch,
+    swim::{IdleProbe, Node},
+};
 
 use super::{
     Simulation, WAKE,
@@ -32,6 +36,8 @@ const PREFETCH_DISTANCE: usize = 12;
 const SLOT_PREFETCH_DISTANCE: usize = 28;
 /// How many events ahead a node's record of an accused member is prefetched.
 const RECORD_PREFETCH_DISTANCE: usize = 5;
+/// So many hosts stay in the processor's cache.
+const MAX_CACHED_HOSTS: usize = 2000;
 /// Queues are long if they hold more broadcasts than this on average.
 const LONG_QUEUE: u64 = 8;
 
@@ -55,7 +61,13 @@ impl<W: Watch> Simulation<'_, W> {
                 prefetch(&self.kernel.hosts, slot.index(), 1);
             }
             let host = &self.kernel.hosts[slot.index()];
-            if host.hot.idle || host.hot.in_timeout_fifo && host.scheduled_wake == time {
+            let is_due = if host.hot.idle {
+                let IdleProbe { next_tick, next_other_timer, .. } = host.hot.probe;
+                host.hot.awaiting_ack || next_tick.min(next_other_timer) <= time
+            } else {
+                host.hot.in_timeout_fifo && host.scheduled_wake == time
+            };
+            if is_due {
                 let payload = u64::from(slot) << 32 | WAKE;
                 return Some(Event { time, class: Class::Timer, payload });
             }
@@ -101,19 +113,22 @@ impl<W: Watch> Simulation<'_, W> {
     #[inline]
     fn prefetch_upcoming(&self) {
         let queue = &self.kernel.queue;
-        if queue.has_just_opened_window() {
+        if queue.has_just_opened_window() && self.nodes.len() > MAX_CACHED_HOSTS {
             for event in (0..SLOT_PREFETCH_DISTANCE).map_while(|ahead| queue.upcoming(ahead)) {
                 self.prefetch_host(event);
             }
         }
-        if self.kernel.metrics.levels.queued() > LONG_QUEUE * self.nodes.len() as u64 {
-            return self.prefetch_for_long_queues();
+        let queued = self.kernel.metrics.levels.queued();
+        if queued > 0 {
+            if queued > LONG_QUEUE * self.nodes.len() as u64 {
+                return self.prefetch_for_long_queues();
+            }
+            self.prefetch_accused();
         }
         if let Some(event) = queue.upcoming(SLOT_PREFETCH_DISTANCE) {
             self.prefetch_host(event);
         }
         let Some((class, payload)) = queue.upcoming(PREFETCH_DISTANCE) else { return };
-        self.prefetch_accused();
         let slot = Endpoint::from_payload(payload).slot();
         let Some(host) = self.kernel.hosts.get(slot.index()) else { return };
         if host.hot.idle && class == Class::Timer {

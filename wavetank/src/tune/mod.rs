@@ -508,7 +508,7 @@ fn abort_limits(
         .unwrap_or(1000);
     let zero = thresholds.iter().filter(|t| evaluation::forbids_events(t));
     // Runs that ended early have too few effects to compare with.
-    let none_ended_early = today.runs.iter().all(|run| run.happened.is_empty());
+    let none_ended_early = today.runs.iter().all(|run| !run.ended_early());
     let effects =
         today.runs.iter().map(|r| r.effects).max().filter(|_| none_ended_early).unwrap_or(0);
     trials::AbortLimits {

@@ -225,8 +225,7 @@ impl<'a> Evaluator<'a> {
             let trial = &mut self.trials[job_trials[job]];
             match run {
                 Some(run) => {
-                    // Of what happened, stored runs have only their early end.
-                    trial.aborted |= job_trials[job] != TODAY && !run.happened.is_empty();
+                    trial.aborted |= job_trials[job] != TODAY && run.ended_early();
                     trial.runs.push(run);
                 }
                 None => trial.aborted = true,

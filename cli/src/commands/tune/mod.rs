@@ -321,7 +321,7 @@ fn target<'a>(args: &Args, imported: Option<&'a Imported>, preset: &str) -> Targ
     Target {
         product: product_choice.product.unwrap_or(product),
         pool: product_choice.pool.unwrap_or(pool),
-        form: Form::Usual,
+        form: Form::ProductDefault,
         defaults: None,
     }
 }

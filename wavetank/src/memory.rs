@@ -25,7 +25,7 @@ pub use run_time::estimate_time;
 /// Bytes of an idle node with its slot, its name and its entries in the event queue; all `PER_`
 /// constants are in bytes.
 const PER_NODE: u64 = 1100;
-/// The record of a suspect at one observer: 32 bytes, and spare capacity.
+/// The record of a suspect at one observer: 24 bytes, and spare capacity.
 const PER_SUSPICION: u64 = 44;
 /// A queued broadcast with its name.
 const PER_BROADCAST: u64 = 32;

@@ -458,7 +458,7 @@ mod tests {
             ..spread(0, Slot(0), Time(100), what, &[])
         });
         (1..all).for_each(|slot| {
-            spreads.heard(what, Slot(slot), BY_GOSSIP, Time(100 + u64::from(slot)))
+            spreads.heard(what, Slot(slot), BY_GOSSIP, Time(100 + u64::from(slot)));
         });
         assert_eq!(spreads.take_complete(), [0]);
         for (metric, value) in [("t50", 2500), ("t99", 4950), ("t100", 4999)] {

@@ -22,9 +22,11 @@ const PER_NODE_SECOND: f64 = 55.0;
 /// Additional time for a Serf agent, as a share of that.
 const SERF_SHARE: f64 = 0.5;
 /// Nanoseconds of a gossiped message, from its sender's queue to its receiver's.
-const PER_MESSAGE: f64 = 250.0;
+const PER_MESSAGE: f64 = 180.0;
+/// The same of an application's message, which is merged into its store.
+const PER_APP_MESSAGE: f64 = 300.0;
 /// Nanoseconds of a heartbeat in a ring at one of those who hear it, with all its copies.
-const PER_HEARTBEAT: f64 = 1000.0;
+const PER_HEARTBEAT: f64 = 1800.0;
 /// Nanoseconds of an entry that an application announces, beside its copies: its measures and
 /// results.
 const PER_ANNOUNCEMENT: f64 = 26_000.0;
@@ -109,7 +111,7 @@ fn announcement_nanos(plan: &Plan, config: &Config) -> f64 {
         Kind::NetworkDb => (slots, 3 * config.retransmit_mult),
     };
     let copies = f64::from(senders) * f64::from(retransmit_limit(mult, slots));
-    announced_entries(plan) as f64 * (PER_ANNOUNCEMENT + copies * PER_MESSAGE)
+    announced_entries(plan) as f64 * (PER_ANNOUNCEMENT + copies * PER_APP_MESSAGE)
 }
 
 #[cfg(test)]
@@ -126,17 +128,17 @@ mod tests {
             "timeline: [{at: 5s, rolling-restart: {nodes: all, parallel: 50, every: 2s}}]";
         let loss = "timeline: [{at: 5s, for: 30s, loss: {probability: 30%}}]";
         for (nodes, rest, took) in [
-            (250, cut, 0.40),
-            (1000, cut, 5.4),
-            (2000, cut, 20.0),
-            (1000, "network: {latency: 500us, loss: 25%}", 9.6),
-            (1000, loss, 5.5),
+            (250, cut, 0.30),
+            (1000, cut, 3.2),
+            (2000, cut, 9.3),
+            (1000, "network: {latency: 500us, loss: 25%}", 4.7),
+            (1000, loss, 4.2),
             // No answer comes before the next probe.
-            (500, "network: {latency: 600ms}", 5.2),
-            (1000, restart, 2.1),
-            (1000, rolling, 1.9),
-            (10_000, crash, 12.5),
-            (10_000, "", 0.47),
+            (500, "network: {latency: 600ms}", 4.1),
+            (1000, restart, 1.4),
+            (1000, rolling, 1.0),
+            (10_000, crash, 7.5),
+            (10_000, "", 0.20),
         ] {
             let text = format!(
                 "version: 1\nname: x\nduration: 60s\ncluster: {{nodes: {nodes}}}\n{rest}\n"
@@ -150,18 +152,21 @@ mod tests {
 
     #[test]
     fn a_ring_takes_the_time_of_its_heartbeats() {
-        let text = "version: 1\nname: x\nduration: 300s\ncluster: {preset: dskit, nodes: 200}\n";
-        let plan = Scenario::parse(text).expect("a scenario").check().expect("a plan").plan;
-        // It took a second.
-        let estimate = super::estimate_time(&plan).as_secs_f64();
-        assert!((0.5..2.0).contains(&estimate), "{estimate:.2} s");
+        for (nodes, duration, took) in [(100, "10m", 0.64), (200, "5m", 0.96), (1000, "1m", 12.4)] {
+            let text = format!(
+                "version: 1\nname: x\nduration: {duration}\ncluster: {{preset: dskit, nodes: {nodes}}}\n"
+            );
+            let plan = Scenario::parse(&text).expect("a scenario").check().expect("a plan").plan;
+            let ratio = super::estimate_time(&plan).as_secs_f64() / took;
+            assert!((0.5..2.0).contains(&ratio), "{nodes}: {ratio}");
+        }
     }
 
     #[test]
     fn what_applications_announce_takes_time() {
         for (cluster, duration, verb, took) in [
-            ("alertmanager, nodes: 30", "10m", "silence", 0.19),
-            ("docker-networkdb, nodes: 100", "2m", "start-container", 0.25),
+            ("alertmanager, nodes: 30", "10m", "silence", 0.29),
+            ("docker-networkdb, nodes: 100", "2m", "start-container", 0.26),
         ] {
             let text = format!(
                 "version: 1\nname: x\nduration: {duration}\ncluster: {{preset: {cluster}}}\n\

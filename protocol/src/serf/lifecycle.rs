@@ -219,10 +219,10 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
 
     /// Adapts the running agent to changed settings, as [`Node::reconfigured`] does. The reaper
     /// runs at its next tick, as members may now expire earlier.
-    pub fn reconfigured(&mut self, old: &crate::Config) {
-        self.with_swim(None, |node, env| node.reconfigured(env, old));
+    pub fn reconfigured(&mut self, old_memberlist: &crate::config::Config, old: Option<&Config>) {
+        self.with_swim(None, |node, env| node.reconfigured(env, old_memberlist));
         let [_, event_clock, query_clock] = self.serf.clocks();
-        let (old, new) = (old.serf.as_ref(), self.config);
+        let new = self.config;
         if old.is_some_and(|old| old.event_buffer != new.event_buffer) {
             self.serf.events.resize(new.event_buffer, event_clock);
         }

@@ -147,7 +147,7 @@ fn a_buffer_that_changes_its_size_forgets_nothing_new() {
         receive(&mut pool);
         let new = quiet_with(|serf| (serf.event_buffer, serf.query_buffer) = (size, size));
         pool.agents.get_mut(&0).expect("it runs").config = new;
-        pool.call(0, |agent| agent.reconfigured(&old));
+        pool.call(0, |agent| agent.reconfigured(&old, old.serf.as_ref()));
         pool.take_events(0);
         receive(&mut pool);
         let heard = |e: &Event| matches!(e, Event::User { .. } | Event::Query { .. });

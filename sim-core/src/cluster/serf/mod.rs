@@ -295,7 +295,7 @@ impl<W: Watch> Simulation<'_, W> {
             ApplicationCall::Join(addresses) => agent.join(addresses),
             ApplicationCall::Leave(timeout) => agent.leave(timeout),
             ApplicationCall::Update(attributes) => agent.set_tags(attributes),
-            ApplicationCall::Reconfigured(old) => agent.reconfigured(old),
+            ApplicationCall::Reconfigured(old) => agent.reconfigured(old, old.serf.as_ref()),
         });
     }
 

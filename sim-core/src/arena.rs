@@ -38,7 +38,8 @@ const fn size_class(words: usize) -> usize {
 
 impl Arena {
     /// Copies a packet into a free block, behind a first word that holds its length.
-    #[inline]
+    #[expect(clippy::inline_always, reason = "a call takes as long as copying a ping")]
+    #[inline(always)]
     pub fn alloc(&mut self, words: &[u64]) -> Block {
         let needed = words.len() + 1;
         let class = size_class(needed);

@@ -257,7 +257,11 @@ impl Queue {
 
     /// Takes the next event that comes before time `end` and class `class`. If there is none, time
     /// has come to `end`, and nothing may be pushed before it any more.
-    #[inline]
+    #[expect(
+        clippy::inline_always,
+        reason = "a call is a twentieth of an idle cluster's instructions"
+    )]
+    #[inline(always)]
     pub fn pop_before(&mut self, end: Time, class: Class) -> Option<Event> {
         loop {
             let mut near = self.sorted.get(self.next).copied();

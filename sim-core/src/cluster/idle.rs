@@ -268,7 +268,8 @@ impl<W: Watch> Simulation<'_, W> {
 
 /// Composes a packet of a primary message and nothing else; `raw` is the length of that message,
 /// encoded.
-#[inline]
+#[expect(clippy::inline_always, reason = "each caller knows the kind of message")]
+#[inline(always)]
 fn bare_packet(
     world: &mut World<DelegateData>,
     config: &Config,

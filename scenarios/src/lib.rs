@@ -8,7 +8,7 @@
 //! use wavetank_scenarios::{Overrides, Source, load};
 //! let text = "version: 1\nname: two\nduration: 10s\ncluster: {nodes: 2}\n";
 //! let scenario = load(Source::new("two.yaml", text), &Overrides::default()).unwrap();
-//! assert_eq!(scenario.plan.cluster.name(1), "node-1");
+//! assert_eq!(scenario.plan.cluster.name(wavetank_sim_core::Slot(1)), "node-1");
 //! ```
 
 mod config_keys;

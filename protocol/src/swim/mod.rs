@@ -259,7 +259,7 @@ impl Node {
 
     /// Prefetches what [`Self::ignores_accuser`] reads of a node of a list, but for the record.
     #[inline]
-    pub fn prefetch_records(nodes: &[Option<Self>], index: usize) {
+    pub fn prefetch_for_accusation(nodes: &[Option<Self>], index: usize) {
         prefetch(nodes, index, 1);
         prefetch_end(nodes, index, 1);
     }

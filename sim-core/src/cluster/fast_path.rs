@@ -143,7 +143,7 @@ impl<W: Watch> Simulation<'_, W> {
             }
             if packet::first_accusation(words).is_some() {
                 // Most accusations are repeated ones, which only the node's record tells.
-                Node::prefetch_records(&self.nodes, slot.index());
+                Node::prefetch_for_accusation(&self.nodes, slot.index());
             }
         } else {
             self.prefetch_node(slot);

@@ -20,7 +20,7 @@ use super::{
     logistic::{EventCount, LogisticModel},
     trials::Trial,
     variance::{
-        LimitDistances, RunDeviations, TrialValues, WINNERS_PER_REJECTION, allowed_tail, by_seed,
+        LogExcesses, RunDeviations, TrialValues, WINNERS_PER_REJECTION, allowed_tail, by_seed,
         normal_cdf,
     },
 };
@@ -204,12 +204,12 @@ fn fit_figure_threshold(
     let list = |runs: &[Run]| -> Vec<f64> {
         runs.iter().map(|run| log_distance(threshold, figure, run, context.seeds)).collect()
     };
-    let found = trials.iter().zip(points).map(|(trial, point)| LimitDistances {
+    let found = trials.iter().zip(points).map(|(trial, point)| LogExcesses {
         typical: surface.mean(point),
         runs: by_seed(&trial.runs, context.first_seed, list(&trial.runs)),
         fresh: list(&trial.fresh),
     });
-    let found: Vec<LimitDistances> = found.collect();
+    let found: Vec<LogExcesses> = found.collect();
     let samples_per_run = trials.first().map_or(1.0, |t| samples_per_run(threshold, &t.runs));
     let deviations = RunDeviations::of(&found);
     let margin = deviations.safety_margin(threshold, samples_per_run, context.fresh_seeds)

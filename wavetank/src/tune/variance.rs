@@ -88,10 +88,11 @@ impl TrialValues {
     }
 }
 
-/// The distances from a threshold's limit that the runs of a trial show.
+/// By how much the runs of a trial exceed a threshold's limit, as logarithms of ratios: negative
+/// where the limit is kept.
 #[derive(Clone, Debug)]
-pub(super) struct LimitDistances {
-    /// The distance of the typical value, as the regression over all trials predicts it.
+pub(super) struct LogExcesses {
+    /// That of the typical value, as the regression over all trials predicts it.
     pub typical: f64,
     /// With seeds of the search.
     pub runs: BySeed,
@@ -113,7 +114,7 @@ pub(super) struct RunDeviations {
 
 impl RunDeviations {
     /// Estimates the deviations from the distances of all trials.
-    pub(super) fn of(found: &[LimitDistances]) -> Self {
+    pub(super) fn of(found: &[LogExcesses]) -> Self {
         // At the end of the range a value only says that the limit is far away.
         let known = || found.iter().filter(|f| f.typical < 0.8 * LOG_DISTANCE_RANGE[1]);
         let longest = known().map(|f| f.runs.len()).max().unwrap_or(0);
@@ -123,7 +124,7 @@ impl RunDeviations {
         for (nth, effect) in seed_effects.iter_mut().enumerate() {
             let deviations = |near_limit: bool| -> Vec<f64> {
                 let trials = known().filter(|f| !near_limit || NEAR_LIMIT.contains(&f.typical));
-                let value = |f: &LimitDistances| {
+                let value = |f: &LogExcesses| {
                     f.runs.iter().find(|(seed, _)| *seed == nth).map(|r| r.1 - f.typical)
                 };
                 sorted(trials.filter_map(value).collect())
@@ -161,11 +162,11 @@ impl RunDeviations {
         let Some(tail) = allowed_tail(threshold, samples_per_run) else {
             return self.median + 1.4 * self.deviation / fresh.sqrt();
         };
-        let expected =
+        let tail_deviation =
             normal_upper_quantile((0.5 * tail).max(1.0 / (WINNERS_PER_REJECTION * fresh)))
                 * self.deviation;
         let worst_seed = quantile(&sorted(self.seed_effects.clone()), 1.0 - 0.7 * tail);
-        (self.median + expected).max(worst_seed)
+        (self.median + tail_deviation).max(worst_seed)
     }
 }
 

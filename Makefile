@@ -103,7 +103,7 @@ exactness: ## plain and shared means give the same histories of larger clusters,
 	$(CARGO) test --profile vopr --quiet -p wavetank-tests --test all -- --ignored
 
 cluster-demo: build ## a sweep on a one-machine Slurm and with GNU parallel (Debian's packages; under five minutes)
-	timeout --kill-after=20 280 cluster/demo.sh $(TARGET)/release/wavetank
+	timeout --kill-after=20 280 tests/slurm/demo.sh $(TARGET)/release/wavetank
 
 fuzz: ## a million inputs for the scenario parser, ten thousand hostile files each for the program (half an hour)
 	$(CARGO) run --profile vopr --quiet -p wavetank-tests --bin fuzz_scenarios -- --inputs 1000000

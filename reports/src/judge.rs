@@ -388,7 +388,7 @@ mod tests {
 
     fn counts(counts: &[u64]) -> Vec<Outcome> {
         let run = |(seed, &count): (usize, &u64)| Outcome {
-            counters: vec![Counter { metric: "false_deaths.episodes", count }],
+            counters: vec![Counter { metric: "false_positives.episodes", count }],
             ..outcome(seed as u64)
         };
         counts.iter().enumerate().map(run).collect()
@@ -445,10 +445,10 @@ mod tests {
         check(heals(&[1, 2, 3]), "heal", "max > 2s", (true, true, None));
         check(heals(&[1, 2, 3]), "heal", "min < 2s", (true, true, None));
         check(heals(&[1, 2, 3]), "heal", "min > 2s", (false, true, None));
-        check(counts(&[0, 0]), "false_deaths.episodes", "count == 0", (true, false, None));
-        check(counts(&[0, 1]), "false_deaths.episodes", "count == 0", (false, true, None));
-        check(counts(&[0, 1]), "false_deaths.episodes", "count == 2", (false, false, None));
-        check(counts(&[0, 1]), "false_deaths.episodes", "count >= 1", (true, true, None));
+        check(counts(&[0, 0]), "false_positives.episodes", "count == 0", (true, false, None));
+        check(counts(&[0, 1]), "false_positives.episodes", "count == 0", (false, true, None));
+        check(counts(&[0, 1]), "false_positives.episodes", "count == 2", (false, false, None));
+        check(counts(&[0, 1]), "false_positives.episodes", "count >= 1", (true, true, None));
     }
 
     #[test]
@@ -464,11 +464,16 @@ mod tests {
     fn rates_and_means_by_their_intervals() {
         // No event in two node-hours: the rate is at most 1.844 per hour. For a bound of 0.5 it
         // takes 3.689 / 0.5 = 7.4 hours, which are 6 more runs of an hour.
-        check(counts(&[0, 0]), "false_deaths.episodes", "rate < 2", (true, true, None));
-        check(counts(&[0, 0]), "false_deaths.episodes", "rate < 0.5", (true, false, Some(6)));
-        check(counts(&[50, 50]), "false_deaths.episodes", "rate < 2", (false, true, None));
+        check(counts(&[0, 0]), "false_positives.episodes", "rate < 2", (true, true, None));
+        check(counts(&[0, 0]), "false_positives.episodes", "rate < 0.5", (true, false, Some(6)));
+        check(counts(&[50, 50]), "false_positives.episodes", "rate < 2", (false, true, None));
         // Poisson would have this settled: 30 in 3 node-hours, at least 6.7 an hour.
-        check(counts(&[0, 30, 0]), "false_deaths.episodes", "rate > 5", (true, false, Some(220)));
+        check(
+            counts(&[0, 30, 0]),
+            "false_positives.episodes",
+            "rate > 5",
+            (true, false, Some(220)),
+        );
         check(levels(&[1.0, 1.1, 0.9, 1.0]), "health.score", "avg < 2", (true, true, None));
         // Reach 3.182 * 0.0408 = 0.130, distance 0.1: 1.69 times the seeds.
         check(levels(&[1.0, 1.1, 0.9, 1.0]), "health.score", "value < 1.1", (true, false, Some(3)));

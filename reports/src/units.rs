@@ -25,7 +25,7 @@ pub fn from_name(name: &str) -> Unit {
 }
 
 /// A value for a reader in the unit that fits, with three digits, or all of a whole count:
-/// `12.3 s`, `1.25 MB/s`. Times from two minutes on are written as `3 m 20 s`.
+/// `12.3s`, `1.25 MB/s`. Times from two minutes on are written as `3m20s`.
 pub fn human(value: f64, unit: Unit) -> String {
     if unit == Unit::Nanoseconds && value >= 119.95e9 {
         return long_duration(value);
@@ -34,11 +34,11 @@ pub fn human(value: f64, unit: Unit) -> String {
     format!("{}{name}", number(value / divisor, unit))
 }
 
-/// A value for a sentence, without superfluous digits: `9.1 s`, `233 ms`, `18.7/s`, `4 m`.
+/// A value for a sentence, without superfluous digits: `9.1s`, `233ms`, `18.7/s`, `4m`.
 pub fn brief(value: f64, unit: Unit) -> String {
     if unit == Unit::Nanoseconds && value >= 119.95e9 {
         let text = long_duration(value);
-        return text.strip_suffix(" 0 s").or(text.strip_suffix(" 0 m")).unwrap_or(&text).to_owned();
+        return text.replace("m0s", "m").replace("h0m", "h");
     }
     let (divisor, name) = scale(value, unit);
     let value = value / divisor;
@@ -63,7 +63,7 @@ pub fn human_or_never(value: Option<f64>, unit: Unit) -> String {
     value.filter(|v| v.is_finite()).map_or_else(|| "never".to_owned(), |v| human(v, unit))
 }
 
-/// A value and its interval in one unit: `12.3 (11.8..13.0) s`; without bounds just the value, an
+/// A value and its interval in one unit: `12.3 (11.8..13.0)s`; without bounds just the value, an
 /// open bound as `…`.
 pub fn human_with_interval(value: Option<f64>, interval: [Option<f64>; 2], unit: Unit) -> String {
     let (Some(v), true) = (value, interval.iter().any(Option::is_some)) else {
@@ -103,7 +103,7 @@ pub(crate) fn in_common_unit(values: &[f64], unit: Unit) -> (Vec<String>, &'stat
 
 /// The divisor and name of the multiple of a unit in which a value is between 1 and 1000.
 fn scale(value: f64, unit: Unit) -> (f64, &'static str) {
-    const TIMES: [(f64, &str); 4] = [(1e9, " s"), (1e6, " ms"), (1e3, " us"), (1.0, " ns")];
+    const TIMES: [(f64, &str); 4] = [(1e9, "s"), (1e6, "ms"), (1e3, "us"), (1.0, "ns")];
     const BYTES: [(f64, &str); 5] =
         [(1e12, " TB"), (1e9, " GB"), (1e6, " MB"), (1e3, " kB"), (1.0, " B")];
     const RATES: [(f64, &str); 4] = [(1e9, " GB/s"), (1e6, " MB/s"), (1e3, " kB/s"), (1.0, " B/s")];
@@ -114,19 +114,19 @@ fn scale(value: f64, unit: Unit) -> (f64, &'static str) {
         Unit::BytesPerSecond => &RATES,
         Unit::PacketsPerSecond => return (1.0, "/s"),
         Unit::Count => return (1.0, ""),
-        Unit::Share => return (0.01, " %"),
+        Unit::Share => return (0.01, "%"),
     };
     let fits = multiples.iter().find(|(divisor, _)| value >= divisor * 0.9995);
     fits.or(multiples.last()).copied().unwrap_or((1.0, ""))
 }
 
-/// A long span: `3 m 20 s`, `2 h 5 m`.
+/// A long span: `3m20s`, `2h5m`.
 fn long_duration(ns: f64) -> String {
     let [seconds, minutes] = [1e9, 60e9].map(|unit| (ns / unit + 0.5) as u64);
     if seconds < 3600 {
-        format!("{} m {} s", seconds / 60, seconds % 60)
+        format!("{}m{}s", seconds / 60, seconds % 60)
     } else {
-        format!("{} h {} m", minutes / 60, minutes % 60)
+        format!("{}h{}m", minutes / 60, minutes % 60)
     }
 }
 
@@ -145,7 +145,7 @@ fn count(value: f64) -> String {
     let mut out = String::new();
     for (i, c) in text.chars().enumerate() {
         if i > 0 && (text.len() - i) % 3 == 0 {
-            out.push('\u{202f}');
+            out.push(',');
         }
         out.push(c);
     }
@@ -173,22 +173,22 @@ mod tests {
     #[test]
     fn people_read_three_digits_and_a_unit() {
         for (value, unit, wanted) in [
-            (0.0, Unit::Nanoseconds, "0 s"),
-            (850.0, Unit::Nanoseconds, "850 ns"),
-            (12_345_678.0, Unit::Nanoseconds, "12.3 ms"),
-            (999_960_000.0, Unit::Nanoseconds, "1.00 s"),
-            (4.5e9, Unit::Nanoseconds, "4.50 s"),
-            (99.96e9, Unit::Nanoseconds, "100 s"),
-            (200e9, Unit::Nanoseconds, "3 m 20 s"),
-            (7.5e12, Unit::Nanoseconds, "2 h 5 m"),
-            (7.559e12, Unit::Nanoseconds, "2 h 6 m"),
+            (0.0, Unit::Nanoseconds, "0s"),
+            (850.0, Unit::Nanoseconds, "850ns"),
+            (12_345_678.0, Unit::Nanoseconds, "12.3ms"),
+            (999_960_000.0, Unit::Nanoseconds, "1.00s"),
+            (4.5e9, Unit::Nanoseconds, "4.50s"),
+            (99.96e9, Unit::Nanoseconds, "100s"),
+            (200e9, Unit::Nanoseconds, "3m20s"),
+            (7.5e12, Unit::Nanoseconds, "2h5m"),
+            (7.559e12, Unit::Nanoseconds, "2h6m"),
             (999.7, Unit::Bytes, "1.00 kB"),
             (1_250_000.0, Unit::BytesPerSecond, "1.25 MB/s"),
             (12.0, Unit::PacketsPerSecond, "12.0/s"),
-            (1_234_567.0, Unit::Count, "1\u{202f}234\u{202f}567"),
+            (1_234_567.0, Unit::Count, "1,234,567"),
             (0.012_34, Unit::Count, "0.0123"),
             (0.000_012, Unit::Count, "1.20e-5"),
-            (0.05, Unit::Share, "5.00 %"),
+            (0.05, Unit::Share, "5.00%"),
         ] {
             assert_eq!(human(value, unit), wanted, "{value} {unit:?}");
         }
@@ -211,15 +211,15 @@ mod tests {
     #[test]
     fn sentences_have_fewer_digits() {
         for (value, unit, wanted) in [
-            (0.0, Unit::Nanoseconds, "0 s"),
-            (9.11e9, Unit::Nanoseconds, "9.1 s"),
-            (10.0e9, Unit::Nanoseconds, "10 s"),
-            (233.4e6, Unit::Nanoseconds, "233 ms"),
-            (240.2e9, Unit::Nanoseconds, "4 m"),
-            (221e9, Unit::Nanoseconds, "3 m 41 s"),
-            (7200e9, Unit::Nanoseconds, "2 h"),
+            (0.0, Unit::Nanoseconds, "0s"),
+            (9.11e9, Unit::Nanoseconds, "9.1s"),
+            (10.0e9, Unit::Nanoseconds, "10s"),
+            (233.4e6, Unit::Nanoseconds, "233ms"),
+            (240.2e9, Unit::Nanoseconds, "4m"),
+            (221e9, Unit::Nanoseconds, "3m41s"),
+            (7200e9, Unit::Nanoseconds, "2h"),
             (2924.0, Unit::BytesPerSecond, "2.9 kB/s"),
-            (5000.0, Unit::Count, "5\u{202f}000"),
+            (5000.0, Unit::Count, "5,000"),
             (0.346, Unit::Count, "0.346"),
         ] {
             assert_eq!(brief(value, unit), wanted, "{value} {unit:?}");
@@ -235,17 +235,15 @@ mod tests {
     fn intervals_share_the_unit_of_their_value() {
         let ns = Unit::Nanoseconds;
         for (value, interval, wanted) in [
-            (Some(12.3e9), [Some(0.5e9), Some(250e9)], "12.3 (0.500..250) s"),
-            (Some(12.3e9), [Some(11e9), None], "12.3 (11.0..…) s"),
-            (Some(12.3e6), [None, None], "12.3 ms"),
+            (Some(12.3e9), [Some(0.5e9), Some(250e9)], "12.3 (0.500..250)s"),
+            (Some(12.3e9), [Some(11e9), None], "12.3 (11.0..…)s"),
+            (Some(12.3e6), [None, None], "12.3ms"),
             (None, [Some(1e9), None], "never"),
         ] {
             assert_eq!(human_with_interval(value, interval, ns), wanted);
         }
-        let count = [
-            (1.0, [0.0253, 5.57], "1 (0.0253..5.57)"),
-            (41.0, [0.0, 1234.0], "41 (0..1\u{202f}234)"),
-        ];
+        let count =
+            [(1.0, [0.0253, 5.57], "1 (0.0253..5.57)"), (41.0, [0.0, 1234.0], "41 (0..1,234)")];
         for (value, interval, wanted) in count {
             assert_eq!(human_with_interval(Some(value), interval.map(Some), Unit::Count), wanted);
         }

@@ -8,11 +8,21 @@ use crate::report::{Figure, MEDIAN};
 /// aggregates that are compared by default. A sentence mentions each topic once. Metrics that are
 /// not listed are called by their names.
 const VOCABULARY: [(&str, &str, &str, &str); 67] = [
-    ("false deaths", "false_deaths.episodes", "false deaths", "rate"),
-    ("false deaths", "false_deaths.records", "records of false deaths", "rate"),
+    ("false deaths", "false_positives.episodes", "false deaths", "rate"),
+    ("false deaths", "false_positives.records", "records of false deaths", "rate"),
     ("stale deaths", "stale_deaths.records", "stale deaths", ""),
-    ("false deaths", "false_deaths.records.healthy_member", "false deaths of healthy members", ""),
-    ("false deaths", "false_deaths.records.unimpaired", "false deaths among healthy members", ""),
+    (
+        "false deaths",
+        "false_positives.records.healthy_member",
+        "false deaths of healthy members",
+        "",
+    ),
+    (
+        "false deaths",
+        "false_positives.records.unimpaired",
+        "false deaths among healthy members",
+        "",
+    ),
     ("detection", "detection.all", "detection", "med p(99)"),
     ("detection", "detection.first", "first detection", "med"),
     ("detection", "detection.suspect", "first suspicion", ""),

@@ -21,4 +21,4 @@ thresholds:
   detection.all: ["p(99) < 20s"]
   # Not t100: with 8 copies of a message, one update in thirty misses somebody (see update-straggler).
   dissemination.t90: ["p(99) < 2s"]
-  false_deaths.episodes: ["count == 0"]
+  false_positives.episodes: ["count == 0"]

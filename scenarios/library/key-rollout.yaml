@@ -20,4 +20,4 @@ timeline:
   - {at: 60s, id: change, update: {nodes: {group: new, pick: 1}, meta_bytes: 64}}
 thresholds:
   convergence: ["max < 5s"]
-  false_deaths.episodes: ["count == 0"]
+  false_positives.episodes: ["count == 0"]

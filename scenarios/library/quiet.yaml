@@ -15,7 +15,7 @@ network:
   loss: 1%
 timeline: []
 thresholds:
-  false_deaths.episodes: ["count == 0"]
+  false_positives.episodes: ["count == 0"]
   # About 155 B/s: 120 for probes and their answers, the rest for exchanges of state, which push_pull_interval 5s
   # makes six times as many.
   bandwidth.node: ["mean < 250B/s"]

@@ -23,4 +23,4 @@ timeline:
 thresholds:
   stuck_leaving: ["count == 0"]
   serf.member.reap: ["count == 0"]
-  false_deaths.episodes: ["count == 0"]
+  false_positives.episodes: ["count == 0"]

@@ -26,4 +26,4 @@ thresholds:
   left_as_failed: ["count <= 5"]   # of 10 leaves
   leave.time: ["max < 3s"]      # leave_propagate_delay: 3s, as Consul has it, fails
   detection.all: ["max < 20s"]
-  false_deaths.episodes: ["count == 0"]
+  false_positives.episodes: ["count == 0"]

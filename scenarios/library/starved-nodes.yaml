@@ -8,7 +8,7 @@ description: >-
   had probed, and buries whom it had suspected. Lifeguard's answer is to give an unconfirmed
   suspicion six times as long (suspicion_max_timeout_mult): an accuser that nobody joins waits, and hears the
   refutation at one of its next wakings. With 1 every suspicion has the short time, as in plain SWIM.
-  Look at false_deaths.episodes with both values; false_deaths.records.unimpaired leaves out what involves the frozen nodes.
+  Look at false_positives.episodes with both values; false_positives.records.unimpaired leaves out what involves the frozen nodes.
 seeds: 5
 duration: 3m
 cluster:
@@ -22,4 +22,4 @@ timeline:
   - {at: 10s, for: 16s, every: 16064ms, until: 130s, id: starve, pause: {nodes: {pick: 8}}}
 thresholds:
   # Per node-hour; about 2.2 with these settings, 12 with suspicion_max_timeout_mult 1.
-  false_deaths.episodes: ["rate < 5"]
+  false_positives.episodes: ["rate < 5"]

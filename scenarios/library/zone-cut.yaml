@@ -25,5 +25,5 @@ timeline:
   - {at: 60s, id: change, update: {nodes: a-03, meta_bytes: 64}}
 thresholds:
   detection.all: ["p(99) < 20s"]
-  false_deaths.episodes: ["count == 0"]
+  false_positives.episodes: ["count == 0"]
   dissemination.t100: ["max < 5s"]

@@ -78,24 +78,8 @@ pub fn parts_of_whole(metric: &Metric) -> Option<&'static [&'static str]> {
     SHARES.iter().find(|(part, _)| *part == metric.name).map(|(_, whole)| *whole)
 }
 
-/// Old names of metrics, with the present ones.
-const RENAMED: [(&str, &str); 4] = [
-    ("false_positives", "false_deaths.episodes"),
-    ("false_positives.observers", "false_deaths.records"),
-    ("false_positives.healthy", "false_deaths.records.unimpaired"),
-    ("false_positives.after_heal", "stale_deaths.records"),
-];
-
-/// The present name of a metric, from its old one.
-pub fn renamed(name: &str) -> Option<&'static str> {
-    RENAMED.iter().find(|(old, _)| *old == name).map(|(_, new)| *new)
-}
-
 /// What to write in the place of an unknown name; none: no name is similar.
 pub fn suggestion(name: &str) -> Option<String> {
-    if let Some(new) = renamed(name) {
-        return Some(format!("it is called `{new}` now"));
-    }
     let names: Vec<&str> = METRICS.iter().map(|m| m.name).collect();
     crate::threshold::nearest(name, &names).map(|near| format!("did you mean `{near}`?"))
 }

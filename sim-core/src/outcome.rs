@@ -206,7 +206,7 @@ pub struct BeliefTimeline {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Incident {
-    /// The counter, such as `false_deaths.episodes` or `missed`.
+    /// The counter, such as `false_positives.episodes` or `missed`.
     pub metric: String,
     /// The occurrence that it belongs to (as in [`Sample::occurrence`]); or empty.
     #[cfg_attr(feature = "serde", serde(rename = "event"))]

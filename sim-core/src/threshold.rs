@@ -369,8 +369,8 @@ mod tests {
             ("detection.all", "avg < .5h", "avg", "<", 1800e9),
             ("detection.all", "min >= 0", "min", ">=", 0.0),
             ("detection.all", "count == 20", "count", "==", 20.0),
-            ("false_deaths.episodes", "count == 0", "count", "==", 0.0),
-            ("false_deaths.episodes", "rate < 0.25", "rate", "<", 0.25),
+            ("false_positives.episodes", "count == 0", "count", "==", 0.0),
+            ("false_positives.episodes", "rate < 0.25", "rate", "<", 0.25),
             ("bytes.sent", "count < 2MiB", "count", "<", 2_097_152.0),
             ("bandwidth.node", "max < 20kB/s", "max", "<", 20e3),
             ("bandwidth.node", "value != 7", "value", "!=", 7.0),
@@ -398,9 +398,9 @@ mod tests {
             ),
             ("dissemination.t00", "max < 1s", "did you mean `dissemination.t50`?"),
             (
-                "false_deaths.episodes.rate",
+                "false_positives.episodes.rate",
                 "value < 1",
-                "write `false_deaths.episodes` with the aggregate `rate`",
+                "write `false_positives.episodes` with the aggregate `rate`",
             ),
             ("zzz", "max < 1s", "docs/metrics.md lists them"),
             (

@@ -156,7 +156,7 @@ func (w *wire) port(ip net.IP) *port {
 }
 
 // wakeUp is how many datagrams are read in the mean before another processor has woken the goroutine that
-// handles their news, as processes that were stopped and continued did; see docs/fidelity.md.
+// handles their news, as processes that were stopped and continued did; see docs/accuracy.md.
 const wakeUp = 20
 
 // listen stands for the goroutine that reads a socket. Go's run queue would let it go on until the socket is

@@ -21,7 +21,7 @@
 //!
 //! report.assert_passed();
 //! assert_eq!(report.metric("detection.all").count(), 3);
-//! report.assert("false_deaths.episodes", "count == 0");
+//! report.assert("false_positives.episodes", "count == 0");
 //! # Ok(())
 //! # }
 //! ```

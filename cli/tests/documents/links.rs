@@ -48,14 +48,14 @@ const SECTIONS: [&str; 5] = [
 fn the_guide_lists_all_its_pages_and_these_have_the_same_sections() {
     let guide_pages: Vec<String> = pages()
         .into_iter()
-        .filter_map(|name| name.strip_prefix("docs/guide/").map(str::to_owned))
+        .filter_map(|name| name.strip_prefix("docs/how-to/").map(str::to_owned))
         .filter(|name| name != "README.md")
         .collect();
-    let index = read(&root().join("docs/guide/README.md"));
+    let index = read(&root().join("docs/how-to/README.md"));
     let listed = links(&index).into_iter().filter(|link| !link.starts_with(".."));
     assert_eq!(listed.collect::<Vec<_>>(), guide_pages);
     for page in guide_pages {
-        let text = read(&root().join("docs/guide").join(&page));
+        let text = read(&root().join("docs/how-to").join(&page));
         let sections = text.lines().filter_map(|line| line.strip_prefix("## "));
         let known: Vec<&str> = sections.filter(|section| SECTIONS.contains(section)).collect();
         assert_eq!(known, SECTIONS, "{page}");

@@ -98,7 +98,7 @@ fn check_page(name: &str, program: Option<&Path>, bless: bool) -> Vec<String> {
     let program = program.unwrap_or(Path::new(env!("CARGO_BIN_EXE_wavetank")));
     let workspace = Path::new(env!("CARGO_TARGET_TMPDIR")).join("documents");
     // Commands of the guide run in its folder.
-    let folder = workspace.join(if name.starts_with("docs/guide/") { "docs/guide" } else { "" });
+    let folder = workspace.join(if name.starts_with("docs/how-to/") { "docs/how-to" } else { "" });
     set_up(&workspace, program);
     for (nth, step) in steps.iter().enumerate() {
         fs::write(workspace.join(format!("step-{nth}")), &step.command).expect("a command");

@@ -41,7 +41,7 @@ timeline:
   - {at: 2s, for: 9s, partition: {groups: [{pick: 2}, rest]}}
   - {at: 3s, user-event: {nodes: {pick: 1}, name: \"deploy\"}}
 thresholds:
-  false_deaths.episodes: [\"count == 0\"]
+  false_positives.episodes: [\"count == 0\"]
 ";
 
 fn number(variable: &str, usual: u64) -> u64 {

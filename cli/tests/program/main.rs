@@ -34,7 +34,7 @@ timeline:
   - {at: 2s, crash: {nodes: {pick: 1, as: victim}}}
 thresholds:
   detection.all: [\"max < 25s\"]
-  false_deaths.episodes: [\"count == 0\"]
+  false_positives.episodes: [\"count == 0\"]
 ";
 
 /// The result of a command.

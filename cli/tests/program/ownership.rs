@@ -138,7 +138,7 @@ fn a_run_with_too_many_queued_messages_ends_as_a_failure() {
         "queues.yaml",
         "version: 1\nname: queues\nduration: 60s\nmost_queued: 1\ncluster: {nodes: 20}\ntimeline:\n  \
          - {at: 5s, every: 50ms, update: {nodes: {pick: 1, repick: true}, meta_bytes: 64}}\n\
-         thresholds:\n  false_deaths.episodes: [\"count == 0\"]\n",
+         thresholds:\n  false_positives.episodes: [\"count == 0\"]\n",
     );
     let done = shell.run("run queues.yaml --seeds 2 --format github");
     assert_eq!(done.code, 1, "{}", done.err);

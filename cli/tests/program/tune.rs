@@ -101,7 +101,7 @@ most_queued: 3
 seeds: 4
 cluster: {nodes: 20}
 timeline: [{at: 10s, crash: {nodes: {pick: 4}}}]
-thresholds: {false_deaths.episodes: \"count < 100\"}
+thresholds: {false_positives.episodes: \"count < 100\"}
 ";
 
 #[test]
@@ -132,14 +132,14 @@ fn the_sentence_and_the_table_judge_rare_events_alike() {
     let shell = Shell::new();
     let scenario = "version: 1\nname: rare\nduration: 40s\ncluster: {nodes: 20}\n\
                     network: {loss: 12%}\ntimeline: [{at: 5s, crash: {nodes: {pick: 1}}}]\n\
-                    thresholds: {false_deaths.episodes: \"count == 0\"}\n";
+                    thresholds: {false_positives.episodes: \"count == 0\"}\n";
     shell.write("rare.yaml", scenario);
     let done = shell.run(
         "tune rare.yaml --vary suspicion_mult=2,4 --goal detection.all:med --fp-rate 2 --quiet",
     );
     let said = one_line(&done.out);
     assert!(
-        said.contains("✓ false_deaths.episodes: count == 0 0 0.") && !said.contains("breaks"),
+        said.contains("✓ false_positives.episodes: count == 0 0 0.") && !said.contains("breaks"),
         "{said}"
     );
     assert!(said.contains(" per node-hour"), "{said}");

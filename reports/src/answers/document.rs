@@ -153,7 +153,7 @@ fn metrics(document: &mut Document, report: &Report) {
             }
             // Counters that are zero share a line, except for the two most important.
             Summary::Counter(c)
-                if c.count == 0 && !["false_deaths.episodes", "missed"].contains(&name) =>
+                if c.count == 0 && !["false_positives.episodes", "missed"].contains(&name) =>
             {
                 zeros.push(name);
                 bound = if c.unit == "B" { bound } else { c.rate_ci95[1] };
@@ -267,7 +267,7 @@ fn runs(report: &Report) -> Table {
         "dissemination.t100",
         "event.t100",
         "query.acks.missing",
-        "false_deaths.episodes",
+        "false_positives.episodes",
         "missed",
     ];
     let present = COLUMNS.into_iter().filter_map(metric);

@@ -80,7 +80,7 @@ pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]
 /// A first threshold to set: on a trouble that was seen, or else on false deaths.
 fn suggested_threshold(answers: &[Answer<'_>]) -> String {
     let seen = answers.iter().find(|a| a.problem.is_some() && !a.metric.is_empty());
-    let name = seen.map_or("false_deaths.episodes", |answer| answer.metric);
+    let name = seen.map_or("false_positives.episodes", |answer| answer.metric);
     let time = metric(name).is_some_and(|metric| metric.kind == MetricKind::Trend);
     format!("thresholds.{name}={}", if time { "max < 1m" } else { "count == 0" })
 }
@@ -91,7 +91,7 @@ impl RunLocation {
         match self.metric.as_str() {
             "name_conflicts" => "state,other",
             // The member may have been frozen, slow or down.
-            "false_deaths.episodes" => "state,suspicion,process",
+            "false_positives.episodes" => "state,suspicion,process",
             "left_as_failed" | "stuck_leaving" => "serf,process",
             metric if metric.starts_with("event.") => "serf,process",
             metric if metric.starts_with("query.") => "serf,process",

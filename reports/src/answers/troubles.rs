@@ -100,15 +100,15 @@ const WITHOUT_CASES: [(&str, &str, &str, &str); 4] = [
 /// The metric under which the cases of a metric are listed.
 pub(super) fn case_metric(metric: &str) -> &str {
     match metric {
-        "false_deaths.records"
-        | "false_deaths.records.healthy_member"
-        | "false_deaths.records.unimpaired"
-        | "resurrections" => FALSE_DEATHS,
+        "false_positives.records"
+        | "false_positives.records.healthy_member"
+        | "false_positives.records.unimpaired"
+        | "resurrections" => FALSE_POSITIVES,
         other => other,
     }
 }
 
-const FALSE_DEATHS: &str = "false_deaths.episodes";
+const FALSE_POSITIVES: &str = "false_positives.episodes";
 
 /// An answer for each kind of trouble that occurred, and always one about false deaths.
 pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
@@ -135,7 +135,7 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
         trouble: None,
         ..trouble(metric, subject, one, many)
     });
-    let all = [false_deaths(report), stale, flapping(report)].into_iter().chain(without_cases);
+    let all = [false_positives(report), stale, flapping(report)].into_iter().chain(without_cases);
     all.chain(missed).chain(others).collect()
 }
 
@@ -152,7 +152,7 @@ fn answer<'a>(
     }
     let cases = cases::find(report, metric);
     // These metrics count each case once; the others count its observers.
-    let once = [FALSE_DEATHS, "left_as_failed", "stuck_leaving"].contains(&metric);
+    let once = [FALSE_POSITIVES, "left_as_failed", "stuck_leaving"].contains(&metric);
     let listed: u64 = cases.iter().map(|c| if once { 1 } else { c.incident.count }).sum();
     // Reports without lists of cases, such as the points of a sweep, have no unlisted ones either.
     let unlisted: u64 = report.runs.iter().map(|run| run.unlisted.troubles).sum();
@@ -168,8 +168,8 @@ fn answer<'a>(
     }
 }
 
-fn false_deaths(report: &Report) -> Answer<'_> {
-    let Some(c) = counter(report, FALSE_DEATHS) else { return Answer::default() };
+fn false_positives(report: &Report) -> Answer<'_> {
+    let Some(c) = counter(report, FALSE_POSITIVES) else { return Answer::default() };
     let hours = |hours: f64| brief(hours, Unit::Count);
     let node_hours = |value: f64| plural(hours(value), "node-hour");
     let exposure = node_hours(c.exposure_node_hours);
@@ -177,7 +177,7 @@ fn false_deaths(report: &Report) -> Answer<'_> {
         rate if rate > 1.0 => format!("{} per node-hour", hours(rate)),
         rate => format!("once in {}", node_hours(1.0 / rate)),
     };
-    let (who, cut) = false_death_scope(report, c.count);
+    let (who, cut) = false_positive_scope(report, c.count);
     let mut sentences = Vec::new();
     match c.count {
         0 => {
@@ -200,14 +200,14 @@ fn false_deaths(report: &Report) -> Answer<'_> {
         let refuted = number(refuted);
         sentences.push(format!("{refuted} times one heard that it was suspected, and refuted it"));
     }
-    answer(report, FALSE_DEATHS, c.count, "False deaths", sentences)
+    answer(report, FALSE_POSITIVES, c.count, "False deaths", sentences)
 }
 
 /// How often members that are cut off to the end were held dead and taken back, as behind a firewall
 /// that lets nothing in. Such deaths are neither false nor stale, and no heal tells of them.
 fn flapping(report: &Report) -> Answer<'_> {
     let counted_deaths =
-        count(report, "false_deaths.records") + count(report, "stale_deaths.records");
+        count(report, "false_positives.records") + count(report, "stale_deaths.records");
     let resurrections = count(report, "resurrections");
     let is_cut = count(report, "packets.cut") > 0 && samples(report, "heal").count() == 0;
     if !is_cut || resurrections <= counted_deaths {
@@ -230,7 +230,7 @@ fn flapping(report: &Report) -> Answer<'_> {
 
 /// Whom an answer about so many false deaths means, and which deaths it leaves out: members on the
 /// other side of a cut cannot be told from dead ones.
-fn false_death_scope(report: &Report, false_deaths: u64) -> (&'static str, &'static str) {
+fn false_positive_scope(report: &Report, false_positives: u64) -> (&'static str, &'static str) {
     const REACHABLE: &str = "running, reachable member";
     // A loss of 100 % cuts, too, and counts in no `packets.cut`.
     let was_cut = count(report, "packets.cut") > 0 || samples(report, "heal").count() > 0;
@@ -240,7 +240,7 @@ fn false_death_scope(report: &Report, false_deaths: u64) -> (&'static str, &'sta
         samples(report, "convergence").missing() > 0 || count(report, "resurrections") > 0;
     match count(report, "stale_deaths.records") {
         _ if was_cut => (REACHABLE, "; deaths due to a cut are not counted"),
-        _ if false_deaths > 0 => ("running member", ""),
+        _ if false_positives > 0 => ("running member", ""),
         1.. => (REACHABLE, "; stale deaths are not counted"),
         0 if may_have_been_cut => (REACHABLE, ""),
         0 => ("running member", ""),
@@ -250,8 +250,8 @@ fn false_death_scope(report: &Report, false_deaths: u64) -> (&'static str, &'sta
 /// A sentence about false deaths whose subject or observer had been frozen, slow, down or of a
 /// wrong clock: these say less about the settings.
 fn impaired(report: &Report) -> Option<String> {
-    let all = count(report, "false_deaths.records");
-    let impaired = all.saturating_sub(count(report, "false_deaths.records.unimpaired"));
+    let all = count(report, "false_positives.records");
+    let impaired = all.saturating_sub(count(report, "false_positives.records.unimpaired"));
     (impaired > 0).then(|| {
         let (some, all) = (number(impaired), number(all));
         let what = "frozen, slow, down or of a wrong clock";

@@ -1,7 +1,7 @@
 //! Chooses the figures that are compared, and judges conditions on them.
 
 use wavetank_sim_core::{
-    metrics::{METRICS, metric, renamed, suggestion},
+    metrics::{METRICS, metric, suggestion},
     outcome::{Metric, MetricKind},
     threshold::Aggregate,
 };
@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Counters that are shown even if they are zero on both sides.
-const INFORMATIVE_ZEROS: [&str; 2] = ["false_deaths.episodes", "missed"];
+const INFORMATIVE_ZEROS: [&str; 2] = ["false_positives.episodes", "missed"];
 
 /// Trends whose samples that never happened are in no counter.
 const TRENDS_WITHOUT_MISSED_COUNTER: [&str; 2] = ["heal", "reconnect.time"];
@@ -115,12 +115,6 @@ pub(super) fn requested_figures(options: &CompareOptions, a: &Report, b: &Report
 /// Why a figure could not be compared.
 pub(super) fn why_left_out(figure: &Figure, sides: &Sides<'_>) -> String {
     let name = figure.metric.name;
-    let old = |run: &&Run| run.metrics.keys().any(|known| renamed(known) == Some(name));
-    for (side, runs) in ["A", "B"].iter().zip(sides.runs) {
-        if runs.iter().any(old) {
-            return format!("{figure}: {side} is older than this name; run it again");
-        }
-    }
     let why = match sides.runs.map(|runs| runs.iter().any(|run| run.metrics.contains_key(name))) {
         [true, false] => "only A has it",
         [false, true] => "only B has it",

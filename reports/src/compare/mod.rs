@@ -18,7 +18,6 @@ mod words;
 
 use serde::Serialize;
 use wavetank_sim_core::{
-    metrics::renamed,
     outcome::{MetricKind, Unit},
     sanitize::sanitize_json,
 };
@@ -403,15 +402,6 @@ fn warnings(a: &Report, b: &Report, seeds: &Pairing, facts: bool) -> Vec<String>
     let mut warnings = Vec::new();
     for (side, report) in [("A", a), ("B", b)] {
         warnings.extend(report.unfinished.iter().map(|why| format!("{side}: {why}")));
-        let old = report.metrics.iter().filter_map(|(name, _)| Some((name, renamed(name)?)));
-        let names: Vec<String> = old.map(|(name, new)| format!("{name} is {new} now")).collect();
-        if !names.is_empty() {
-            warnings.push(format!(
-                "{side} was written by an older version that counted otherwise; \
-                 run it again to compare them: {}",
-                names.join(", ")
-            ));
-        }
     }
     if !seeds.paired && seeds.a + seeds.b > 0 {
         warnings.push(

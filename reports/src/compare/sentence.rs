@@ -149,19 +149,20 @@ fn rows_to_mention(c: &Comparison) -> Vec<&FigureComparison> {
 
 /// Figures without a significant difference: with `all` every one, else only false deaths.
 fn undecided(rows: &[&FigureComparison], all: bool) -> Vec<String> {
-    const FALSE_DEATHS: &str = "false deaths";
+    const FALSE_POSITIVES: &str = "false deaths";
     let insignificant = rows.iter().filter(|row| phrases::phrase(row).is_none());
     let (none, some): (Vec<&FigureComparison>, Vec<&FigureComparison>) = insignificant
-        .filter(|row| !lacks_seeds(row) && (all || vocabulary::topic(&row.spec) == FALSE_DEATHS))
+        .filter(|row| !lacks_seeds(row) && (all || vocabulary::topic(&row.spec) == FALSE_POSITIVES))
         .partition(|row| phrases::bound_without_events(row).is_some());
     let names: Vec<&str> = some.iter().map(|row| vocabulary::topic(&row.spec)).collect();
     let mut parts = Vec::new();
     if !names.is_empty() {
         parts.push(format!("no difference shown in {}", topic_list(&names)));
     }
-    let of_false_deaths = none.iter().find(|row| vocabulary::topic(&row.spec) == FALSE_DEATHS);
+    let of_false_positives =
+        none.iter().find(|row| vocabulary::topic(&row.spec) == FALSE_POSITIVES);
     parts.extend(
-        of_false_deaths.map(|row| format!("no {} with either", vocabulary::noun(&row.spec))),
+        of_false_positives.map(|row| format!("no {} with either", vocabulary::noun(&row.spec))),
     );
     parts
 }

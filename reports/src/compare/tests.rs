@@ -19,7 +19,7 @@ const SECOND: f64 = 1e9;
 #[derive(Clone)]
 struct Made {
     detection: Vec<f64>,
-    false_deaths: u64,
+    false_positives: u64,
     bandwidth: f64,
 }
 
@@ -41,7 +41,7 @@ fn outcome(seed: u64, made: &Made, digest: &str) -> Outcome {
         exposure: 3_600_000_000_000,
         happened: vec![],
         samples: made.detection.iter().map(sample).collect(),
-        counters: vec![Counter { metric: "false_deaths.episodes", count: made.false_deaths }],
+        counters: vec![Counter { metric: "false_positives.episodes", count: made.false_positives }],
         gauges: vec![Gauge {
             metric: "bandwidth.node",
             count: 1,
@@ -88,7 +88,7 @@ fn runs(rng: &mut impl Rng, k: usize, scale: f64, mean_events: f64) -> Vec<Made>
         let tail = |rng: &mut _| -libm::log(uniform(rng)) * of_run;
         Made {
             detection: (0..3).map(|_| scale * (5.0 + tail(rng))).collect(),
-            false_deaths: poisson(rng, mean_events),
+            false_positives: poisson(rng, mean_events),
             bandwidth: scale * (1000.0 + 100.0 * uniform(rng)),
         }
     };
@@ -105,7 +105,7 @@ const FIGURES: [&str; 6] = [
     "detection.all:p(99)",
     "detection.all:avg",
     "detection.all:max",
-    "false_deaths.episodes:rate",
+    "false_positives.episodes:rate",
     "bandwidth.node:avg",
 ];
 
@@ -143,11 +143,11 @@ fn clumped_events_are_not_taken_for_independent_ones() {
         let [a, b] = [(); 2].map(|()| {
             let mut runs = runs(&mut rng, 12, 1.0, 0.0);
             for run in &mut runs {
-                run.false_deaths = if uniform(&mut rng) < 0.25 { 10 } else { 0 };
+                run.false_positives = if uniform(&mut rng) < 0.25 { 10 } else { 0 };
             }
             report("x", 1, &runs, "")
         });
-        let c = Comparison::new(&a, &b, options(&["false_deaths.episodes:rate"]));
+        let c = Comparison::new(&a, &b, options(&["false_positives.episodes:rate"]));
         rejected += u32::from(c.figures[0].p_value <= SIGNIFICANCE);
     }
     assert!(rejected <= 20, "{rejected} of 200");
@@ -160,12 +160,12 @@ fn events_in_clumps_do_not_tell_how_much_rarer_they_are() {
     let side = |each: u64, digest| {
         let made = |i| Made {
             detection: vec![],
-            false_deaths: if i < 8 { each } else { 0 },
+            false_positives: if i < 8 { each } else { 0 },
             bandwidth: 1.0,
         };
         report("x", 1, &(0..20).map(made).collect::<Vec<_>>(), digest)
     };
-    let figures = options(&["false_deaths.episodes:rate"]);
+    let figures = options(&["false_positives.episodes:rate"]);
     let said = Comparison::new(&side(10, ""), &side(0, "b"), figures).summary;
     assert!(said.contains("no false deaths instead of 80 (at least 3 times fewer)"), "{said}");
 }
@@ -176,10 +176,10 @@ fn an_estimate_of_more_seeds_is_no_lower_bound() {
     // 5.5 / 3 times as many seeds and up to a twentieth more.
     let side = |events: u64, digest| {
         let made =
-            |i| Made { detection: vec![], false_deaths: u64::from(i < events), bandwidth: 1.0 };
+            |i| Made { detection: vec![], false_positives: u64::from(i < events), bandwidth: 1.0 };
         report("x", 1, &(0..20).map(made).collect::<Vec<_>>(), digest)
     };
-    let figures = options(&["false_deaths.episodes:rate"]);
+    let figures = options(&["false_positives.episodes:rate"]);
     let c = Comparison::new(&side(0, ""), &side(3, "b"), figures);
     assert_eq!(words::notes(&c.figures[0]), "about 18 more seeds would decide");
 }
@@ -189,7 +189,7 @@ fn a_sentence_claims_no_more_than_the_runs_carry() {
     let side = |deaths: u64, seconds: f64| -> Vec<Made> {
         let one = |i: u64| Made {
             detection: vec![seconds + (i % 3) as f64],
-            false_deaths: deaths / 10 + u64::from(i < deaths % 10),
+            false_positives: deaths / 10 + u64::from(i < deaths % 10),
             bandwidth: 100.0,
         };
         (0..10).map(one).collect()
@@ -219,29 +219,6 @@ fn a_sentence_claims_no_more_than_the_runs_carry() {
 }
 
 #[test]
-fn old_names_of_metrics_are_told_with_the_new_ones() {
-    let made = Made { detection: vec![1.0], false_deaths: 1, bandwidth: 1.0 };
-    let new = report("x", 1, &vec![made; 3], "");
-    let json = render(&new, Format::Json, &RenderOptions::default());
-    let old = json.replace("false_deaths.episodes", "false_positives");
-    let old = Report::from_json(&old).expect("a report of that time");
-    let c = Comparison::new(&old, &new, CompareOptions::default());
-    let told = c.warnings.first().expect("a warning");
-    assert!(told.ends_with("false_positives is false_deaths.episodes now"), "{told}");
-    assert!(c.left_out.is_empty(), "nobody asked for it: {:?}", c.left_out);
-    let asked = Comparison::new(&new, &old, options(&["false_deaths.episodes:rate"]));
-    assert_eq!(
-        asked.left_out,
-        ["false_deaths.episodes:rate: B is older than this name; run it again"]
-    );
-    assert!(told.starts_with("A ") && c.text(&RenderOptions::default()).contains("run it again"));
-}
-
-fn verdicts(c: &Comparison) -> Vec<(&str, Verdict)> {
-    c.figures.iter().map(|r| (r.figure.as_str(), r.verdict)).collect()
-}
-
-#[test]
 fn an_effect_is_found_and_has_its_direction() {
     let mut rng = chacha(1, 1);
     let a = report("x", 1, &runs(&mut rng, 20, 1.0, 0.2), "");
@@ -252,7 +229,7 @@ fn an_effect_is_found_and_has_its_direction() {
         "detection.all:med",
         "detection.all:p(99)",
         "detection.all:max",
-        "false_deaths.episodes:rate",
+        "false_positives.episodes:rate",
         "bandwidth.node:avg",
     ];
     assert_eq!(names, usual, "the usual figures and that of the threshold");
@@ -330,7 +307,7 @@ fn common_seeds_are_paired_and_others_left_out() {
 
 #[test]
 fn a_threshold_is_judged_over_the_runs_that_are_compared() {
-    let made = |seconds: f64| Made { detection: vec![seconds], false_deaths: 0, bandwidth: 1.0 };
+    let made = |seconds: f64| Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
     // Only the first run breaks `max < 20s`, and B has no such seed.
     let runs = [made(30.0), made(5.0), made(6.0), made(7.0)];
     let c = Comparison::new(
@@ -343,7 +320,7 @@ fn a_threshold_is_judged_over_the_runs_that_are_compared() {
 
 #[test]
 fn a_time_of_zero_is_sooner_and_not_absent() {
-    let made = |seconds: f64| Made { detection: vec![seconds], false_deaths: 0, bandwidth: 1.0 };
+    let made = |seconds: f64| Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
     // A tenth of a nanosecond is rounded to none.
     let [a, b] = [10.0, 1e-10].map(|seconds| report("x", 1, &vec![made(seconds); 10], ""));
     for (a, b, said) in [(&a, &b, "10 s earlier detection"), (&b, &a, "10 s later detection")] {
@@ -354,7 +331,7 @@ fn a_time_of_zero_is_sooner_and_not_absent() {
 
 #[test]
 fn what_never_happened_is_compared_by_rank_and_share() {
-    let made = |seconds: f64| Made { detection: vec![seconds], false_deaths: 0, bandwidth: 1.0 };
+    let made = |seconds: f64| Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
     let a: Vec<Made> = (0..12).map(|i| made(5.0 + f64::from(i))).collect();
     let never: Vec<Made> = (0..12).map(|_| made(0.0)).collect();
     let one: Vec<Made> =
@@ -383,11 +360,11 @@ fn what_never_happened_is_compared_by_rank_and_share() {
 
 #[test]
 fn rare_events_have_a_ratio_and_zero_has_a_bound() {
-    let made = |n: u64| Made { detection: vec![1.0], false_deaths: n, bandwidth: 1.0 };
+    let made = |n: u64| Made { detection: vec![1.0], false_positives: n, bandwidth: 1.0 };
     let side =
         |counts: &[u64]| report("x", 1, &counts.iter().map(|&n| made(n)).collect::<Vec<_>>(), "");
     let compare = |a: &[u64], b: &[u64]| {
-        Comparison::new(&side(a), &side(b), options(&["false_deaths.episodes:rate"]))
+        Comparison::new(&side(a), &side(b), options(&["false_positives.episodes:rate"]))
             .figures
             .remove(0)
     };
@@ -412,12 +389,13 @@ fn rare_events_have_a_ratio_and_zero_has_a_bound() {
 #[test]
 fn counts_of_unequal_numbers_of_runs_are_those_of_a_run() {
     let side = |first, runs: u64, deaths: u64| {
-        let made = |i| Made { detection: vec![1.0], false_deaths: deaths + i % 3, bandwidth: 1.0 };
+        let made =
+            |i| Made { detection: vec![1.0], false_positives: deaths + i % 3, bandwidth: 1.0 };
         report("x", first, &(0..runs).map(made).collect::<Vec<_>>(), "")
     };
     for (few, many) in [(3, 8), (30, 80)] {
         let (a, b) = (side(1, 60, few), side(100, 12, many));
-        let c = Comparison::new(&a, &b, options(&["false_deaths.episodes:count"]));
+        let c = Comparison::new(&a, &b, options(&["false_positives.episodes:count"]));
         let row = &c.figures[0];
         let per_run = [few, many].map(|deaths| Some(deaths as f64 + 1.0));
         assert_eq!((row.verdict, [row.a, row.b]), (Verdict::Worse, per_run), "{row:?}");
@@ -428,7 +406,7 @@ fn counts_of_unequal_numbers_of_runs_are_those_of_a_run() {
 fn shares_are_compared_as_shares() {
     let side = |late: u64, all: u64| {
         let one = |seed| {
-            let made = Made { detection: vec![], false_deaths: 0, bandwidth: 1.0 };
+            let made = Made { detection: vec![], false_positives: 0, bandwidth: 1.0 };
             let counters = [("silences.late", late + seed % 2), ("silences", all)];
             let counters = counters.map(|(metric, count)| Counter { metric, count }).to_vec();
             Outcome { counters, ..outcome(seed, &made, "") }
@@ -452,7 +430,7 @@ fn more_members_do_not_make_late_silences_look_fewer() {
     // 20 or 21 of 100 are late on both sides, but B has twice as many members.
     let side = |exposure| {
         let one = |seed| {
-            let made = Made { detection: vec![], false_deaths: 0, bandwidth: 1.0 };
+            let made = Made { detection: vec![], false_positives: 0, bandwidth: 1.0 };
             let counters = [("silences.late", 20 + seed % 2), ("silences", 100)];
             let counters = counters.map(|(metric, count)| Counter { metric, count }).to_vec();
             Outcome { counters, exposure, ..outcome(seed, &made, "") }
@@ -471,7 +449,7 @@ fn more_members_do_not_make_failed_leaves_fewer() {
     // Five leaves fail in each run, but B has twice as many members.
     let side = |exposure| {
         let one = |seed| {
-            let made = Made { detection: vec![], false_deaths: 0, bandwidth: 1.0 };
+            let made = Made { detection: vec![], false_positives: 0, bandwidth: 1.0 };
             let counters = vec![Counter { metric: "left_as_failed", count: 5 }];
             Outcome { counters, exposure, ..outcome(seed, &made, "") }
         };
@@ -485,7 +463,7 @@ fn more_members_do_not_make_failed_leaves_fewer() {
 #[test]
 fn a_mean_has_no_verdict_for_one_missing_sample() {
     let side = |seconds: &[f64]| {
-        let made = |&d: &f64| Made { detection: vec![d], false_deaths: 0, bandwidth: 1.0 };
+        let made = |&d: &f64| Made { detection: vec![d], false_positives: 0, bandwidth: 1.0 };
         report("x", 1, &seconds.iter().map(made).collect::<Vec<_>>(), "")
     };
     let compare = |a: &Report, b: &Report| {
@@ -499,7 +477,7 @@ fn a_mean_has_no_verdict_for_one_missing_sample() {
 
 #[test]
 fn undecided_figures_say_what_would_decide_them() {
-    let made = |d: f64| Made { detection: vec![d], false_deaths: 0, bandwidth: 100.0 + d };
+    let made = |d: f64| Made { detection: vec![d], false_positives: 0, bandwidth: 100.0 + d };
     let a: Vec<Made> = [1.0, 2.0, 3.0, 4.0, 5.0].map(made).to_vec();
     let b: Vec<Made> = [2.0, 2.0, 4.0, 3.0, 6.0].map(made).to_vec();
     let c = Comparison::new(
@@ -526,7 +504,7 @@ fn undecided_figures_say_what_would_decide_them() {
 #[test]
 fn the_sentence_names_what_so_few_seeds_cannot_tell() {
     let side = |seconds: f64| {
-        let made = Made { detection: vec![seconds], false_deaths: 0, bandwidth: 1.0 };
+        let made = Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
         report("x", 1, &vec![made; 5], "")
     };
     let c = Comparison::new(&side(5.0), &side(9.0), options(&["detection.all:med"]));
@@ -542,7 +520,7 @@ fn conditions_fail_when_worse_beyond_their_margin() {
         ("bandwidth.node", false),
         ("bandwidth.node:avg>10%", false),
         ("bandwidth.node>50%", true),
-        ("false_deaths.episodes", true),
+        ("false_positives.episodes", true),
         ("heal", false),
     ] {
         let condition = Condition::parse(text).expect(text);
@@ -576,7 +554,7 @@ fn cuts_that_never_heal_count_beside_finite_medians() {
     let heals = |never: u64, others: f64| {
         let run = |seed: u64| {
             let seconds = if seed <= never { 0.0 } else { others };
-            let made = Made { detection: vec![seconds], false_deaths: 0, bandwidth: 1.0 };
+            let made = Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
             let mut run = outcome(seed, &made, "");
             run.samples[0].metric = "heal";
             run
@@ -596,7 +574,7 @@ fn cuts_that_never_heal_count_beside_finite_medians() {
 
 #[test]
 fn a_condition_that_so_few_seeds_could_not_break_does_not_hold() {
-    let made = |seconds: f64| Made { detection: vec![seconds], false_deaths: 0, bandwidth: 1.0 };
+    let made = |seconds: f64| Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
     let judged = |a: f64, b: f64, seeds: u32| {
         let runs = |first: f64| -> Vec<Made> {
             (0..seeds).map(|seed| made(first + f64::from(seed))).collect()
@@ -623,7 +601,7 @@ fn judged(figure: &str, a: &Report, b: &Report) -> ConditionResult {
 #[test]
 fn a_detection_that_never_comes_is_worse_with_few_seeds_and_with_others() {
     let runs = |seconds: f64, seeds: usize| {
-        vec![Made { detection: vec![seconds], false_deaths: 0, bandwidth: 1.0 }; seeds]
+        vec![Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 }; seeds]
     };
     let judged = |a: f64, b: f64, first: u64, seeds: usize| {
         let [a, b] = [report("x", 1, &runs(a, seeds), ""), report("x", first, &runs(b, seeds), "")];
@@ -641,7 +619,7 @@ fn a_detection_that_never_comes_is_worse_with_few_seeds_and_with_others() {
 
 #[test]
 fn traffic_of_runs_that_ended_early_is_not_less() {
-    let runs = |bandwidth: f64| vec![Made { detection: vec![], false_deaths: 0, bandwidth }; 8];
+    let runs = |bandwidth: f64| vec![Made { detection: vec![], false_positives: 0, bandwidth }; 8];
     let [a, mut b] = [report("x", 1, &runs(9.0), ""), report("x", 1, &runs(1.0), "b")];
     assert_eq!(judged("bandwidth.node:avg", &a, &b).why, "");
     b.runs[7].happened.push(PerformedEntry {

@@ -11,7 +11,7 @@ use wavetank_sim_core::{
 
 use crate::report::{Report, Run, RunMetric};
 
-const FALSE_DEATHS: &str = "false_deaths.episodes";
+const FALSE_POSITIVES: &str = "false_positives.episodes";
 
 /// More annotations than this would hide the curves.
 const MAX_COMMON_ENTRIES: usize = 12;
@@ -192,9 +192,9 @@ pub struct Inputs<'a> {
     pub reconnects: Vec<Option<Nanos>>,
     /// Seed and end of each run, and how many running members somebody held dead, from each time
     /// on.
-    pub false_deaths: Vec<(u64, Nanos, Points)>,
+    pub false_positives: Vec<(u64, Nanos, Points)>,
     /// Whether there were more false deaths than those, as a run lists only the worst.
-    pub has_unlisted_false_deaths: bool,
+    pub has_unlisted_false_positives: bool,
     /// The first run's seed, and what its nodes believed about those that crashed or left.
     pub beliefs: (u64, &'a [BeliefTimeline]),
     /// Curves over the whole run, by name.
@@ -214,14 +214,14 @@ impl<'a> Inputs<'a> {
             detection_all: samples(report, "detection.all"),
             reconnects: samples(report, "reconnect.time"),
             beliefs: report.runs.first().map_or((0, &[][..]), |r| (r.seed, &r.beliefs[..])),
-            false_deaths: report
+            false_positives: report
                 .runs
                 .iter()
                 .map(|run| (run.seed, run.simulated_ns, held_dead(run)))
                 .collect(),
-            has_unlisted_false_deaths: report.runs.iter().any(|run| {
-                let count = run.metrics.get(FALSE_DEATHS);
-                matches!(count, Some(RunMetric::Count(n)) if *n > false_deaths(run).count() as u64)
+            has_unlisted_false_positives: report.runs.iter().any(|run| {
+                let count = run.metrics.get(FALSE_POSITIVES);
+                matches!(count, Some(RunMetric::Count(n)) if *n > false_positives(run).count() as u64)
             }),
             common_entries: common_entries(report),
             ..Self::default()
@@ -296,13 +296,13 @@ fn samples(report: &Report, metric: &str) -> Vec<Option<Nanos>> {
 }
 
 /// The false deaths that a run lists.
-fn false_deaths(run: &Run) -> impl Iterator<Item = &Incident> {
-    run.troubles.iter().filter(|incident| incident.metric == FALSE_DEATHS)
+fn false_positives(run: &Run) -> impl Iterator<Item = &Incident> {
+    run.troubles.iter().filter(|incident| incident.metric == FALSE_POSITIVES)
 }
 
 /// How many running members somebody held dead, from each time on.
 fn held_dead(run: &Run) -> Vec<(Nanos, f64)> {
-    let mut steps: Vec<(Nanos, f64)> = false_deaths(run)
+    let mut steps: Vec<(Nanos, f64)> = false_positives(run)
         .flat_map(|case| [Some((case.from, 1.0)), case.until.map(|until| (until, -1.0))])
         .flatten()
         .collect();

@@ -172,7 +172,7 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
         [suspect, dead] => format!("Up to {} suspect, up to {dead} dead or left", say(suspect)),
     };
     plots.extend(levels_plot(inputs, "records", title, caption, &counts));
-    plots.extend(false_deaths(inputs));
+    plots.extend(false_positives(inputs));
     if let Some((sheet, title)) = stack::sheet(inputs) {
         let caption = "Payload of datagrams and streams, without the headers of UDP, TCP and IP.";
         plots.push(Plot::new("bandwidth".into(), title, caption, sheet));
@@ -245,9 +245,9 @@ fn levels_plot(
 }
 
 /// A plot of how many running members somebody held dead; `None` if there were none.
-fn false_deaths(inputs: &Inputs) -> Option<Plot> {
+fn false_positives(inputs: &Inputs) -> Option<Plot> {
     const CURVE: &str = "false deaths";
-    let runs = &inputs.false_deaths;
+    let runs = &inputs.false_positives;
     runs.iter().find(|(.., points)| points.len() > 1)?;
     let series =
         runs.iter().map(|(seed, end, points)| Series { seed: *seed, end: *end, points }).collect();
@@ -265,14 +265,14 @@ fn false_deaths(inputs: &Inputs) -> Option<Plot> {
         whole: true,
         factor: 1.0,
     };
-    let (most, caption) = if inputs.has_unlisted_false_deaths {
+    let (most, caption) = if inputs.has_unlisted_false_positives {
         ("At least", "Of many cases only the worst are listed and drawn.")
     } else {
         ("Up to", "Each of them could be reached by the one who declared it dead.")
     };
     let members = plural(own.peak(CURVE), "running member");
     let title = format!("{most} {members} held dead at once");
-    levels_plot(&own, "false-deaths", title, caption, &[level])
+    levels_plot(&own, "false-positives", title, caption, &[level])
 }
 
 /// `name`, `name-2`, `name-3`, ...
@@ -425,18 +425,18 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn where_not_all_false_deaths_are_listed_there_were_at_least_as_many() {
-        let title = |has_unlisted_false_deaths| {
+    fn where_not_all_false_positives_are_listed_there_were_at_least_as_many() {
+        let title = |has_unlisted_false_positives| {
             let held = vec![(0, 0.0), (5, 64.0)];
-            let false_deaths = vec![(1, 9, held)];
+            let false_positives = vec![(1, 9, held)];
             let inputs = Inputs {
                 runs: 1,
                 simulated: 9,
-                false_deaths,
-                has_unlisted_false_deaths,
+                false_positives,
+                has_unlisted_false_positives,
                 ..Inputs::default()
             };
-            super::false_deaths(&inputs).expect("a plot").title
+            super::false_positives(&inputs).expect("a plot").title
         };
         assert_eq!(title(false), "Up to 64 running members held dead at once");
         assert_eq!(title(true), "At least 64 running members held dead at once");

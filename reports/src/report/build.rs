@@ -251,7 +251,7 @@ fn counter(view: &MetricView<'_>) -> CounterSummary {
     // Only false beliefs are expected to be independent events, not what machines and network
     // count.
     const BELIEFS: [&str; 6] =
-        ["false_deaths", "stale_deaths", "suspicions", "refutations", "resurrections", "missed"];
+        ["false_positives", "stale_deaths", "suspicions", "refutations", "resurrections", "missed"];
     let of_beliefs = BELIEFS.iter().any(|name| view.metric().name.starts_with(name));
     let overdispersed = of_beliefs && is_overdispersed(view);
     CounterSummary {

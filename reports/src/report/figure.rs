@@ -54,7 +54,7 @@ impl Figure {
         let Some((name, aggregate)) = text.rsplit_once(':') else {
             let usual = metric(text).map(|m| format!("; perhaps `{}`", Self::default_for(m)));
             return Err(format!(
-                "`{text}`: expected METRIC:AGG such as `detection.all:p(99)` or `false_deaths.episodes:rate`{}",
+                "`{text}`: expected METRIC:AGG such as `detection.all:p(99)` or `false_positives.episodes:rate`{}",
                 usual.unwrap_or_default()
             ));
         };
@@ -189,7 +189,7 @@ mod tests {
                     value,
                 })
                 .collect(),
-            counters: vec![Counter { metric: "false_deaths.episodes", count: 3 }],
+            counters: vec![Counter { metric: "false_positives.episodes", count: 3 }],
             gauges: vec![Gauge { metric: "health.score", count: 2, sum: 3.0, min: 1.0, max: 2.0 }],
             curves: vec![],
             beliefs: vec![],
@@ -208,8 +208,18 @@ mod tests {
             ("detection.all: mean", "detection.all:avg", Some(f64::INFINITY), Some(15.0)),
             ("detection.all:p(99.0)", "detection.all:p(99)", Some(f64::INFINITY), Some(20.0)),
             ("detection.all:count", "detection.all:count", Some(3.0), Some(2.0)),
-            ("false_deaths.episodes:rate", "false_deaths.episodes:rate", Some(1.5), Some(1.5)),
-            ("false_deaths.episodes:count", "false_deaths.episodes:count", Some(6.0), Some(3.0)),
+            (
+                "false_positives.episodes:rate",
+                "false_positives.episodes:rate",
+                Some(1.5),
+                Some(1.5),
+            ),
+            (
+                "false_positives.episodes:count",
+                "false_positives.episodes:count",
+                Some(6.0),
+                Some(3.0),
+            ),
             ("health.score:max", "health.score:max", Some(2.0), Some(2.0)),
             ("heal:max", "heal:max", None, None),
         ] {
@@ -230,7 +240,7 @@ mod tests {
             ("detection.all:rate", "`rate` does not fit a trend"),
             ("detection.all:", "an aggregate is missing; write"),
             ("detection.all:max < 3s", "no condition"),
-            ("false_deaths.episodes:p99", "did you mean"),
+            ("false_positives.episodes:p99", "did you mean"),
         ] {
             let error = Figure::parse(text).expect_err(text);
             assert!(error.contains(wanted), "{text}: {error}");
@@ -241,7 +251,7 @@ mod tests {
     fn a_count_has_the_interval_of_its_rate() {
         let report = report();
         let [low, high] =
-            Figure::parse("false_deaths.episodes:count").expect("a figure").interval(&report);
+            Figure::parse("false_positives.episodes:count").expect("a figure").interval(&report);
         // Exact Poisson bounds of 6 events.
         assert!(
             (low.expect("low") - 2.202).abs() < 1e-3 && (high.expect("high") - 13.06).abs() < 1e-2

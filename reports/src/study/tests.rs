@@ -100,20 +100,20 @@ fn text_is_as_wide_as_asked_and_says_what_it_leaves_out() {
 #[test]
 fn the_text_of_a_small_sweep() {
     let keys: &[(&str, &[&str])] = &[("cluster.config.gossip_interval", &["200ms", "1s", "5s"])];
-    let limits = [("detection.all", "p(99) < 12s"), ("false_deaths.episodes", "count < 4")];
+    let limits = [("detection.all", "p(99) < 12s"), ("false_positives.episodes", "count < 4")];
     let small = study("zone-cut", keys, 5, &limits);
     expect![[r"
         BEST
           The best of the one point where the thresholds hold.
           detection.all:p(99): 11.8 s at gossip_interval 5s
           dissemination.t999:med: 13.3 s at gossip_interval 5s
-          false_deaths.episodes:rate: 0.375 at gossip_interval 5s
+          false_positives.episodes:rate: 0.375 at gossip_interval 5s
           bandwidth.node:avg: 385 B/s at gossip_interval 5s
 
         THRESHOLDS
              threshold              wanted            holds at
           ✓  detection.all          p(99) < 12s  3 of 3 points
-          ~  false_deaths.episodes  count < 4    1 of 3 points
+          ~  false_positives.episodes  count < 4    1 of 3 points
     "]]
     .assert_eq(full(&small).split("\nPOINTS").next().expect("a head"));
 }

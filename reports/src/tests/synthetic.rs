@@ -246,7 +246,7 @@ fn outcome(shape: Shape, seed: u64) -> Outcome {
     let troubles = troubles(shape, seed, missing, &name);
     let count = |metric| troubles.iter().filter(|t| t.metric == metric).count() as u64;
     let counts = BTreeMap::from([
-        ("false_deaths.episodes", count("false_deaths.episodes")),
+        ("false_positives.episodes", count("false_positives.episodes")),
         ("left_as_failed", count("left_as_failed")),
         ("missed", 2 * count("missed")),
         ("suspicions", 60 + seed),
@@ -297,10 +297,10 @@ fn troubles(shape: Shape, seed: u64, missing: bool, name: &dyn Fn(u64) -> String
     let others: Vec<u64> = (0..shape.nodes).filter(|&i| i != 5).collect();
     let mut troubles = Vec::new();
     if seed.is_multiple_of(4) {
-        troubles.push(case("false_deaths.episodes", 5, 45, Some(12_000 + seed * 700), &others));
+        troubles.push(case("false_positives.episodes", 5, 45, Some(12_000 + seed * 700), &others));
     }
     if seed.is_multiple_of(2) {
-        troubles.push(case("false_deaths.episodes", seed % 8, 50 + seed % 9, Some(200), &[7]));
+        troubles.push(case("false_positives.episodes", seed % 8, 50 + seed % 9, Some(200), &[7]));
     }
     if missing {
         let occurrence = "change".into();

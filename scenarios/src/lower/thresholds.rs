@@ -2,7 +2,7 @@
 
 use wavetank_protocol::rng::Probability;
 use wavetank_sim_core::{
-    metrics::{METRICS, metric, renamed, suggestion},
+    metrics::{METRICS, metric, suggestion},
     net::mean_loss,
     plan::{Action, Cluster, Entry, PathFault, SerfAction, Transport},
     threshold::Threshold,
@@ -26,16 +26,7 @@ pub(crate) fn read(
     for pair in section.node.pairs() {
         let value = section.value_of(pair);
         let key = value.with_span(pair.key_span);
-        let name = match renamed(pair.key.as_str()) {
-            None => pair.key.as_str(),
-            Some(new) => {
-                key.warn(
-                    "an old name, whose meaning has changed a little",
-                    format!("write `{new}`"),
-                );
-                new
-            }
-        };
+        let name = pair.key.as_str();
         if metric(name).is_none() {
             report_unknown_metric(&key, name);
             continue;
@@ -66,11 +57,7 @@ pub(crate) fn read(
                 Err(error) => Value { path: String::new(), ..item }.error(error, ""),
             }
         }
-        match resolved_items.iter_mut().find(|(known, _)| known == name) {
-            // It has the old name and the new one.
-            Some((_, ResolvedValue::List(earlier))) => earlier.append(&mut written),
-            _ => resolved_items.push((name.to_owned(), ResolvedValue::List(written))),
-        }
+        resolved_items.push((name.to_owned(), ResolvedValue::List(written)));
     }
     (thresholds, resolved_items)
 }

@@ -101,9 +101,9 @@ fn warnings(cluster: &str, entry: &str) -> String {
 #[test]
 fn thresholds_on_old_names_of_metrics_hold_for_the_new_ones() {
     let text = "version: 1\nname: t\nduration: 1m\ncluster: {nodes: 8}\nthresholds:\n  \
-        false_positives: [\"count == 0\"]\n  false_deaths.episodes: [\"rate < 1\"]\n";
+        false_positives: [\"count == 0\"]\n  false_positives.episodes: [\"rate < 1\"]\n";
     let old = load(Source::new("t.yaml", text), &Overrides::default()).unwrap();
-    assert!(old.warnings.to_string().contains("write `false_deaths.episodes`"));
+    assert!(old.warnings.to_string().contains("write `false_positives.episodes`"));
     assert_eq!(old.thresholds.len(), 2);
     let again = load(Source::new("t.yaml", &old.resolved()), &Overrides::default()).unwrap();
     assert_eq!((again.thresholds.len(), again.warnings.to_string()), (2, String::new()));

@@ -266,7 +266,7 @@ fn readers_and_schema_agree() {
                 "cluster: {preset: serf-lan, nodes: 5}\ntimeline: [{at: 1s, set-tags: {nodes: node-1, tags: {a: 1}, delete: [b]}}]",
                 "cluster: {preset: serf-lan, nodes: 5}\ntimeline: [{at: 1s, force-leave: {nodes: node-1, by: {pick: 1}, prune: true}}]",
                 "cluster: {preset: serf-lan, nodes: 5, encryption: v1}\ntimeline: [{at: 1s, rotate-key: {key: 1, operation: use}}]",
-                "thresholds: {false_deaths.episodes: \"count == 0\", detection.all: [\"p(99.9) <= 20s\"]}",
+                "thresholds: {false_positives.episodes: \"count == 0\", detection.all: [\"p(99.9) <= 20s\"]}",
             ][..],
         ),
         (
@@ -284,7 +284,7 @@ fn readers_and_schema_agree() {
                 "cluster: {nodes: 5, groups: []}",
                 "cluster: {nodes: 5, config: {gossip_node: 4}}",
                 "cluster: {nodes: 5, config: {disable_tcp_pings: yes}}",
-                "thresholds: {false_deaths.episodes: \"p(99) = 0\"}",
+                "thresholds: {false_positives.episodes: \"p(99) = 0\"}",
                 "thresholds: {false_positive: \"count == 0\"}",
                 "colour: red",
                 "cluster: {preset: serf-lan, nodes: 5, config: {event_buffer: 0}}",

@@ -23,7 +23,7 @@ use crate::{
 /// How many datagrams a thawed process reads on average before the goroutine that handles their
 /// gossip wakes up on another processor. In measurements, processes were stopped, sent 22 to 60
 /// pings among 1 to 5 times as many gossip packets, and continued; the means were 14 to 39
-/// (`docs/fidelity.md`).
+/// (`docs/accuracy.md`).
 const READS_BEFORE_WAKE_UP: u32 = 20;
 /// Number of the random stream for these wake-ups; a node's own streams have lower numbers.
 const WAKE_UP_STREAM: u64 = 50;

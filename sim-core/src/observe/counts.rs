@@ -3,13 +3,13 @@
 crate::metric_table::counters! {
     /// The counters of a run.
     Counts;
-    false_deaths: "false_deaths.episodes" Count
+    false_positives: "false_positives.episodes" Count
         "times that a running, reachable member was declared dead, by however many observers"
-    false_deaths_records: "false_deaths.records" Count
+    false_positives_records: "false_positives.records" Count
         "records of observers that turned dead about a running, reachable member"
-    false_deaths_healthy: "false_deaths.records.healthy_member" Count
+    false_positives_healthy: "false_positives.records.healthy_member" Count
         "records that turned dead about a reachable member that was not frozen, slow, down or of a wrong clock"
-    false_deaths_unimpaired: "false_deaths.records.unimpaired" Count
+    false_positives_unimpaired: "false_positives.records.unimpaired" Count
         "such records at an observer that was not frozen, slow or of a wrong clock either"
     stale_deaths: "stale_deaths.records" Count
         "records that turned dead about a reachable member because of a cut or its own restart"

@@ -124,7 +124,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
         // An observer without an old record may have dropped one that said dead.
         if !new.status.is_dead_or_left() && (was_dead_or_left || before.is_none()) {
-            self.false_deaths.remove_observer(member, slot, now);
+            self.false_positives.remove_observer(member, slot, now);
             self.stale_deaths.remove_observer(member, slot, now);
             self.left_as_failed.remove_observer(member, slot, now);
             self.conflicts.remove_observer(member, slot, now);
@@ -203,14 +203,14 @@ impl<M: MeasureSet> MetricsCollector<M> {
             }
             return;
         };
-        let opens = self.false_deaths.add_observer(member, observer, now, slots);
-        self.counts.false_deaths += u64::from(opens);
-        self.counts.false_deaths_records += 1;
+        let opens = self.false_positives.add_observer(member, observer, now, slots);
+        self.counts.false_positives += u64::from(opens);
+        self.counts.false_positives_records += 1;
         let faulty = |slot| self.faults.had_fault_since(slot, suspicion_began);
         // A member that has started since then was down at some time, so it was not healthy.
         let healthy = !faulty(subject) && started < suspicion_began;
-        self.counts.false_deaths_healthy += u64::from(healthy);
-        self.counts.false_deaths_unimpaired += u64::from(healthy && !faulty(observer));
+        self.counts.false_positives_healthy += u64::from(healthy);
+        self.counts.false_positives_unimpaired += u64::from(healthy && !faulty(observer));
     }
 
     /// An observer has recorded a leave as a failure.

@@ -69,7 +69,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// delegates are already.
     fn list_incidents(&mut self, cluster: &ClusterRef<'_>, outcome: &mut Outcome) {
         let kinds = [
-            &mut self.false_deaths,
+            &mut self.false_positives,
             &mut self.stale_deaths,
             &mut self.left_as_failed,
             &mut self.conflicts,

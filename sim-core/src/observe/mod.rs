@@ -9,7 +9,7 @@ mod convergence;
 mod counts;
 pub(crate) mod coverage;
 mod events;
-mod false_deaths;
+mod false_positives;
 mod finish;
 mod heal;
 pub(crate) mod incidents;
@@ -46,7 +46,7 @@ pub use changes::{ChangeKind, Occurrence};
 use convergence::Convergence;
 pub use counts::Counts;
 use coverage::{Coverage, MAX_EXACT_NODES};
-use false_deaths::{Accusations, Declarations, FaultTimes};
+use false_positives::{Accusations, Declarations, FaultTimes};
 use heal::Heal;
 use incidents::Incidents;
 use levels::Levels;
@@ -160,7 +160,7 @@ pub struct MetricsCollector<M> {
     pub(crate) reachability: Reachability,
     pub(crate) faults: FaultTimes,
     /// Running, reachable members that are held dead.
-    false_deaths: Incidents,
+    false_positives: Incidents,
     /// Members that are held dead by a late effect of a cut or a stop, though they can be reached.
     stale_deaths: Incidents,
     /// Members that called leave and are held failed.
@@ -220,7 +220,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
                 .timeline
                 .iter()
                 .any(|entry| matches!(entry.action, Action::Join { name_of: Some(_), .. })),
-            false_deaths: Incidents::new("false_deaths.episodes", max_incidents),
+            false_positives: Incidents::new("false_positives.episodes", max_incidents),
             stale_deaths: Incidents::new("stale_deaths.records", max_incidents),
             left_as_failed: Incidents::new("left_as_failed", max_incidents),
             conflicts: Incidents::new("name_conflicts", max_incidents),
@@ -283,10 +283,10 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
         self.dead_or_left.insert(member);
         self.leave_ended(slot, member, None);
-        self.false_deaths.close(member, now);
+        self.false_positives.close(member, now);
         self.stale_deaths.close(member, now);
         for incidents in [
-            &mut self.false_deaths,
+            &mut self.false_positives,
             &mut self.stale_deaths,
             &mut self.left_as_failed,
             &mut self.conflicts,
@@ -334,7 +334,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.reachability.add_processes(slot, running, active, now);
         self.called_leave.insert((slot, member));
         self.pending_leaves.insert((member, slot), now);
-        self.false_deaths.close(member, now);
+        self.false_positives.close(member, now);
         self.stale_deaths.close(member, now);
         self.check_convergence(now);
     }

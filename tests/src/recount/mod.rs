@@ -18,7 +18,7 @@ mod compare;
 mod counts;
 mod endpoints;
 mod events;
-mod false_deaths;
+mod false_positives;
 mod gauges;
 mod incidents;
 mod line;
@@ -126,7 +126,7 @@ pub fn recount(trace: &str) -> Recount {
         Box::<counts::Counts>::default(),
         Box::<gauges::Gauges>::default(),
         Box::<beliefs::Beliefs>::default(),
-        Box::<false_deaths::FalseDeaths>::default(),
+        Box::<false_positives::FalsePositives>::default(),
         Box::<changes::Changes>::default(),
         Box::<recovery::Recovery>::default(),
         Box::<members::Members>::default(),

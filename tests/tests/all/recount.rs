@@ -25,7 +25,7 @@ const APPLICATIONS: u64 = 8;
 /// Metrics that have incidents, but for `event.missed`, which is rare and made as `query.missed`
 /// is.
 const INCIDENTS: [&str; 9] = [
-    "false_deaths.episodes",
+    "false_positives.episodes",
     "stale_deaths.records",
     "missed",
     "query.missed",

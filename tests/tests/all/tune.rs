@@ -255,7 +255,7 @@ fn what_fresh_seeds_refused_is_shown_as_it_was_judged() {
     let text = "version: 1\nname: lossy\nduration: 20s\n\
                 cluster: {preset: memberlist-local, nodes: 8}\nnetwork: {loss: 20%}\n\
                 timeline: [{at: 5s, crash: {nodes: {pick: 1}}}]\n\
-                thresholds:\n  false_deaths.episodes: \"count == 0\"\n  \
+                thresholds:\n  false_positives.episodes: \"count == 0\"\n  \
                 detection.all: \"med < 15s\"\n";
     let request = request(text, &["gossip_nodes=3"], &["bandwidth.node:avg"], 4);
     // Some 41 false deaths happen in a node-hour, which 32 runs neither allow nor refute.
@@ -301,7 +301,7 @@ fn a_failed_search_does_not_run_all_settings_with_all_seeds() {
 #[test]
 fn fresh_runs_are_announced_with_the_rate_that_they_can_show() {
     let (head, _) = SMALL.split_once("thresholds:").expect("it has thresholds");
-    let text = format!("{head}thresholds:\n  false_deaths.episodes: [\"count == 0\"]\n");
+    let text = format!("{head}thresholds:\n  false_positives.episodes: [\"count == 0\"]\n");
     let knobs = ["cluster.config.gossip_nodes=3,4"];
     let request = TuneRequest {
         max_event_rate: 1e-4,
@@ -324,7 +324,7 @@ fn fresh_runs_are_announced_with_the_rate_that_they_can_show() {
 #[test]
 fn zero_events_are_confirmed_by_exposure() {
     let (head, _) = SMALL.split_once("thresholds:").expect("it has thresholds");
-    let text = format!("{head}thresholds:\n  false_deaths.episodes: [\"count == 0\"]\n");
+    let text = format!("{head}thresholds:\n  false_positives.episodes: [\"count == 0\"]\n");
     let request = request(&text, &["cluster.config.gossip_nodes=2..4"], &["bandwidth.node:avg"], 4);
     let tuned = run_search(&request, 2, None, &AtomicBool::new(false));
     let confirmation = tuned.confirmation.expect("there is a favourite");
@@ -375,7 +375,7 @@ fn the_front_holds_swim_and_lifeguard_in_the_papers_order() {
         "cluster.config.awareness_max_multiplier=1,8",
     ];
     let seeds = 6;
-    let goals = ["detection.all:med", "false_deaths.records.healthy_member:count"];
+    let goals = ["detection.all:med", "false_positives.records.healthy_member:count"];
     let request = request(LIFEGUARD, &knobs, &goals, seeds);
     let tuned = run_search(&request, 2, None, &AtomicBool::new(false));
     let at = |mult: &str, most: &str, awareness: &str| {

@@ -11,7 +11,7 @@
 //! let mine = Cluster::new("{preset: consul-lan, nodes: 5}");
 //! let kinds = [Fault::Update, Fault::Delay];
 //! proptest!(ProptestConfig::with_cases(4), |(scenario in scenarios_on(Just(mine.clone()), &kinds))| {
-//!     scenario.run().unwrap().assert("false_deaths.episodes", "count == 0");
+//!     scenario.run().unwrap().assert("false_positives.episodes", "count == 0");
 //! });
 //! ```
 

@@ -23,7 +23,7 @@ pub(super) const SCHEMA: &str = "wavetank.sweep/1";
 
 /// Default figures, if a point has them: detection time, whether cuts heal, false deaths, traffic.
 const DEFAULT_FIGURES: [&str; 4] =
-    ["detection.all:p(99)", "heal:max", "false_deaths.episodes:rate", "bandwidth.node:avg"];
+    ["detection.all:p(99)", "heal:max", "false_positives.episodes:rate", "bandwidth.node:avg"];
 
 /// A cross product of settings over the same seeds.
 #[derive(Clone, Debug)]
@@ -313,7 +313,7 @@ mod tests {
                     timeline: [{at: 5s, for: 2s, partition: {groups: [node-1, rest]}}]\n";
         let study = Scenario::raw("t", text).sweep(&[Knob::new("nodes", [4, 5])]).expect("a study");
         let figures: Vec<String> = study.figures.iter().map(Figure::to_string).collect();
-        assert_eq!(figures, ["heal:max", "false_deaths.episodes:rate", "bandwidth.node:avg"]);
+        assert_eq!(figures, ["heal:max", "false_positives.episodes:rate", "bandwidth.node:avg"]);
     }
 
     #[test]

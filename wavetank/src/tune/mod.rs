@@ -663,9 +663,9 @@ mod tests {
     fn a_run_is_given_up_at_more_events_than_all_seeds_may_have() {
         let run = Run { exposure_node_hours: 1.0, ..Run::default() };
         let today = Trial { runs: vec![run; 40], ..Trial::default() };
-        let none = Threshold::parse("false_deaths.episodes", "count == 0").expect("a threshold");
+        let none = Threshold::parse("false_positives.episodes", "count == 0").expect("a threshold");
         // 0.4 events are allowed. The lower bounds of 2 and 3 events are 0.24 and 0.62.
         let limits = abort_limits(&today, &[none], 0.01);
-        assert_eq!(limits.counts, [("false_deaths.episodes", 3)]);
+        assert_eq!(limits.counts, [("false_positives.episodes", 3)]);
     }
 }

@@ -1,7 +1,7 @@
 //! Tests of the library's public interface.
 
 mod applications;
-mod false_deaths;
+mod false_positives;
 mod operator;
 #[cfg(feature = "proptest")]
 mod own_settings;

@@ -22,7 +22,7 @@ thresholds:
   detection.all:
     - \"max < 25s\"
     - \"min > 1s\"
-  false_deaths.episodes: [\"count == 0\"]
+  false_positives.episodes: [\"count == 0\"]
 ";
 
 fn small() -> Scenario {
@@ -200,8 +200,8 @@ fn thresholds_know_their_lines() {
 fn a_threshold_is_not_on_the_line_of_a_longer_name() {
     let (head, _) = SMALL.split_once("thresholds:").expect("its thresholds");
     let text = format!(
-        "{head}thresholds:\n  false_deaths.records.unimpaired: [\"count == 0\"]\n  \
-         false_deaths.records: [\"count == 0\"]\n"
+        "{head}thresholds:\n  false_positives.records.unimpaired: [\"count == 0\"]\n  \
+         false_positives.records: [\"count == 0\"]\n"
     );
     let scenario = Scenario::parse(&text).expect("a scenario");
     let thresholds = scenario.check().expect("a plan").thresholds;

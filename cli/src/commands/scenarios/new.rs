@@ -242,9 +242,9 @@ fn write(answers: &Answers) -> String {
     out += "\n# The exit code is 99 when one of these fails.\nthresholds:\n";
     out += if events.iter().any(|e| e == "pause") {
         "  # A node that stands still is declared dead and comes back: that counts here.\n  \
-         false_deaths.episodes: [\"rate < 100\"]    # running, reachable nodes declared dead, per node-hour\n"
+         false_positives.episodes: [\"rate < 100\"]    # running, reachable nodes declared dead, per node-hour\n"
     } else {
-        "  false_deaths.episodes: [\"count == 0\"]    # no running, reachable node was declared dead\n"
+        "  false_positives.episodes: [\"count == 0\"]    # no running, reachable node was declared dead\n"
     };
     chosen().for_each(|(.., threshold)| out += &threshold.replace("{bound}", &format!("{bound}s")));
     out

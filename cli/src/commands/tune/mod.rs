@@ -63,10 +63,10 @@ Examples:
   wavetank tune --config consul.hcl --nodes 3000 --loss 2% \\
       --require 'detection.all: max < 15s' \\
       --require 'dissemination.t999: max < 3s' \\
-      --require 'false_deaths.episodes: count == 0' --goal bandwidth.node:avg
+      --require 'false_positives.episodes: count == 0' --goal bandwidth.node:avg
   wavetank tune my.yaml --vary cluster.config.gossip_interval=100ms..1s \\
       --vary cluster.config.gossip_nodes=1..6 --out tuned
-  wavetank tune my.yaml --goal detection.all:med --goal false_deaths.episodes:rate
+  wavetank tune my.yaml --goal detection.all:med --goal false_positives.episodes:rate
 
 Exit codes: 0 found, 1 could not run, 2 usage or invalid scenario, 99 no
             settings pass (the nearest are told), 130 interrupted")]

@@ -30,7 +30,7 @@ fn text() {
 
               ✓ detection.first        p(99) < 20s  6.75 s
               ✗ detection.all          max < 30s    never       a, "b" in seed 2: never
-              ✓ false_deaths.episodes  count == 0   0
+              ✓ false_positives.episodes  count == 0   0
               ✗ heal                   max < 1m     no samples
                   nothing in the timeline made one, so it cannot pass
 
@@ -104,7 +104,7 @@ fn json() {
                   "ci95": {"med": [null, null], "mean": [null, null], "p90": [9000000000, null], "p95": [12000000000, null], "p99": [12000000000, null], "p999": [null, null]},
                   "notes": ["1 of 3 never happened; they count as infinite", "too few samples to tell p90, p95, p99, p99.9 from the maximum; p90 takes 36"]
                 },
-                "false_deaths.episodes": {
+                "false_positives.episodes": {
                   "kind": "counter",
                   "unit": "count",
                   "count": 0,
@@ -171,7 +171,7 @@ fn json() {
                   "by_seed": [{"seed": 1, "passed": true, "actual": 9000000000}, {"seed": 2, "passed": false, "actual": null}, {"seed": 3, "passed": true, "actual": 12000000000}]
                 },
                 {
-                  "metric": "false_deaths.episodes",
+                  "metric": "false_positives.episodes",
                   "expression": "count == 0",
                   "passed": true,
                   "actual": 0,
@@ -204,7 +204,7 @@ fn json() {
                   "digest": "00000000000000000000000000000001",
                   "simulated_ns": 90000000000,
                   "effects": 1001,
-                  "metrics": {"detection.first": [6250000000], "detection.all": [9000000000], "false_deaths.episodes": 0, "suspicions": 3, "resurrections": 0, "bytes.sent": 1000001, "bandwidth.node": 1000.25},
+                  "metrics": {"detection.first": [6250000000], "detection.all": [9000000000], "false_positives.episodes": 0, "suspicions": 3, "resurrections": 0, "bytes.sent": 1000001, "bandwidth.node": 1000.25},
                   "exposure_node_hours": 2.0,
                   "origins": {"detection.first": [{"event": "crash-1", "subject": "a-0", "observer": "", "time_ns": 10000000000}], "detection.all": [{"event": "crash-1", "subject": "a, \"b\"", "observer": "", "time_ns": 10000000000}]},
                   "levels": {"bandwidth.node": {"nodes": 4, "mean": 1000.25, "min": 900.5, "max": 1100.0}},
@@ -217,7 +217,7 @@ fn json() {
                   "digest": "00000000000000000000000000000002",
                   "simulated_ns": 90000000000,
                   "effects": 1002,
-                  "metrics": {"detection.first": [6500000000], "detection.all": [null], "false_deaths.episodes": 0, "suspicions": 6, "resurrections": 0, "bytes.sent": 1000002, "bandwidth.node": 1000.5},
+                  "metrics": {"detection.first": [6500000000], "detection.all": [null], "false_positives.episodes": 0, "suspicions": 6, "resurrections": 0, "bytes.sent": 1000002, "bandwidth.node": 1000.5},
                   "exposure_node_hours": 2.0,
                   "origins": {"detection.first": [{"event": "crash-1", "subject": "a-0", "observer": "", "time_ns": 10000000000}], "detection.all": [{"event": "crash-1", "subject": "a, \"b\"", "observer": "", "time_ns": 10000000000}]},
                   "levels": {"bandwidth.node": {"nodes": 4, "mean": 1000.5, "min": 900.5, "max": 1100.0}},
@@ -230,7 +230,7 @@ fn json() {
                   "digest": "00000000000000000000000000000003",
                   "simulated_ns": 90000000000,
                   "effects": 1003,
-                  "metrics": {"detection.first": [6750000000], "detection.all": [12000000000], "false_deaths.episodes": 0, "suspicions": 9, "resurrections": 0, "bytes.sent": 1000003, "bandwidth.node": 1000.75},
+                  "metrics": {"detection.first": [6750000000], "detection.all": [12000000000], "false_positives.episodes": 0, "suspicions": 9, "resurrections": 0, "bytes.sent": 1000003, "bandwidth.node": 1000.75},
                   "exposure_node_hours": 2.0,
                   "origins": {"detection.first": [{"event": "crash-1", "subject": "a-0", "observer": "", "time_ns": 10000000000}], "detection.all": [{"event": "crash-1", "subject": "a, \"b\"", "observer": "", "time_ns": 10000000000}]},
                   "levels": {"bandwidth.node": {"nodes": 4, "mean": 1000.75, "min": 900.5, "max": 1100.0}},
@@ -333,9 +333,9 @@ fn csv() {
         detection.all,1,crash-1,"a, ""b""",,10000000000,9000000000,ns
         detection.all,2,crash-1,"a, ""b""",,10000000000,,ns
         detection.all,3,crash-1,"a, ""b""",,10000000000,12000000000,ns
-        false_deaths.episodes,1,,,,90000000000,0,count
-        false_deaths.episodes,2,,,,90000000000,0,count
-        false_deaths.episodes,3,,,,90000000000,0,count
+        false_positives.episodes,1,,,,90000000000,0,count
+        false_positives.episodes,2,,,,90000000000,0,count
+        false_positives.episodes,3,,,,90000000000,0,count
         suspicions,1,,,,90000000000,3,count
         suspicions,2,,,,90000000000,6,count
         suspicions,3,,,,90000000000,9,count
@@ -393,10 +393,10 @@ fn junit() {
                   <failure type="threshold" message="expected detection.all max &lt; 30s, found never"></failure>
                 </testcase>
                 <testcase classname="two &lt;zones&gt;.detection.all" name="detection.all max &lt; 30s (seed 3)"/>
-                <testcase classname="two &lt;zones&gt;.false_deaths.episodes" name="false_deaths.episodes count == 0 (all seeds)"/>
-                <testcase classname="two &lt;zones&gt;.false_deaths.episodes" name="false_deaths.episodes count == 0 (seed 1)"/>
-                <testcase classname="two &lt;zones&gt;.false_deaths.episodes" name="false_deaths.episodes count == 0 (seed 2)"/>
-                <testcase classname="two &lt;zones&gt;.false_deaths.episodes" name="false_deaths.episodes count == 0 (seed 3)"/>
+                <testcase classname="two &lt;zones&gt;.false_positives.episodes" name="false_positives.episodes count == 0 (all seeds)"/>
+                <testcase classname="two &lt;zones&gt;.false_positives.episodes" name="false_positives.episodes count == 0 (seed 1)"/>
+                <testcase classname="two &lt;zones&gt;.false_positives.episodes" name="false_positives.episodes count == 0 (seed 2)"/>
+                <testcase classname="two &lt;zones&gt;.false_positives.episodes" name="false_positives.episodes count == 0 (seed 3)"/>
                 <testcase classname="two &lt;zones&gt;.heal" name="heal max &lt; 1m (all seeds)">
                   <failure type="threshold" message="expected heal max &lt; 1m, found no samples">nothing in the timeline made one, so it cannot pass</failure>
                 </testcase>
@@ -448,9 +448,9 @@ fn openmetrics() {
             detection_all_seconds{scenario="two <zones>",quantile="1"} +Inf 90.0
             detection_all_seconds_sum{scenario="two <zones>"} +Inf 90.0
             detection_all_seconds_count{scenario="two <zones>"} 3 90.0
-            # TYPE false_deaths_episodes counter
-            # HELP false_deaths_episodes times that a running, reachable member was declared dead, by however many observers
-            false_deaths_episodes_total{scenario="two <zones>"} 0 90.0
+            # TYPE false_positives_episodes counter
+            # HELP false_positives_episodes times that a running, reachable member was declared dead, by however many observers
+            false_positives_episodes_total{scenario="two <zones>"} 0 90.0
             # TYPE suspicions counter
             # HELP suspicions records that turned suspect
             suspicions_total{scenario="two <zones>"} 18 90.0
@@ -470,7 +470,7 @@ fn openmetrics() {
             # HELP threshold_passed whether the threshold holds over all runs
             threshold_passed{scenario="two <zones>",metric="detection.first",expression="p(99) < 20s"} 1 90.0
             threshold_passed{scenario="two <zones>",metric="detection.all",expression="max < 30s"} 0 90.0
-            threshold_passed{scenario="two <zones>",metric="false_deaths.episodes",expression="count == 0"} 1 90.0
+            threshold_passed{scenario="two <zones>",metric="false_positives.episodes",expression="count == 0"} 1 90.0
             threshold_passed{scenario="two <zones>",metric="heal",expression="max < 1m"} 0 90.0
             # TYPE detection_over_time gauge
             # HELP detection_over_time curve over simulated time

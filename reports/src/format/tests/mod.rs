@@ -30,7 +30,7 @@ fn sample(metric: &'static str, subject: &str, value: Option<u64>) -> Sample {
     }
 }
 
-fn outcome(seed: u64, detected: Option<u64>, false_deaths: u64) -> Outcome {
+fn outcome(seed: u64, detected: Option<u64>, false_positives: u64) -> Outcome {
     Outcome {
         seed,
         digest: format!("{seed:032x}"),
@@ -49,7 +49,7 @@ fn outcome(seed: u64, detected: Option<u64>, false_deaths: u64) -> Outcome {
             sample("detection.all", "a, \"b\"", detected),
         ],
         counters: vec![
-            Counter { metric: "false_deaths.episodes", count: false_deaths },
+            Counter { metric: "false_positives.episodes", count: false_positives },
             Counter { metric: "suspicions", count: 3 * seed },
             Counter { metric: "resurrections", count: 0 },
             Counter { metric: "bytes.sent", count: 1_000_000 + seed },
@@ -122,7 +122,7 @@ fn report() -> Report {
     let wanted = [
         ("detection.first", "p(99) < 20s"),
         ("detection.all", "max < 30s"),
-        ("false_deaths.episodes", "count == 0"),
+        ("false_positives.episodes", "count == 0"),
         ("heal", "max < 1m"),
     ];
     let outcomes = vec![

@@ -21,7 +21,7 @@ const SECOND: u64 = 1_000_000_000;
 /// A member held dead: by how many, from when, until when, and how long at each.
 fn held(subject: &str, count: u64, from: u64, until: Option<u64>, each: u64) -> Incident {
     Incident {
-        metric: "false_deaths.episodes".into(),
+        metric: "false_positives.episodes".into(),
         subject: subject.into(),
         from: from * SECOND,
         until: until.map(|until| until * SECOND),
@@ -34,7 +34,10 @@ fn held(subject: &str, count: u64, from: u64, until: Option<u64>, each: u64) -> 
 
 fn troubled() -> Report {
     let run = |seed, troubles: Vec<Incident>| Outcome {
-        counters: vec![Counter { metric: "false_deaths.episodes", count: troubles.len() as u64 }],
+        counters: vec![Counter {
+            metric: "false_positives.episodes",
+            count: troubles.len() as u64,
+        }],
         troubles,
         ..outcome(seed, Some(9 * SECOND), 0)
     };
@@ -43,7 +46,7 @@ fn troubled() -> Report {
     many.push(held("a-17", 63, 22, Some(106), 80));
     many.push(held("a-20", 63, 22, Some(106), 3));
     let runs = vec![run(1, vec![]), run(2, many), run(3, vec![held("a-18", 2, 50, None, 40)])];
-    Report::new(scenario_info(), runs, &thresholds(&[("false_deaths.episodes", "count == 0")]))
+    Report::new(scenario_info(), runs, &thresholds(&[("false_positives.episodes", "count == 0")]))
 }
 
 fn check(report: &Report, options: &RenderOptions, wanted: &Expect) {
@@ -68,13 +71,13 @@ fn the_worst_cases_are_named_and_the_others_summed_up() {
                             6 more, each by a single member
               Cost          1 kB/s a member
 
-              ✗ false_deaths.episodes  count == 0  9  a-18 in seed 3, 8 more
+              ✗ false_positives.episodes  count == 0  9  a-18 in seed 3, 8 more
 
             Why a-18?
               wavetank trace first-crash --set loss=20% --seed 3 --about a-18 --from 30s \
               --kinds state,suspicion,process
             Times are medians. All metrics: --full. Pictures: --out DIR
-            ✗ The threshold does not hold: false_deaths.episodes.
+            ✗ The threshold does not hold: false_positives.episodes.
         "#]],
     );
 }
@@ -271,7 +274,7 @@ fn a_member_that_came_back_is_one_of_all() {
     for (back, wanted) in [(None, "by all 62"), (Some(join), "by 62 others")] {
         run.happened.extend(back);
         let report = Report::new(scenario_info(), vec![run.clone()], &[]);
-        assert_eq!(cases::find(&report, "false_deaths.episodes")[0].observers(), wanted);
+        assert_eq!(cases::find(&report, "false_positives.episodes")[0].observers(), wanted);
     }
 }
 
@@ -283,8 +286,8 @@ fn a_threshold_on_a_count_fails_because_of_no_time() {
 }
 
 #[test]
-fn who_was_down_is_told_of_at_false_deaths() {
-    let counts = [("false_deaths.records", 3), ("false_deaths.records.unimpaired", 1)];
+fn who_was_down_is_told_of_at_false_positives() {
+    let counts = [("false_positives.records", 3), ("false_positives.records.unimpaired", 1)];
     let run = run_with(&counts, "detection.all", Some(SECOND));
     let text = render(
         &Report::new(scenario_info(), vec![run], &[]),
@@ -333,7 +336,7 @@ fn a_run_that_ended_early_passes_in_no_format() {
         nodes: vec![],
         count: 0,
     });
-    let wanted = thresholds(&[("false_deaths.episodes", "count == 0")]);
+    let wanted = thresholds(&[("false_positives.episodes", "count == 0")]);
     let report = Report::new(scenario_info(), vec![run, outcome(2, None, 0)], &wanted);
     assert!(!report.passed && report.thresholds[0].passed);
     let slim = report.runs.iter().cloned().map(crate::report::Run::without_details).collect();
@@ -380,7 +383,7 @@ fn a_wide_terminal_has_fewer_breaks_and_shapes() {
               False deaths  no running member was declared dead in 18 node-hours
               Cost          1 kB/s a member
 
-            To have it judged: wavetank run scenario.yaml --set 'thresholds.false_deaths.episodes=count == 0' --seeds 9
+            To have it judged: wavetank run scenario.yaml --set 'thresholds.false_positives.episodes=count == 0' --seeds 9
             Times are medians. All metrics: --full. Pictures: --out DIR
             ○ No threshold is set; no trouble was seen.
         "#]],
@@ -440,7 +443,7 @@ fn a_cut_that_ends_shortly_before_the_run_is_said_to_have_too_little_time() {
 
 /// Metrics whose troubles have cases.
 const TROUBLES: [&str; 7] = [
-    "false_deaths.episodes",
+    "false_positives.episodes",
     "stale_deaths.records",
     "missed",
     "event.missed",

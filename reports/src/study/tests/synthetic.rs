@@ -80,7 +80,7 @@ fn sweep(title: &str, keys: Keys<'_>, seeds: u64, limits: Limits<'_>, misses: bo
         figures: [
             "detection.all:p(99)",
             "dissemination.t999:med",
-            "false_deaths.episodes:rate",
+            "false_positives.episodes:rate",
             "bandwidth.node:mean",
         ]
         .map(figure)
@@ -102,7 +102,7 @@ fn outcome(value_indices: &[usize], seed: u64, misses: bool) -> Outcome {
         value: (!lost).then_some((seconds * 1e9) as u64),
     };
     let lost = misses && value_indices.iter().sum::<usize>() >= value_indices.len() + 4;
-    let false_deaths = (12.0 * random(seed, 5) / slow / spread) as u64;
+    let false_positives = (12.0 * random(seed, 5) / slow / spread) as u64;
     let bytes = 900.0 / slow * spread * noise(9);
     Outcome {
         seed,
@@ -116,7 +116,7 @@ fn outcome(value_indices: &[usize], seed: u64, misses: bool) -> Outcome {
             sample("detection.all", 4.4 * slow / spread * noise(2), false),
             sample("dissemination.t999", 0.08 * slow * slow * slow * spread * noise(3), false),
         ],
-        counters: vec![Counter { metric: "false_deaths.episodes", count: false_deaths }],
+        counters: vec![Counter { metric: "false_positives.episodes", count: false_positives }],
         gauges: vec![Gauge {
             metric: "bandwidth.node",
             count: 64,
@@ -157,7 +157,7 @@ pub fn studies() -> Vec<(&'static str, Study)> {
     let mult: (&str, &[&str]) = ("cluster.config.suspicion_mult", &["2", "3", "4", "6"]);
     let pause: (&str, &[&str]) = ("timeline.pause-1.for", &["5s", "30s"]);
     let limits: Limits<'_> =
-        &[("detection.all", "p(99) < 20s"), ("false_deaths.episodes", "count < 90")];
+        &[("detection.all", "p(99) < 20s"), ("false_positives.episodes", "count < 90")];
     let percents: Vec<String> = (0..20).map(|i| format!("{i}%")).collect();
     let percents: Vec<&str> = percents.iter().map(String::as_str).collect();
     let wide: (&str, &[&str]) = ("network.loss", &percents);
@@ -235,7 +235,7 @@ pub fn fronts() -> Vec<ParetoFront> {
         make(60, &["detection.all:p(99)", "bandwidth.node:mean"], false),
         make(
             200,
-            &["detection.all:p(99)", "bandwidth.node:mean", "false_deaths.episodes:count"],
+            &["detection.all:p(99)", "bandwidth.node:mean", "false_positives.episodes:count"],
             true,
         ),
         make(2, &["detection.all:p(99)", "bandwidth.node:mean"], false),

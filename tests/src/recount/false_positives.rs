@@ -1,0 +1,169 @@
+//! False deaths: which nodes declared a running member dead, and whether a cut explains it.
+
+use std::collections::BTreeMap;
+
+use super::{Line, MetricFamily, Recount, World};
+
+/// Two nodes, by the scenario's names.
+type Pair = (String, String);
+
+/// Metrics with incidents.
+const FALSE: &str = "false_positives.episodes";
+const STALE: &str = "stale_deaths.records";
+
+/// What decides whether a death is false.
+#[derive(Debug, Default)]
+pub struct FalsePositives {
+    /// When two nodes were cut from each other: from, and until if it has ended.
+    cuts: BTreeMap<Pair, Vec<(u64, Option<u64>)>>,
+    /// Members and incarnations that were accused by a node that could reach the member, and when
+    /// last.
+    accused: BTreeMap<(String, u64), u64>,
+    /// When a node began to suspect a member last.
+    suspected: BTreeMap<(String, String), u64>,
+    /// By node and member: when the suspicion began with which the node last declared it dead.
+    declared: BTreeMap<(String, String), u64>,
+    /// When the last fault of a node ended.
+    impaired: BTreeMap<String, u64>,
+}
+
+impl FalsePositives {
+    /// Whether a cut between two nodes since `since` could have made a probe fail; a cut shorter
+    /// than the probe time-out cannot.
+    fn explains_failed_probe(
+        &self,
+        world: &World,
+        observer: &str,
+        subject: &str,
+        since: u64,
+    ) -> bool {
+        let least = world.node(observer).probe_timeout;
+        let cuts = self.cuts.get(&(observer.to_owned(), subject.to_owned()));
+        cuts.into_iter().flatten().any(|(from, until)| {
+            let end = until.unwrap_or(world.now);
+            end - from >= least && until.is_none_or(|until| until > since)
+        })
+    }
+
+    /// Whether a cut explains a death: it still holds, or it held for half of the time since the
+    /// suspicion began.
+    fn explains_death(&self, world: &World, observer: &str, subject: &str, since: u64) -> bool {
+        let cuts = self.cuts.get(&(observer.to_owned(), subject.to_owned()));
+        let within = |(from, until): &(u64, Option<u64>)| {
+            until.unwrap_or(world.now).saturating_sub(*from.max(&since))
+        };
+        let lasted: u64 = cuts.into_iter().flatten().map(within).sum();
+        world.is_cut(observer, subject) || lasted > 0 && lasted >= (world.now - since).div_ceil(2)
+    }
+
+    /// Records which nodes are cut from each other now.
+    fn update_cuts(&mut self, world: &World) {
+        let all: Vec<&String> = world.nodes.keys().collect();
+        for a in &all {
+            for b in all.iter().filter(|b| *b != a) {
+                let cuts = self.cuts.entry(((*a).clone(), (*b).clone())).or_default();
+                let open = cuts.last_mut().filter(|cut| cut.1.is_none());
+                match (open, world.is_cut(a, b)) {
+                    (None, true) => cuts.push((world.now, None)),
+                    (Some(cut), false) => cut.1 = Some(world.now),
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    fn died(&mut self, world: &World, line: &Line, recount: &mut Recount) {
+        let (observer, member) = (line.slot().to_owned(), line.text("about").to_owned());
+        let Some(subject) = world.subject(&observer, &member) else { return };
+        let node = world.node(subject);
+        if !node.runs || node.called_leave || node.name != member || subject == observer {
+            return;
+        }
+        let key = (observer.clone(), member.clone());
+        let was_suspect = line.text("old") == "suspect";
+        let since = if was_suspect { self.suspected[&key] } else { line.time };
+        let declarer = (line.text("by").to_owned(), member.clone());
+        let declared_since = self.declared.get(&declarer).copied().unwrap_or(line.time);
+        // An accusation of the process before counts for suspicions of that time.
+        let accused = self.accused.get(&(member.clone(), line.number("incarnation")));
+        let accused =
+            accused.is_some_and(|at| *at >= node.started || declared_since <= node.started);
+        if self.explains_death(world, &observer, subject, since) || !accused {
+            if !world.is_cut(&observer, subject) {
+                recount.count(STALE, 1);
+                recount.incidents.add_observer(STALE, &member, &observer, line.time);
+            }
+            return;
+        }
+        recount.count("false_positives.records", 1);
+        let impaired = |slot: &str| {
+            !world.node(slot).faults.is_empty()
+                || self.impaired.get(slot).is_some_and(|last| *last >= declared_since)
+        };
+        let healthy = !impaired(subject) && node.started < declared_since;
+        recount.count("false_positives.records.healthy_member", u64::from(healthy));
+        let unimpaired = healthy && !impaired(&observer);
+        recount.count("false_positives.records.unimpaired", u64::from(unimpaired));
+        let begins = recount.incidents.add_observer(FALSE, &member, &observer, line.time);
+        recount.count(FALSE, u64::from(begins));
+    }
+}
+
+impl MetricFamily for FalsePositives {
+    fn line(&mut self, world: &World, line: &Line, recount: &mut Recount) {
+        let slot = line.slot();
+        match (line.kind(), line.what()) {
+            ("run", _) => {
+                for metric in [
+                    FALSE,
+                    "false_positives.records",
+                    "false_positives.records.healthy_member",
+                    "false_positives.records.unimpaired",
+                    STALE,
+                ] {
+                    recount.count(metric, 0);
+                }
+            }
+            ("reach", _) => self.update_cuts(world),
+            ("process", what) => {
+                self.update_cuts(world);
+                if what == "recovers" {
+                    self.impaired.insert(slot.to_owned(), line.time);
+                }
+                if what == "stopped" || what == "leaves" {
+                    for metric in [FALSE, STALE] {
+                        recount.incidents.close(metric, line.text("node"), line.time);
+                    }
+                }
+            }
+            ("suspicion", "expired") => {
+                let member = line.text("about").to_owned();
+                if let Some(since) = self.suspected.get(&(slot.to_owned(), member.clone())) {
+                    self.declared.insert((line.text("node").to_owned(), member), *since);
+                }
+            }
+            ("suspicion", "accuses") => {
+                let member = line.text("about").to_owned();
+                let Some(subject) = world.owner(&member) else { return };
+                let since = line.time.saturating_sub(line.number("after_ns"));
+                if !self.explains_failed_probe(world, slot, subject, since) {
+                    self.accused.insert((member, line.number("incarnation")), line.time);
+                }
+            }
+            ("state", "") => {
+                let key = (slot.to_owned(), line.text("about").to_owned());
+                match (line.text("old"), line.text("new")) {
+                    (_, "suspect") => drop(self.suspected.insert(key, line.time)),
+                    ("alive" | "suspect", "dead" | "left") => self.died(world, line, recount),
+                    (_, "alive") => {
+                        recount.incidents.remove_observer(slot, line.time, |metric, member| {
+                            member == line.text("about") && [FALSE, STALE].contains(&metric)
+                        });
+                    }
+                    _ => {}
+                }
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,332 @@
+//! Whether a death counts as false depends on what happened, not on the verb of the scenario that
+//! caused it.
+
+use wavetank::{Format, RenderOptions, Scenario, ScenarioReport};
+
+/// Runs a scenario with these groups, network and timeline.
+fn run(groups: &str, network: &str, timeline: &str) -> ScenarioReport {
+    let text = format!(
+        "version: 1\nname: t\nduration: 3m\nseeds: 4\ncluster:\n  groups: {groups}\nnetwork: {network}\n\
+         timeline:\n{timeline}"
+    );
+    Scenario::parse(&text).unwrap_or_else(|e| panic!("{e}\n{text}")).run().expect("a run")
+}
+
+const GROUPS: &str = "[{name: a, nodes: 5}, {name: odd, nodes: 1}]";
+
+/// False deaths: episodes, records, and records at unimpaired observers; stale deaths; healed
+/// partitions.
+fn counts(report: &ScenarioReport) -> [u64; 5] {
+    [
+        report.metric("false_positives.episodes").count(),
+        report.metric("false_positives.records").count(),
+        report.metric("false_positives.records.unimpaired").count(),
+        report.metric("stale_deaths.records").count(),
+        report.metric("heal").samples().iter().filter(|s| s.value.is_some()).count() as u64,
+    ]
+}
+
+#[track_caller]
+fn assert_equal_counts(ways: &[(&str, &str, &str)]) -> [u64; 5] {
+    let all: Vec<_> = ways.iter().map(|(g, n, t)| counts(&run(g, n, t))).collect();
+    for (way, counts) in ways.iter().zip(&all) {
+        assert_eq!(*counts, all[0], "{way:?}");
+    }
+    all[0]
+}
+
+#[test]
+fn a_member_that_reaches_one_other_is_not_cut_off_whatever_the_verb() {
+    let found @ [episodes, records, _, stale, _] = assert_equal_counts(&[
+        (GROUPS, "{}", "  - {at: 10s, partition: {groups: [[odd-0, a-0], {group: a}]}}"),
+        (
+            GROUPS,
+            "{}",
+            "  - {at: 10s, loss: {probability: 100%, between: [odd-0, [a-1, a-2, a-3, a-4]]}}",
+        ),
+        (
+            GROUPS,
+            "{}",
+            "  - {at: 10s, corrupt: {probability: 100%, between: [odd-0, [a-1, a-2, a-3, a-4]]}}",
+        ),
+    ]);
+    assert!(episodes > 0 && records > episodes && stale == 0, "{found:?}");
+}
+
+#[test]
+fn deaths_of_a_member_cut_off_from_all_are_not_false_whatever_the_verb() {
+    let found = assert_equal_counts(&[
+        (GROUPS, "{}", "  - {at: 10s, for: 25s, partition: {groups: [odd-0, rest]}}"),
+        (GROUPS, "{}", "  - {at: 10s, for: 25s, block: {nodes: odd-0, protocol: both}}"),
+        (
+            GROUPS,
+            "{}",
+            "  - {at: 10s, for: 25s, loss: {probability: 100%, between: [odd-0, {group: a}]}}",
+        ),
+        (
+            GROUPS,
+            "{}",
+            "  - {at: 10s, for: 25s, loss: {model: gilbert-elliott, p: 100%, r: 0%, h: 0%, k: 0%, between: [odd-0, {group: a}]}}",
+        ),
+    ]);
+    assert_eq!(found[..3], [0; 3], "{found:?}");
+}
+
+#[test]
+fn links_and_labels_cut_like_a_partition_that_never_ends() {
+    let found @ [episodes, _, unimpaired, ..] = assert_equal_counts(&[
+        (
+            GROUPS,
+            "{}",
+            "  - {at: 0s, partition: {groups: [odd-0, rest]}}\n  - {at: 90s, for: 20s, pause: a-3}",
+        ),
+        (
+            GROUPS,
+            "{links: [{between: [{group: odd}, {group: a}], loss: 100%}]}",
+            "  - {at: 90s, for: 20s, pause: a-3}",
+        ),
+    ]);
+    assert_eq!(
+        (episodes, unimpaired),
+        (4, 0),
+        "one in each run: the frozen one, within its own side"
+    );
+    let label = "[{name: a, nodes: 5}, {name: odd, nodes: 1, config: {label: other}}]";
+    let labelled = counts(&run(label, "{}", "  - {at: 90s, for: 20s, pause: a-3}"));
+    assert_eq!(labelled[..4], found[..4]);
+}
+
+#[test]
+fn deaths_after_a_partition_has_healed_are_false() {
+    for cut in ["1ms", "60s"] {
+        let timeline = format!(
+            "  - {{at: 10s, for: {cut}, partition: {{groups: [[a-0, a-1, odd-0], rest]}}}}
+  - {{at: 100s, for: 30s, pause: a-4}}"
+        );
+        let found @ [episodes, ..] = counts(&run(GROUPS, "{}", &timeline));
+        assert_eq!(episodes, 4, "cut of {cut}: {found:?}");
+    }
+    // Short cuts during the suspicion, none of which makes a probe fail, do not excuse the death.
+    let blink = "  - {at: 100s, for: 30s, pause: a-4}
+  - {at: 102s, for: 50ms, every: 500ms, until: 130s, partition: {groups: [a-4, rest]}}";
+    let [episodes, ..] = counts(&run(GROUPS, "{}", blink));
+    assert!(episodes >= 4);
+}
+
+/// Processes are down for as long as it takes to declare them dead. Who did so before they were
+/// back was right.
+#[test]
+fn a_restarted_member_comes_back_to_life_only_where_it_died_since() {
+    let restarts = "  - {at: 1s, rolling-restart: {nodes: all, every: 7s, down: 7s}}";
+    let report = run("[{name: a, nodes: 24}]", "{}", restarts);
+    let [_, false_positives, _, stale, _] = counts(&report);
+    let back = report.metric("resurrections").count();
+    assert!(
+        (1..=false_positives + stale).contains(&back),
+        "{back} of {false_positives} and {stale}"
+    );
+}
+
+/// They crashed long ago and came back with the incarnation that was accused then.
+#[test]
+fn a_cut_excuses_deaths_also_of_those_who_had_crashed_before() {
+    let groups = "[{name: a, nodes: 12, config: {push_pull_interval: 10s}}]";
+    let timeline = "  - {at: 1s, crash: [a-00, a-01, a-02, a-04]}
+  - {at: 100s, join: [a-00, a-01, a-02, a-04]}
+  - {at: 150s, for: 12s, partition: {nodes: [a-03, a-05]}}";
+    let found @ [episodes, .., stale, _] = counts(&run(groups, "{}", timeline));
+    assert!(episodes == 0 && stale > 0, "{found:?}");
+}
+
+#[test]
+fn a_lasting_partition_prevents_convergence() {
+    for cut in ["partition: {groups: [odd-0, rest]}", "block: {nodes: odd-0, protocol: udp}"] {
+        let report = run(GROUPS, "{}", &format!("  - {{at: 10s, {cut}}}"));
+        assert_eq!(report.metric("convergence").median(), None, "{cut}");
+        let report = run(GROUPS, "{}", &format!("  - {{at: 10s, for: 100ms, {cut}}}"));
+        assert_eq!(report.metric("convergence").median(), Some(0), "{cut}");
+    }
+}
+
+/// Pings by stream keep everybody alive.
+#[test]
+fn lists_that_stay_true_behind_a_lasting_cut_are_not_called_untrue() {
+    let report = run(GROUPS, "{}", "  - {at: 10s, block: {nodes: odd-0, protocol: udp}}");
+    assert_eq!(report.metric("convergence").count(), 0);
+    let text = report.render(Format::Text, &RenderOptions::default());
+    let said = "Member lists  true at the end, though a cut still stood; news across it";
+    assert!(text.contains(said), "{text}");
+    assert!(text.ends_with("no trouble was seen.\n"), "{text}");
+}
+
+#[test]
+fn messages_do_not_begin_convergence_anew() {
+    let timeline = "  - {at: 10s, crash: a-3}\n  - {at: 11s, every: 1s, broadcast: {nodes: a-1}}";
+    let report = run(GROUPS, "{}", timeline);
+    let [lists, crash] = ["convergence", "detection.all"].map(|name| report.metric(name));
+    assert!(lists.min() > Some(1e9) && lists.sorted() == crash.sorted(), "{:?}", lists.sorted());
+}
+
+/// Whom it has lost, and not the first members of the file, which are on its own side.
+#[test]
+fn who_joins_again_after_a_cut_joins_the_other_side() {
+    let groups = "[{name: a, nodes: 5}, {name: b, nodes: 5}]";
+    let timeline = "  - {at: 10s, for: 60s, partition: {nodes: {group: a}}}
+  - {at: 2m, join: {nodes: {group: a}}}
+";
+    run(groups, "{}", timeline).assert("heal", "max < 2m");
+}
+
+/// A minute after the first batch only the spare is left, which does not run.
+#[test]
+fn a_rolling_restart_that_finds_nobody_does_not_begin_convergence_anew() {
+    let groups = "[{name: a, nodes: 5}, {name: spare, nodes: 1, start: stopped}]";
+    let roll = "  - {at: 10s, rolling-restart: {nodes: all, parallel: 5, every: 1m, down: 2s}}";
+    run(groups, "{}", roll).assert("convergence", "min > 0s");
+}
+
+/// The others suspect the process before. The new one hears of that when it joins, after 2 ms.
+#[test]
+fn who_suspects_a_member_does_not_know_yet_that_it_is_back() {
+    let report = run(GROUPS, "{}", "  - {at: 10s, restart: {nodes: a-3, delay: 4s}}");
+    report.assert("dissemination.t100", "min > 2ms");
+    report.assert("dissemination.t100", "max < 2s");
+}
+
+/// The processes that know each start at once are those that stop then.
+#[test]
+fn a_restart_of_all_is_known_to_nobody_at_once() {
+    for what in ["restart: all", "set-config: {nodes: all, config: {gossip_nodes: 2}}"] {
+        let report = run(GROUPS, "{}", &format!("  - {{at: 10s, {what}}}"));
+        assert_eq!(report.metric("dissemination.t100").count(), 0, "{what}");
+    }
+}
+
+#[test]
+fn a_crash_is_still_detected_when_the_process_is_back_under_a_new_name() {
+    let timeline = "  - {at: 10s, crash: a-3}\n  - {at: 12s, restart: {nodes: a-3, name: new}}";
+    let report = run(GROUPS, "{}", timeline);
+    report.assert("missed", "count == 0");
+    report.assert("detection.all", "max < 10s");
+}
+
+/// The others miss the member, and hold it dead some seconds later.
+#[test]
+fn a_leave_that_a_crash_cuts_short_is_known_to_all_in_the_end() {
+    let timeline = "  - {at: 10s, leave: a-3}\n  - {at: 10.001s, crash: a-3}";
+    let report = run(GROUPS, "{}", timeline);
+    report.assert("dissemination.t100", "max < 1m");
+    report.assert("missed", "count == 0");
+}
+
+#[test]
+fn a_crash_of_all_leaves_nobody_to_detect_it() {
+    let report = run(GROUPS, "{}", "  - {at: 10s, crash: all}\n  - {at: 20s, restart: all}");
+    assert_eq!(report.metric("detection.first").count(), 0);
+}
+
+/// No other member can read it from then on. It was said to be known to all at once.
+#[test]
+fn nobody_learns_that_a_member_has_started_with_a_label_of_its_own() {
+    let timeline = "  - {at: 10s, set-config: {nodes: a-3, config: {label: blue}}}";
+    let report = run(GROUPS, "{}", timeline);
+    assert_eq!(report.metric("dissemination.t100").count(), 0);
+}
+
+/// Between the cuts is a second, in which no failed member is tried again.
+#[test]
+fn a_heal_does_not_go_on_through_the_next_cut() {
+    let timeline = "  - {at: 10s, every: 26s, times: 2, for: 25s, partition: {nodes: node-1}}\n";
+    let report = crate::serf_metrics::run("{preset: serf-lan, nodes: 6}", "2m", timeline);
+    let heals: Vec<_> = report.metric("heal").samples().iter().map(|heal| heal.value).collect();
+    assert!(heals.len() == 2 && heals[0].is_none() && heals[1].is_some(), "{heals:?}");
+}
+
+#[test]
+fn a_crash_of_a_member_believed_dead_is_detected_at_once() {
+    let frozen = "  - {at: 1s, for: 179s, pause: a-3}\n  - {at: 25s, crash: a-3}";
+    let cut = "  - {at: 1s, partition: {groups: [a-3, rest]}}\n  - {at: 25s, crash: a-3}";
+    for timeline in [frozen, cut] {
+        let report = run(GROUPS, "{}", timeline);
+        for metric in ["detection.suspect", "detection.first"] {
+            report.assert(metric, "max == 0s");
+        }
+    }
+}
+
+#[test]
+fn a_case_says_who_held_whom_dead_from_when_until_when() {
+    let report = run(GROUPS, "{}", "  - {at: 20s, for: 30s, pause: a-3}");
+    for run in &report.runs {
+        let case = run.troubles.iter().find(|t| t.metric == "false_positives.episodes");
+        let case = case.expect("a case for the count");
+        assert_eq!((case.subject.as_str(), case.count), ("a-3", 5));
+        assert!(!case.observers.contains(&case.subject) && case.observers.len() == 5);
+        let (from, until) = (case.from / 1_000_000_000, case.until.expect("it thaws"));
+        assert!((22..50).contains(&from) && until > 50_000_000_000, "{case:?}");
+        assert!(case.held <= 5 * (until - case.from) && case.held > until - case.from);
+    }
+}
+
+#[test]
+fn a_report_names_the_entries_that_never_came() {
+    let timeline = "  - {at: 5s, pause: a-1}
+  - {at: 10s, id: news, update: {nodes: a-0, meta_bytes: 9}}
+  - {after: {event: news, known: all}, id: reboot, restart: {nodes: a-2}}
+  - {after: {event: news, known: none}, crash: {nodes: a-3}}";
+    let report = run(GROUPS, "{}", timeline);
+    assert_eq!(report.runs[0].unlisted.absent, ["reboot"]);
+    let text = report.render(Format::Text, &RenderOptions::default());
+    assert!(text.contains("reboot: what comes before was not known"), "{text}");
+}
+
+#[test]
+fn a_case_names_its_observers_as_they_were_called_then() {
+    let timeline = "  - {at: 5s, pause: a-1}\n  - {at: 10s, update: {nodes: a-0, meta_bytes: 9}}
+  - {at: 20s, crash: a-0}\n  - {at: 30s, restart: {nodes: a-1, name: new}}";
+    for run in &run(GROUPS, "{}", timeline).runs {
+        let case = run.troubles.iter().find(|t| t.metric == "missed");
+        assert_eq!(case.expect("it was frozen").observers, ["a-1"]);
+    }
+}
+
+#[test]
+fn who_stops_before_the_news_is_no_observer_of_it() {
+    let report = run(GROUPS, "{}", "  - {at: 10s, crash: a-3}\n  - {at: 11s, crash: a-1}");
+    for run in &report.runs {
+        let observers = run.beliefs[0].observers.iter().map(|(name, _)| name.as_str());
+        let observers: Vec<&str> = observers.collect();
+        assert!(observers.len() == 4 && !observers.contains(&"a-1"), "{observers:?}");
+    }
+}
+
+#[test]
+fn a_member_does_not_observe_the_clash_of_its_own_name() {
+    let report = run(GROUPS, "{}", "  - {at: 20s, restart: {nodes: a-3, address: new}}");
+    for run in &report.runs {
+        let case = run.troubles.iter().find(|t| t.metric == "name_conflicts");
+        let case = case.expect("its new address is refused");
+        assert!(!case.observers.contains(&case.subject) && case.until.is_some(), "{case:?}");
+    }
+}
+
+#[test]
+fn a_name_clash_ends_with_the_process_that_is_refused() {
+    let timeline = "  - {at: 20s, restart: {nodes: a-3, address: new}}\n  - {at: 21s, crash: a-3}";
+    for run in &run(GROUPS, "{}", timeline).runs {
+        let case = run.troubles.iter().find(|t| t.metric == "name_conflicts");
+        assert_eq!(case.expect("its new address is refused").until, Some(21_000_000_000));
+    }
+}
+
+#[test]
+fn a_cut_heals_also_where_another_begins_when_it_ends() {
+    // The thawed member is the last to hear of the update.
+    let timeline = "  - {at: 10s, for: 10s, partition: odd-0}
+  - {at: 10s, for: 10s, pause: a-2}
+  - {at: 12s, id: change, update: {nodes: a-0, meta_bytes: 64}}
+  - {after: {event: change, known: all}, for: 1s, partition: a-1}
+";
+    let report = run(GROUPS, "{}", timeline);
+    assert_eq!(report.metric("heal").count(), 8, "two in each of four runs");
+}

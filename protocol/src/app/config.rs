@@ -1,120 +1,122 @@
-//! The settings of an application above memberlist.
+//! Settings for applications built on memberlist.
 //!
-//! The first settings, up to `broadcast_check_interval`, describe how any application broadcasts.
-//! For a program that a user has written they can be chosen; products fix them in their code. The
-//! other settings belong to one product each.
+//! The settings up to `broadcast_check_interval` control how any application broadcasts. They are
+//! configurable for a custom application and hard-coded in the products. Each remaining setting
+//! applies to a single product.
 
 use crate::time::{HOUR, MINUTE, Nanos, SECOND};
 
-/// Which application.
+/// The type of application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Kind {
-    /// A program that a user has written, with a transmit-limited queue.
+    /// A custom application with a transmit-limited queue.
     UserProgram,
     /// Alertmanager: silences and notifications.
     Alertmanager,
     /// dskit's ring, as in Mimir, Loki and Tempo.
     Ring,
-    /// Docker Swarm's NetworkDB: endpoints of containers.
+    /// Docker Swarm's NetworkDB: container endpoints.
     NetworkDb,
 }
 
-/// The settings of one node's application.
+/// Application settings for one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Config {
-    /// Which application.
+    /// The type of application.
     pub kind: Kind,
     /// `RetransmitMult` of the application's own queue.
     pub broadcast_mult: u32,
-    /// Whether a node passes on what was new to it, by queueing it too. dskit's ring and NetworkDB
-    /// always do, by rules of their own.
+    /// Whether a node rebroadcasts updates that are new to it. dskit's ring and NetworkDB always
+    /// do, following their own rules.
     pub pass_on: bool,
-    /// Whether push/pull carries all that a node knows; in NetworkDB, all attachments.
+    /// Whether a push/pull sync carries the node's entire store (for NetworkDB, all attachments).
     pub exchange_all: bool,
-    /// Bytes above which a broadcast goes to each member by stream, without gossip; 0: none does.
+    /// Size in bytes above which a broadcast is sent to each member over TCP instead of gossiped. 0
+    /// disables this.
     pub stream_above: u32,
-    /// Broadcasts that may wait for the streams of the one before; more are dropped.
+    /// Maximum number of oversized broadcasts waiting to be sent over TCP. Any more are dropped.
     pub stream_queue: u32,
-    /// How long the application takes over a message that it receives.
+    /// Time that the application takes to handle a received message.
     pub handling_time: Nanos,
-    /// Messages that may wait for it; more are dropped.
+    /// Maximum number of received messages waiting to be handled. Any more are dropped.
     pub handling_queue: u32,
-    /// A queue with more broadcasts is cut to this number, but only at each
+    /// Maximum length of a broadcast queue. Longer queues are pruned, but only once per
     /// [`Self::broadcast_check_interval`].
     pub max_broadcasts: u32,
-    /// Between two looks at the queue's length.
+    /// Interval between queue length checks.
     pub broadcast_check_interval: Nanos,
-    /// `--cluster.peer-timeout`: a peer waits this long for each member before it in the order of
-    /// names, before it notifies.
+    /// `--cluster.peer-timeout`: before notifying, a peer waits this long for each member whose
+    /// name sorts before its own.
     pub peer_timeout: Nanos,
-    /// `--cluster.settle-timeout`: how long a new peer waits at most for the number of members to
-    /// be steady, before it notifies.
+    /// `--cluster.settle-timeout`: maximum time that a new peer waits for the member count to
+    /// stabilize before notifying.
     pub settle_timeout: Nanos,
-    /// `--cluster.reconnect-interval`: between two attempts to join failed peers.
+    /// `--cluster.reconnect-interval`: interval between attempts to join failed peers.
     pub rejoin_interval: Nanos,
-    /// `--cluster.reconnect-timeout`: how long failed peers are tried.
+    /// `--cluster.reconnect-timeout`: how long to keep trying to join a failed peer.
     pub rejoin_timeout: Nanos,
-    /// `group_wait` of the route.
+    /// The route's `group_wait`.
     pub group_wait: Nanos,
-    /// `group_interval` of the route.
+    /// The route's `group_interval`.
     pub group_interval: Nanos,
-    /// `repeat_interval` of the route.
+    /// The route's `repeat_interval`.
     pub repeat_interval: Nanos,
-    /// Tokens of an instance of the ring (`num_tokens`).
+    /// Number of tokens per ring instance (`num_tokens`).
     pub tokens: u32,
-    /// Between two heartbeats of an instance (`heartbeat_period`).
+    /// Interval between an instance's heartbeats (`heartbeat_period`).
     pub heartbeat_period: Nanos,
-    /// After which an instance without a heartbeat is unhealthy (`heartbeat_timeout`).
+    /// Time without a heartbeat after which an instance is unhealthy (`heartbeat_timeout`).
     pub heartbeat_timeout: Nanos,
-    /// How long an instance that is gone stays as a tombstone (`left_ingesters_timeout`); 0: for
-    /// ever.
+    /// How long the tombstone of a removed instance is kept (`left_ingesters_timeout`). 0 keeps it
+    /// forever.
     pub left_ingesters_timeout: Nanos,
-    /// Whether an instance goes from the ring when its process leaves (`unregister_on_shutdown`).
+    /// Whether an instance unregisters from the ring when its process leaves
+    /// (`unregister_on_shutdown`).
     pub unregister: bool,
-    /// Between two bulk syncs of a node's endpoints.
+    /// Interval between bulk syncs of a node's endpoints.
     pub bulk_sync_interval: Nanos,
-    /// How long a container still serves when it is gone from DNS.
+    /// How long a container keeps serving after it is removed from DNS.
     pub stop_delay: Nanos,
-    /// Number of managers of the swarm, which are the first nodes. Every node joins them again each
-    /// minute.
+    /// Number of Swarm managers. The managers are the first nodes, and every node rejoins them once
+    /// a minute.
     pub managers: u32,
-    /// An instance without a heartbeat for this long is removed from the ring by the others
-    /// (auto-forget); 0: never.
+    /// Time without a heartbeat after which other nodes remove an instance from the ring
+    /// (auto-forget). 0 disables this.
     pub auto_forget: Nanos,
-    /// Packets of gossip that a node writes at once, each over a connection of its own
-    /// (`max_concurrent_writes`); at least one.
+    /// Maximum number of gossip packets that a node writes concurrently, each over its own TCP
+    /// connection (`max_concurrent_writes`). 0 is treated as 1.
     pub max_concurrent_writes: u32,
-    /// How long a connection for a packet is waited for (`packet_dial_timeout`); 0: as long as the
-    /// kernel does.
+    /// Timeout for opening a packet's TCP connection (`packet_dial_timeout`). 0 uses the kernel's
+    /// timeout.
     pub packet_dial_timeout: Nanos,
-    /// Between two joins to all that DNS gives (`rejoin_interval`); 0: none.
+    /// Interval at which a node rejoins all addresses in DNS (`rejoin_interval`). 0 disables this.
     pub rejoin_all_interval: Nanos,
-    /// The wait after a join at the start that has reached nobody; it doubles with each attempt, up
-    /// to [`Self::max_join_backoff`].
+    /// Initial backoff after a startup join that reaches no node. Doubles with each attempt, up to
+    /// [`Self::max_join_backoff`].
     pub min_join_backoff: Nanos,
-    /// The longest such wait.
+    /// Maximum backoff between startup join attempts.
     pub max_join_backoff: Nanos,
-    /// How many such joins there are at most; 0: no limit.
+    /// Maximum number of startup join attempts. 0 means no limit.
     pub max_join_retries: u32,
-    /// Whether gossip and state exchanges stay in the node's zone, but for bridges
+    /// Whether gossip and push/pull syncs stay within the node's zone, except between bridges
     /// (`zone_aware_routing`).
     pub zone_aware: bool,
     /// Whether the node is a bridge between zones.
     pub bridge: bool,
-    /// Pairs of Prometheus servers that the HA tracker has an entry for.
+    /// Number of Prometheus HA pairs in the HA tracker.
     pub ha_pairs: u32,
-    /// Between two updates of such an entry (`ha_tracker_update_timeout`).
+    /// Interval between updates of an HA tracker entry (`ha_tracker_update_timeout`).
     pub ha_update_timeout: Nanos,
-    /// Endpoints of a failed node are hidden and come back with it, as in Docker after 29.7,
-    /// instead of being deleted.
+    /// Whether a failed node's endpoints are hidden until it returns instead of deleted, as in
+    /// Docker after 29.7.
     pub keep_failed: bool,
-    /// The rules are those of Docker up to 28.
+    /// Whether NetworkDB behaves as in Docker 28 and earlier.
     pub before_29: bool,
 }
 
 impl Config {
-    /// A program as most users write it: `RetransmitMult` 3, nothing passed on, no state in
-    /// push/pulls.
+    /// Returns the settings of a typical custom application: `RetransmitMult` 3, no rebroadcasts,
+    /// and no state in push/pull syncs.
     pub const fn user_program() -> Self {
         Self {
             kind: Kind::UserProgram,
@@ -158,20 +160,21 @@ impl Config {
         }
     }
 
-    /// dskit's ring with the settings of Mimir's ingesters. Its multiplier is memberlist's,
-    /// whatever `broadcast_mult` says.
+    /// Returns the settings of dskit's ring as used by Mimir's ingesters. The ring ignores
+    /// `broadcast_mult` and uses memberlist's `RetransmitMult`.
     pub const fn ring() -> Self {
         Self { kind: Kind::Ring, pass_on: true, exchange_all: true, ..Self::user_program() }
     }
 
-    /// Docker's NetworkDB, all of whose settings are fixed in code (`networkdb/cluster.go`).
+    /// Returns the settings of Docker's NetworkDB, all of which Docker hard-codes
+    /// (`networkdb/cluster.go`).
     pub const fn networkdb() -> Self {
         Self { kind: Kind::NetworkDb, exchange_all: true, ..Self::user_program() }
     }
 
-    /// Alertmanager with its default flags and route (`cluster/cluster.go`, `cluster/channel.go`,
-    /// `cluster/delegate.go`). Its multiplier is the number of gossip targets, whatever
-    /// `broadcast_mult` says.
+    /// Returns the settings of Alertmanager with its default flags and route (`cluster/cluster.go`,
+    /// `cluster/channel.go`, `cluster/delegate.go`). Alertmanager ignores `broadcast_mult` and uses
+    /// the number of gossip targets as its multiplier.
     pub const fn alertmanager() -> Self {
         Self {
             kind: Kind::Alertmanager,

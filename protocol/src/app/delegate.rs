@@ -1,4 +1,4 @@
-//! The application as the delegate of its node: memberlist's `Delegate` and `EventDelegate`.
+//! The application's implementation of memberlist's `Delegate` and `EventDelegate`.
 
 use super::{
     App, AppOutbox, Entry, Event as AppEvent, Kind, Shared, StateLen,
@@ -16,31 +16,31 @@ use crate::{
     time::Time,
 };
 
-/// The applications' part of what the delegates of all nodes share; [`shared`] gives it mutably.
+/// Returns the application part of the data shared by all delegates. [`shared`] is the mutable
+/// version.
 pub(super) fn shared_ref<D: Includes<Shared>>(data: &D) -> &Shared {
     data.part()
 }
 
-/// The application as the delegate of its memberlist node, for one call: an outbox between the node
-/// and that of the simulation.
+/// The application acting as its memberlist node's delegate for one call. It wraps the simulation's
+/// outbox and intercepts the node's output.
 #[derive(Debug)]
 pub struct AppDelegate<'a, O> {
-    /// The outbox of the simulation, which carries out what the node does.
+    /// The simulation's outbox, which carries out the node's actions.
     pub(super) inner: &'a mut O,
     pub(super) app: &'a mut App,
     pub(super) config: &'a super::Config,
     /// `RetransmitMult` of the application's queues.
     pub(super) broadcast_mult: u32,
-    /// The quirk `queue_id_reset` of memberlist's queues.
+    /// Whether memberlist's `queue_id_reset` quirk is enabled.
     pub(super) id_reset: bool,
-    /// Whether targets of gossip and push/pulls are chosen by zone
-    /// ([`super::Zones::routes_by_zone`]).
+    /// Whether gossip and push/pull targets are chosen by zone ([`super::Zones::routes_by_zone`]).
     pub(super) routes_by_zone: bool,
     pub(super) now: Time,
 }
 
 impl<O: AppOutbox> AppDelegate<'_, O> {
-    /// Sends a packet over a connection of its own, if a writer is free for it.
+    /// Sends a packet over a new TCP connection, or drops it if no writer becomes available.
     fn send_over_connection(&mut self, to: AddressId, packet: Packet<'_>) {
         let ring = &mut self.app.ring;
         let Some(wait) = ring.writers.acquire(self.now, self.config) else {
@@ -124,8 +124,8 @@ impl<O: AppOutbox> Outbox for AppDelegate<'_, O> {
         self.app.has_broadcasts()
     }
 
-    /// Own messages first; those passed on get the room that is left, where they have a queue of
-    /// their own.
+    /// Takes the node's own messages first. If rebroadcasts have a separate queue, they fill the
+    /// remaining space.
     fn get_broadcasts(&mut self, room: DelegateBudget, out: &mut Vec<Message>) {
         let transmit_limit = formulas::retransmit_limit(self.broadcast_mult, self.app.members);
         let mut used = 0;

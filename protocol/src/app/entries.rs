@@ -1,9 +1,9 @@
-//! What applications replicate: a store of entries, of which each node has a copy.
+//! The replicated store of entries. Each node has its own copy.
 //!
-//! A silence, a notification about a group of alerts, an instance in dskit's ring: each is a key
-//! with a version, and a greater version replaces a smaller one. A message contains one or more
-//! entries. Its content is stored once for all nodes, and released when no queue and no packet
-//! refers to it any more ([`Messages::sweep`]).
+//! An entry is a versioned key, such as a silence, a notification for an alert group, or an
+//! instance in dskit's ring. A higher version replaces a lower one. A message contains one or more
+//! entries. Its content is stored once for all nodes and released when no queue or packet refers to
+//! it ([`Messages::sweep`]).
 
 use smallvec::SmallVec;
 
@@ -12,42 +12,42 @@ use crate::belief::Interner;
 /// One version of a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Entry {
-    /// The number of the key, the same for all nodes.
+    /// The key's ID, which is the same on all nodes.
     pub key: u32,
-    /// A greater version replaces a smaller one; 0 stands for no entry.
+    /// The version. A higher version replaces a lower one, and 0 means no entry.
     pub version: u64,
-    /// Its content, as far as the simulation needs it. What it means depends on the application.
+    /// The part of the content that the simulation needs. Its meaning depends on the application.
     pub value: u32,
-    /// Bytes that it takes in a message.
+    /// The entry's size in a message, in bytes.
     pub len: u32,
 }
 
 impl Entry {
-    /// The value of an entry of a user's program whose broadcast invalidates earlier ones of its
-    /// key (`queue.go: NamedBroadcast`).
+    /// In a custom application, the value of an entry whose broadcast invalidates earlier
+    /// broadcasts for the same key (`queue.go: NamedBroadcast`).
     pub const NAMED: u32 = 1;
 }
 
 /// The entries of a message.
 pub type Entries = SmallVec<[Entry; 1]>;
 
-/// Number of messages at which unused ones are released for the first time.
+/// Message count that triggers the first sweep of unused messages.
 const FIRST_SWEEP: usize = 1 << 12;
 
-/// All messages in use, by their number in the interner.
+/// All messages in use, indexed by their interner ID.
 #[derive(Debug, Default)]
 pub struct Messages {
-    /// The entries of each message, by number; empty for released messages and those of other
-    /// delegates.
+    /// The entries of each message, by ID. Empty for released messages and other delegates'
+    /// messages.
     contents: Vec<Entries>,
-    /// Number of messages that are not released.
+    /// Number of messages that have not been released.
     live: usize,
-    /// With more messages than this the next sweep is wanted.
+    /// Message count above which the next sweep is due.
     sweep_at: usize,
 }
 
 impl Messages {
-    /// Adds a message of `len` bytes and returns its number.
+    /// Adds a message of `len` bytes and returns its ID.
     pub fn add(&mut self, interner: &mut Interner, entries: Entries, len: u32) -> u32 {
         let id = interner.add_user_message(len);
         if self.contents.len() <= id as usize {
@@ -58,25 +58,27 @@ impl Messages {
         id
     }
 
-    /// The entries of a message; none if it is another delegate's.
+    /// Returns a message's entries, or an empty slice if it belongs to another delegate.
     #[inline]
     pub fn entries(&self, id: u32) -> &[Entry] {
         self.contents.get(id as usize).map_or(&[], |entries| entries)
     }
 
-    /// Number of messages that are not released.
+    /// Returns the number of messages that have not been released.
     pub fn live(&self) -> usize {
         self.live
     }
 
-    /// Whether there are twice as many as the last sweep left.
+    /// Returns whether a sweep is due because the message count has doubled since the last one.
     #[inline]
     pub fn wants_sweep(&self) -> bool {
         self.live > self.sweep_at.max(FIRST_SWEEP)
     }
 
-    /// Releases all messages that are not in use. `mark_used` gets a function and calls it with the
-    /// number of each message in use; numbers of other delegates' messages may be among them.
+    /// Releases all unused messages.
+    ///
+    /// `mark_used` must call the function it receives with the ID of every message in use. It may
+    /// also pass the IDs of other delegates' messages.
     pub fn sweep(&mut self, interner: &mut Interner, mark_used: impl FnOnce(&mut dyn FnMut(u32))) {
         let mut used = vec![false; self.contents.len()];
         mark_used(&mut |id| {
@@ -95,8 +97,8 @@ impl Messages {
     }
 }
 
-/// Copies of stores that are being sent in push/pulls. The state with the id `i` is `slots[i - 1]`;
-/// 0 is no state.
+/// Copies of stores that are in transit in push/pull syncs. State `i` is stored in `slots[i - 1]`,
+/// and ID 0 means no state.
 #[derive(Debug, Default)]
 pub struct States {
     slots: Vec<Vec<Entry>>,
@@ -104,7 +106,7 @@ pub struct States {
 }
 
 impl States {
-    /// Adds the state with these entries and returns its id.
+    /// Adds a state with the given entries and returns its ID.
     pub fn add(&mut self, entries: impl Iterator<Item = Entry>) -> u32 {
         let i = self.free.pop().unwrap_or_else(|| {
             self.slots.push(Vec::new());
@@ -114,12 +116,12 @@ impl States {
         i + 1
     }
 
-    /// The entries of a state; none for the id 0.
+    /// Returns a state's entries, or an empty slice for ID 0.
     pub fn entries(&self, id: u32) -> &[Entry] {
         id.checked_sub(1).map_or(&[], |i| &self.slots[i as usize])
     }
 
-    /// Releases a state when its stream has ended.
+    /// Releases a state after its TCP connection has closed.
     pub fn release(&mut self, id: u32) {
         if let Some(i) = id.checked_sub(1) {
             self.slots[i as usize].clear();

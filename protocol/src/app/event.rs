@@ -1,90 +1,90 @@
-//! What an application reports.
+//! Events that applications report to observers.
 
 use super::Entry;
 use crate::time::{Nanos, Time};
 
-/// How something came to a node.
+/// How an update reached a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum ReceivedVia {
-    /// A message of its own: gossip, a datagram or a stream.
+    /// In a user message, sent by gossip or directly over UDP or TCP.
     Message = 0,
-    /// A push/pull.
+    /// In a push/pull sync.
     PushPull = 1,
 }
 
-/// What the application of a node reports to observers.
+/// An event that a node's application reports to observers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// The node got a new version of a watched key.
+    /// The node received a new version of a watched key.
     Learned {
         /// The new version.
         entry: Entry,
-        /// How it came.
+        /// How the new version arrived.
         via: ReceivedVia,
     },
-    /// A message was dropped because too many waited before it.
+    /// A message was dropped because its queue was full.
     MessageDropped,
-    /// A message to one member could not be sent: its stream failed.
+    /// A message to a single member was not sent because the TCP connection failed.
     SendFailed,
-    /// This number of queued broadcasts was dropped because a queue was too long.
+    /// This many broadcasts were dropped from a queue that was too long.
     Pruned(u32),
-    /// A queued broadcast was silently replaced by another of its length (memberlist B1).
+    /// A queued broadcast was silently replaced by another of the same length (memberlist B1).
     Replaced,
-    /// A receiver has taken a notification.
+    /// The receiver accepted a notification.
     Notified {
-        /// The group of alerts, by its key.
+        /// The alert group's key.
         group: u32,
-        /// Its alerts fire; else they are resolved.
+        /// `true` if the alerts are firing, `false` if they are resolved.
         firing: bool,
         /// When the notification was sent.
         sent: Time,
-        /// The peer's `repeat_interval`: for so long no other peer should have sent it.
+        /// The peer's `repeat_interval`. A second notification within this interval is a duplicate.
         repeat_interval: Nanos,
     },
-    /// The node held an instance of the ring unhealthy although its process was running, until a
-    /// heartbeat came, one of the two processes left or stopped, or the run ended.
+    /// The node considered a ring instance unhealthy although its process was running. Reported
+    /// when a heartbeat arrives, either process leaves or stops, or the run ends.
     Unhealthy {
-        /// The instance, by its key.
+        /// The instance's key.
         instance: u32,
-        /// For how long the last heartbeat before had been too old.
+        /// How long the instance was considered unhealthy.
         duration: Nanos,
     },
-    /// The node's DNS begins or ceases to return an endpoint.
+    /// An endpoint was added to or removed from the node's DNS.
     DnsChanged {
-        /// Which, by its key.
+        /// The endpoint's key.
         endpoint: u32,
-        /// Whether it returns the endpoint from now on.
+        /// Whether DNS now returns the endpoint.
         in_dns: bool,
     },
-    /// The container behind an endpoint of the node is gone.
+    /// The container behind one of the node's endpoints has stopped.
     ContainerGone {
-        /// The endpoint, by its key.
+        /// The endpoint's key.
         endpoint: u32,
     },
-    /// The node has joined a Docker network, or left it.
+    /// The node joined or left a Docker network.
     NetworkMembership {
-        /// Which, by its number.
+        /// The network's ID.
         network: u16,
-        /// Whether it has left the network; else it has joined it.
+        /// `true` if the node left the network, `false` if it joined.
         left: bool,
     },
     /// A bulk sync was sent.
     BulkSyncSent {
-        /// Its length.
+        /// The message size in bytes.
         bytes: u32,
     },
-    /// A process that is gone still has its instance in the node's ring, at the end of the run.
+    /// At the end of the run, the node's ring still contains the instance of a stopped process.
     StaleInstance {
-        /// The instance, by its key.
+        /// The instance's key.
         instance: u32,
     },
-    /// A packet of gossip was dropped because all writers were busy.
+    /// A gossip packet was dropped because all writers were busy.
     PacketDropped,
-    /// A peer has given up a notification at its deadline: the receiver failed or took too long, or
-    /// the peer was not ready in time.
+    /// A notification timed out because the receiver failed or was too slow, or because the peer
+    /// did not settle in time.
     NotificationTimedOut {
-        /// The group of alerts, by its key.
+        /// The alert group's key.
         group: u32,
     },
 }

@@ -1,17 +1,17 @@
-//! Applications above memberlist that are not Serf: Alertmanager, dskit's ring, Docker's NetworkDB,
-//! and programs that users write themselves.
+//! Applications built on memberlist, other than Serf: Alertmanager, dskit's ring, Docker's
+//! NetworkDB and custom applications.
 //!
-//! All of them replicate a store of keys: each node keeps the newest version of each key
-//! ([`Entry`]), and spreads changes by gossip, by messages to single members and in push/pulls.
-//! They differ in their settings ([`Config`]) and in what they do when a new version comes:
-//! Alertmanager, for example, decides by it whether to send a notification.
+//! Each of them replicates a key-value store. A node keeps the newest version of each key
+//! ([`Entry`]) and spreads changes through gossip, direct messages and push/pull syncs. The
+//! applications differ in their settings ([`Config`]) and in how they react to a new version.
+//! Alertmanager, for example, uses it to decide whether to send a notification.
 //!
 //! ```text
 //!            AppNode::handle(input)
 //!   swim::Node ──► AppDelegate ──► the caller's outbox
-//!                       │ received messages and states, news of members
+//!                       │ received messages and states, membership changes
 //!                       ▼
-//!            merge ──► pass on, tell observers, notify ...
+//!            merge ──► rebroadcast, report to observers, notify ...
 //! ```
 
 pub mod alertmanager;
@@ -50,52 +50,52 @@ use ring::Ring;
 use streams::Streams;
 use zones::Zones;
 
-/// The data that the applications of all simulated nodes share; part of [`swim::World::delegates`].
+/// Application data shared by all simulated nodes. Part of [`swim::World::delegates`].
 #[derive(Debug, Default)]
 pub struct Shared {
-    /// The entries of each message, by the message's number.
+    /// The entries of each message, by message ID.
     pub messages: Messages,
-    /// Copies of stores that are being sent in push/pulls.
+    /// Copies of stores that are in transit in push/pull syncs.
     pub states: States,
-    /// What is known of each key, by its number.
+    /// Metadata for each key, by key ID.
     keys: Vec<KeyInfo>,
-    /// dskit: the key of each member's instance in the ring, by member.
+    /// dskit: the key of each member's ring instance, by member.
     instances: Vec<Option<u32>>,
-    /// NetworkDB: the names of all networks but `ingress`; entry `i` is network `i + 1`.
+    /// NetworkDB: the names of all networks except `ingress`. Entry `i` is network `i + 1`.
     networks: Vec<String>,
-    /// dskit: since when the process of each instance runs, by the instance's key; never if it
-    /// leaves or is gone.
+    /// dskit: the start time of each instance's process, by instance key. `NEVER` if the process is
+    /// leaving or has stopped.
     running_since: BTreeMap<u32, Time>,
-    /// dskit: the keys of the HA tracker's entries, by pair of Prometheus servers.
+    /// dskit: the key of the HA tracker entry for each Prometheus HA pair.
     ha_keys: Vec<u32>,
     /// dskit: the zones of all members.
     zones: Zones,
-    /// Alertmanager: the key of the silence that mutes a group of alerts, by the group's key.
+    /// Alertmanager: the key of the silence that mutes each alert group, by group key.
     pub silence_of_group: BTreeMap<u32, u32>,
-    /// Where Alertmanagers send their notifications.
+    /// Alertmanager: the receiver of all notifications.
     pub receiver: alertmanager::Receiver,
 }
 
-/// What is known of a key.
+/// Metadata for a key.
 #[derive(Clone, Copy, Debug)]
 struct KeyInfo {
-    /// Alertmanager's channel for it, [`alertmanager::SILENCES`] or
-    /// [`alertmanager::NOTIFICATIONS`]; 0 in other applications.
+    /// The key's Alertmanager channel, [`alertmanager::SILENCES`] or
+    /// [`alertmanager::NOTIFICATIONS`]. Always 0 in other applications.
     channel: u8,
-    /// Whether observers are told which nodes learn of it.
+    /// Whether nodes report new versions of the key to observers.
     watched: bool,
-    /// The network and node of its endpoint, if it is a key of NetworkDB's.
+    /// For a NetworkDB key, the endpoint's network and node.
     location: Option<networkdb::Location>,
 }
 
 impl Shared {
-    /// Adds a key, which is not watched, and returns its number.
+    /// Adds an unwatched key and returns its ID.
     pub fn add_key(&mut self, channel: u8) -> u32 {
         self.keys.push(KeyInfo { channel, watched: false, location: None });
         self.keys.len() as u32 - 1
     }
 
-    /// The key of a member's instance in the ring.
+    /// Returns the key of a member's ring instance, adding it if necessary.
     pub fn instance_key(&mut self, member: MemberId) -> u32 {
         if self.instances.len() <= member.index() {
             self.instances.resize(member.index() + 1, None);
@@ -108,8 +108,8 @@ impl Shared {
         key
     }
 
-    /// Gives the instance of `old` to `new`: a process that restarts under another member name
-    /// keeps its instance, which belongs to the host.
+    /// Transfers the ring instance of `old` to `new`. An instance belongs to the host, so a process
+    /// keeps it when it restarts under a new member name.
     pub fn rename_instance(&mut self, old: MemberId, new: MemberId) {
         if let Some(key) = self.instances.get_mut(old.index()).and_then(Option::take) {
             self.instances.resize(self.instances.len().max(new.index() + 1), None);
@@ -117,29 +117,29 @@ impl Shared {
         }
     }
 
-    /// All members that ever had an instance in dskit's ring, each with the instance's key.
+    /// Returns every member that has had an instance in dskit's ring, with the instance's key.
     pub fn instances(&self) -> impl Iterator<Item = (MemberId, u32)> + '_ {
         let known = (0..).map(MemberId).zip(&self.instances);
         known.filter_map(|(member, key)| Some((member, (*key)?)))
     }
 
-    /// From now on observers are told which nodes learn of a key.
+    /// Watches a key, so that nodes report its new versions to observers.
     pub fn watch(&mut self, key: u32) {
         self.keys[key as usize].watched = true;
     }
 }
 
-/// The length of an application's state.
+/// The size of an application's push/pull state.
 #[derive(Clone, Copy, Debug)]
 pub struct StateLen {
-    /// In bytes, uncompressed.
+    /// The uncompressed size in bytes.
     pub len: u32,
-    /// Whether it is random bytes, as the tokens of a ring are. Other states are text in part: they
-    /// are taken to keep their length when they are compressed.
+    /// Whether the state consists of random bytes, such as ring tokens. Other states are partly
+    /// text and are assumed to be the same size after compression.
     pub is_random: bool,
 }
 
-/// When the length of compressed packets is estimated, messages count as random bytes.
+/// Estimates of compressed packet sizes treat application messages as random bytes.
 impl SharedDelegateData for Shared {
     type Messages = ();
     type StateLen = StateLen;
@@ -164,93 +164,94 @@ impl SharedDelegateData for Shared {
     }
 }
 
-/// The applications' part of what the delegates of all nodes share.
+/// Returns the application part of the data shared by all delegates.
 fn shared<D: Includes<Shared>>(data: &mut D) -> &mut Shared {
     data.part_mut()
 }
 
-/// Where the outputs of an application's node go.
+/// The outbox for a node that runs an application.
 pub trait AppOutbox: Outbox<SharedData: Includes<Shared>> {
     /// Reports an event to observers.
     fn emit_app(&mut self, event: Event);
-    /// Appends the addresses that DNS and flags give for the peers of the node being called,
-    /// whether they run or not.
+    /// Appends the peer addresses that the current node gets from DNS and its flags, whether or not
+    /// the peers are running.
     fn resolve_peers(&self, out: &mut Vec<AddressId>);
-    /// Appends those of them at which a process runs now: the DNS name of a service in Kubernetes
-    /// stands for its running pods only.
+    /// Appends the addresses of the peers that are currently running. In Kubernetes, a service's
+    /// DNS name resolves only to running pods.
     fn resolve_running(&self, out: &mut Vec<AddressId>);
-    /// The node's zone, by number; 0: none.
+    /// Returns the node's zone ID, or 0 if it has no zone.
     fn zone(&self) -> u16;
-    /// What the wall clock of the node's host shows at the time `now` of its process. A clock that
-    /// is set back to before the run shows the run's start.
+    /// Returns the host's wall-clock time at process time `now`. A clock that is set back to before
+    /// the run is clamped to the start of the run.
     fn wall_time(&self, now: Time) -> Time;
-    /// Dials an address after the time `wait`, to send a packet over the connection. Returns the
-    /// time from now until the connection is established or, as an error, until it is refused;
-    /// `Nanos::MAX` if nobody answers.
+    /// Dials `to` after a delay of `wait`, in order to send a packet.
+    ///
+    /// Returns the time from now until the connection is established. The error is the time until
+    /// the connection is refused, or `Nanos::MAX` if there is no response.
     fn dial_for_packet(&mut self, wait: Nanos, to: AddressId) -> Result<Nanos, Nanos>;
-    /// Sends a packet over a connection that is established when the time `after` has passed.
+    /// Sends a packet over a TCP connection that is established after a delay of `after`.
     fn send_connected(&mut self, after: Nanos, to: AddressId, packet: Packet<'_>);
 }
 
-/// The next tick of a loop that had one at `at`; a period of 0 ends it.
+/// Returns the next tick of a loop that last ticked at `at`, or `NEVER` if `period` is 0.
 fn tick_after(now: Time, at: Time, period: Nanos) -> Time {
     if period == 0 { NEVER } else { next_tick(at, period, now) }
 }
 
-/// The purpose of the application's random stream; those of memberlist and Serf have lower numbers.
+/// Purpose ID of the application's random stream. memberlist and Serf use lower IDs.
 const RNG_PURPOSE: u64 = 32;
 
-/// The queue for a node's own messages, in [`App`] and in each network of NetworkDB; also for those
-/// that it passes on, unless the application has [`REBROADCAST_QUEUE`] for them.
+/// Index of the queue for a node's own messages, in [`App`] and in each NetworkDB network. It also
+/// holds rebroadcasts unless the application uses [`REBROADCAST_QUEUE`].
 const OWN_QUEUE: usize = 0;
-/// The queue for messages that it passes on.
+/// Index of the queue for rebroadcasts.
 const REBROADCAST_QUEUE: usize = 1;
 
-/// The state of a node's application, beside that of its memberlist node.
+/// A node's application state, kept alongside its memberlist state.
 #[derive(Debug)]
 pub struct App {
     wake: Time,
-    /// Something happened that may move a deadline.
+    /// Whether a deadline may have changed.
     timers_dirty: bool,
-    /// The process is frozen, so deadlines wait.
+    /// Whether the process is paused, which defers its deadlines.
     frozen: bool,
-    /// Members that the node holds alive or suspect, itself included.
+    /// Number of alive or suspect members in the node's view, including itself.
     members: u32,
     /// The application's broadcast queues, [`OWN_QUEUE`] and [`REBROADCAST_QUEUE`]; only dskit's
     /// ring uses the second.
     queues: [BroadcastQueue; 2],
-    /// When the queues' length is looked at next; never while there is nothing to find.
+    /// Time of the next queue length check, or `NEVER` while no queue is too long.
     check_at: Time,
     started: Time,
-    /// The newest version of each key that the node has, by key; version 0 where it has none.
+    /// The node's newest version of each key, by key. Missing keys have version 0.
     store: Vec<Entry>,
-    /// Numbers of the messages that came in the present call of the memberlist node; they are
-    /// handled after it.
+    /// IDs of the messages received during the current memberlist call. They are handled after the
+    /// call returns.
     received: Vec<u32>,
     /// Other events that the memberlist node emitted in this call.
     swim_events: Vec<swim::Event>,
-    /// Messages that wait to be handled, the first of them being handled.
+    /// Messages waiting to be handled. The first one is in progress.
     inbox: VecDeque<u32>,
-    /// When the first message of `inbox` has been handled; never if there is none.
+    /// When handling of the first message in `inbox` finishes, or `NEVER` if it is empty.
     handled_at: Time,
     streams: Streams,
     me: MemberId,
-    /// Tells the node's random streams from those of others.
+    /// Distinguishes this node's random streams from those of other nodes.
     rng_stream: u32,
     /// How many random numbers the application has drawn.
     draws: u32,
-    /// The state of each kind of application. Only that of the node's own kind is used.
+    /// Per-application state. Only the field for the node's application is used.
     alertmanager: Alertmanager,
     ring: Ring,
     networkdb: NetworkDb,
 }
 
-/// A node with its application for the time of a call.
+/// A memberlist node and its application, borrowed for one call.
 #[derive(Debug)]
 pub struct AppNode<'a, V, O: Outbox> {
     /// The memberlist node.
     pub swim: &'a mut Node,
-    /// Its application.
+    /// The application's state.
     pub app: &'a mut App,
     /// The application's settings.
     pub config: &'a Config,
@@ -259,8 +260,8 @@ pub struct AppNode<'a, V, O: Outbox> {
 }
 
 impl App {
-    /// The application of a process that starts now, or that has long been part of a `converged`
-    /// cluster.
+    /// Creates the application state for a process that starts now or, if `converged` is set, is
+    /// already part of a converged cluster.
     pub fn new<V, O: AppOutbox>(
         env: &mut Env<'_, V, O>,
         config: &Config,
@@ -314,43 +315,43 @@ impl App {
         app
     }
 
-    /// Stores the entries that all members of a converged cluster have from the start. Observers
-    /// are not told.
+    /// Stores the entries that every member of a converged cluster starts with. Does not notify
+    /// observers.
     pub fn preload(&mut self, entries: impl Iterator<Item = Entry>) {
         for entry in entries {
             self.store_if_newer(entry);
         }
     }
 
-    /// When to wake the node on the application's behalf, on its own clock; beside
-    /// [`Node::next_wake`].
+    /// Returns when the application next needs to be woken, on the node's clock. This is in
+    /// addition to [`Node::next_wake`].
     #[inline]
     pub fn next_wake(&self) -> Time {
         self.wake
     }
 
-    /// Whether messages wait for room in packets.
+    /// Returns whether any broadcasts are queued for memberlist's gossip.
     #[inline]
     pub fn has_broadcasts(&self) -> bool {
         self.queues.iter().any(|queue| !queue.is_empty())
     }
 
-    /// Number of queued broadcasts.
+    /// Returns the number of queued broadcasts.
     pub fn queued(&self) -> u32 {
         self.queues.iter().map(BroadcastQueue::len).sum::<u32>() + self.networkdb.queued()
     }
 
-    /// Whether its process is about to leave, but has not told memberlist yet.
+    /// Returns whether the process has started to leave but has not left memberlist yet.
     pub fn is_leaving(&self) -> bool {
         self.ring.is_leaving()
     }
 
-    /// The newest version of a key that the node has, if it has one.
+    /// Returns the node's newest version of a key, if any.
     pub fn entry(&self, key: u32) -> Option<Entry> {
         self.store.get(key as usize).copied().filter(|entry| entry.version > 0)
     }
 
-    /// Numbers of the messages that it still needs, for [`Messages::sweep`].
+    /// Returns the IDs of the messages that the node still needs, for [`Messages::sweep`].
     pub fn messages(&self) -> impl Iterator<Item = u32> + '_ {
         let queued = self.queues.iter().flat_map(BroadcastQueue::items);
         let queued = queued.map(|(_, item)| item.message.user_message_id());
@@ -358,13 +359,13 @@ impl App {
         queued.chain(self.inbox.iter().copied()).chain(self.streams.messages())
     }
 
-    /// Whether an entry is newer than the version of its key in the store.
+    /// Returns whether an entry is newer than the stored version of its key.
     #[inline]
     fn is_newer(&self, entry: &Entry) -> bool {
         self.store.get(entry.key as usize).is_none_or(|held| held.version < entry.version)
     }
 
-    /// Stores an entry if it is newer than the store's version of its key. Returns whether it was.
+    /// Stores an entry if it is newer than the stored version. Returns whether it was stored.
     #[inline]
     fn store_if_newer(&mut self, entry: Entry) -> bool {
         let key = entry.key as usize;
@@ -389,7 +390,7 @@ impl App {
 }
 
 impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
-    /// Handles an input, as [`Node::handle`] does for a memberlist node alone.
+    /// Handles an input. This is the equivalent of [`Node::handle`] for a node with an application.
     pub fn handle(&mut self, input: Input<'_>) {
         match input {
             Input::Stream(event) if self.handle_stream_event(event) => {}
@@ -409,7 +410,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.with_swim(|node, env| node.handle(env, input));
     }
 
-    /// Lets the application call its node: join, leave and the like.
+    /// Calls the memberlist node on behalf of the application, for example to join or leave.
     pub fn call(&mut self, act: impl FnOnce(&mut Node, &mut Env<'_, V, AppDelegate<'_, O>>)) {
         self.with_swim(act);
         self.end_application_call();
@@ -454,17 +455,17 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         result
     }
 
-    /// Whether the node believes a member alive, suspect, dead or left; none if it is unknown.
+    /// Returns a member's status in the node's view, or `None` if the member is unknown.
     fn status(&self, member: MemberId) -> Option<Status> {
         self.env.view.get(member).map(|belief| self.env.world.interner.belief(belief).status)
     }
 
-    /// Whether the node holds a member alive or suspect.
+    /// Returns whether a member is alive or suspect in the node's view.
     fn is_member(&self, member: MemberId) -> bool {
         matches!(self.status(member), Some(Status::Alive | Status::Suspect))
     }
 
-    /// The addresses of all others that it holds alive or suspect, by member.
+    /// Returns the addresses of all other alive or suspect members, in member order.
     fn peers(&self) -> Vec<AddressId> {
         let mut members = Vec::new();
         self.env.view.members(&mut members);
@@ -473,7 +474,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         members.into_iter().filter_map(address).collect()
     }
 
-    /// Handles the events that the memberlist node emitted last, then received messages.
+    /// Handles the events from the last memberlist call, then the received messages.
     fn process_swim_events(&mut self) {
         self.app.timers_dirty = true;
         let mut events = std::mem::take(&mut self.app.swim_events);
@@ -514,13 +515,13 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Merges the entries of a message into the store, and passes on what was new.
+    /// Merges a message's entries into the store and rebroadcasts the new ones.
     fn merge_message(&mut self, message_id: u32) {
         if self.config.kind == Kind::NetworkDb {
             return self.handle_networkdb_message(message_id);
         }
         let entries = shared(&mut self.env.world.delegates).messages.entries(message_id);
-        // Most of what comes is known, above all heartbeats.
+        // Most received entries are already known, especially heartbeats.
         if entries.iter().all(|entry| !self.app.is_newer(entry)) {
             return;
         }
@@ -533,8 +534,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Stores an entry if it is newer, and then passes on the message that brought it if the
-    /// application does so (`pass_on`).
+    /// Stores an entry if it is newer and, if `pass_on` is set, rebroadcasts its message.
     fn merge_entry(&mut self, entry: Entry, message_id: u32, via: ReceivedVia) {
         if !self.app.store_if_newer(entry) {
             return;
@@ -545,15 +545,15 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Whether a received message is short enough for gossip. A longer one was sent to all members
-    /// by stream, so nobody needs to pass it on.
+    /// Returns whether a received message is small enough to gossip. A larger message was sent to
+    /// all members over TCP, so it needs no rebroadcast.
     fn fits_in_gossip(&mut self, message_id: u32) -> bool {
         let entries = shared(&mut self.env.world.delegates).messages.entries(message_id);
         let bytes = entries.iter().map(|entry| entry.len).sum::<u32>();
         self.config.stream_above == 0 || bytes <= self.config.stream_above
     }
 
-    /// Tells observers that the node has a new version of a key, if the key is watched.
+    /// Reports a new version of a key to observers, if the key is watched.
     fn emit_learned(&mut self, entry: Entry, via: ReceivedVia) {
         if shared(&mut self.env.world.delegates).keys[entry.key as usize].watched {
             self.env.out.emit_app(Event::Learned { entry, via });
@@ -581,21 +581,20 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// The application writes a new version of a key and broadcasts it.
+    /// Writes a new version of a key and broadcasts it.
     pub fn publish(&mut self, entry: Entry) {
         self.store_and_broadcast(entry);
         self.end_application_call();
     }
 
-    /// The same within another call: stores an entry and broadcasts it.
+    /// Stores an entry and broadcasts it, without ending the application call.
     fn store_and_broadcast(&mut self, entry: Entry) {
         self.app.store_if_newer(entry);
         let message_id = self.add_message(smallvec![entry]);
         self.broadcast(message_id);
     }
 
-    /// Sends a message to one member: by stream (`SendReliable`) or in a datagram
-    /// (`SendBestEffort`).
+    /// Sends a message to one member, over TCP (`SendReliable`) or UDP (`SendBestEffort`).
     pub fn send(&mut self, to: AddressId, entry: Entry, by_stream: bool) {
         let message_id = self.add_message(smallvec![entry]);
         if by_stream {
@@ -606,7 +605,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.end_application_call();
     }
 
-    /// Adds a message with these entries and returns its number.
+    /// Adds a message with the given entries and returns its ID.
     fn add_message(&mut self, entries: Entries) -> u32 {
         let bytes = entries.iter().map(|entry| entry.len).sum();
         let len = match self.config.kind {
@@ -618,7 +617,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         shared(&mut world.delegates).messages.add(&mut world.interner, entries, len)
     }
 
-    /// Queues a message for gossip, or sends it to each member by stream if it is longer than
+    /// Queues a message for gossip, or sends it to each member over TCP if it is longer than
     /// `stream_above`.
     fn broadcast(&mut self, message_id: u32) {
         let world = &mut *self.env.world;
@@ -641,7 +640,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         queue.push(name, message, len, Notify::None, id_reset);
     }
 
-    /// Does what is due now.
+    /// Handles all expired deadlines.
     fn handle_deadlines(&mut self) {
         let now = self.env.now;
         self.app.timers_dirty = true;
@@ -649,7 +648,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             if let Some(message_id) = self.app.inbox.pop_front() {
                 self.merge_message(message_id);
             }
-            // A process that was frozen begins with the next one only now.
+            // Count from now, because a paused process could not start the next message earlier.
             let more = !self.app.inbox.is_empty();
             self.app.handled_at = if more { now + self.config.handling_time } else { NEVER };
         }
@@ -665,8 +664,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Drops messages from queues that are longer than `max_broadcasts`, first those that were sent
-    /// most often.
+    /// Prunes queues that are longer than `max_broadcasts`, dropping the most transmitted messages
+    /// first.
     fn check_queues(&mut self) {
         let id_reset = self.env.config.quirks.queue_id_reset;
         for queue in &mut self.app.queues {
@@ -677,13 +676,13 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// After every call: rearm gossip for queued messages, find the next deadline.
+    /// Rearms gossip for queued messages and computes the next deadline. Runs after every call.
     fn update_timers(&mut self) {
         self.recompute_timers(false);
     }
 
-    /// Ends a call of the application, which comes before a gossip tick at the same time. Otherwise
-    /// as [`Self::update_timers`].
+    /// Like [`Self::update_timers`], but for the end of an application call, which is ordered
+    /// before a gossip tick at the same instant.
     fn end_application_call(&mut self) {
         self.recompute_timers(true);
     }

@@ -1,14 +1,13 @@
-//! Docker Swarm's NetworkDB (`libnetwork/networkdb`): which container is where, for each network
-//! apart.
+//! Docker Swarm's NetworkDB (`libnetwork/networkdb`), which tracks the containers in each network.
 //!
 //! ```text
-//!   attachments: who is in which network  memberlist's gossip and push/pull
-//!   endpoints: the containers in it       gossip among the network's members, bulk syncs by stream
+//!   attachments (nodes in a network)     memberlist's gossip and push/pull sync
+//!   endpoints (containers in a network)  gossip among the network's members, bulk syncs over TCP
 //! ```
 //!
-//! A node keeps the endpoints of its own networks, and its DNS and load balancing follow them at
-//! once. Only the node that runs an endpoint's container writes the endpoint. So versions are a
-//! counter of that node here, where Docker has a Lamport clock.
+//! A node stores the endpoints of the networks it has joined, and its DNS and load balancing
+//! reflect changes immediately. Only the node that runs a container writes its endpoint, so
+//! versions are modeled as a per-node counter instead of Docker's Lamport clock.
 
 mod nodes;
 mod sync;
@@ -33,74 +32,74 @@ use crate::{
 use nodes::FailedNode;
 use sync::BulkSyncs;
 
-/// The network that every node is in.
+/// The ingress network, which every node joins.
 pub const INGRESS: u16 = 0;
 
-/// Where an endpoint is.
+/// The location of an endpoint.
 #[derive(Clone, Copy, Debug)]
 pub struct Location {
-    /// Its network, by number.
+    /// The ID of the endpoint's network.
     pub network: u16,
-    /// The node that its container runs on.
+    /// The node that runs the endpoint's container.
     pub node: MemberId,
 }
 
-/// This bit marks the key of an attachment; the other bits are the member. Its value is the number
-/// of the network, shifted by one bit, and 1 if the member has left it.
+/// Key bit that marks an attachment. The other key bits are the member ID. The entry's value is the
+/// network ID shifted left by one, with the low bit set if the member has left.
 const ATTACHMENT: u32 = 1 << 31;
-/// Bytes of an attachment in a message.
+/// Size of an attachment in a message, in bytes.
 const ATTACHMENT_LEN: u32 = 50;
-/// Bytes of an attachment in a push/pull state.
+/// Size of an attachment in a push/pull state, in bytes.
 pub const ATTACHMENT_STATE_LEN: u32 = 46;
-/// Bytes of an endpoint's entry in each of the two tables: name, service and addresses in the
-/// first, addresses alone in the second.
+/// Size of an endpoint's entry in each of the two tables, in bytes. The first table has the name,
+/// service and addresses; the second has only the addresses.
 const TABLE_ENTRY_LENS: [u32; 2] = [268, 186];
-/// Bytes around each of several events in a packet, and around all.
+/// Framing overhead in bytes, per event and per packet.
 const FRAMING: u32 = 4;
 const PACKET_FRAMING: u32 = 5;
 
-/// This value marks an endpoint that DNS returns.
+/// Value of an endpoint that is in DNS.
 const SERVING: u32 = 0;
-/// Its container is about to stop, so DNS no longer returns it.
+/// Value of an endpoint that was removed from DNS because its container is about to stop.
 const DISABLED: u32 = 1;
-/// This bit marks the value of an endpoint that is gone. The other bits say for how many more
-/// seconds the tombstone is kept; in a store, they are the second at which that ends.
+/// Value bit that marks a deleted endpoint. In a message, the other bits are the tombstone's
+/// remaining lifetime in seconds. In a store, they are the second at which it expires.
 const TOMBSTONE: u32 = 1 << 31;
 /// How long a tombstone is kept, in seconds (`reapEntryInterval`).
 const REAP_ENTRY_INTERVAL: u32 = 30 * 60;
-/// How long after its start a node joins [`INGRESS`].
+/// Delay between a node's startup and its joining [`INGRESS`].
 const INGRESS_DELAY: Nanos = SECOND;
 
-/// The membership of a node in a network, or that it has left it.
+/// A record that a node has joined or left a network.
 #[derive(Clone, Copy, Debug)]
 struct Attachment {
     member: MemberId,
     version: u32,
     left: bool,
-    /// The node failed and is remembered (`keep_failed`).
+    /// Whether the node has failed but is still remembered (`keep_failed`).
     failed: bool,
 }
 
-/// Whether a node is in a network.
+/// A node's progress in joining a network.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum JoinState {
     #[default]
     NotJoined,
-    /// It stores the endpoints that it hears of, and asks all members for theirs.
+    /// The node stores the endpoints that it receives and bulk syncs with all members.
     Joining,
-    /// It also passes on what is new.
+    /// The node also rebroadcasts new endpoints.
     Joined,
 }
 
-/// A network as a node knows it.
+/// A node's view of a network.
 #[derive(Debug, Default)]
 struct Network {
-    /// By member, the node itself included.
+    /// Attachments sorted by member, including the node's own.
     attachments: Vec<Attachment>,
     join_state: JoinState,
-    /// Own events, and those passed on, which get the room that is left.
+    /// Queues for the node's own events and for rebroadcasts, which fill the remaining space.
     queues: [BroadcastQueue; 2],
-    /// Endpoints whose containers wait for the node to have joined.
+    /// Endpoints whose containers are waiting for the node to finish joining.
     starting: Vec<u32>,
 }
 
@@ -109,55 +108,55 @@ impl Network {
         self.attachments.iter().filter(|a| !a.left && !a.failed).map(|a| a.member)
     }
 
-    /// Whether a node is in the network. A failed node that is remembered still is.
+    /// Returns whether a node is in the network. A failed node counts while it is remembered.
     fn has(&self, member: MemberId) -> bool {
         let found = self.attachments.binary_search_by_key(&member, |a| a.member);
         found.is_ok_and(|i| !self.attachments[i].left)
     }
 }
 
-/// What a node does periodically.
+/// A task that a node runs periodically.
 #[derive(Clone, Copy, Debug)]
 enum PeriodicTask {
-    /// Gossip of endpoints.
+    /// Gossip endpoints.
     Gossip,
-    /// Bulk syncs.
+    /// Run bulk syncs.
     Sync,
-    /// Joining a failed node again.
+    /// Reconnect to a failed node.
     Reconnect,
-    /// Joining the managers again.
+    /// Rejoin the managers.
     Rejoin,
 }
 
-/// The state of a node, beside its store.
+/// A node's NetworkDB state, excluding its store.
 #[derive(Debug, Default)]
 pub struct NetworkDb {
     /// The version of the entry that the node wrote last.
     version: u32,
-    /// By number.
+    /// Networks, by ID.
     networks: Vec<Network>,
-    /// Failed nodes, which this one tries to join again.
+    /// Failed nodes to reconnect to.
     failed: Vec<FailedNode>,
-    /// Nodes that count as gone because a node of another name has their address now, even if
-    /// memberlist still holds them alive.
+    /// Nodes that are treated as gone because a node with a different name now has their address,
+    /// even if memberlist still considers them alive.
     replaced_nodes: Vec<MemberId>,
     syncs: Vec<BulkSyncs>,
-    /// When containers begin to stop or are gone.
+    /// The time of each container's next shutdown step.
     stops: BTreeSet<(Time, u32)>,
-    /// For each [`PeriodicTask`], when it is due next, and its phase: less than a minute, counted
-    /// modulo its period, and stretched to a longer one.
+    /// The next due time and the phase of each [`PeriodicTask`]. The phase is under a minute. It is
+    /// taken modulo the task's period, and scaled up for periods over a minute.
     ticks: [(Time, Nanos); 4],
-    /// When the node joins [`INGRESS`]; never if it has.
+    /// When the node joins [`INGRESS`], or `NEVER` if it already has.
     join_ingress_at: Time,
-    /// Joins under way: of failed nodes, and of managers.
+    /// Whether a join is in progress, for failed nodes and for managers.
     joining: [bool; 2],
-    /// The failed node that was joined last.
+    /// The target of the most recent reconnect attempt.
     reconnecting: Option<MemberId>,
 }
 
 impl NetworkDb {
-    /// The state of a process that starts now. With `converged` it does not have to join
-    /// [`INGRESS`] first.
+    /// Creates the state of a process that starts now. With `converged`, the node does not need to
+    /// join [`INGRESS`] first.
     pub(super) fn new(now: Time, converged: bool, rng: &mut CounterRng) -> Self {
         Self {
             version: 1,
@@ -167,18 +166,18 @@ impl NetworkDb {
         }
     }
 
-    /// Number of queued events of endpoints.
+    /// Returns the number of queued endpoint events.
     pub(super) fn queued(&self) -> u32 {
         self.networks.iter().flat_map(|n| &n.queues).map(BroadcastQueue::len).sum()
     }
 
-    /// The messages in these queues.
+    /// Returns the IDs of the queued endpoint messages.
     pub(super) fn messages(&self) -> impl Iterator<Item = u32> + '_ {
         let queues = self.networks.iter().flat_map(|network| &network.queues);
         queues.flat_map(BroadcastQueue::items).map(|(_, item)| item.message.user_message_id())
     }
 
-    /// The node's state for a push/pull: all attachments that it knows.
+    /// Returns all known attachments, which form the node's push/pull state.
     pub(super) fn attachments(&self) -> impl Iterator<Item = Entry> + '_ {
         (0..).zip(&self.networks).flat_map(|(number, network)| {
             network.attachments.iter().map(move |a| attachment(number, *a, ATTACHMENT_STATE_LEN))
@@ -215,7 +214,7 @@ impl NetworkDb {
 }
 
 impl Shared {
-    /// The number of the network with this name, which is added if it is new.
+    /// Returns the ID of the named network, adding the network if it is new.
     pub fn network(&mut self, name: &str) -> u16 {
         if name == "ingress" {
             return INGRESS;
@@ -228,8 +227,8 @@ impl Shared {
         i as u16 + 1
     }
 
-    /// Adds an endpoint and returns the key of its entry in the first table, which is watched; the
-    /// key after that is the one in the second, which is not.
+    /// Adds an endpoint and returns its key in the first table, which is watched. Its key in the
+    /// second table is the next ID and is not watched.
     pub fn add_endpoint(&mut self, location: Location) -> u32 {
         let endpoint = self.add_key(0);
         self.watch(endpoint);
@@ -239,25 +238,25 @@ impl Shared {
     }
 }
 
-/// Bytes of a message beside its entries: endpoints travel several in one.
+/// Returns a message's framing overhead in bytes. One message can carry several endpoints.
 pub(super) fn framing(entries: &[Entry]) -> u32 {
     let endpoints = entries.iter().filter(|entry| entry.key & ATTACHMENT == 0).count() as u32;
     if endpoints > 0 { PACKET_FRAMING + FRAMING * endpoints } else { 0 }
 }
 
-/// An attachment to this network as an [`Entry`] of `len` bytes.
+/// Encodes an attachment to `network` as an [`Entry`] of `len` bytes.
 fn attachment(network: u16, of: Attachment, len: u32) -> Entry {
     let (key, value) = (ATTACHMENT | of.member.0, u32::from(network) << 1 | u32::from(of.left));
     Entry { key, version: of.version.into(), value, len }
 }
 
-/// Whether a node with this entry in its store has the endpoint in its DNS.
+/// Returns whether a stored entry puts its endpoint in the node's DNS.
 fn is_serving(entry: &Entry) -> bool {
     entry.version > 0 && entry.value == SERVING
 }
 
 impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
-    /// Makes the node and all these members part of [`INGRESS`], as if they had long been there.
+    /// Attaches the node and `members` to [`INGRESS`], as in a converged cluster.
     pub fn converge_ingress(&mut self, members: &[MemberId]) {
         let all = members.iter().map(|&member| Attachment {
             member,
@@ -270,8 +269,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.env.out.emit_app(Event::NetworkMembership { network: INGRESS, left: false });
     }
 
-    /// A container starts on the node, and stops after a time unless that is 0. If need be the node
-    /// joins its network first.
+    /// Starts a container on the node, joining its network first if necessary. The container stops
+    /// after `lifetime`, unless that is 0.
     pub fn start_container(&mut self, endpoint: u32, lifetime: Nanos) {
         let Location { network, .. } = self.location(endpoint);
         if lifetime > 0 {
@@ -286,9 +285,10 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.end_networkdb_call();
     }
 
-    /// Stops the node's oldest container in a network. If that is `planned` its endpoint is taken
-    /// out of DNS first; else the container dies without warning. One that waits for the node to
-    /// join the network does not start any more.
+    /// Stops the node's oldest container in a network.
+    ///
+    /// A `planned` stop removes the endpoint from DNS first. Otherwise the container dies without
+    /// warning. A container that is still waiting for the node to join the network never starts.
     pub fn stop_container(&mut self, network: u16, planned: bool) {
         let own = self.own_containers(network);
         let serving = own.into_iter().find(|&key| is_serving(&self.app.store[key as usize]));
@@ -304,7 +304,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.end_networkdb_call();
     }
 
-    /// The node joins a network, if it is not in it.
+    /// Joins a network, unless the node is already in it.
     pub fn join_network(&mut self, network: u16) {
         if self.app.networkdb.network(network).join_state == JoinState::NotJoined {
             self.app.networkdb.network(network).join_state = JoinState::Joining;
@@ -314,7 +314,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// The node leaves a network, and its containers there stop.
+    /// Leaves a network and stops the node's containers in it.
     pub fn leave_network(&mut self, network: u16) {
         if self.app.networkdb.network(network).join_state == JoinState::NotJoined {
             return;
@@ -332,7 +332,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.end_networkdb_call();
     }
 
-    /// The process leaves all networks, then memberlist.
+    /// Leaves all networks, then leaves memberlist.
     pub fn leave_swarm(&mut self, timeout: Nanos) {
         for network in 0..self.app.networkdb.networks.len() as u16 {
             self.leave_network(network);
@@ -340,13 +340,13 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.call(|node, env| node.leave(env, timeout));
     }
 
-    /// Ends a call of the application.
+    /// Ends an application call.
     fn end_networkdb_call(&mut self) {
         self.app.timers_dirty = true;
         self.end_application_call();
     }
 
-    /// Tells all nodes whether this one is in a network.
+    /// Broadcasts that this node has joined or left a network.
     fn announce_attachment(&mut self, network: u16) {
         let (member, db) = (self.app.me, &mut self.app.networkdb);
         let left = db.network(network).join_state == JoinState::NotJoined;
@@ -362,8 +362,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.env.out.emit_app(Event::NetworkMembership { network, left });
     }
 
-    /// Queues a message with an attachment for memberlist's gossip. It replaces an older one about
-    /// the same node and network.
+    /// Queues an attachment message for memberlist's gossip, replacing any older message for the
+    /// same node and network.
     fn queue_attachment(&mut self, message_id: u32) {
         let id_reset = self.env.config.quirks.queue_id_reset;
         let Some(&Entry { key, value, len, .. }) =
@@ -377,13 +377,13 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         queue.push(name, Message::user(message_id), len, Notify::None, id_reset);
     }
 
-    /// The network and the node of an endpoint.
+    /// Returns an endpoint's network and node.
     fn location(&mut self, endpoint: u32) -> Location {
         let location = shared(&mut self.env.world.delegates).keys[endpoint as usize].location;
         location.unwrap_or(Location { network: INGRESS, node: self.app.me })
     }
 
-    /// The keys in the store whose endpoints are at the locations that `filter` accepts.
+    /// Returns the stored keys whose endpoint location matches `filter`.
     fn endpoints(&mut self, filter: impl Fn(Location) -> bool) -> Vec<u32> {
         let keys = &shared(&mut self.env.world.delegates).keys;
         let held = self.app.store.iter().filter(|entry| entry.version > 0);
@@ -392,12 +392,12 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             .collect()
     }
 
-    /// The node's own endpoints in a network whose containers still run.
+    /// Returns the endpoints of the node's running containers in a network.
     fn own_containers(&mut self, network: u16) -> Vec<u32> {
         let me = self.app.me;
         let mut own = self.endpoints(|location| (location.network, location.node) == (network, me));
         let keys = &shared(&mut self.env.world.delegates).keys;
-        // Of the two keys of an endpoint only the first is watched.
+        // Only the first of an endpoint's two keys is watched.
         let is_there = |key: usize| keys[key].watched && self.app.store[key].value & TOMBSTONE == 0;
         own.retain(|&endpoint| is_there(endpoint as usize));
         own
@@ -409,8 +409,9 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Deletes endpoints whose node has left the network. Up to Docker 28 each becomes a tombstone
-    /// of its present version, which then hides it even if the node is in the network again.
+    /// Deletes the endpoints of a node that has left the network. In Docker 28 and earlier, each
+    /// becomes a tombstone with its current version, which hides the endpoint even if the node
+    /// rejoins.
     fn delete_endpoints(&mut self, filter: impl Fn(Location) -> bool) {
         if !self.config.before_29 {
             return self.forget_endpoints(filter);
@@ -424,8 +425,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Sets an endpoint of the node's own to [`SERVING`], [`DISABLED`] or [`TOMBSTONE`], and
-    /// gossips that.
+    /// Sets one of the node's own endpoints to [`SERVING`], [`DISABLED`] or [`TOMBSTONE`], and
+    /// gossips the change.
     fn write_endpoint(&mut self, endpoint: u32, value: u32) {
         let tables = if value == DISABLED { 1 } else { 2 };
         let Location { network, .. } = self.location(endpoint);
@@ -435,7 +436,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             let lifetime = if value == TOMBSTONE { REAP_ENTRY_INTERVAL } else { 0 };
             let entry = Entry { key, version, value: value | lifetime, len };
             self.set_entry(key, self.to_stored(entry));
-            // Once the node has left a network, others delete its endpoints there by themselves.
+            // Once the node has left a network, the other nodes delete its endpoints on their own.
             if self.app.networkdb.network(network).join_state != JoinState::NotJoined {
                 self.queue_endpoint(network, entry, OWN_QUEUE);
             }
@@ -445,8 +446,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// The entry of a message as the store keeps it: a tombstone has the second at which it ends
-    /// instead of the seconds that are left.
+    /// Converts a message entry to its stored form, in which a tombstone has an expiry time instead
+    /// of a remaining lifetime.
     fn to_stored(&self, mut entry: Entry) -> Entry {
         if entry.value & TOMBSTONE != 0 {
             entry.value += (self.env.now.since_start() / SECOND) as u32;
@@ -454,13 +455,12 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         entry
     }
 
-    /// For how many more seconds a tombstone of the store is kept.
+    /// Returns the remaining lifetime of a stored tombstone, in seconds.
     fn remaining_seconds(&self, entry: &Entry) -> u32 {
         (entry.value & !TOMBSTONE).saturating_sub((self.env.now.since_start() / SECOND) as u32)
     }
 
-    /// Replaces the entry of a key in the store, whatever its version, and reports if the node's
-    /// DNS changes by that.
+    /// Overwrites a key's entry regardless of version, and reports any resulting DNS change.
     fn set_entry(&mut self, key: u32, entry: Entry) {
         let store = &mut self.app.store;
         if store.len() <= key as usize {
@@ -486,8 +486,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         queue.push(name, Message::user(message_id), entry.len, Notify::None, id_reset);
     }
 
-    /// Handles a message, which came by gossip or by stream: attachments, endpoints, or a bulk
-    /// sync.
+    /// Handles attachments, endpoints or a bulk sync received by gossip or over TCP.
     pub(super) fn handle_networkdb_message(&mut self, message_id: u32) {
         let entries: Entries =
             shared(&mut self.env.world.delegates).messages.entries(message_id).into();
@@ -527,8 +526,9 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         true
     }
 
-    /// Merges the endpoint of another node, which came by gossip or `by_sync`, and passes it on if
-    /// it was new. It is ignored unless both nodes are in its network as far as this one knows.
+    /// Merges another node's endpoint, received by gossip or in a bulk sync (`by_sync`), and
+    /// rebroadcasts it if it is new. Ignores it unless both nodes are in its network in this node's
+    /// view.
     fn merge_endpoint(&mut self, entry: Entry, by_sync: bool) {
         let Location { network: number, node } = self.location(entry.key);
         let held = self.app.entry(entry.key);
@@ -544,12 +544,12 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         {
             return;
         }
-        // Up to Docker 28 events that are passed on wait in the same queue as the node's own.
+        // In Docker 28 and earlier, rebroadcasts share a queue with the node's own events.
         let queue = if self.config.before_29 { OWN_QUEUE } else { REBROADCAST_QUEUE };
         let is_backlogged = by_sync && network.queues[queue].len() > sync::MAX_QUEUE_LEN_ON_SYNC;
-        // The deletion of an endpoint that the node does not know is kept but not passed on, unless
-        // it came by bulk sync and has more than 5 of its 30 minutes left. Up to Docker 28 one that
-        // came by gossip is not kept either.
+        // The deletion of an unknown endpoint is stored, but rebroadcast only if it arrived in a
+        // bulk sync with more than 5 of its 30 minutes left. Docker 28 and earlier do not even
+        // store one that arrived by gossip.
         let is_unknown_deletion = held.is_none() && entry.value & TOMBSTONE != 0;
         if is_unknown_deletion && !by_sync && self.config.before_29 {
             return;
@@ -562,8 +562,9 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Some other members of a network, at random. Docker up to 28 draws each among all members,
-    /// the node itself and those found before too, and gives up after some draws.
+    /// Picks up to `count` other members of a network at random. Docker 28 and earlier draw from
+    /// all members, including the node itself and earlier picks, and give up after a limited number
+    /// of draws.
     fn random_members(&mut self, network: u16, count: usize) -> SmallVec<[MemberId; 4]> {
         let me = self.app.me;
         let mut members: Vec<_> =
@@ -574,7 +575,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         if self.config.before_29 && count < usize::MAX {
             let all = members.len() + 1;
             found = 0;
-            // Of `all` members, the node itself and those found before are drawn in vain.
+            // A draw is wasted if it hits the node itself or an earlier pick.
             for _ in 0..3 * all {
                 if found < wanted && rng.below(all as u32) as usize > found {
                     found += 1;
@@ -589,7 +590,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         members[..found].into()
     }
 
-    /// A round of gossip among the members of each network: the same packet to some of them.
+    /// Runs one gossip round for each network, sending the same packet to a few of its members.
     fn gossip_endpoints(&mut self) {
         let config = self.env.config;
         for number in 0..self.app.networkdb.networks.len() as u16 {
@@ -620,7 +621,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Does what is due for NetworkDB.
+    /// Handles NetworkDB's expired deadlines.
     pub(super) fn handle_networkdb_deadlines(&mut self) {
         let now = self.env.now;
         let is_due = |db: &NetworkDb, task| db.ticks[task as usize].0 <= now;
@@ -647,8 +648,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Takes the next step in stopping a container: first its endpoint is taken out of DNS, and
-    /// after `stop_delay` the container is gone.
+    /// Advances a container's shutdown. The endpoint is removed from DNS first, and the container
+    /// stops `stop_delay` later.
     fn stop_endpoint(&mut self, endpoint: u32) {
         let Location { network, .. } = self.location(endpoint);
         let starting = &mut self.app.networkdb.network(network).starting;

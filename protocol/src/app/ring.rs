@@ -1,13 +1,15 @@
-//! dskit's ring in memberlist (Mimir, Loki, Tempo, Cortex): each instance writes itself at every
-//! heartbeat, with all its tokens, and everybody passes on what was new
+//! dskit's hash ring over memberlist, as used by Mimir, Loki, Tempo and Cortex
 //! (`kv/memberlist/memberlist_client.go`, `ring/model.go`).
 //!
-//! Membership has no say in the ring: an instance is healthy as long as its heartbeat is recent,
-//! and stays there until it unregisters or is forgotten. Heartbeats carry the wall time of their
-//! writer, and who reads them compares it with his own.
+//! On every heartbeat, an instance rewrites its entry, including all its tokens. Every node
+//! rebroadcasts the entries that are new to it.
 //!
-//! The store has other keys too: the HA tracker writes one for each pair of Prometheus servers, at
-//! a rate of its own.
+//! The ring ignores memberlist's membership. An instance is healthy as long as its heartbeat is
+//! recent, and stays in the ring until it unregisters or is forgotten. A heartbeat carries the
+//! writer's wall-clock time, which each reader compares with its own clock.
+//!
+//! The store also contains the HA tracker's keys, one per Prometheus HA pair, which are updated at
+//! their own rate.
 
 use smallvec::SmallVec;
 
@@ -26,41 +28,41 @@ use crate::{
     view::View,
 };
 
-/// Bytes of an instance beside its tokens: name, address, zone, times, and the key of the ring.
+/// Size of an instance without its tokens, in bytes: name, address, zone, timestamps and ring key.
 const INSTANCE_LEN: u32 = 75;
-/// After how long a write that changed nothing is tried again. Versions are whole seconds, so
-/// another write within one is not newer.
+/// Delay before retrying a write that changed nothing. Versions are whole seconds, so a second
+/// write within the same second is not newer.
 const RETRY_DELAY: Nanos = SECOND;
-/// This bit marks the names of queued messages with several instances; the others are named after
+/// Broadcast name bit that marks a message with several instances. Other messages are named after
 /// their instance's key.
 const MULTI_INSTANCE: u32 = 1 << 30;
-/// When [`Ring::multi_instance`] is longer than this, messages that are no longer queued are
-/// removed.
+/// Length of [`Ring::multi_instance`] above which messages that are no longer queued are removed
+/// from it.
 const MAX_MULTI_INSTANCE: usize = 32;
-/// How long a process that leaves waits until its own messages are out, and how often it polls.
+/// How long a leaving process waits for its own messages to be sent, and how often it polls.
 const LEAVE_FLUSH_TIMEOUT: Nanos = 10 * SECOND;
 const LEAVE_POLL_INTERVAL: Nanos = 250 * MILLISECOND;
 
-/// Bytes of an entry of the HA tracker: its key, the elected replica, times.
+/// Size of an HA tracker entry in bytes: key, elected replica and timestamps.
 const HA_ENTRY_LEN: u32 = 100;
-/// The value of an entry of the HA tracker; those of instances are an [`InstanceState`].
+/// The value of an HA tracker entry. An instance's value is an [`InstanceState`].
 const HA_ENTRY: u32 = 3;
 
-/// The state of an instance, as it writes it to the ring.
+/// The state that an instance publishes in the ring.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[repr(u8)]
 pub enum InstanceState {
-    /// It serves.
+    /// The instance is serving.
     #[default]
     Active = 0,
-    /// It is about to go.
+    /// The instance is shutting down.
     Leaving = 1,
-    /// It is gone: a tombstone.
+    /// The instance has been removed, and its entry is a tombstone.
     Left = 2,
 }
 
-/// The entry that an instance in this state writes at a wall time. Its version is the second, and
-/// that of a tombstone is greater than others of the same second.
+/// Returns the entry that an instance in `state` writes at `wall_time`. The version has a
+/// resolution of one second, and a tombstone wins over other entries from the same second.
 pub fn instance(key: u32, tokens: u32, state: InstanceState, wall_time: Time) -> Entry {
     let left = state == InstanceState::Left;
     let version = (wall_time.since_start() / SECOND + 1) << 1 | u64::from(left);
@@ -69,8 +71,8 @@ pub fn instance(key: u32, tokens: u32, state: InstanceState, wall_time: Time) ->
     Entry { key, version, value: state as u32, len: INSTANCE_LEN + tokens }
 }
 
-/// In an idle cluster of `n` instances: the bytes of the ring, and how many of them are written
-/// anew each second.
+/// Returns the ring's size in bytes and the bytes rewritten per second, for an idle cluster of `n`
+/// instances.
 pub fn idle_load(config: &Config, n: u32) -> (u64, f64) {
     let instance = instance(0, config.tokens, InstanceState::Active, Time::ZERO);
     let instances = u64::from(n) * u64::from(instance.len);
@@ -80,7 +82,7 @@ pub fn idle_load(config: &Config, n: u32) -> (u64, f64) {
     (instances + pairs, written)
 }
 
-/// The least and the longest wait after so many joins in a row that have reached nobody
+/// Returns the minimum and maximum backoff after `failed` consecutive joins that reached no node
 /// (`backoff/backoff.go: NextDelay`).
 fn join_backoff(config: &Config, failed: u32) -> (Nanos, Nanos) {
     let double = |wait: Nanos| wait.saturating_mul(2).min(config.max_join_backoff);
@@ -95,39 +97,39 @@ fn join_backoff(config: &Config, failed: u32) -> (Nanos, Nanos) {
     (least, most.max(least))
 }
 
-/// When an instance wrote an entry, in wall time.
+/// Returns the wall-clock time at which an entry was written.
 const fn write_time(version: u64) -> Time {
     Time(((version >> 1) - 1) * SECOND)
 }
 
-/// What an instance keeps beside its store.
+/// A node's ring state, excluding its store.
 #[derive(Debug, Default)]
 pub struct Ring {
     /// The key of the node's own instance.
     key: u32,
     state: InstanceState,
-    /// The next heartbeat; never while a process that has just started waits for the ring.
+    /// Time of the next heartbeat, or `NEVER` while a new process waits to receive the ring.
     heartbeat_at: Time,
-    /// The addresses of a join that may be tried again; none if DNS gives them.
+    /// The addresses to use when retrying a join. Empty if they come from DNS.
     retry_addresses: Vec<AddressId>,
-    /// The next join goes to addresses that DNS gave.
+    /// Whether the addresses for the next join came from DNS.
     uses_dns: bool,
-    /// How many joins in a row have reached nobody, and when the next one follows.
+    /// Number of consecutive joins that reached no node, and the time of the next attempt.
     failed_joins: u32,
     join_at: Time,
-    /// When all that DNS gives are joined again.
+    /// When the node next rejoins all addresses in DNS.
     rejoin_at: Time,
-    /// When the node updates an entry of the HA tracker.
+    /// When the node next updates an HA tracker entry.
     ha_update_at: Time,
     pub(super) writers: Writers,
-    /// When a write is tried again that changed nothing ([`RETRY_DELAY`]).
+    /// When to retry a write that changed nothing ([`RETRY_DELAY`]).
     retry_at: Time,
-    /// Numbers of the queued messages that contain several instances.
+    /// IDs of the queued messages that contain several instances.
     multi_instance: Vec<u32>,
-    /// While the process leaves: the latest time at which it leaves memberlist. It does so earlier
-    /// if all of its own messages are sent out.
+    /// For a leaving process, the deadline for leaving memberlist. The process leaves earlier once
+    /// all of its own messages have been sent.
     leave_at: Option<Time>,
-    /// How long it then waits for its leave to be sent.
+    /// How long to wait for memberlist's leave message to be sent.
     leave_timeout: Nanos,
 }
 
@@ -160,8 +162,8 @@ impl Ring {
         self.leave_at.is_some()
     }
 
-    /// The earliest deadline from `now` on. A process leaves when it finds its own messages
-    /// sent out (`is_flushed`).
+    /// Returns the earliest deadline from `now` on. A leaving process leaves at its next poll once
+    /// its own messages have been sent (`is_flushed`).
     pub(super) fn deadline(&self, now: Time, is_flushed: bool) -> Time {
         let next_poll =
             |at: Time| at - at.saturating_since(now) / LEAVE_POLL_INTERVAL * LEAVE_POLL_INTERVAL;
@@ -173,7 +175,7 @@ impl Ring {
 }
 
 impl App {
-    /// Keys of the instances that the node's ring has and that are not known to be gone.
+    /// Returns the keys of the instances in the node's ring, excluding tombstones.
     pub fn instances(&self) -> impl Iterator<Item = u32> + '_ {
         let is_there =
             |entry: &&Entry| entry.version > 0 && entry.value < InstanceState::Left as u32;
@@ -182,15 +184,16 @@ impl App {
 }
 
 impl super::Shared {
-    /// The process of an instance starts, or begins to leave or stops: then it runs [`NEVER`].
+    /// Records when an instance's process started. Pass [`NEVER`] when it begins to leave or stops.
     pub fn set_running_since(&mut self, instance: u32, since: Time) {
         self.running_since.insert(instance, since);
     }
 
-    /// For how long the last heartbeat that a node has of a running instance has been too old, at
-    /// the time `now` of its process and the `wall_time` of its host; absent if the node holds the
-    /// instance healthy. The time before its start does not count: then it was rightly held
-    /// unhealthy.
+    /// Returns how long a running instance has been unhealthy according to the entry `held`, or
+    /// `None` if it is healthy.
+    ///
+    /// `now` is the observing node's process time and `wall_time` is its host's clock. Time before
+    /// the instance started does not count, because the instance really was unhealthy then.
     pub fn unhealthy_for(
         &self,
         held: Entry,
@@ -207,7 +210,7 @@ impl super::Shared {
 }
 
 impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
-    /// The present time on the wall clock of the node's host.
+    /// Returns the current wall-clock time on the node's host.
     fn wall_time(&self) -> Time {
         self.env.out.wall_time(self.env.now)
     }
@@ -219,8 +222,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.end_application_call();
     }
 
-    /// Writes the node's instance to the ring. If it was written in the same second already this
-    /// changes nothing, and is tried again a second later.
+    /// Writes the node's instance to the ring. If it was already written in the same second, the
+    /// write has no effect and is retried a second later.
     fn write_instance(&mut self) {
         let Ring { key, state, .. } = self.app.ring;
         let entry = instance(key, self.config.tokens, state, self.wall_time());
@@ -239,7 +242,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.queue_instances(message_id, OWN_QUEUE);
     }
 
-    /// Removes an instance from the ring by writing its tombstone, as an operator does.
+    /// Removes an instance from the ring by writing its tombstone, as an operator would.
     pub fn forget_instance(&mut self, key: u32) {
         self.write_tombstone(key);
         self.end_application_call();
@@ -254,8 +257,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Tells observers that the node held an instance unhealthy until now, if it did so by the
-    /// entry `held`.
+    /// Reports the end of an unhealthy period to observers, if the instance was unhealthy according
+    /// to the entry `held`.
     fn end_unhealthy(&mut self, held: Option<Entry>, wall_time: Time) {
         let leaves = self.app.ring.is_leaving() || self.swim.has_left();
         let Some(held) = held.filter(|_| !leaves) else { return };
@@ -282,7 +285,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     }
 
     /// Removes tombstones older than `left_ingesters_timeout` from the store. If another node still
-    /// has an entry of such an instance, that counts as new again and the instance is back.
+    /// has an entry for such an instance, that entry counts as new and the instance reappears.
     fn drop_tombstones(&mut self) {
         let is_expired = |entry: &&Entry| self.is_tombstone_expired(**entry);
         let expired: Vec<u32> =
@@ -292,8 +295,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Updates the HA tracker's entry of a random pair of Prometheus servers, as a node does that
-    /// gets samples of the pair. All nodes together update each entry about once in
+    /// Updates the HA tracker entry of a random Prometheus HA pair, as a node does when it receives
+    /// samples from that pair. Across the cluster, each entry is updated about once per
     /// `ha_update_timeout`.
     fn update_ha_entry(&mut self) {
         let (now, config) = (self.env.now, self.config);
@@ -302,8 +305,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let mean =
             config.ha_update_timeout * u64::from(self.app.members) / u64::from(config.ha_pairs);
         let mut wait = rng.below_u64(2 * mean.max(1));
-        // Only now the number of members is known. The process starts in the midst of such a wait:
-        // what is left of it is distributed as the lesser of two.
+        // The member count was not known before now. The process starts partway through a wait, and
+        // the remainder is distributed like the minimum of two draws.
         let begins = self.app.ring.ha_update_at == self.app.started;
         if begins {
             wait = wait.min(rng.below_u64(2 * mean.max(1)));
@@ -326,7 +329,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Adapts to settings that changed while the process runs: what was off begins at a random time
+    /// Applies settings that changed at runtime. A newly enabled task first runs at a random time
     /// within its interval.
     pub fn ring_reconfigured(&mut self) {
         if self.app.is_leaving() || self.swim.has_left() {
@@ -350,8 +353,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.end_application_call();
     }
 
-    /// The addresses that a starting process joins: some of those that DNS gives, then all of them
-    /// (`fastJoinMembersOnStartup`, `joinMembersOnStartup`).
+    /// Returns the addresses that a starting process joins: a random subset of the addresses in
+    /// DNS, followed by all of them (`fastJoinMembersOnStartup`, `joinMembersOnStartup`).
     pub fn join_addresses(&mut self) -> Vec<AddressId> {
         let mut found = Vec::new();
         self.env.out.resolve_running(&mut found);
@@ -365,8 +368,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         fast.chain(&found).copied().collect()
     }
 
-    /// Joins through these addresses. A process that has just started writes its instance when it
-    /// has got the ring, or nobody has answered (`Lifecycler.initRing`).
+    /// Joins the cluster through `addresses`. A newly started process writes its instance once it
+    /// has received the ring or the join has failed (`Lifecycler.initRing`).
     pub fn join_ring(&mut self, addresses: &[AddressId]) {
         let ring = &mut self.app.ring;
         if ring.heartbeat_at == self.env.now {
@@ -378,8 +381,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.call(|node, env| node.join(env, addresses, JoinInitiator::Application));
     }
 
-    /// The process has got the ring from another one, or has tried to. If it has waited for that,
-    /// it writes its instance now.
+    /// Schedules the first heartbeat if the process was waiting for the ring. Called when the ring
+    /// arrives from another node or a join ends.
     pub(super) fn enter_ring(&mut self) {
         let leaves = self.app.ring.is_leaving() || self.swim.has_left();
         if self.app.ring.heartbeat_at == NEVER && !leaves {
@@ -387,8 +390,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// A join has ended. If it has reached nobody it is tried again, after a time that doubles with
-    /// each attempt (`joinMembersWithRetries`).
+    /// Handles the end of a join. A join that reached no node is retried with exponential backoff
+    /// (`joinMembersWithRetries`).
     pub(super) fn join_ended(&mut self, event: swim::Event) {
         let swim::Event::Joined { successes, by: JoinInitiator::Application } = event else {
             return;
@@ -407,8 +410,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.app.store_rng(&rng);
     }
 
-    /// Merges the entries of a message or, without `message_id`, of a push/pull state, and passes
-    /// on those that were new in one message.
+    /// Merges the entries of a message, or of a push/pull state if `message_id` is `None`, and
+    /// rebroadcasts the new entries in a single message.
     pub(super) fn merge_instances(&mut self, entries: &[Entry], message_id: Option<u32>) {
         let wall_time = self.wall_time();
         let mut changed = Entries::new();
@@ -417,18 +420,18 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             if !self.app.store_if_newer(entry) {
                 continue;
             }
-            // A heartbeat that comes too late itself does not make the instance healthy.
+            // A heartbeat that has already expired on arrival does not make the instance healthy.
             let is_late = write_time(entry.version) + self.config.heartbeat_timeout < wall_time;
             if !is_late || entry.value == InstanceState::Left as u32 {
                 self.end_unhealthy(held, wall_time);
             }
-            // An old tombstone still removes the instance here, but is not passed on.
+            // An expired tombstone still removes the instance locally, but is not rebroadcast.
             if self.is_tombstone_expired(entry) {
                 self.app.store[entry.key as usize] = Entry::default();
                 continue;
             }
-            // Entries of push/pulls are reported like those of messages: no metric of rings tells
-            // them apart.
+            // Ring metrics do not distinguish push/pull syncs from messages, so report both as
+            // messages.
             self.emit_learned(entry, super::ReceivedVia::Message);
             changed.push(entry);
         }
@@ -442,7 +445,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.queue_instances(message_id, REBROADCAST_QUEUE);
     }
 
-    /// Whether an entry is a tombstone older than `left_ingesters_timeout`, which nodes drop.
+    /// Returns whether an entry is a tombstone older than `left_ingesters_timeout`, which nodes
+    /// drop.
     fn is_tombstone_expired(&self, entry: Entry) -> bool {
         let timeout = self.config.left_ingesters_timeout;
         entry.value == InstanceState::Left as u32
@@ -450,14 +454,14 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             && write_time(entry.version) + timeout < self.wall_time()
     }
 
-    /// Queues a message with instances in one of the two queues. It replaces queued messages all of
-    /// whose instances it contains.
+    /// Adds an instance message to one of the two queues. It replaces any queued message whose
+    /// instances are a subset of its own.
     fn queue_instances(&mut self, message_id: u32, queue: usize) {
         let id_reset = self.env.config.quirks.queue_id_reset;
         let len = self.env.world.interner.user_message_len(message_id);
         let messages = &shared(&mut self.env.world.delegates).messages;
         let entries = messages.entries(message_id);
-        // Broadcasts are named by keys here, not by members.
+        // These broadcasts are named by key, not by member.
         let name = |number| BroadcastName::Member(MemberId(number));
         let app = &mut *self.app;
         let ring = &mut app.ring;
@@ -488,9 +492,11 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         app.timers_dirty = true;
     }
 
-    /// Begins to leave: the instance unregisters if `unregister` is set, and else stays in the ring
-    /// as one that leaves. The process leaves memberlist when its own messages are sent out. For at
-    /// most `timeout` it then waits until its leave is sent.
+    /// Starts a graceful leave.
+    ///
+    /// The instance unregisters if `unregister` is set, and otherwise stays in the ring in the
+    /// leaving state. Once its own messages have been sent, the process leaves memberlist and waits
+    /// up to `timeout` for the leave message to be sent.
     pub fn leave_ring(&mut self, timeout: Nanos) {
         let unregisters = self.config.unregister;
         let state = if unregisters { InstanceState::Left } else { InstanceState::Leaving };
@@ -504,13 +510,13 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.end_application_call();
     }
 
-    /// Whether the node has written and sent out its own messages, or has nobody to send them to.
+    /// Returns whether the node has written and sent all of its own messages, or has no peers.
     pub(super) fn is_flushed(&self) -> bool {
         let is_written = self.app.ring.retry_at == NEVER;
         is_written && self.app.queues[OWN_QUEUE].is_empty() || self.swim.alive_or_suspect() <= 1
     }
 
-    /// Does what is due for dskit's ring.
+    /// Handles the ring's expired deadlines.
     pub(super) fn handle_ring_deadlines(&mut self) {
         let now = self.env.now;
         let ring = &mut self.app.ring;

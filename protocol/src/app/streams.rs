@@ -1,8 +1,8 @@
-//! Messages that go by stream: to one member, or a broadcast that is too large for gossip to each
-//! of them.
+//! Messages sent over TCP: direct messages to one member, and broadcasts that are too large to
+//! gossip.
 //!
-//! Large broadcasts of a channel go one after another: the next begins when the slowest stream of
-//! the one before has ended (Alertmanager's `cluster/channel.go`).
+//! Each channel sends its large broadcasts one at a time. The next one starts when the slowest
+//! connection of the previous one has finished (Alertmanager's `cluster/channel.go`).
 
 use std::collections::VecDeque;
 
@@ -14,32 +14,32 @@ use crate::{
     view::View,
 };
 
-/// Tokens of the application's streams have this bit, those of its node have not.
+/// Token bit that distinguishes the application's connections from memberlist's.
 const APP_TOKEN_BIT: u32 = 1 << 31;
 
-/// Number of channels, each with a queue and a worker of its own.
+/// Number of channels. Each has its own queue and worker.
 pub const CHANNELS: usize = 2;
 
-/// A stream whose dial is not answered yet.
+/// A TCP connection that is still being dialed.
 #[derive(Clone, Copy, Debug)]
 struct PendingDial {
     token: u32,
     message_id: u32,
     deadline: Time,
-    /// The channel of a large broadcast; none for a message to one member.
+    /// The channel of a large broadcast, or `None` for a direct message.
     channel: Option<u8>,
 }
 
-/// Large broadcasts of one kind.
+/// The large broadcasts on one channel.
 #[derive(Clone, Debug, Default)]
 struct Channel {
-    /// Numbers of the messages that are sent after the present one.
+    /// IDs of the messages waiting behind the current one.
     waiting: VecDeque<u32>,
-    /// Number of open streams of the broadcast that is being sent.
+    /// Number of open connections for the current broadcast.
     open: u32,
 }
 
-/// The streams of one node's application.
+/// The TCP connections of one node's application.
 #[derive(Clone, Debug, Default)]
 pub struct Streams {
     last_token: u32,
@@ -48,12 +48,12 @@ pub struct Streams {
 }
 
 impl Streams {
-    /// The earliest time-out.
+    /// Returns the earliest dial timeout.
     pub fn deadline(&self) -> Time {
         self.pending_dials.iter().map(|d| d.deadline).min().unwrap_or(NEVER)
     }
 
-    /// The messages that are still to be sent.
+    /// Returns the IDs of the messages that have not been sent yet.
     pub fn messages(&self) -> impl Iterator<Item = u32> + '_ {
         let pending_dials = self.pending_dials.iter().map(|d| d.message_id);
         pending_dials.chain(self.channels.iter().flat_map(|c| c.waiting.iter().copied()))
@@ -61,7 +61,7 @@ impl Streams {
 }
 
 impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
-    /// Sends a message to one address by stream.
+    /// Sends a message to one address over TCP.
     pub(super) fn send_by_stream(&mut self, to: AddressId, message_id: u32, channel: Option<u8>) {
         let streams = &mut self.app.streams;
         streams.last_token = streams.last_token.wrapping_add(1) & !APP_TOKEN_BIT;
@@ -72,8 +72,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.app.timers_dirty = true;
     }
 
-    /// Sends a broadcast by stream to each member once those of its channel before it are done;
-    /// when too many wait it is dropped.
+    /// Sends a broadcast to each member over TCP, after the earlier broadcasts on its channel.
+    /// Drops it if the channel's queue is full.
     pub(super) fn broadcast_by_stream(&mut self, message_id: u32, channel: u8) {
         let Channel { waiting, open } = &mut self.app.streams.channels[usize::from(channel)];
         if *open > 0 && waiting.len() >= self.config.stream_queue as usize {
@@ -97,7 +97,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Handles an event of a stream. Returns false if the stream is not the application's.
+    /// Handles a connection event. Returns `false` if the connection is not the application's.
     pub(super) fn handle_stream_event(&mut self, event: StreamEvent) -> bool {
         let (token, connected) = match event {
             StreamEvent::Connected { token } => (token, true),
@@ -126,7 +126,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         true
     }
 
-    /// Closes the streams whose dials were not answered in time.
+    /// Closes the connections whose dials have timed out.
     pub(super) fn expire_dials(&mut self) {
         let now = self.env.now;
         while let Some(i) = self.app.streams.pending_dials.iter().position(|d| d.deadline <= now) {
@@ -136,8 +136,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Ends the stream of a message, which was `sent` or not, and goes on with the next broadcast
-    /// of its channel.
+    /// Finishes a message's connection and continues with the next broadcast on its channel. `sent`
+    /// is whether the message was sent.
     fn stream_ended(&mut self, stream: PendingDial, sent: bool) {
         self.app.timers_dirty = true;
         if !sent {

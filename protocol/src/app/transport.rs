@@ -1,42 +1,41 @@
-//! dskit's transport: each packet of gossip goes over a new connection, and a node writes few at a
-//! time (`kv/memberlist/tcp_transport.go`).
+//! dskit's TCP transport, which opens a new connection for each gossip packet and limits concurrent
+//! writes (`kv/memberlist/tcp_transport.go`).
 //!
-//! A writer that dials an address where nobody answers is busy until the dial times out. So a few
-//! unreachable members delay gossip to all others, or let it be dropped. Probes take the same
-//! writers there; here they go by datagram.
+//! A writer that dials an unresponsive address is busy until the dial times out. A few unreachable
+//! members can therefore delay gossip to all other members, or cause it to be dropped. In dskit,
+//! probes use the same writers; the model sends them over UDP.
 
 use smallvec::SmallVec;
 
 use super::Config;
 use crate::time::{MILLISECOND, Nanos, SECOND, Time};
 
-/// How long a packet waits for a writer; then it is dropped without a word
-/// (`acquire_writer_timeout`).
+/// How long a packet waits for a writer before it is silently dropped (`acquire_writer_timeout`).
 const ACQUIRE_TIMEOUT: Nanos = 250 * MILLISECOND;
-/// Bytes around a packet: its type, the sender's address, an MD5 sum.
+/// Framing overhead per packet in bytes: type, sender address and MD5 checksum.
 pub(super) const FRAMING: u32 = 32;
-/// When the kernel gives up a connection that nobody answers (`tcp_syn_retries`).
+/// The kernel's timeout for an unanswered connection attempt (`tcp_syn_retries`).
 const KERNEL_TIMEOUT: Nanos = 127 * SECOND;
 
-/// How long a connection is waited for; 0 leaves that to the kernel.
+/// Returns the dial timeout: `packet_dial_timeout`, or the kernel's timeout if that is 0.
 pub const fn dial_timeout(config: &Config) -> Nanos {
     if config.packet_dial_timeout == 0 { KERNEL_TIMEOUT } else { config.packet_dial_timeout }
 }
 
-/// The writers of a node, and its gossip loop, which stands still while a packet waits for one.
+/// A node's writers and its gossip loop, which blocks while a packet waits for a writer.
 #[derive(Clone, Debug, Default)]
 pub struct Writers {
-    /// Until when each busy writer is busy.
+    /// When each busy writer becomes free.
     busy: SmallVec<[Time; 3]>,
-    /// When the last round of gossip begins.
+    /// Start time of the most recent gossip round.
     round_at: Time,
-    /// When the gossip loop goes on.
+    /// When the gossip loop is unblocked.
     loop_free_at: Time,
 }
 
 impl Writers {
-    /// Begins a round of gossip when the loop is free. Returns false if the round before has not
-    /// begun yet: the loop's ticker remembers a single tick.
+    /// Schedules a gossip round for when the loop is free. Returns `false` if the previous round
+    /// has not started yet, because the loop's ticker buffers only one tick.
     pub fn begin_round(&mut self, now: Time) -> bool {
         let is_free = self.round_at <= now;
         if is_free {
@@ -45,8 +44,10 @@ impl Writers {
         is_free
     }
 
-    /// Takes a writer for a packet of the round. Returns in how long it has one, or none if it is
-    /// dropped because it would wait too long. The caller then calls [`Self::occupy`].
+    /// Acquires a writer for a packet and returns how long the packet waits for it. The caller must
+    /// then call [`Self::occupy`].
+    ///
+    /// Returns `None` if the wait would be too long and the packet is dropped.
     pub fn acquire(&mut self, now: Time, config: &Config) -> Option<Nanos> {
         let sent = now.max(self.loop_free_at);
         self.busy.retain(|until| *until > sent);
@@ -64,7 +65,7 @@ impl Writers {
         Some(free - now)
     }
 
-    /// Sets until when the writer that was taken last is busy.
+    /// Marks the most recently acquired writer as busy until `until`.
     pub fn occupy(&mut self, until: Time) {
         self.busy.push(until);
     }

@@ -1,14 +1,16 @@
-//! dskit's zone-aware routing: members gossip and exchange state within their zone, bridges with
-//! bridges elsewhere too (`kv/memberlist/node_zone_aware_routing.go`).
+//! dskit's zone-aware routing (`kv/memberlist/node_zone_aware_routing.go`).
+//!
+//! Members gossip and run push/pull syncs within their zone. Bridges also do so with the bridges in
+//! other zones.
 
 use crate::belief::{MemberId, Status};
 
-/// Where members are.
+/// The zone and bridge role of each member.
 #[derive(Debug, Default)]
 pub struct Zones {
     /// The zone of each member; 0 if it has none.
     by_member: Vec<u16>,
-    /// Zones with members that are no bridges.
+    /// Zones that contain members other than bridges.
     populated: Vec<u16>,
     bridges: Vec<MemberId>,
 }
@@ -32,9 +34,10 @@ impl Zones {
         self.by_member.get(member.index()).copied().unwrap_or(0)
     }
 
-    /// Whether a member chooses its targets by zone, given its beliefs about all members: it has a
-    /// zone, and believes a bridge alive in each zone of which it knows other members. Else it
-    /// gossips with everybody.
+    /// Returns whether a member chooses its targets by zone, given the statuses in its view.
+    ///
+    /// The member must have a zone, and must see a live bridge in every zone in which it knows
+    /// other members. Otherwise it gossips with all nodes.
     pub(super) fn routes_by_zone(
         &self,
         member: MemberId,
@@ -53,14 +56,14 @@ impl Zones {
         self.zone(member) > 0 && self.populated.iter().all(is_bridged)
     }
 
-    /// Whether `from` may choose `to` as a target while it chooses by zone.
+    /// Returns whether `from` may choose `to` as a target when routing by zone.
     pub(super) fn may_select(&self, from: MemberId, to: MemberId) -> bool {
         let is_bridge = |member| self.bridges.contains(member);
         let zone = self.zone(to);
         zone == 0 || zone == self.zone(from) || is_bridge(&from) && is_bridge(&to)
     }
 
-    /// The bridges of all other zones than a member's.
+    /// Returns the bridges in all zones other than that of `from`.
     pub(super) fn bridges_elsewhere(&self, from: MemberId) -> impl Iterator<Item = MemberId> + '_ {
         let zone = self.zone(from);
         self.bridges.iter().copied().filter(move |&bridge| self.zone(bridge) != zone)

@@ -1,7 +1,8 @@
-//! Checks that the state of a Serf node is consistent, for tests and assertions.
+//! Consistency checks on a Serf node's state, for tests and assertions.
 //!
-//! Counts and lengths follow from the member table, the lists of failed and left members from the
-//! statuses, and the next deadline from all deadlines. The audit computes them again and compares.
+//! Counts and lengths derive from the member table, the failed and left lists from member statuses,
+//! and the next deadline from the individual deadlines. The audit recomputes these values and
+//! compares them with the cached ones.
 
 use super::{
     Config, QueueName, Queues, Serf, SerfState, Shared, Status, WaitingCall, members::Record,
@@ -14,8 +15,12 @@ use crate::{
 };
 
 impl Serf {
-    /// Checks the state at the time `now` of the node's own clock. `records` is its member table,
-    /// ascending by member. Errors: the first inconsistency, in words.
+    /// Checks the node's state at `now` on its own clock. `records` is its member table, sorted by
+    /// member.
+    ///
+    /// # Errors
+    ///
+    /// Returns a description of the first inconsistency.
     pub fn audit<D: Includes<Shared>>(
         &self,
         config: &Config,
@@ -94,7 +99,7 @@ impl Serf {
         ensure(holds, format_args!("messages wait: {waiting}, and the queues say otherwise"))
     }
 
-    /// The reaper runs no later than at the first tick after something has expired, and the
+    /// Checks that the reaper runs no later than the first tick after an expiry, and that the
     /// reconnector runs while there are failed members.
     fn audit_reaper(&self, config: &Config, now: Time) -> Result<(), String> {
         let (expiry, reap_at) = (self.find_earliest_expiry(config), self.reap_at);

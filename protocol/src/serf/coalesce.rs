@@ -1,16 +1,19 @@
-//! The coalescers of member events and of user events, which combine events before they reach the
-//! event handlers (`serf/coalesce*.go`; serf 4.7).
+//! Coalescers, which combine member events and user events before they reach the event handlers
+//! (`serf/coalesce*.go`; serf 4.7).
 //!
-//! Both collect events in a window. It opens with the first event and closes after the coalesce
-//! period, or earlier if no event comes for the quiescent period. Then the latest events are
-//! delivered. The member coalescer never forgets the last event of a member, which has surprising
-//! effects (serf S9): a join is not delivered if an update follows it, nor a failure between two
-//! joins, and an update is delivered again at each flush. The user coalescer keeps the events with
-//! the highest Lamport time of each name; events that must not be coalesced overtake it (serf S10).
+//! A coalescer collects events in a window and delivers the latest ones when the window closes. The
+//! window opens with the first event and closes after the coalesce period, or earlier if no event
+//! arrives for the quiescent period.
 //!
-//! The original delivers events in the random order of its maps. Here member events are ordered by
-//! type (join, leave, failed, update, reap) and member, user events by the arrival of the first
-//! event of their name. Before its first event a coalescer allocates nothing on the heap.
+//! The member coalescer never forgets a member's last event, which has surprising effects (serf
+//! S9): a join followed by an update is not delivered, nor is a failure between two joins, and an
+//! update is redelivered on every flush. The user coalescer keeps the events with the highest
+//! Lamport time for each name. Events that must not be coalesced bypass it and can overtake earlier
+//! events (serf S10).
+//!
+//! Serf delivers events in random map order. The model orders member events by type (join, leave,
+//! failed, update, reap) and then by member, and user events by the first arrival of their name. A
+//! coalescer does not allocate until its first event.
 
 use std::collections::BTreeMap;
 
@@ -29,14 +32,14 @@ use crate::{
 /// The periods after which a window closes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Periods {
-    /// After the first event (`CoalescePeriod`).
+    /// Time from the first event (`CoalescePeriod`).
     pub coalesce: Nanos,
-    /// After the latest event (`QuiescentPeriod`).
+    /// Time from the latest event (`QuiescentPeriod`).
     pub quiescent: Nanos,
 }
 
 impl Periods {
-    /// Whether events are coalesced: both periods must be above 0.
+    /// Returns whether coalescing is enabled, which requires both periods to be nonzero.
     pub const fn is_on(self) -> bool {
         self.coalesce > 0 && self.quiescent > 0
     }
@@ -45,21 +48,21 @@ impl Periods {
 /// The two timers of a coalescer (`coalesceLoop`).
 #[derive(Clone, Copy, Debug)]
 struct Window {
-    /// When the window closes at the latest; never if no window is open.
+    /// The latest time at which the window closes, or `NEVER` if no window is open.
     quantum: Time,
-    /// When it closes if no other event comes.
+    /// When the window closes if no further event arrives.
     quiescent: Time,
 }
 
 impl Default for Window {
-    /// No open window.
+    /// Returns a closed window.
     fn default() -> Self {
         Self { quantum: NEVER, quiescent: NEVER }
     }
 }
 
 impl Window {
-    /// Opens the window or extends it, as an event has come.
+    /// Opens or extends the window when an event arrives.
     fn extend(&mut self, now: Time, periods: Periods) {
         if self.quantum == NEVER {
             self.quantum = now.saturating_add(periods.coalesce);
@@ -67,43 +70,43 @@ impl Window {
         self.quiescent = now.saturating_add(periods.quiescent);
     }
 
-    /// When the window closes.
+    /// Returns when the window closes.
     fn deadline(self) -> Time {
         self.quantum.min(self.quiescent)
     }
 }
 
-/// The member coalescer: the last event of each member in a window (`serf/coalesce_member.go`;
-/// serf 4.7).
+/// The member event coalescer, which keeps each member's last event in a window
+/// (`serf/coalesce_member.go`; serf 4.7).
 #[derive(Clone, Debug, Default)]
 pub struct MemberCoalescer {
     window: Window,
-    /// The member-join events of members with lower ids were delivered before the run began.
+    /// Members with a lower ID had their join events delivered before the run began.
     initially_joined: u32,
-    /// By member; entries are never removed.
+    /// The remembered events, by member. Entries are never removed.
     known: BTreeMap<MemberId, KnownEvents>,
-    /// Members with an event in this window, and those whose latest event is an update: a flush can
-    /// deliver no others. A member may be in it twice.
+    /// The members that a flush may deliver: those with an event in this window, and those whose
+    /// latest event is an update. May contain duplicates.
     pending: Vec<MemberId>,
 }
 
 /// The events of a member that the coalescer remembers.
 #[derive(Clone, Copy, Debug)]
 struct KnownEvents {
-    /// The latest event that came (`latestEvents`).
+    /// The latest event received (`latestEvents`).
     latest: MemberEvent,
     /// The last event that was delivered (`lastEvents`).
     delivered: Option<MemberEvent>,
 }
 
 impl MemberCoalescer {
-    /// The coalescer of a node of a converged cluster: it has delivered the member-join events of
-    /// all members below the id `initially_joined`.
+    /// Creates the coalescer for a node in a converged cluster. It has already delivered the join
+    /// events of all members with an ID below `initially_joined`.
     pub fn converged(initially_joined: u32) -> Self {
         Self { initially_joined, ..Self::default() }
     }
 
-    /// Handles a member event, of any type.
+    /// Handles a member event of any type.
     pub fn handle(&mut self, now: Time, periods: Periods, kind: MemberEvent, member: MemberId) {
         self.window.extend(now, periods);
         let delivered = (member.0 < self.initially_joined).then_some(MemberEvent::Join);
@@ -111,13 +114,13 @@ impl MemberCoalescer {
         self.pending.push(member);
     }
 
-    /// When the window closes and must be flushed; never if no window is open.
+    /// Returns when the window must be flushed, or `NEVER` if no window is open.
     pub fn deadline(&self) -> Time {
         self.window.deadline()
     }
 
-    /// Closes the window. Delivers the latest event of each member if it is of another type than
-    /// the one delivered last, or an update.
+    /// Closes the window. Delivers each member's latest event if it is an update or its type
+    /// differs from the last one delivered.
     pub fn flush(&mut self, mut deliver: impl FnMut(HandlerEvent)) {
         self.window = Window::default();
         let mut pending = std::mem::take(&mut self.pending);
@@ -145,21 +148,21 @@ impl MemberCoalescer {
 #[derive(Clone, Debug, Default)]
 pub struct UserCoalescer {
     window: Window,
-    /// The newest events of each name, in the order in which the names came in this window.
+    /// The newest events for each name, ordered by the name's first arrival in this window.
     latest: Vec<LatestUserEvents>,
 }
 
-/// The events of a name with the highest Lamport time.
+/// The events with the highest Lamport time for one name.
 #[derive(Clone, Debug)]
 struct LatestUserEvents {
     ltime: LTime,
-    /// In the order in which they came; nearly always one.
+    /// The event bodies in arrival order. There is almost always only one.
     bodies: SmallVec<[MessageBodyId; 1]>,
 }
 
 impl UserCoalescer {
-    /// Handles a user event that may be coalesced; the caller delivers all others at once.
-    /// `has_same_name` says whether another event has the name of this one.
+    /// Handles a user event that may be coalesced. The caller delivers other events immediately.
+    /// `has_same_name` returns whether another event has the same name as this one.
     pub fn handle(
         &mut self,
         now: Time,
@@ -178,7 +181,7 @@ impl UserCoalescer {
         }
     }
 
-    /// When the window closes and must be flushed; never if no window is open.
+    /// Returns when the window must be flushed, or `NEVER` if no window is open.
     pub fn deadline(&self) -> Time {
         self.window.deadline()
     }

@@ -1,26 +1,26 @@
-//! The settings of Serf (`serf.Config`), with the defaults of the library and of the agent.
+//! Serf's settings (`serf.Config`), with the library and agent defaults.
 //!
-//! Fields have the Go names in snake_case (`serf/config.go: DefaultConfig`). Settings that only the
-//! agent has are marked as such.
+//! Fields use the Go names in snake_case (`serf/config.go: DefaultConfig`). Agent-only settings are
+//! marked as such.
 
 use crate::time::{HOUR, MILLISECOND, MINUTE, Nanos, SECOND};
 
-/// The settings of Serf at one node.
+/// Serf settings for one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Config {
     /// `BroadcastTimeout`: how long leave, force-leave and set-tags wait for their message to be
     /// sent out.
     pub broadcast_timeout: Nanos,
-    /// `LeavePropagateDelay`: the wait at the end of a leave.
+    /// `LeavePropagateDelay`: how long to wait at the end of a leave.
     pub leave_propagate_delay: Nanos,
-    /// `CoalescePeriod`: greatest length of a window of the member-event coalescer, which is on if
-    /// this and `quiescent_period` are above 0.
+    /// `CoalescePeriod`: maximum length of a coalescing window for member events. Coalescing is
+    /// enabled if this and `quiescent_period` are both nonzero.
     pub coalesce_period: Nanos,
-    /// `QuiescentPeriod`: a window closes earlier if no event comes for this time.
+    /// `QuiescentPeriod`: a window closes early if no member event arrives for this long.
     pub quiescent_period: Nanos,
-    /// `UserCoalescePeriod`: the same for user events.
+    /// `UserCoalescePeriod`: maximum length of a coalescing window for user events.
     pub user_coalesce_period: Nanos,
-    /// `UserQuiescentPeriod`: the same for user events.
+    /// `UserQuiescentPeriod`: a window closes early if no user event arrives for this long.
     pub user_quiescent_period: Nanos,
     /// `ReapInterval`: the interval at which the reaper erases failed and left members.
     pub reap_interval: Nanos,
@@ -30,52 +30,52 @@ pub struct Config {
     pub reconnect_timeout: Nanos,
     /// `TombstoneTimeout`: how long a left member stays in the member table.
     pub tombstone_timeout: Nanos,
-    /// `FlapTimeout`: a failed member that returns within it counts as a flap.
+    /// `FlapTimeout`: a failed member that returns within this time counts as a flap.
     pub flap_timeout: Nanos,
-    /// `RecentIntentTimeout`: how long intents about unknown names are buffered.
+    /// `RecentIntentTimeout`: how long intents for unknown members are buffered.
     pub recent_intent_timeout: Nanos,
-    /// `QueueCheckInterval`: the interval at which the depths of the queues are checked.
+    /// `QueueCheckInterval`: the interval between queue depth checks.
     pub queue_check_interval: Nanos,
-    /// `QueueDepthWarning`: the depth from which a check logs a warning.
+    /// `QueueDepthWarning`: the depth at or above which a check logs a warning.
     pub queue_depth_warning: u32,
     /// `MaxQueueDepth`: the depth above which a check drops messages.
     pub max_queue_depth: u32,
-    /// `MinQueueDepth`: if above 0, the greatest depth is this or twice the number of members,
-    /// whichever is greater, instead of `max_queue_depth`.
+    /// `MinQueueDepth`: if nonzero, replaces `max_queue_depth` with the larger of this value and
+    /// twice the member count.
     pub min_queue_depth: u32,
-    /// `EventBuffer`: number of slots of the ring buffer of user events.
+    /// `EventBuffer`: number of slots in the user event ring buffer.
     pub event_buffer: u32,
-    /// `QueryBuffer`: number of slots of the ring buffer of queries.
+    /// `QueryBuffer`: number of slots in the query ring buffer.
     pub query_buffer: u32,
-    /// `QueryTimeoutMult`: factor of the default time-out of queries.
+    /// `QueryTimeoutMult`: multiplier for the default query timeout.
     pub query_timeout_mult: u32,
     /// `QueryResponseSizeLimit`, in encoded bytes.
     pub query_response_size_limit: u32,
     /// `QuerySizeLimit`, in encoded bytes.
     pub query_size_limit: u32,
-    /// `UserEventSizeLimit`, in bytes, at most 9216.
+    /// `UserEventSizeLimit`, in bytes. The maximum is 9,216.
     pub user_event_size_limit: u32,
     /// Whether the node keeps a snapshot (`SnapshotPath` is set).
     pub snapshot: bool,
     /// `RejoinAfterLeave`: a restarted node uses its snapshot even if it had left.
     pub rejoin_after_leave: bool,
-    /// The agent's `replay_on_join`: a join delivers older user events too.
+    /// The agent's `replay_on_join`: whether a join also delivers past user events.
     pub replay_on_join: bool,
-    /// `EnableNameConflictResolution`.
+    /// `EnableNameConflictResolution`: whether a name conflict is resolved by a vote.
     pub enable_name_conflict_resolution: bool,
     /// `DisableCoordinates`, which the agent reads and ignores (quirk `dead_config`).
     pub disable_coordinates: bool,
-    /// `ProtocolVersion` of Serf, 2 to 5.
+    /// Serf's `ProtocolVersion`, from 2 to 5.
     pub serf_protocol_version: u8,
-    /// How long the application's event handlers take for each event. Not a setting of Serf's.
+    /// Time that the application's event handlers take per event. This is not a Serf setting.
     pub handler_time: Nanos,
 }
 
 impl Config {
-    /// Greatest `UserEventSizeLimit` (`serf/serf.go: UserEventSizeLimit`), in bytes.
+    /// Maximum `UserEventSizeLimit` in bytes (`serf/serf.go: UserEventSizeLimit`).
     pub const MAX_USER_EVENT_SIZE: u32 = 9 * 1024;
 
-    /// `serf.DefaultConfig`: the library's defaults.
+    /// Returns the library's defaults (`serf.DefaultConfig`).
     pub const fn library() -> Self {
         Self {
             broadcast_timeout: 5 * SECOND,
@@ -110,7 +110,7 @@ impl Config {
         }
     }
 
-    /// The settings of `serf agent` without a configuration.
+    /// Returns the defaults of `serf agent`.
     pub const fn agent() -> Self {
         Self {
             coalesce_period: 3 * SECOND,
@@ -122,12 +122,13 @@ impl Config {
         }
     }
 
-    /// Whether the node computes a network coordinate: always with the quirk `dead_config`.
+    /// Returns whether the node computes a network coordinate. With the `dead_config` quirk, it
+    /// always does.
     pub const fn has_coordinates(&self, dead_config: bool) -> bool {
         dead_config || !self.disable_coordinates
     }
 }
 
-/// The interval at which a snapshot writes the member clock (`serf/snapshot.go:
-/// clockUpdateInterval`), and the least time between two timed flushes.
+/// The interval at which a snapshot records the member clock
+/// (`serf/snapshot.go: clockUpdateInterval`), and the minimum time between timed flushes.
 pub const SNAPSHOT_INTERVAL: Nanos = 500 * MILLISECOND;

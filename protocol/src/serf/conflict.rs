@@ -1,9 +1,9 @@
-//! Conflicts of two nodes with the same name (`serf/serf.go: handleNodeConflict,
+//! Resolution of name conflicts between two nodes (`serf/serf.go: handleNodeConflict,
 //! resolveNodeConflict`; serf 5.9).
 //!
-//! A node that learns of its own name at another address asks all members for the address that they
-//! know, and shuts down unless a majority of the responses gives its own. No response is no
-//! majority, so two nodes of one name that are alone both shut down.
+//! A node that sees its own name at another address asks all members which address they have for
+//! that name. It shuts down unless a majority of the responses match its own address. Zero
+//! responses are not a majority, so if the two nodes are the only members, both shut down.
 
 use super::{
     Agent, Event, SerfOutbox, SerfState, Status,
@@ -18,7 +18,8 @@ use crate::{
 };
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
-    /// Memberlist rejected an alive message that has a known name at another address, `claimed`.
+    /// Handles an alive message that memberlist rejected because it places a known name at a
+    /// different address, `claimed`.
     pub(super) fn handle_node_conflict(&mut self, member: MemberId, claimed: AddressId) {
         self.env.out.emit_serf(Event::NameConflict { member, claimed });
         let enabled = self.config.enable_name_conflict_resolution;
@@ -28,19 +29,19 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// The node's own record of a member, if it has one.
+    /// Returns this node's record of a member, if any.
     pub(super) fn known_member(env: &mut Env<'_, V, O>, member: MemberId) -> Option<KnownMember> {
         let record = member_record(env, member);
         let attributes = record.attributes;
         (record.status != Status::None).then_some(KnownMember { member, attributes })
     }
 
-    /// Ends a vote: without a majority for its own address the node shuts down (serf 5.9).
+    /// Ends a vote. The node shuts down unless a majority confirmed its address (serf 5.9).
     pub(super) fn resolve_node_conflict(&mut self, responses: u32, matching: u32) {
         self.env.out.emit_serf(Event::ConflictVote { responses, matching });
         if matching < responses / 2 + 1 && self.serf.state != SerfState::Shutdown {
             self.serf.state = SerfState::Shutdown;
-            // The application's waiting calls end with the process.
+            // Pending application calls end with the process.
             self.serf.waiters.clear();
             self.env.out.emit_serf(Event::Shutdown);
         }

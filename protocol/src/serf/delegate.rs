@@ -1,5 +1,5 @@
-//! Serf as the outbox of its memberlist node: the original's `Delegate`, `EventDelegate`,
-//! `PingDelegate` and `ConflictDelegate` in one (`serf/delegate.go`, `serf/event_delegate.go`,
+//! Serf as its memberlist node's outbox. This combines Serf's `Delegate`, `EventDelegate`,
+//! `PingDelegate` and `ConflictDelegate` (`serf/delegate.go`, `serf/event_delegate.go`,
 //! `serf/ping_delegate.go`; serf 1.2).
 
 use super::{RngPurpose, Serf, SerfOutbox};
@@ -15,24 +15,24 @@ use crate::{
     view::View,
 };
 
-/// Serf as the delegate of its memberlist node.
+/// Serf acting as its memberlist node's delegate.
 #[derive(Debug)]
 pub struct SerfDelegate<'a, O> {
-    /// The outbox of the simulation, which carries out what the node does.
+    /// The simulation's outbox, which carries out the node's actions.
     pub(super) inner: &'a mut O,
     pub(super) serf: &'a mut Serf,
-    /// The payload of the ack that the node is handling, if it has one.
+    /// The payload of the ack being handled, if any.
     pub(super) ack_payload: Option<AckPayload>,
-    /// The settings of memberlist.
+    /// The memberlist settings.
     pub(super) config: &'a Config,
-    /// Serf's setting `event_buffer`: number of slots of the event buffer.
+    /// Number of slots in the event buffer (Serf's `event_buffer` setting).
     pub(super) event_buffer: u32,
     pub(super) rng_keys: RngKeys,
 }
 
 impl<O: SerfOutbox> SerfDelegate<'_, O> {
-    /// Updates the coordinate after a ping that `member` answered in time with its own
-    /// (`serf/ping_delegate.go: NotifyPingComplete`; serf 10.4).
+    /// Updates the node's coordinate after `member` acked a ping in time and included its own
+    /// coordinate (`serf/ping_delegate.go: NotifyPingComplete`; serf 10.4).
     #[inline]
     fn notify_ping_complete(&mut self, member: MemberId, rtt: Nanos, payload: AckPayload) {
         let own = self.inner.coordinate();
@@ -88,9 +88,9 @@ impl<O: SerfOutbox> Outbox for SerfDelegate<'_, O> {
         self.inner.emit(event);
     }
 
-    /// Whether a leave whose intent went out with this packet continues before the gossip loop
-    /// fills the next packet. In the original these are two goroutines that become ready at the
-    /// same time, so a coin toss decides.
+    /// Returns whether a leave whose intent went out in this packet resumes before the gossip loop
+    /// fills the next packet. In Serf, both goroutines become runnable at the same time, so the
+    /// model flips a coin.
     fn interrupts_gossip(&mut self) -> bool {
         if !self.serf.queues.has_finished_call() {
             return false;
@@ -123,7 +123,7 @@ impl<O: SerfOutbox> Outbox for SerfDelegate<'_, O> {
         &mut self,
         world: &mut World<O::SharedData>,
     ) -> Option<UserState<O::SharedData>> {
-        // An empty order: members are sent ascending. The original's table is a map, without order.
+        // An empty order sends members by ascending ID. Serf's table is an unordered map.
         let members = self.inner.members().copy_for_push_pull(&MemberOrder::default());
         let shared = world.delegates.part_mut();
         let state = self.serf.local_state(self.event_buffer, members, &world.interner, shared);

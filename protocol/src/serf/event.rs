@@ -1,5 +1,5 @@
-//! The events that a Serf node emits to observers: what the original logs, counts and passes to
-//! event handlers.
+//! Events that a Serf node reports to observers. They correspond to Serf's log lines, metrics and
+//! event handler calls.
 
 use super::{
     lamport::LTime,
@@ -30,7 +30,7 @@ pub enum MemberEvent {
 }
 
 impl MemberEvent {
-    /// Its name in event handlers and logs.
+    /// Returns the name used in event handlers and logs.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Join => "member-join",
@@ -55,10 +55,10 @@ pub enum QueueName {
 }
 
 impl QueueName {
-    /// All three, in the order in which they fill a packet.
+    /// All queues, in the order in which they fill a packet.
     pub const ALL: [Self; 3] = [Self::Intent, Self::Query, Self::Event];
 
-    /// Its name in logs and metrics.
+    /// Returns the name used in logs and metrics.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Intent => "Intent",
@@ -68,31 +68,31 @@ impl QueueName {
     }
 }
 
-/// How the asker treats an ack or a response.
+/// How the querying node classifies an ack or a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Receipt {
-    /// It came in time and is the first of its sender.
+    /// Arrived in time and is the first from its sender.
     InTime = 0,
-    /// It came after the query was closed, or the asker does not know the query.
+    /// Arrived after the query closed, or refers to an unknown query.
     Late = 1,
-    /// Its sender had sent one before.
+    /// Repeats an earlier one from the same sender.
     Duplicate = 2,
 }
 
-/// A wait of a leave, which can time out.
+/// A stage of a leave that can time out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeaveWait {
-    /// The wait for the leave intent to be sent out, at most `broadcast_timeout`.
+    /// Waiting up to `broadcast_timeout` for the leave intent to be broadcast.
     Intent,
-    /// The wait for memberlist's own leave, at most as long.
+    /// Waiting up to `broadcast_timeout` for memberlist's leave.
     Memberlist,
-    /// The caller's wait for the whole leave. If it times out the node does not count as left.
+    /// The caller waiting for the entire leave. If this times out, the node does not count as left.
     Caller,
 }
 
 impl LeaveWait {
-    /// Its name in traces.
+    /// Returns the name used in traces.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Intent => "intent",
@@ -102,7 +102,7 @@ impl LeaveWait {
     }
 }
 
-/// Why a node refuses a key operation (`serf/internal_query.go`, `keyring.go`).
+/// The reason a node rejects a key operation (`serf/internal_query.go`, `keyring.go`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyringError {
     /// Encryption is not configured.
@@ -113,7 +113,7 @@ pub enum KeyringError {
     PrimaryKey,
 }
 
-/// A message of Serf's that came in a packet.
+/// A Serf message received in a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReceivedMessage {
     /// A leave intent about this member.
@@ -142,7 +142,7 @@ pub enum HandlerEvent {
 pub enum Event {
     /// The status of a member changed in the member table.
     Status {
-        /// Whose.
+        /// The member whose status changed.
         member: MemberId,
         /// The old status; `None` if there was no record.
         old: Status,
@@ -151,41 +151,41 @@ pub enum Event {
     },
     /// A member event, before the coalescer.
     Member {
-        /// Its type.
+        /// The event type.
         kind: MemberEvent,
-        /// About whom.
+        /// The member that the event is about.
         member: MemberId,
         /// The member's address, metadata and protocol version.
         attributes: AttributesId,
-        /// Whether the log says `(forced)`: a force-leave caused it, or a leave intent that came
-        /// after the member had failed.
+        /// Whether the log line includes `(forced)`. It does if the event was caused by a
+        /// force-leave, or by a leave intent that arrived after the member had failed.
         forced: bool,
     },
     /// A failed member returned within `flap_timeout`.
     Flap {
-        /// Who.
+        /// The member that returned.
         member: MemberId,
     },
-    /// Memberlist reported a member as dead or left whose status was failed or left already ("Bad
-    /// state when leave").
+    /// memberlist reported a member as dead or left, but its Serf status was already failed or left
+    /// ("Bad state when leave").
     BadStateWhenLeave {
-        /// Who.
+        /// The reported member.
         member: MemberId,
-        /// Its status.
+        /// The member's Serf status.
         status: Status,
     },
-    /// The node handled an intent: its own, one that came in a packet, new or not, or a new one of
-    /// a push/pull.
+    /// The node handled an intent. Reported for its own intents, for all intents received in
+    /// packets, and for new intents from a push/pull sync.
     Intent {
-        /// About whom.
+        /// The member that the intent is about.
         member: MemberId,
-        /// A leave intent rather than a join intent.
+        /// `true` for a leave intent, `false` for a join intent.
         leave: bool,
-        /// Its Lamport time.
+        /// The intent's Lamport time.
         ltime: LTime,
-        /// How it came.
+        /// How the intent arrived.
         via: Via,
-        /// Whether it is newer than what the node knew.
+        /// Whether the intent is newer than the node's previous state.
         is_new: bool,
     },
     /// The node received a leave intent about itself, and refutes it with a join intent.
@@ -195,114 +195,115 @@ pub enum Event {
     },
     /// The node received a new user event, which it passes to the application.
     User {
-        /// Its Lamport time.
+        /// The event's Lamport time.
         ltime: LTime,
         /// Name and payload.
         body: MessageBodyId,
-        /// How it came.
+        /// How the event arrived.
         via: Via,
     },
-    /// A message came in a packet, new or not; the events that it causes are emitted afterwards.
+    /// A message arrived in a packet, whether new or not. Any events that it causes follow this
+    /// one.
     MessageReceived(ReceivedMessage),
     /// A user event was too old for the event buffer ("received old event").
     OldEvent {
-        /// Its Lamport time.
+        /// The event's Lamport time.
         ltime: LTime,
-        /// Time of the node's own clock.
+        /// The node's current event clock.
         current: LTime,
         /// Name and payload.
         body: MessageBodyId,
     },
-    /// A user event that came in a packet was ignored because its Lamport time is below
+    /// A user event received in a packet was ignored because its Lamport time is below
     /// `eventMinTime`.
     IgnoredEvent {
-        /// Its Lamport time.
+        /// The event's Lamport time.
         ltime: LTime,
         /// Name and payload.
         body: MessageBodyId,
     },
     /// The node received a new query.
     Query {
-        /// Its Lamport time.
+        /// The query's Lamport time.
         ltime: LTime,
-        /// Its random number.
+        /// The query's random ID.
         id: u32,
-        /// Its parameters.
+        /// The query's parameters.
         params: QueryParamId,
-        /// Who asks.
+        /// The querying node.
         source: MemberId,
-        /// Whether its filters accept this node.
+        /// Whether the query's filters match this node.
         accepted: bool,
-        /// How it came.
+        /// How the query arrived.
         via: Via,
     },
     /// A query was too old for the query buffer ("received old query").
     OldQuery {
-        /// Its Lamport time.
+        /// The query's Lamport time.
         ltime: LTime,
-        /// Time of the node's own clock.
+        /// The node's current query clock.
         current: LTime,
-        /// Its parameters.
+        /// The query's parameters.
         params: QueryParamId,
     },
     /// The node sent a query.
     QuerySent {
         /// Lamport time of the query.
         ltime: LTime,
-        /// Its random number.
+        /// The query's random ID.
         id: u32,
-        /// Its parameters.
+        /// The query's parameters.
         params: QueryParamId,
-        /// How long it collects responses.
+        /// How long the node collects responses.
         timeout: Nanos,
-        /// Number of members that memberlist holds alive or suspect.
+        /// Number of alive or suspect members in memberlist's view.
         members: u32,
     },
     /// The node's application answered a query.
     Responded {
         /// Lamport time of the query.
         ltime: LTime,
-        /// Its random number.
+        /// The query's random ID.
         id: u32,
-        /// Whether the response was sent: not too late and not too long.
+        /// Whether the response was sent. It is dropped if it is too late or too large.
         sent: bool,
     },
-    /// An ack reached the asker.
+    /// An ack reached the querying node.
     AckReceived {
         /// Lamport time of the query.
         ltime: LTime,
-        /// Its random number.
+        /// The query's random ID.
         id: u32,
-        /// Who sent it.
+        /// The sender.
         from: MemberId,
-        /// How the asker treats it.
+        /// How the querying node classified the ack.
         receipt: Receipt,
     },
-    /// A response reached the asker.
+    /// A response reached the querying node.
     ResponseReceived {
         /// Lamport time of the query.
         ltime: LTime,
-        /// Its random number.
+        /// The query's random ID.
         id: u32,
-        /// Who sent it.
+        /// The sender.
         from: MemberId,
-        /// How the asker treats it.
+        /// How the querying node classified the response.
         receipt: Receipt,
     },
-    /// A query of the node's own was closed.
+    /// One of the node's own queries was closed.
     QueryClosed {
         /// Lamport time of the query.
         ltime: LTime,
-        /// Its random number.
+        /// The query's random ID.
         id: u32,
-        /// Number of acks that came in time.
+        /// Number of acks that arrived in time.
         acks: u32,
-        /// Number of responses that came in time.
+        /// Number of responses that arrived in time.
         responses: u32,
     },
     /// The node forwarded a relayed message ("Relaying response").
     Relayed {
-        /// For whom.
+        /// The destination.
         to: MemberId,
     },
     /// The agent took an event from its channel ("Received event") and started its event handlers.
@@ -311,87 +312,87 @@ pub enum Event {
     HandlerFinished(HandlerEvent),
     /// An event was dropped because the pipeline to the event handlers was full.
     PipelineDropped,
-    /// A check found a queue at least `queue_depth_warning` deep.
+    /// A check found a queue with at least `queue_depth_warning` messages.
     QueueDepth {
-        /// Which.
+        /// The queue.
         queue: QueueName,
         /// Number of messages.
         depth: u32,
     },
     /// A check found a queue above its limit and dropped messages.
     Pruned {
-        /// Which.
+        /// The queue.
         queue: QueueName,
-        /// Number of messages before.
+        /// Number of messages before pruning.
         depth: u32,
         /// Number of dropped messages.
         dropped: u32,
-        /// The greatest depth allowed.
+        /// The maximum allowed depth.
         limit: u32,
     },
-    /// A queued message was silently replaced by one of equal key (memberlist B1).
+    /// A queued message was silently replaced by another with the same key (memberlist B1).
     Replaced {
-        /// Which queue.
+        /// The queue.
         queue: QueueName,
     },
-    /// The reconnector tries to join a failed member.
+    /// The reconnector is trying to join a failed member.
     Reconnecting {
-        /// Who.
+        /// The failed member.
         member: MemberId,
     },
-    /// The reconnector's coin toss decided against an attempt ("forgoing reconnect").
+    /// The reconnector randomly skipped an attempt ("forgoing reconnect").
     ForgoingReconnect,
-    /// An attempt of the reconnector has ended.
+    /// A reconnect attempt ended.
     Reconnected {
         /// Whether the member answered.
         success: bool,
     },
-    /// A join that the application called has ended.
+    /// An application-initiated join ended.
     Joined {
         /// Number of addresses that answered.
         successes: u32,
     },
-    /// The rejoin from the snapshot tries a member.
+    /// The node is trying to rejoin through a member from its snapshot.
     Rejoining {
-        /// Who.
+        /// The member being contacted.
         member: MemberId,
     },
-    /// The rejoin from the snapshot has ended.
+    /// The rejoin from the snapshot ended.
     Rejoined {
-        /// The member that answered, if one did.
+        /// The member that responded, if any.
         with: Option<MemberId>,
     },
-    /// A wait of a leave has timed out.
+    /// A stage of a leave timed out.
     LeaveTimedOut {
-        /// Which.
+        /// The stage that timed out.
         wait: LeaveWait,
     },
-    /// A leave has returned.
+    /// A leave call returned.
     LeaveReturned {
-        /// Whether none of its waits has timed out. Also false if the node was leaving already or
+        /// Whether every stage finished in time. Also `false` if the node was already leaving or
         /// had shut down.
         in_time: bool,
     },
-    /// A force-leave has returned.
+    /// A force-leave call returned.
     ForceLeaveReturned {
-        /// Who was forced to leave.
+        /// The member that was forced to leave.
         member: MemberId,
-        /// Whether its intent was sent out before the time-out.
+        /// Whether the intent was broadcast before the timeout.
         in_time: bool,
     },
-    /// A change of tags has returned.
+    /// A set-tags call returned.
     TagsReturned {
-        /// Whether it was sent out before the time-out.
+        /// Whether the update was broadcast before the timeout.
         in_time: bool,
     },
     /// Two nodes have the same name.
     NameConflict {
-        /// The name.
+        /// The contested name.
         member: MemberId,
         /// The address of the second node.
         claimed: AddressId,
     },
-    /// The vote about the node's own name has ended.
+    /// The vote on the node's own name ended.
     ConflictVote {
         /// Number of votes.
         responses: u32,
@@ -402,9 +403,9 @@ pub enum Event {
     Shutdown,
     /// The node received a key operation and answered it.
     KeyQuery {
-        /// Which.
+        /// The requested operation.
         operation: InternalQuery,
-        /// Why it was refused, if it was.
+        /// The reason the operation was rejected, if any.
         error: Option<KeyringError>,
     },
     /// The node's keyring changed.
@@ -412,12 +413,12 @@ pub enum Event {
         /// The new keyring.
         new: Encryption,
     },
-    /// A step of a change of all keyrings has ended. The next one begins only if all members have
+    /// A step of a cluster-wide keyring change ended. The next step begins only if all members
     /// reported success.
     KeyStepDone {
-        /// Which.
+        /// The step that ended.
         step: InternalQuery,
-        /// Number of members asked.
+        /// Number of members queried.
         members: u32,
         /// Number of responses.
         responses: u32,
@@ -426,23 +427,23 @@ pub enum Event {
         /// Number of steps after this one.
         remaining: u32,
     },
-    /// The node measured a round trip and updated its coordinate.
+    /// The node measured a round-trip time and updated its coordinate.
     Coordinate {
-        /// To whom.
+        /// The probed member.
         member: MemberId,
-        /// The measured round trip.
+        /// The measured round-trip time.
         rtt: Nanos,
-        /// The round trip in nanoseconds as the coordinates estimated it before the update.
+        /// The round-trip time estimated from the coordinates before the update, in nanoseconds.
         estimate: i64,
     },
-    /// A measured round trip was rejected, and the coordinate was not updated.
+    /// A measured round-trip time was rejected, and the coordinate was not updated.
     CoordinateRejected,
-    /// A user event, query, response or relay message was not sent because it is too long.
+    /// A user event, query, response or relay message was not sent because it is too large.
     TooLarge {
-        /// Encoded length; of a user event whose name and payload alone exceed the limit, the
-        /// length of these two.
+        /// The encoded size in bytes. For a user event whose name and payload alone exceed the
+        /// limit, this is their combined size.
         len: u32,
-        /// The limit.
+        /// The size limit in bytes.
         limit: u32,
     },
 }

@@ -1,33 +1,34 @@
-//! The filters of a query, which say who answers it (`serf/query.go: shouldProcessQuery`;
-//! serf 5.4).
+//! Query filters, which select the members that answer a query
+//! (`serf/query.go: shouldProcessQuery`; serf 5.4).
 
 use regex_lite::Regex;
 
-/// A filter of a query.
+/// A query filter.
 #[derive(Clone, Debug)]
 pub enum Filter {
-    /// Accepts the members of these names.
+    /// Accepts the members with these names.
     Nodes(Vec<String>),
-    /// Accepts members with a tag in whose value a regular expression matches anywhere. A missing
-    /// tag has an empty value.
+    /// Accepts members whose tag value matches an unanchored regular expression. A missing tag has
+    /// an empty value.
     Tag {
-        /// Which tag.
+        /// The tag name.
         tag: String,
         /// The expression, as written.
         expression: String,
-        /// The compiled expression; absent if it is invalid, which rejects all members.
+        /// The compiled expression, or `None` if it is invalid. An invalid expression rejects all
+        /// members.
         compiled: Option<Regex>,
     },
 }
 
 impl Filter {
-    /// A filter by a tag.
+    /// Creates a tag filter.
     pub fn tag(tag: &str, expression: &str) -> Self {
         let compiled = Regex::new(expression).ok();
         Self::Tag { tag: tag.to_owned(), expression: expression.to_owned(), compiled }
     }
 
-    /// Whether it accepts a member of this name with these tags.
+    /// Returns whether the filter accepts a member with the given name and tags.
     pub fn accepts(&self, name: &str, tags: &[(String, String)]) -> bool {
         match self {
             Self::Nodes(names) => names.iter().any(|n| n == name),

@@ -1,5 +1,5 @@
-//! The status of members, which follows from memberlist's notifications and from join and leave
-//! intents (`serf/serf.go: handleNodeJoin, handleNodeLeave, handleNodeUpdate, handleNodeJoinIntent,
+//! Member status transitions, driven by memberlist notifications and by join and leave intents
+//! (`serf/serf.go: handleNodeJoin, handleNodeLeave, handleNodeUpdate, handleNodeJoinIntent,
 //! handleNodeLeaveIntent, upsertIntent`; serf 3).
 
 use super::{
@@ -17,17 +17,17 @@ use crate::{
     view::View,
 };
 
-/// A buffered intent about a name that was not in the member table.
+/// A buffered intent for a member that was not in the member table.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Intent {
-    /// A leave intent rather than a join intent.
+    /// `true` for a leave intent, `false` for a join intent.
     pub(super) leave: bool,
     pub(super) ltime: LTime,
-    /// When it was buffered (`WallTime`).
+    /// When the intent was buffered (`WallTime`).
     pub(super) since: Time,
 }
 
-/// A leave intent, with `prune` if the receivers erase the member.
+/// A leave intent. If `prune` is set, receivers erase the member.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LeaveIntent {
     pub(super) ltime: LTime,
@@ -35,20 +35,20 @@ pub(super) struct LeaveIntent {
     pub(super) prune: bool,
 }
 
-/// What a node does with a leave intent that it received.
+/// The result of handling a leave intent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LeaveIntentOutcome {
-    /// It rebroadcasts the intent, which was new.
+    /// The intent is new and is rebroadcast.
     Rebroadcast,
-    /// It does not rebroadcast the intent, which was old or is refuted.
+    /// The intent is stale or is being refuted, and is not rebroadcast.
     Ignored,
-    /// A prune blocks the handler before the intent, which was new, is rebroadcast (quirk
+    /// The intent is new, but a prune blocks the handler before the rebroadcast (quirk
     /// `prune_freeze`).
     Blocked,
 }
 
-/// Whether the log says `(forced)` of a member event: a force-leave caused it, or a leave intent
-/// that came after the member had failed.
+/// Whether a member event is logged as `(forced)`: it was caused by a force-leave, or by a leave
+/// intent that arrived after the member had failed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Forced {
     No,
@@ -56,8 +56,8 @@ pub(super) enum Forced {
 }
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
-    /// Handles a change in memberlist's member list, as `NotifyJoin`, `NotifyLeave` and
-    /// `NotifyUpdate` do in the original.
+    /// Handles a change in memberlist's member list, like Serf's `NotifyJoin`, `NotifyLeave` and
+    /// `NotifyUpdate`.
     pub(super) fn handle_belief_change(
         &mut self,
         member: MemberId,
@@ -81,7 +81,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Sets a member's record and reports a change of its status.
+    /// Sets a member's record and reports any status change.
     pub(super) fn set_record(&mut self, member: MemberId, record: Record) {
         let old = self.serf.members.set(&mut self.env, member, record).status;
         if old != record.status {
@@ -89,8 +89,9 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Memberlist reports a member that was unknown, dead or left as alive. Its status becomes
-    /// alive, or leaving if a leave intent about it was buffered (`handleNodeJoin`; serf 3.2).
+    /// Handles memberlist reporting an unknown, dead or left member as alive. The status becomes
+    /// alive, or leaving if a leave intent was buffered for the member (`handleNodeJoin`; serf
+    /// 3.2).
     fn handle_node_join(&mut self, member: MemberId, attributes: AttributesId) {
         let old = member_record(&mut self.env, member);
         let mut record = Record { attributes, status: Status::Alive, ..old };
@@ -118,13 +119,13 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.emit_member_event(MemberEvent::Join, member, attributes, Forced::No);
     }
 
-    /// Memberlist reports a member as dead or left. Its status becomes left if it was leaving, and
-    /// failed if it was alive (`handleNodeLeave`; serf 3.2).
+    /// Handles memberlist reporting a member as dead or left. The status becomes left if it was
+    /// leaving, or failed if it was alive (`handleNodeLeave`; serf 3.2).
     fn handle_node_leave(&mut self, member: MemberId) {
         let old = member_record(&mut self.env, member);
         let entry = FailedOrLeft { member, since: self.env.now };
         match old.status {
-            // Serf decides by its own status alone, whether memberlist says dead or left.
+            // Serf uses only its own status and ignores whether memberlist reported dead or left.
             Status::Alive => {
                 self.set_record(member, Record { status: Status::Failed, ..old });
                 self.serf.members.failed.push(entry);
@@ -144,7 +145,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Memberlist reports new metadata of a member (`handleNodeUpdate`; serf 3.3).
+    /// Handles memberlist reporting new metadata for a member (`handleNodeUpdate`; serf 3.3).
     fn handle_node_update(&mut self, member: MemberId, attributes: AttributesId) {
         let old = member_record(&mut self.env, member);
         if old.status != Status::None {
@@ -198,7 +199,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         } else if ltime <= old.ltime {
             false
         } else {
-            // A leaving member that is alive again causes no member event.
+            // The transition from leaving back to alive emits no member event.
             let status = if old.status == Status::Leaving { Status::Alive } else { old.status };
             self.set_record(member, Record { ltime, status, ..old });
             true
@@ -241,8 +242,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         if ltime <= old.ltime {
             return LeaveIntentOutcome::Ignored;
         }
-        // The intent says that this node is leaving, which it is not. It will refute that with a
-        // join intent of a later Lamport time (serf 3.5).
+        // The intent wrongly claims that this node is leaving. Refute it with a join intent that
+        // has a later Lamport time (serf 3.5).
         if member == self.serf.me && self.serf.state == SerfState::Alive {
             self.env.out.emit_serf(Event::RefutingLeave { ltime });
             self.serf.refutations.push(self.serf.clocks.member.time());
@@ -254,7 +255,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             }
             Status::Failed => {
                 self.set_record(member, Record { ltime, status: Status::Left, ..old });
-                // The list of left members keeps the time of its failure.
+                // The entry in the left list keeps the member's failure time.
                 if let Some(entry) = self.serf.members.failed.take(member) {
                     self.serf.members.left.push(entry);
                     self.schedule_reap(|c| c.tombstone_timeout, entry.since);
@@ -268,8 +269,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         if prune { self.handle_prune(member) } else { LeaveIntentOutcome::Rebroadcast }
     }
 
-    /// Buffers an intent about an unknown name if it is newer than the buffered one. Returns
-    /// whether it was (`upsertIntent`; serf 3.4).
+    /// Buffers an intent for an unknown member if it is newer than the buffered one. Returns
+    /// whether it was buffered (`upsertIntent`; serf 3.4).
     fn upsert_intent(&mut self, member: MemberId, intent: Intent) -> bool {
         if self.serf.intents.get(&member).is_some_and(|i| intent.ltime <= i.ltime) {
             return false;
@@ -279,7 +280,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         true
     }
 
-    /// Lets the reaper run when an entry of the time `since` has expired.
+    /// Schedules the reaper for when an entry created at `since` expires.
     fn schedule_reap(&mut self, timeout: impl Fn(&Config) -> Nanos, since: Time) {
         let expiry = since.saturating_add(timeout(self.config));
         self.serf.earliest_expiry = self.serf.earliest_expiry.min(expiry);

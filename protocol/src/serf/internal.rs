@@ -1,5 +1,5 @@
-//! Queries that Serf itself sends and answers: conflicts of names and changes of keyrings
-//! (`serf/internal_query.go`, `serf/keymanager.go`; serf 5.8, 11).
+//! Internal queries, which Serf itself sends and answers to resolve name conflicts and change
+//! keyrings (`serf/internal_query.go`, `serf/keymanager.go`; serf 5.8, 11).
 
 use super::{
     Agent, Event, SerfOutbox,
@@ -12,19 +12,19 @@ use crate::{
     view::View,
 };
 
-/// A change of all members' keyrings, as a sequence of internal queries.
+/// A cluster-wide keyring change, as a sequence of internal queries.
 #[derive(Clone, Debug)]
 pub(super) struct KeyringChange {
-    /// The queries that are still to be sent; the next one is the last.
+    /// The remaining queries, in reverse order.
     steps: Vec<InternalQuery>,
-    /// For a key rotation: the new primary key. The steps of a rotation are computed when it
-    /// begins, because the changes before it may replace the primary key.
+    /// The new primary key, for a key rotation. A rotation's steps are computed when it begins,
+    /// because earlier changes may replace the primary key.
     new_key: Option<u8>,
     relay_factor: u8,
 }
 
 impl InternalQuery {
-    /// The name of the query.
+    /// Returns the query's name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Ping => "_serf_ping",
@@ -43,7 +43,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         match internal {
             InternalQuery::Ping => {}
             InternalQuery::Conflict(member) => {
-                // The nodes that have the name do not vote.
+                // The nodes that claim the name do not vote.
                 if member != self.serf.me {
                     let known = Self::known_member(&mut self.env, member);
                     self.send_response(query, Response::Conflict(known));
@@ -62,15 +62,17 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Changes the keyrings of all members by these internal queries (`KeyManager`). Each begins
-    /// when all members have answered the one before; if one fails, the rest is not sent. The
-    /// changes that one node makes follow one another.
+    /// Changes every member's keyring by sending the internal queries in `steps` (`KeyManager`).
+    ///
+    /// Each step begins once all members have answered the previous one. If a step fails, the rest
+    /// are skipped. A node runs its keyring changes one at a time.
     pub fn change_keyrings(&mut self, steps: &[InternalQuery], relay_factor: u8) {
         let steps = steps.iter().rev().copied().collect();
         self.enqueue_keyring_change(KeyringChange { steps, new_key: None, relay_factor });
     }
 
-    /// Installs a key at all members, makes it the primary key, and removes the former primary key.
+    /// Installs a key on all members, makes it the primary key, and removes the previous primary
+    /// key.
     pub fn rotate_key(&mut self, key: u8, relay_factor: u8) {
         let steps = Vec::new();
         self.enqueue_keyring_change(KeyringChange { steps, new_key: Some(key), relay_factor });
@@ -85,7 +87,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.end_application_call();
     }
 
-    /// Sends the next query of the first keyring change, or the first query of the change after it.
+    /// Sends the next query of the current keyring change, or starts the next change.
     fn send_next_key_query(&mut self) {
         while let Some(change) = self.serf.keyring_changes.front_mut() {
             let relay_factor = change.relay_factor;
@@ -102,7 +104,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Sends an internal query to all members, with the default time-out.
+    /// Sends an internal query to all members, with the default timeout.
     pub(super) fn send_internal_query(
         &mut self,
         internal: InternalQuery,
@@ -124,7 +126,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.send_query(params, purpose);
     }
 
-    /// Evaluates a response that came in time, by the purpose of its query.
+    /// Counts a response that arrived in time, according to the query's purpose.
     pub(super) fn count_response(&mut self, i: usize, response: Response) {
         let own = self.own_address();
         let query = &mut self.serf.open_queries[i];
@@ -133,8 +135,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
                 let success = matches!(response, Response::Key { success: true, .. });
                 query.errors_or_votes += u32::from(!success);
                 if query.response_count() == query.members {
-                    // `KeyManager` goes on. The query stays open until its time is over, so that
-                    // copies by relays are known as such.
+                    // `KeyManager` moves on. The query stays open until its deadline so that
+                    // relayed copies are recognized as duplicates.
                     let answered = query.clone();
                     query.purpose = QueryPurpose::Application;
                     self.finish_query(&answered);
@@ -149,7 +151,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Acts on the responses to a query that has ended, by its purpose.
+    /// Acts on the responses to a finished query, according to its purpose.
     pub(super) fn finish_query(&mut self, query: &OpenQuery) {
         let responses = query.response_count();
         match query.purpose {
@@ -178,7 +180,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     }
 }
 
-/// Changes the node's own keyring. Errors: why the operation is refused.
+/// Changes the node's own keyring, or returns the reason the operation is rejected.
 fn change_own_keyring<V: View, O: SerfOutbox>(
     env: &mut Env<'_, V, O>,
     operation: InternalQuery,

@@ -1,20 +1,20 @@
-//! Lamport clocks, whose next time is above all times that the node has received
-//! (`serf/lamport.go`; serf 2).
+//! Lamport clocks, which stay ahead of every time that the node has received (`serf/lamport.go`;
+//! serf 2).
 
 /// A Lamport time.
 pub type LTime = u64;
 
-/// A Lamport clock. It shows the next time that its owner will assign.
+/// A Lamport clock. Its value is the next time that its owner will assign.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Clock(LTime);
 
 impl Clock {
-    /// A clock that shows a time.
+    /// Creates a clock set to `time`.
     pub const fn at(time: LTime) -> Self {
         Self(time)
     }
 
-    /// The time that it shows (`Time`).
+    /// Returns the current time (`Time`).
     #[inline]
     pub const fn time(self) -> LTime {
         self.0
@@ -26,8 +26,8 @@ impl Clock {
         self.0
     }
 
-    /// Advances past a time that was received (`Witness`). There is no upper bound: the greatest
-    /// time makes the clock wrap to 0.
+    /// Advances the clock past a received time (`Witness`). There is no bounds check, so the
+    /// maximum time wraps the clock to 0.
     #[inline]
     pub fn witness(&mut self, time: LTime) {
         if time >= self.0 {

@@ -1,4 +1,4 @@
-//! Calls of the application: create, join, leave, force-leave, set tags, shut down (`serf/serf.go:
+//! Serf's lifecycle API: create, join, leave, force-leave, set tags and shut down (`serf/serf.go:
 //! Create, Join, Leave, forceLeave, SetTags, Shutdown`; serf 3.6, 3.7, 8).
 
 use std::fmt::Write as _;
@@ -27,39 +27,39 @@ use crate::{
 /// The state of a Serf node (`serf/serf.go: SerfState`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SerfState {
-    /// It runs and has not left.
+    /// The node is running and has not left.
     #[default]
     Alive,
-    /// It is leaving.
+    /// The node is leaving.
     Leaving(LeaveCall),
-    /// It has left.
+    /// The node has left.
     Left,
-    /// It has shut down.
+    /// The node has shut down.
     Shutdown,
 }
 
-/// A leave under way.
+/// A leave in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaveCall {
     phase: LeavePhase,
-    /// When [`LeavePhase::Propagate`] ends; never in the other phases.
+    /// When [`LeavePhase::Propagate`] ends, or `NEVER` in other phases.
     deadline: Time,
     /// When the caller gives up.
     caller_deadline: Time,
-    /// No wait of the leave has timed out.
+    /// Whether every stage so far has finished in time.
     in_time: bool,
 }
 
-/// What a leave is waiting for.
+/// The current phase of a leave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LeavePhase {
-    /// The leave intent to be sent out.
+    /// Waiting for the leave intent to be broadcast.
     Intent,
-    /// Memberlist's own leave to return.
+    /// Waiting for memberlist's leave to return.
     Memberlist,
-    /// The end of `leave_propagate_delay`, in which the leave reaches the others.
+    /// Waiting `leave_propagate_delay` for the leave to reach other nodes.
     Propagate,
-    /// Nothing, because the call has returned.
+    /// The call has returned.
     Returned,
 }
 
@@ -72,18 +72,18 @@ impl SerfState {
     }
 }
 
-/// The snapshot of a node's former process, from which a new one starts.
+/// The snapshot left by a node's previous process, which a new process starts from.
 #[derive(Debug, Default)]
 pub struct SavedSnapshot {
-    /// The snapshot file; empty if there is none.
+    /// The snapshot file, or an empty file if there is none.
     pub file: SnapshotFile,
-    /// The members that were alive according to the file, and their addresses, in the file's order:
-    /// the node rejoins one of them.
+    /// The members that the file lists as alive and their addresses, in file order. The node
+    /// rejoins through one of them.
     pub members: Vec<(MemberId, AddressId)>,
 }
 
 impl Serf {
-    /// The state before `Create`: it knows no member. Its tickers are taken to have started
+    /// Returns the state before `Create`, with no members. The tickers are assumed to have started
     /// `ticker_age` ago.
     fn blank<V, O: SerfOutbox>(
         env: &mut Env<'_, V, O>,
@@ -118,9 +118,9 @@ impl Serf {
         }
     }
 
-    /// Creates a Serf node with its memberlist node (`Create`). It knows itself and what its
-    /// snapshot says. Serf's tickers start at the same time as those of memberlist, which
-    /// `process_start` gives.
+    /// Creates a Serf node and its memberlist node (`Create`). The node initially knows only itself
+    /// and the contents of its snapshot. Serf's tickers start together with memberlist's, as
+    /// specified by `process_start`.
     pub fn create<V: View, O: SerfOutbox>(
         mut env: Env<'_, V, O>,
         config: &Config,
@@ -136,14 +136,15 @@ impl Serf {
             let snapshotter = Snapshotter::open(started, snapshot.file, rejoin);
             let written = snapshotter.written_clocks();
             serf.snapshotter = Some(Box::new(snapshotter));
-            // The clocks show 1 already, so witnessing the zeros of an empty file changes nothing.
+            // The clocks already start at 1, so witnessing the zeros from an empty file has no
+            // effect.
             serf.clocks.member.witness(written.member);
             serf.clocks.event.witness(written.event);
             serf.clocks.query.witness(written.query);
             serf.event_min_time = written.event.wrapping_add(1);
             serf.query_min_time = written.query.wrapping_add(1);
         }
-        // While memberlist creates its node, it reports the node's own join to Serf.
+        // memberlist reports the node's own join to Serf during creation.
         let mut node = Node::blank(identity);
         let mut agent = Agent { swim: &mut node, serf: &mut serf, config, env };
         agent.with_swim(None, |node, env| *node = Node::create(env, identity, process_start));
@@ -154,9 +155,9 @@ impl Serf {
         (node, serf)
     }
 
-    /// A Serf node of a converged cluster, with its memberlist node, as if all members had joined
-    /// one after another long ago. `members` is the summary of the member table, which is the same
-    /// at all nodes; Serf's tickers were started `ticker_age` ago.
+    /// Creates a Serf node and its memberlist node in a converged cluster, as if all members had
+    /// joined one by one long ago. `members` summarizes the member table, which is the same on all
+    /// nodes. Serf's tickers started `ticker_age` ago.
     pub fn converged<V: View, O: SerfOutbox>(
         mut env: Env<'_, V, O>,
         config: &Config,
@@ -190,13 +191,14 @@ impl Serf {
         (node, serf)
     }
 
-    /// Shuts down (`Shutdown`); the caller then stops the process. Returns the snapshot file.
+    /// Shuts down Serf (`Shutdown`) and returns the snapshot file, if any. The caller then stops
+    /// the process.
     pub fn shutdown(&mut self, now: Time) -> Option<SnapshotFile> {
         self.state = SerfState::Shutdown;
         self.snapshotter.take().map(|snapshotter| snapshotter.shutdown(now))
     }
 
-    /// The process crashes. Returns the snapshot file as it is on the disk.
+    /// Simulates a crash and returns the snapshot file as it exists on disk, if any.
     pub fn crash(&mut self, now: Time) -> Option<SnapshotFile> {
         self.snapshotter.take().map(|snapshotter| snapshotter.crash(now))
     }
@@ -217,8 +219,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.end_application_call();
     }
 
-    /// Adapts the running agent to changed settings, as [`Node::reconfigured`] does. The reaper
-    /// runs at its next tick, as members may now expire earlier.
+    /// Applies changed settings to the running agent, like [`Node::reconfigured`]. The reaper runs
+    /// on its next tick, because members may now expire earlier.
     pub fn reconfigured(&mut self, old_memberlist: &crate::config::Config, old: Option<&Config>) {
         self.with_swim(None, |node, env| node.reconfigured(env, old_memberlist));
         let [_, event_clock, query_clock] = self.serf.clocks();
@@ -234,9 +236,11 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.update_timers();
     }
 
-    /// Leaves (`Leave`; serf 3.6): sends the leave intent, calls memberlist's own leave, and waits
-    /// for `leave_propagate_delay`. The caller gives up after `caller_timeout` (0: never), as the
-    /// agent does 3 s after an interrupt.
+    /// Leaves the cluster (`Leave`; serf 3.6): broadcasts a leave intent, calls memberlist's leave,
+    /// and waits for `leave_propagate_delay`.
+    ///
+    /// The caller gives up after `caller_timeout`, as the Serf agent does 3s after an interrupt. A
+    /// timeout of 0 waits indefinitely.
     pub fn leave(&mut self, caller_timeout: Nanos) {
         match self.serf.state {
             SerfState::Alive => {}
@@ -274,8 +278,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.end_application_call();
     }
 
-    /// Lets a call wait for the message that is queued with the returned notification, at most
-    /// `broadcast_timeout`.
+    /// Registers a call that waits up to `broadcast_timeout` for a broadcast. Returns the
+    /// notification to queue the message with.
     fn add_waiter(&mut self, call: WaitingCall) -> Notify {
         let id = self.serf.next_waiter_id();
         let timeout = self.config.broadcast_timeout;
@@ -283,7 +287,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         Notify::Call(id)
     }
 
-    /// Continues the calls whose messages have reached the retransmit limit.
+    /// Resumes the calls whose messages have reached the retransmit limit.
     pub(super) fn release_waiters(&mut self) {
         while let Some(id) = self.serf.queues.take_finished_call() {
             if let Some(i) = self.serf.waiters.iter().position(|w| w.id == id) {
@@ -293,7 +297,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Continues the calls whose messages were not sent out in time.
+    /// Resumes the calls whose messages were not broadcast in time.
     pub(super) fn expire_waiters(&mut self) {
         while let Some(i) = self.serf.waiters.iter().position(|w| w.deadline <= self.env.now) {
             let waiter = self.serf.waiters.remove(i);
@@ -333,7 +337,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.with_swim(None, |node, env| node.start_leave(env, timeout, before_tick));
     }
 
-    /// Memberlist's own leave has returned.
+    /// Continues a leave after memberlist's leave has returned.
     pub(super) fn memberlist_leave_returned(&mut self, in_time: bool) {
         let delay = self.config.leave_propagate_delay;
         let SerfState::Leaving(leave) = &mut self.serf.state else { return };
@@ -361,7 +365,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Returns to the caller of a leave that has not ended, with an error.
+    /// Returns an error to the caller of an unfinished leave.
     fn return_from_leave(&mut self) {
         let SerfState::Leaving(leave) = &mut self.serf.state else { return };
         if leave.phase != LeavePhase::Returned {
@@ -375,8 +379,9 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Forces a member to leave; with `prune` all members forget it altogether (`RemoveFailedNode`,
-    /// `RemoveFailedNodePrune`; serf 3.7). The intent is gossiped even if the name is not known.
+    /// Forces a member to leave (`RemoveFailedNode`, `RemoveFailedNodePrune`; serf 3.7). With
+    /// `prune`, all nodes also erase it from their member tables. The intent is gossiped even if
+    /// the member is unknown.
     pub fn force_leave(&mut self, member: MemberId, prune: bool) {
         let ltime = self.serf.clocks.member.time();
         self.serf.clocks.member.increment();
@@ -391,8 +396,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.end_application_call();
     }
 
-    /// Queues the leave intent of a force-leave, if another member is alive, and lets the call wait
-    /// until it has been sent out.
+    /// Queues a force-leave's intent if another member is alive, and makes the call wait until the
+    /// intent has been broadcast.
     pub(super) fn broadcast_force_leave(&mut self, intent: LeaveIntent) {
         let LeaveIntent { ltime, member, prune } = intent;
         if self.has_alive_members() {
@@ -404,15 +409,15 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Changes the tags to those in the metadata of `attributes` (`SetTags`). There is no intent
-    /// for this: memberlist announces the new metadata with a higher incarnation.
+    /// Replaces the node's tags with those in the metadata of `attributes` (`SetTags`). This sends
+    /// no intent; memberlist announces the new metadata with a higher incarnation number.
     pub fn set_tags(&mut self, attributes: AttributesId) {
         let timeout = self.config.broadcast_timeout;
         self.with_swim(None, |node, env| node.update(env, attributes, timeout));
         self.end_application_call();
     }
 
-    /// Whether the member table has another member that is alive (`hasAliveMembers`).
+    /// Returns whether any other member is alive in the member table (`hasAliveMembers`).
     pub(super) fn has_alive_members(&mut self) -> bool {
         let own = u32::from(member_record(&mut self.env, self.serf.me).status == Status::Alive);
         self.serf.members.count(Status::Alive) > own

@@ -1,9 +1,9 @@
-//! Serf's own member table: the status of each member and the Lamport time of that status.
+//! Serf's member table, which stores each member's status and the Lamport time of that status.
 //!
-//! Nearly all records are equal at all nodes. So records are interned ([`RecordInterner`]), and the
-//! simulation keeps the tables of their ids in the kind of store that it has for memberlist's
-//! member lists ([`SerfOutbox::Members`]). A [`MemberSummary`] is what each node keeps itself:
-//! counts, the lists of failed and left members, and the encoded length of the table.
+//! Almost all records are identical across nodes, so they are interned ([`RecordInterner`]). The
+//! simulation keeps the tables of record IDs in the same kind of store as memberlist's member lists
+//! ([`SerfOutbox::Members`]). Each node stores only a [`MemberSummary`]: counts, the lists of
+//! failed and left members, and the table's encoded length.
 
 use rustc_hash::FxHashMap;
 
@@ -22,18 +22,18 @@ use crate::{
 pub struct Record {
     /// `statusLTime`: Lamport time of the newest intent about the member.
     pub ltime: LTime,
-    /// Its address, metadata and protocol version.
+    /// The member's address, metadata and protocol version.
     pub attributes: AttributesId,
-    /// Its status; `None` if there is no record.
+    /// The member's status, or `None` if there is no record.
     pub status: Status,
 }
 
-/// Stands for a member without a record.
+/// The placeholder for a member that has no record.
 pub const NO_RECORD: Record =
     Record { ltime: 0, attributes: Interner::NO_ATTRIBUTES, status: Status::None };
 
-/// All records that any node ever had, each with an id. The ids have the type of ids of beliefs, so
-/// that a [`View`] can hold them.
+/// Assigns an ID to every record that any node has had. The IDs have the type `BeliefId` so that a
+/// [`View`] can store them.
 #[derive(Debug, Default)]
 pub struct RecordInterner {
     all: Vec<Record>,
@@ -41,13 +41,13 @@ pub struct RecordInterner {
 }
 
 impl RecordInterner {
-    /// The record of an id.
+    /// Returns the record with the given ID.
     #[inline]
     pub fn get(&self, id: BeliefId) -> Record {
         self.all[id.0 as usize]
     }
 
-    /// The id of a record, which is new if the record is.
+    /// Returns a record's ID, assigning one if the record is new.
     pub fn intern(&mut self, record: Record) -> BeliefId {
         let next = self.all.len() as u32;
         let id = *self.ids.entry(record).or_insert(next);
@@ -61,14 +61,14 @@ impl RecordInterner {
 /// A failed or left member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FailedOrLeft {
-    /// Who.
+    /// The member's ID.
     pub member: MemberId,
-    /// When it failed or left (`leaveTime`).
+    /// When the member failed or left (`leaveTime`).
     pub since: Time,
 }
 
-/// A list of failed or of left members, in the original's order: the last entry takes the index of
-/// a removed one.
+/// A list of failed or left members, in the same order as in Serf: removing an entry moves the last
+/// entry into its place.
 #[derive(Clone, Debug, Default)]
 pub struct SwapRemoveList {
     list: Vec<FailedOrLeft>,
@@ -76,11 +76,11 @@ pub struct SwapRemoveList {
     positions: Option<Box<FxHashMap<MemberId, u32>>>,
 }
 
-/// Lists up to this length are searched entry by entry.
+/// Maximum list length for a linear search.
 const MAX_SCANNED: usize = 32;
 
 impl SwapRemoveList {
-    /// All entries, in order.
+    /// Returns all entries in order.
     pub fn all(&self) -> &[FailedOrLeft] {
         &self.list
     }
@@ -92,7 +92,7 @@ impl SwapRemoveList {
         }
     }
 
-    /// The entry of a member.
+    /// Returns a member's entry, if any.
     pub(super) fn get(&self, member: MemberId) -> Option<FailedOrLeft> {
         self.position(member).map(|position| self.list[position])
     }
@@ -127,7 +127,7 @@ impl SwapRemoveList {
     }
 }
 
-/// Counts and lists that a node keeps beside its member table.
+/// Counts and lists that a node maintains alongside its member table.
 #[derive(Clone, Debug, Default)]
 pub struct MemberSummary {
     /// Number of records by status.
@@ -136,16 +136,15 @@ pub struct MemberSummary {
     pub(super) failed: SwapRemoveList,
     /// `leftMembers`.
     pub(super) left: SwapRemoveList,
-    /// Encoded bytes of all names and status times in a push/pull.
+    /// Encoded size of all names and status times in a push/pull sync, in bytes.
     encoded_len: u64,
-    /// Greater than the ids of all members that were ever in the table.
+    /// Exclusive upper bound on the IDs of all members that have been in the table.
     id_bound: u32,
 }
 
 impl MemberSummary {
-    /// The summary of the nodes of a converged cluster, whose members joined one after another and
-    /// are alive; `attributes` are theirs, by member. Also returns the ids of their records for the
-    /// tables.
+    /// Returns the summary for a converged cluster, along with each member's record ID. All members
+    /// are alive and joined in order. `attributes` is indexed by member.
     pub fn converged(
         interner: &Interner,
         attributes: &[AttributesId],
@@ -160,33 +159,33 @@ impl MemberSummary {
         (summary, ids)
     }
 
-    /// Number of records of any status (`len(members)`).
+    /// Returns the number of records of any status (`len(members)`).
     #[inline]
     pub fn len(&self) -> u32 {
         self.counts.iter().sum()
     }
 
-    /// Whether there is no record at all.
+    /// Returns whether the table is empty.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Number of records of a status.
+    /// Returns the number of records with the given status.
     pub fn count(&self, status: Status) -> u32 {
         self.counts[status as usize]
     }
 
-    /// Encoded bytes of all names and status times in a push/pull.
+    /// Returns the encoded size of all names and status times in a push/pull sync, in bytes.
     pub fn encoded_len(&self) -> u64 {
         self.encoded_len
     }
 
-    /// The failed members, in the original's order.
+    /// Returns the failed members, in the same order as Serf.
     pub fn failed(&self) -> &[FailedOrLeft] {
         self.failed.all()
     }
 
-    /// The left members, in the original's order.
+    /// Returns the left members, in the same order as Serf.
     pub fn left(&self) -> &[FailedOrLeft] {
         self.left.all()
     }
@@ -204,8 +203,8 @@ impl MemberSummary {
         self.id_bound = self.id_bound.max(member.0 + 1);
     }
 
-    /// Replaces a member's record, which [`NO_RECORD`] removes, and returns the old one. The caller
-    /// updates the lists of failed and left members.
+    /// Replaces a member's record and returns the old one. Pass [`NO_RECORD`] to remove it. The
+    /// caller must update the lists of failed and left members.
     pub(super) fn set<V, O: SerfOutbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -226,13 +225,13 @@ impl MemberSummary {
         old
     }
 
-    /// A member drawn uniformly from all records, whatever their status.
+    /// Picks a member uniformly at random, regardless of status.
     pub(super) fn random_member<V, O: SerfOutbox>(
         &self,
         env: &mut Env<'_, V, O>,
         rng: &mut impl Rng,
     ) -> (MemberId, Record) {
-        // Ids without a record are drawn again, so all records are equally likely.
+        // Redraw IDs that have no record, so that all records are equally likely.
         loop {
             let member = MemberId(rng.below(self.id_bound));
             let record = member_record(env, member);
@@ -243,7 +242,7 @@ impl MemberSummary {
     }
 }
 
-/// The record of a member at the node being called; [`NO_RECORD`] if there is none.
+/// Returns the current node's record of a member, or [`NO_RECORD`] if there is none.
 #[inline]
 pub(super) fn member_record<V, O: SerfOutbox>(env: &mut Env<'_, V, O>, member: MemberId) -> Record {
     let id = env.out.members().get(member);

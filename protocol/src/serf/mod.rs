@@ -1,9 +1,11 @@
-//! Serf above memberlist: intents, user events, queries, tags, reconnection, coordinates.
+//! The Serf layer on top of memberlist: intents, user events, queries, tags, reconnects and network
+//! coordinates.
 //!
-//! [`Serf`] is the state of a Serf node beside that of its memberlist [`Node`]; an [`Agent`]
-//! borrows both for one call. Serf is the node's delegate: an [`Outbox`] between the node and the
-//! caller's outbox. It learns of membership changes, adds Serf's queued messages to packets, Serf's
-//! state to push/pulls and the network coordinate to acks, and passes everything else on.
+//! [`Serf`] is a node's Serf state, kept alongside its memberlist [`Node`]. An [`Agent`] borrows
+//! both for one call. Serf acts as the node's delegate: an [`Outbox`] that wraps the caller's
+//! outbox. The delegate observes membership changes and adds Serf's queued messages to packets, its
+//! state to push/pull syncs, and its network coordinate to acks. It forwards everything else
+//! unchanged.
 //!
 //! ```text
 //!            Agent::handle(input)
@@ -13,8 +15,8 @@
 //!       intents, events, queries, state, reconnect ... (one file each)
 //! ```
 //!
-//! Serf handles the node's events after the call of the node has returned, in the order in which
-//! they were emitted. Nothing that the node does within one call depends on their handling.
+//! Serf handles memberlist's events in order after the memberlist call returns. This is safe
+//! because nothing that memberlist does within a call depends on how they are handled.
 
 mod audit;
 pub mod coalesce;
@@ -78,22 +80,24 @@ use ring::RingBuffer;
 use snapshot::Snapshotter;
 pub use status::Status;
 
-/// The data that all simulated Serf nodes share; part of [`swim::World::delegates`].
+/// Data shared by all simulated Serf nodes. Part of [`swim::World::delegates`].
 #[derive(Debug, Default)]
 pub struct Shared {
-    /// The contents of messages, by their numbers.
+    /// Message contents, by message ID.
     pub payloads: PayloadTable,
-    /// No node of the run starts from a snapshot, so none is written.
+    /// Whether to skip writing snapshots because no node in the run starts from one.
     pub no_snapshots: bool,
-    /// Serf's states in push/pulls under way, by number.
+    /// The Serf states of the push/pull syncs in progress, by ID.
     states: LocalStates,
-    /// The records of all member tables, by number.
+    /// The records of all member tables, by ID.
     pub records: RecordInterner,
 }
 
 impl Shared {
-    /// Releases the state of a push/pull when its stream has ended; 0 is none. Returns the copy of
-    /// a member table in it, which the caller releases in the store of [`SerfOutbox::members`].
+    /// Releases a push/pull state after its TCP connection has closed. ID 0 means no state.
+    ///
+    /// Returns the state's copy of the member table, which the caller must release in the store
+    /// behind [`SerfOutbox::members`].
     #[must_use]
     pub fn release(&mut self, state: u32) -> Option<PushPullStateId> {
         self.states.release(state)
@@ -105,31 +109,31 @@ pub trait SerfOutbox: Outbox<SharedData: Includes<Shared>> {
     /// Reports an event to observers.
     fn emit_serf(&mut self, event: Event);
 
-    /// The member table of the node being called: a [`View`] whose values are the ids of
-    /// [`RecordInterner`] instead of beliefs.
+    /// The type of a node's member table: a [`View`] that stores [`RecordInterner`] IDs instead of
+    /// memberlist states.
     type Members<'m>: View
     where
         Self: 'm;
 
-    /// The member table of the node being called.
+    /// Returns the current node's member table.
     fn members(&mut self) -> Self::Members<'_>;
 
-    /// The coordinate of the node being called.
+    /// Returns the current node's coordinate.
     fn coordinate(&mut self) -> CoordinateRef<'_>;
 }
 
 /// The three Lamport clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Clocks {
-    /// Of intents.
+    /// The clock for intents.
     pub member: Clock,
-    /// Of user events.
+    /// The clock for user events.
     pub event: Clock,
-    /// Of queries.
+    /// The clock for queries.
     pub query: Clock,
 }
 
-/// What a random stream of a Serf node is for; memberlist's purposes are below 16.
+/// The purpose of one of a Serf node's random streams. memberlist uses the values below 16.
 #[derive(Clone, Copy)]
 enum RngPurpose {
     QueryId = 16,
@@ -143,11 +147,11 @@ enum RngPurpose {
     GoroutineOrder = 22,
 }
 
-/// A call of the application that returns when its intent has been sent as often as the retransmit
-/// limit says (`notifyCh`), or at its deadline.
+/// An application call that blocks until its intent reaches the retransmit limit (`notifyCh`) or
+/// its deadline passes.
 #[derive(Clone, Copy, Debug)]
 struct BroadcastWaiter {
-    /// The number of the call, which its queued message carries as [`Notify::Call`].
+    /// The call's ID, which its queued message carries as [`Notify::Call`].
     id: u32,
     deadline: Time,
     call: WaitingCall,
@@ -159,8 +163,10 @@ enum WaitingCall {
     ForceLeave(MemberId),
 }
 
-/// A Serf node's state beside that of its memberlist node. The fields that every event reads come
-/// first, in one cache line. The default is a node that has never run.
+/// A node's Serf state, kept alongside its memberlist state.
+///
+/// The fields that every event reads come first and share a cache line. The default value is a node
+/// that has never run.
 #[derive(Debug, Default)]
 #[repr(C, align(64))]
 pub struct Serf {
@@ -168,15 +174,15 @@ pub struct Serf {
     /// When the prune that blocks the message handler ends (quirk `prune_freeze`).
     blocked_until: Time,
     queues: Queues,
-    /// Tells the node's random streams from those of others.
+    /// Distinguishes this node's random streams from those of other nodes.
     rng_stream: u32,
-    /// Deadlines, queues or refutations may have changed since `wake` was computed.
+    /// Whether deadlines, queues or refutations may have changed since `wake` was computed.
     timers_dirty: bool,
-    /// `swim_events` is not empty.
+    /// Whether `swim_events` is non-empty.
     has_swim_events: bool,
-    /// Its clocks or queue depths may have changed since they were last measured.
+    /// Whether the clocks or queue depths may have changed since they were last sampled.
     metrics_dirty: bool,
-    /// It computes a network coordinate.
+    /// Whether the node computes a network coordinate.
     has_coordinate: bool,
     /// How many numbers were drawn from the stream of each [`RngPurpose`] except `Coordinate`.
     draws: [u32; 8],
@@ -186,7 +192,7 @@ pub struct Serf {
     clocks: Clocks,
     state: SerfState,
     members: MemberSummary,
-    /// Buffered intents about names that were not in the member table (`recentIntents`).
+    /// Buffered intents for members that were not in the member table (`recentIntents`).
     intents: BTreeMap<MemberId, Intent>,
     waiters: Vec<BroadcastWaiter>,
     last_waiter_id: u32,
@@ -194,122 +200,123 @@ pub struct Serf {
     events: RingBuffer<MessageBodyId>,
     /// `eventMinTime`: older user events are ignored.
     event_min_time: LTime,
-    /// `eventJoinIgnore`: a join that ignores old user events is under way.
+    /// `eventJoinIgnore`: whether a join that ignores old user events is in progress.
     event_join_ignore: bool,
-    /// `queryBuffer`: the ids of queries, which are random numbers.
+    /// `queryBuffer`: the random IDs of recent queries.
     queries: RingBuffer<u32>,
     /// `queryMinTime`: older queries are ignored.
     query_min_time: LTime,
     open_queries: Vec<OpenQuery>,
-    /// Lamport times of join intents that refute leave intents about the node itself. The original
-    /// sends them in a goroutine; here they are sent at the end of the call.
+    /// Lamport times of the join intents that refute leave intents about this node. Serf sends them
+    /// from a goroutine; the model sends them at the end of the call.
     refutations: Vec<LTime>,
-    /// The next run of the reaper, no later than the first that erases something.
+    /// The reaper's next run. It is never later than the first run that would erase something.
     reap_at: Time,
-    /// When the first member or intent expires that was added since `reap_at` was computed.
+    /// The earliest expiry among the members and intents added since `reap_at` was computed.
     earliest_expiry: Time,
-    /// The reaper's ticker ticks at this time and every `reap_interval` after it.
+    /// The reaper's first tick. Later ticks follow every `reap_interval`.
     first_reap_tick: Time,
     reconnect_at: Time,
-    /// The reconnector's ticker ticks at this time and every `reconnect_interval` after it.
+    /// The reconnector's first tick. Later ticks follow every `reconnect_interval`.
     first_reconnect_tick: Time,
     is_reconnecting: bool,
-    /// Prunes that wait in the background: when each member is erased.
+    /// Prunes waiting in the background, each with the time at which its member is erased.
     prunes: Vec<(Time, MemberId)>,
     blocking_prunes: VecDeque<BlockingPrune>,
     pipeline: Pipeline,
     snapshotter: Option<Box<Snapshotter>>,
-    /// Members of the snapshot that the rejoin has not tried yet; the next one is the last.
+    /// Members from the snapshot that the rejoin has not tried yet, in reverse order.
     rejoin_candidates: Vec<(MemberId, AddressId)>,
     /// The member that the rejoin is trying.
     rejoining: Option<MemberId>,
-    /// Changes of all members' keyrings; the first is under way, the others wait for it.
+    /// Queued cluster-wide keyring changes. The first one is in progress.
     keyring_changes: VecDeque<KeyringChange>,
 }
 
-/// A Serf node during one call: its state and the context of the call.
+/// A Serf node's state and call context, borrowed for one call.
 #[derive(Debug)]
 pub struct Agent<'a, V, O: Outbox> {
     /// The memberlist node.
     pub swim: &'a mut Node,
-    /// Its delegate's state.
+    /// The Serf state.
     pub serf: &'a mut Serf,
-    /// The settings of Serf.
+    /// The Serf settings.
     pub config: &'a Config,
     /// The context of the call.
     pub env: Env<'a, V, O>,
 }
 
 impl Serf {
-    /// Serf's next deadline on the node's own clock; the memberlist node has [`Node::next_wake`].
+    /// Returns Serf's next deadline on the node's clock. For memberlist's deadline, see
+    /// [`Node::next_wake`].
     #[inline]
     pub fn next_wake(&self) -> Time {
         self.wake
     }
 
-    /// The times of its Lamport clocks: member, event, query.
+    /// Returns the times of the member, event and query clocks.
     pub fn clocks(&self) -> [LTime; 3] {
         [self.clocks.member.time(), self.clocks.event.time(), self.clocks.query.time()]
     }
 
-    /// The counts and lists that it keeps beside its member table.
+    /// Returns the summary of the member table.
     pub fn members(&self) -> &MemberSummary {
         &self.members
     }
 
-    /// Number of messages in a queue.
+    /// Returns the number of messages in a queue.
     pub fn depth(&self, queue: QueueName) -> u32 {
         self.queues.depth(queue)
     }
 
-    /// The queues, for tests and traces.
+    /// Returns the broadcast queues, for tests and traces.
     pub fn queues(&self) -> &Queues {
         &self.queues
     }
 
-    /// Whether its clocks or queue depths may have changed since the last call of this method.
+    /// Returns whether the clocks or queue depths may have changed, and clears the flag.
     #[inline]
     pub fn take_metrics_dirty(&mut self) -> bool {
         std::mem::take(&mut self.metrics_dirty)
     }
 
-    /// Whether it is alive, leaving, left or shut down.
+    /// Returns the node's state: alive, leaving, left or shut down.
     pub fn state(&self) -> SerfState {
         self.state
     }
 
-    /// Whether it computes a network coordinate.
+    /// Returns whether the node computes a network coordinate.
     pub fn has_coordinate(&self) -> bool {
         self.has_coordinate
     }
 
-    /// Number of user events in the event buffer.
+    /// Returns the number of user events in the event buffer.
     pub fn buffered_events(&self) -> usize {
         self.events.entries().len()
     }
 
-    /// Number of intents about unknown names.
+    /// Returns the number of buffered intents.
     pub fn buffered_intents(&self) -> usize {
         self.intents.len()
     }
 
-    /// `eventMinTime`: user events with lower Lamport times are ignored.
+    /// Returns `eventMinTime`. User events with a lower Lamport time are ignored.
     pub fn event_min_time(&self) -> LTime {
         self.event_min_time
     }
 
-    /// The node's random stream for a purpose, at its current position.
+    /// Returns the node's random stream for `purpose`, at its current position.
     fn rng(&self, rng_keys: RngKeys, purpose: RngPurpose) -> CounterRng {
         let number = u64::from(self.rng_stream) << 8 | purpose as u64;
         rng_keys.stream(number).with_counter(u64::from(self.draws[purpose as usize - 16]))
     }
 
-    /// Stores the position of a stream that was drawn from.
+    /// Saves a random stream's position after drawing from it.
     fn store_rng(&mut self, purpose: RngPurpose, rng: &CounterRng) {
         self.draws[purpose as usize - 16] = rng.drawn() as u32;
     }
 
-    /// When its timers expire; [`NEVER`] for those that are not set.
+    /// Returns the deadlines of all timers, with [`NEVER`] for unset ones.
     fn deadlines(&self) -> impl Iterator<Item = Time> {
         (self.waiters.iter().map(|waiter| waiter.deadline))
             .chain(self.open_queries.iter().map(|query| query.deadline))
@@ -318,7 +325,7 @@ impl Serf {
             .chain([self.queues.deadline(), self.pipeline.deadline(), self.state.deadline()])
     }
 
-    /// Keeps an event of the memberlist node until the node's call has returned.
+    /// Buffers a memberlist event until the memberlist call returns.
     fn push_swim_event(&mut self, event: swim::Event) {
         self.has_swim_events = true;
         self.swim_events.push(event);
@@ -331,7 +338,7 @@ impl Serf {
 }
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
-    /// Handles an input, as [`Node::handle`] does for a memberlist node alone.
+    /// Handles an input. This is the equivalent of [`Node::handle`] for a Serf node.
     #[inline]
     pub fn handle(&mut self, input: Input<'_>) {
         let ack_payload = match input {
@@ -396,7 +403,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.serf.swim_events = events;
     }
 
-    /// Handles an event of the memberlist node.
+    /// Handles a memberlist event.
     fn handle_swim_event(&mut self, event: swim::Event) {
         match event {
             swim::Event::BeliefChanged { member, old, new, .. } => {
@@ -418,8 +425,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Handles a user message of memberlist's, which carries one of Serf's, and rebroadcasts it if
-    /// its handler says so (`serf/delegate.go: NotifyMsg`).
+    /// Handles a Serf message carried in a memberlist user message, and rebroadcasts it if its
+    /// handler requests that (`serf/delegate.go: NotifyMsg`).
     fn handle_user_message(&mut self, message_id: u32) {
         let via = Via::Packet;
         let (queue, rebroadcast) =
@@ -467,7 +474,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.serf.timers_dirty = true;
     }
 
-    /// Does what is due now.
+    /// Handles all expired deadlines.
     fn handle_deadlines(&mut self) {
         let now = self.env.now;
         self.serf.timers_dirty = true;
@@ -490,8 +497,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Ends a call: sends refutations, returns finished calls of the application, resumes gossip
-    /// for queued messages and computes the next deadline.
+    /// Ends a call: sends refutations, completes finished application calls, rearms gossip for
+    /// queued messages, and computes the next deadline.
     #[inline]
     fn update_timers(&mut self) {
         if self.serf.timers_dirty {
@@ -499,8 +506,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Ends a call of the application, which comes before a gossip tick at the same time. Otherwise
-    /// as [`Self::update_timers`].
+    /// Like [`Self::update_timers`], but for the end of an application call, which is ordered
+    /// before a gossip tick at the same instant.
     fn end_application_call(&mut self) {
         if self.serf.timers_dirty {
             self.recompute_timers(true);
@@ -510,7 +517,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     fn recompute_timers(&mut self, by_application: bool) {
         self.send_refutations();
         self.release_waiters();
-        // A gossip tick waited for a call whose message it had finished. That call has now gone on.
+        // A gossip tick yielded to a call whose broadcast it had finished. That call has now run,
+        // so resume the tick.
         if self.swim.is_gossip_interrupted() {
             self.with_swim(None, |node, env| {
                 node.resume_gossip(env);
@@ -546,7 +554,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Checks the depths of the queues (serf 6.4).
+    /// Checks the queue depths (serf 6.4).
     fn check_queues(&mut self) {
         let (config, members) = (self.config, self.serf.members.len());
         let id_reset = self.env.config.quirks.queue_id_reset;

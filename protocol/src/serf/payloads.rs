@@ -1,9 +1,9 @@
-//! The contents of Serf's messages. All simulated nodes share one table of them, and packets carry
-//! their numbers.
+//! The contents of Serf's messages. All simulated nodes share one table, and packets carry only
+//! message IDs.
 //!
-//! A message has the same number here as memberlist's user message around it
-//! ([`Interner::add_user_message`]). A node that rebroadcasts exactly the bytes that it received
-//! sends the same number again.
+//! A Serf message has the same ID as the memberlist user message that wraps it
+//! ([`Interner::add_user_message`]). A rebroadcast contains exactly the received bytes, so it
+//! reuses the ID.
 
 use rustc_hash::FxHashMap;
 
@@ -13,20 +13,20 @@ use crate::{
     time::Nanos,
 };
 
-/// Id of a [`MessageBody`]. It and a Lamport time identify a user event.
+/// The ID of a [`MessageBody`]. Together with a Lamport time, it identifies a user event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct MessageBodyId(pub u32);
 
-/// Id of a [`QueryParam`].
+/// The ID of a [`QueryParam`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct QueryParamId(pub u32);
 
 /// The name and payload of a user event or query.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct MessageBody {
-    /// Its name.
+    /// The event or query name.
     pub name: String,
-    /// Its payload; absent: nil on the wire.
+    /// The payload. `None` is nil on the wire.
     pub payload: Option<Vec<u8>>,
 }
 
@@ -35,17 +35,17 @@ pub struct MessageBody {
 pub struct QueryParam {
     /// Name and payload.
     pub body: MessageBodyId,
-    /// The filters, all of which must accept a member; that of names is the first.
+    /// The filters, all of which must accept a member. The node name filter comes first.
     pub filters: Vec<Filter>,
-    /// `RequestAck`.
+    /// `RequestAck`: whether members acknowledge the query.
     pub ack: bool,
-    /// `RelayFactor`.
+    /// `RelayFactor`: how many members relay each ack and response.
     pub relay_factor: u8,
-    /// `Timeout`; 0: the default (serf 5.3).
+    /// `Timeout`: how long to collect responses. 0 uses the default (serf 5.3).
     pub timeout: Nanos,
-    /// How the application of each member answers; absent: it does not.
+    /// How each member's application answers, or `None` if it does not.
     pub answer: Option<Answer>,
-    /// Which internal query it is, if it is one.
+    /// The type of internal query, or `None` for an application query.
     pub internal: Option<InternalQuery>,
 }
 
@@ -54,7 +54,7 @@ pub struct QueryParam {
 pub struct Answer {
     /// Payload of the response.
     pub payload: Vec<u8>,
-    /// Least and greatest time until the answer; it is drawn uniformly between them.
+    /// Minimum and maximum response delay. The delay is drawn uniformly from this range.
     pub after: (Nanos, Nanos),
 }
 
@@ -64,9 +64,9 @@ pub struct Answer {
 pub enum InternalQuery {
     /// `_serf_ping`.
     Ping,
-    /// `_serf_conflict`: asks for the address of this name.
+    /// `_serf_conflict`: requests the address of the named member.
     Conflict(MemberId),
-    /// `_serf_install-key`, by the key's index among the scenario's keys (0 to 63).
+    /// `_serf_install-key`, with the key's index in the scenario (0 to 63).
     InstallKey(u8),
     /// `_serf_use-key`.
     UseKey(u8),
@@ -76,14 +76,14 @@ pub enum InternalQuery {
     ListKeys,
 }
 
-/// What a response says, as far as the asker evaluates it.
+/// The parts of a response that the querying node uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Response {
-    /// Only that the member has received the query.
+    /// An acknowledgment that the member received the query.
     Ack,
     /// An application's answer.
     Answer {
-        /// Length of its payload.
+        /// The payload length in bytes.
         len: u32,
     },
     /// The result of a key operation.
@@ -93,29 +93,29 @@ pub enum Response {
         /// Whether the response lists keys.
         lists_keys: bool,
     },
-    /// A vote about a name: the voter's record of it, if it has one.
+    /// A vote in a name conflict: the voter's record for the name, if any.
     Conflict(Option<KnownMember>),
 }
 
-/// A voter's record of a name.
+/// A voter's record for a contested name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KnownMember {
-    /// The name.
+    /// The member with that name.
     pub member: MemberId,
-    /// Its address, metadata and protocol version.
+    /// The member's address, metadata and protocol version.
     pub attributes: AttributesId,
 }
 
-/// A message of Serf's, which memberlist carries as a user message.
+/// A Serf message, which memberlist carries as a user message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SerfMessage {
-    /// Not one of Serf's.
+    /// A user message that does not belong to Serf.
     Foreign,
     /// `messageLeaveType`.
     Leave {
         /// Lamport time.
         ltime: LTime,
-        /// Who leaves.
+        /// The leaving member.
         member: MemberId,
         /// Whether the receivers erase the member.
         prune: bool,
@@ -124,7 +124,7 @@ pub enum SerfMessage {
     Join {
         /// Lamport time.
         ltime: LTime,
-        /// Who has joined.
+        /// The member that joined.
         member: MemberId,
     },
     /// `messageUserEventType`.
@@ -140,63 +140,63 @@ pub enum SerfMessage {
     Query {
         /// Lamport time.
         ltime: LTime,
-        /// Random number of the query.
+        /// The query's random ID.
         id: u32,
-        /// Its parameters.
+        /// The query's parameters.
         params: QueryParamId,
-        /// The asker's address.
+        /// The querying node's address.
         address: AddressId,
-        /// The asker.
+        /// The querying node.
         source: MemberId,
-        /// How long the asker collects responses.
+        /// How long the querying node collects responses.
         timeout: Nanos,
     },
     /// `messageQueryResponseType`: an ack or a response.
     Response {
         /// Lamport time of the query.
         ltime: LTime,
-        /// Random number of the query.
+        /// The query's random ID.
         id: u32,
-        /// Who responds.
+        /// The responding member.
         from: MemberId,
         /// The response.
         response: Response,
     },
     /// `messageRelayType`: a message to be forwarded.
     Relay {
-        /// The address of the asker, to which it is forwarded.
+        /// The address to forward the message to.
         to: AddressId,
-        /// The asker.
+        /// The querying node, which is the final recipient.
         member: MemberId,
-        /// The number of the message inside.
+        /// The ID of the wrapped message.
         inner: u32,
     },
 }
 
-/// The contents of all messages, with names, payloads, parameters of queries, and tags.
+/// The contents of all messages, including names, payloads, query parameters and tags.
 #[derive(Debug, Default)]
 pub struct PayloadTable {
     contents: Vec<SerfMessage>,
     bodies: Vec<MessageBody>,
     body_index: FxHashMap<MessageBody, MessageBodyId>,
     query_params: Vec<QueryParam>,
-    /// Tags by the id of their encoded form, which is metadata.
+    /// Tags, by the ID of the metadata that encodes them.
     tags: FxHashMap<u32, Tags>,
-    /// The id and length of the encoded form of tags in a `map_order` (see [`Self::intern_tags`]).
+    /// The metadata ID and length for each set of tags and `map_order` (see [`Self::intern_tags`]).
     metas: FxHashMap<(Tags, u8), (u32, u16)>,
 }
 
-/// Tags of a member, ascending by key.
+/// A member's tags, sorted by key.
 pub type Tags = Vec<(String, String)>;
 
 impl PayloadTable {
-    /// The content of a message.
+    /// Returns the content of a message.
     #[inline]
     pub fn message(&self, message_id: u32) -> SerfMessage {
         self.contents.get(message_id as usize).copied().unwrap_or(SerfMessage::Foreign)
     }
 
-    /// Adds a message, whose encoded form has `len` bytes, and returns its number.
+    /// Adds a message that is `len` bytes long when encoded, and returns its ID.
     pub fn add(&mut self, interner: &mut Interner, content: SerfMessage, len: u32) -> u32 {
         let message_id = interner.add_user_message(len);
         if self.contents.len() <= message_id as usize {
@@ -206,7 +206,7 @@ impl PayloadTable {
         message_id
     }
 
-    /// The id of a name with its payload.
+    /// Interns a name and payload, and returns their ID.
     pub fn intern_body(&mut self, body: MessageBody) -> MessageBodyId {
         let next = MessageBodyId(self.bodies.len() as u32);
         let id = *self.body_index.entry(body.clone()).or_insert(next);
@@ -216,28 +216,28 @@ impl PayloadTable {
         id
     }
 
-    /// Number of different names with payloads.
+    /// Returns the number of distinct message bodies.
     pub fn body_count(&self) -> u32 {
         self.bodies.len() as u32
     }
 
-    /// The name and payload of an id.
+    /// Returns the name and payload with the given ID.
     pub fn body(&self, id: MessageBodyId) -> &MessageBody {
         &self.bodies[id.0 as usize]
     }
 
-    /// Adds the parameters of a query and returns their id.
+    /// Adds query parameters and returns their ID.
     pub fn add_query_param(&mut self, params: QueryParam) -> QueryParamId {
         self.query_params.push(params);
         QueryParamId(self.query_params.len() as u32 - 1)
     }
 
-    /// The parameters of an id.
+    /// Returns the query parameters with the given ID.
     pub fn query_param(&self, id: QueryParamId) -> &QueryParam {
         &self.query_params[id.0 as usize]
     }
 
-    /// The parameters of the query with this Lamport time and random number, if it was sent.
+    /// Returns the parameters of the query with the given Lamport time and ID, if it was sent.
     pub fn find_query(&self, ltime: LTime, id: u32) -> Option<QueryParamId> {
         self.contents.iter().rev().find_map(|content| match *content {
             SerfMessage::Query { ltime: query_ltime, id: query_id, params, .. }
@@ -249,8 +249,8 @@ impl PayloadTable {
         })
     }
 
-    /// Encodes tags as metadata and returns the id and length of that. Different values of
-    /// `map_order` stand for encodings of the same tags in different orders (serf 8).
+    /// Encodes tags as metadata and returns the metadata's ID and length. Each `map_order` value
+    /// represents a different encoding order of the same tags (serf 8).
     pub fn intern_tags(
         &mut self,
         interner: &mut Interner,
@@ -267,7 +267,7 @@ impl PayloadTable {
         (meta, len)
     }
 
-    /// Makes metadata of a length, with one tag whose value is new, and returns their id.
+    /// Creates metadata of `len` bytes that contains one tag with a new value, and returns its ID.
     pub fn new_filler_meta(&mut self, interner: &mut Interner, len: u16) -> u32 {
         let meta = interner.new_meta(len);
         if len > 0 {
@@ -278,7 +278,7 @@ impl PayloadTable {
         meta
     }
 
-    /// The tags in metadata of this id; none if it is not Serf's.
+    /// Returns the tags in the given metadata, or an empty slice if it is not Serf metadata.
     pub fn tags(&self, meta: u32) -> &[(String, String)] {
         self.tags.get(&meta).map_or(&[], Vec::as_slice)
     }

@@ -1,10 +1,9 @@
-//! The pipeline of events to the application's event handlers (`serf/serf.go: Create`,
-//! `cmd/serf/command/agent`; serf 4.6): first the coalescers, then the handlers.
+//! The event pipeline, which passes events through the coalescers to the application's event
+//! handlers (`serf/serf.go: Create`, `cmd/serf/command/agent`; serf 4.6).
 //!
-//! The handlers take `handler_time` for each event and handle one after another. Events that wait
-//! are in one queue, which has the capacity of all channels of the original. When it is full, a
-//! node without a snapshot blocks memberlist's message handler, and a node with a snapshot drops
-//! events.
+//! The handlers process events one at a time and take `handler_time` for each. Pending events wait
+//! in a single queue with the combined capacity of Serf's channels. When the queue is full, a node
+//! without a snapshot blocks memberlist's message handler, and a node with a snapshot drops events.
 
 use std::collections::VecDeque;
 
@@ -28,13 +27,13 @@ use crate::{
 /// Capacity of the channel from Serf to the agent, which calls the event handlers
 /// (`agent.go: Create`).
 const APPLICATION_CHANNEL: usize = 64;
-/// Capacity of the channel of the internal-query handler, and of that of each coalescer.
+/// Capacity of the internal query handler's channel and of each coalescer's channel.
 const STAGE_CHANNEL: usize = 1024;
 
-/// An event that is or will be handled.
+/// An event that is being handled or is waiting for the handlers.
 #[derive(Clone, Debug)]
 struct HandlerTask {
-    /// One entry; for a member event of the coalescer, one for each of its members.
+    /// A single entry, or one per member for a coalesced member event.
     events: SmallVec<[HandlerEvent; 1]>,
     /// For a query that the application answers: where to send the response.
     respond_to: Option<ReceivedQuery>,
@@ -47,9 +46,9 @@ struct HandlerTask {
 pub(super) struct Pipeline {
     member_coalescer: MemberCoalescer,
     user_coalescer: UserCoalescer,
-    /// The event that is being handled, then those that wait.
+    /// The event being handled, followed by the waiting events.
     tasks: VecDeque<HandlerTask>,
-    /// When the first task ends; never, if there is none.
+    /// When the first task ends, or `NEVER` if there is none.
     done_at: Time,
 }
 
@@ -60,8 +59,8 @@ impl Default for Pipeline {
 }
 
 impl Pipeline {
-    /// The pipeline of a node of a converged cluster, whose handlers have handled the joins of
-    /// `members` members.
+    /// Creates the pipeline for a node in a converged cluster, whose handlers have already seen
+    /// `members` members join.
     pub(super) fn converged(members: u32) -> Self {
         Self {
             member_coalescer: MemberCoalescer::converged(members),
@@ -85,8 +84,8 @@ const fn user_periods(config: &Config) -> Periods {
     Periods { coalesce: config.user_coalesce_period, quiescent: config.user_quiescent_period }
 }
 
-/// How many events the channels hold in all. The snapshot's own channels do not count: it empties
-/// them at once and drops events for which the next channel has no room.
+/// Returns the total capacity of the channels. The snapshotter's channels do not count, because it
+/// drains them immediately and drops events that do not fit in the next channel.
 fn channel_capacity(config: &Config) -> usize {
     let stages =
         1 + usize::from(member_periods(config).is_on()) + usize::from(user_periods(config).is_on());
@@ -94,7 +93,7 @@ fn channel_capacity(config: &Config) -> usize {
 }
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
-    /// Passes a member event to its coalescer if that is on, else to the handlers.
+    /// Passes a member event to the coalescer if it is enabled, and otherwise to the handlers.
     pub(super) fn dispatch_member_event(&mut self, kind: MemberEvent, member: MemberId) {
         let config = self.config;
         let periods = member_periods(config);
@@ -105,8 +104,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Passes a user event to its coalescer if that is on and the event may be coalesced, else to
-    /// the handlers.
+    /// Passes a user event to the coalescer if it is enabled and the event may be coalesced, and
+    /// otherwise to the handlers.
     pub(super) fn dispatch_user_event(
         &mut self,
         ltime: LTime,
@@ -122,13 +121,13 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             let coalescer = &mut self.serf.pipeline.user_coalescer;
             coalescer.handle(self.env.now, periods, ltime, body, has_same_name);
         } else {
-            // It overtakes the events that the coalescer holds (serf S10).
+            // This event overtakes those waiting in the coalescer (serf S10).
             self.submit_to_handlers(&[HandlerEvent::User(ltime, body)], None);
         }
     }
 
-    /// Passes an event to the handlers, which begin at once or after those that wait. `events` has
-    /// one entry, or one for each member if it is a member event about several.
+    /// Passes an event to the handlers, which run immediately or after any waiting events. `events`
+    /// has a single entry, or one per member for a coalesced member event.
     pub(super) fn submit_to_handlers(
         &mut self,
         events: &[HandlerEvent],
@@ -162,7 +161,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Ends the handling of an event, and sends the response if it is a query that gets one.
+    /// Finishes handling an event, and sends the response if the event is a query that needs one.
     fn finish_handler(&mut self, events: &[HandlerEvent], respond_to: Option<ReceivedQuery>) {
         for &event in events {
             self.env.out.emit_serf(Event::HandlerFinished(event));
@@ -172,8 +171,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Flushes the coalescers whose windows have ended, and moves on to the next event if the
-    /// handlers are done with the first.
+    /// Flushes the coalescers whose windows have closed, and starts the next event if the handlers
+    /// have finished the current one.
     pub(super) fn run_pipeline(&mut self) {
         let now = self.env.now;
         let mut delivered: SmallVec<[HandlerEvent; 4]> = SmallVec::new();
@@ -183,7 +182,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         if self.serf.pipeline.member_coalescer.deadline() <= now {
             self.serf.pipeline.member_coalescer.flush(|event| delivered.push(event));
         }
-        // Members with the same type of event are in one event, which takes the handlers once.
+        // Member events of the same type are combined and cost a single handler call.
         let kind = |event: &HandlerEvent| match *event {
             HandlerEvent::Member(kind, _) => Some(kind),
             HandlerEvent::User(..) | HandlerEvent::Query(..) => None,
@@ -195,7 +194,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             return;
         }
         self.serf.pipeline.done_at = NEVER;
-        // Events that take the handlers no time are handled at once.
+        // Events with no handler time complete immediately.
         while let Some(done) = self.serf.pipeline.tasks.pop_front() {
             self.finish_handler(&done.events, done.respond_to);
             let Some(next) = self.serf.pipeline.tasks.front() else { break };
@@ -212,7 +211,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Whether the queue is full and so blocks the message handler; never with a snapshot.
+    /// Returns whether a full queue is blocking the message handler. Always `false` with a
+    /// snapshot.
     pub(super) fn is_pipeline_full(&self) -> bool {
         let config = self.config;
         !config.snapshot && self.serf.pipeline.tasks.len() >= channel_capacity(config)

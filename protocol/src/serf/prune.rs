@@ -1,9 +1,9 @@
-//! Force-leave with `prune`: all who receive it erase the member (`serf/serf.go: handlePrune`;
-//! serf 3.9).
+//! Force-leave with `prune`, which makes every receiver erase the member
+//! (`serf/serf.go: handlePrune`; serf 3.9).
 //!
-//! A member that is still leaving gets time to leave before it is erased. With the quirk
-//! `prune_freeze` the node waits in its message handler, so that it handles nothing else and
-//! rebroadcasts the message only afterwards; without it the node waits in the background.
+//! A member that is still leaving gets time to finish before it is erased. With the `prune_freeze`
+//! quirk, the node waits inside its message handler, so it handles no other messages and
+//! rebroadcasts the intent only afterward. Without the quirk, the node waits in the background.
 
 use super::{
     Agent, SerfOutbox, Status,
@@ -19,28 +19,28 @@ use crate::{
     view::View,
 };
 
-/// A prune that blocks the message handler. Several follow one after another.
+/// A prune that blocks the message handler. Multiple prunes run sequentially.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BlockingPrune {
-    /// When it ends.
+    /// When the prune ends.
     pub(super) until: Time,
-    /// The member that is erased then.
+    /// The member to erase.
     pub(super) member: MemberId,
-    /// What the blocked handler does afterwards.
+    /// The work that the handler resumes afterward.
     pub(super) next: Option<BlockedWork>,
 }
 
-/// What a blocked handler does when the prune has ended.
+/// The work that a blocked handler resumes when the prune ends.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum BlockedWork {
-    /// It rebroadcasts the message that it received.
+    /// Rebroadcast the received message.
     Rebroadcast(u32),
-    /// It broadcasts the force-leave that the node's own application called.
+    /// Broadcast a force-leave requested by the node's own application.
     ForceLeave(LeaveIntent),
 }
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
-    /// Erases a member after its leave intent was applied, at once or after a wait.
+    /// Erases a member whose leave intent was applied, either immediately or after a delay.
     pub(super) fn handle_prune(&mut self, member: MemberId) -> LeaveIntentOutcome {
         if member_record(&mut self.env, member).status != Status::Leaving {
             self.erase_pruned(member);
@@ -59,14 +59,14 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         LeaveIntentOutcome::Rebroadcast
     }
 
-    /// Sets what the handler does when the latest blocking prune has ended.
+    /// Sets the work to resume when the most recent blocking prune ends.
     pub(super) fn defer_until_unblocked(&mut self, next: BlockedWork) {
         if let Some(prune) = self.serf.blocking_prunes.back_mut() {
             prune.next = Some(next);
         }
     }
 
-    /// Erases the member of the blocking prune that has ended, and lets the handler continue.
+    /// Ends a blocking prune: erases its member and resumes the handler.
     pub(super) fn end_blocking_prune(&mut self) {
         let Some(ended) = self.serf.blocking_prunes.pop_front() else { return };
         self.serf.blocked_until =
@@ -87,8 +87,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.unblock_delegate();
     }
 
-    /// Unblocks memberlist's message handler unless something else still blocks it. The messages in
-    /// its queue are handled at once or, in a slow process, one after another.
+    /// Unblocks memberlist's message handler unless something else still blocks it. Queued messages
+    /// are handled immediately or, in a slow process, one at a time.
     pub(super) fn unblock_delegate(&mut self) {
         while !self.is_delegate_blocked()
             && !self.swim.is_handler_busy()
@@ -104,7 +104,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.serf.is_blocked_by_prune() || self.is_pipeline_full()
     }
 
-    /// Erases the members whose wait in the background is over.
+    /// Erases the members whose background prunes are due.
     pub(super) fn finish_prunes(&mut self) {
         while let Some(i) = self.serf.prunes.iter().position(|p| p.0 <= self.env.now) {
             let (_, member) = self.serf.prunes.remove(i);
@@ -123,7 +123,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
 }
 
 impl super::Serf {
-    /// Whether a prune blocks the message handler.
+    /// Returns whether a prune is blocking the message handler.
     #[inline]
     pub fn is_blocked_by_prune(&self) -> bool {
         self.blocked_until != NEVER

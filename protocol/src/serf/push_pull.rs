@@ -1,4 +1,4 @@
-//! Serf's state in a push/pull and its merge (`serf/delegate.go: LocalState, MergeRemoteState`;
+//! Building and merging Serf's push/pull state (`serf/delegate.go: LocalState, MergeRemoteState`;
 //! serf 7).
 
 use super::{
@@ -18,7 +18,7 @@ use crate::{
     wire::len::raw_len,
 };
 
-/// The state that a node sends in a push/pull.
+/// The state that a node sends in a push/pull sync.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LocalState {
     /// The sender's clocks: member, event, query.
@@ -29,17 +29,17 @@ pub(super) struct LocalState {
     events: RingBuffer<MessageBodyId>,
 }
 
-/// The states that are being sent. The state with the id `i` is entry `i - 1`; 0 is no state.
+/// The states in transit. State `i` is stored in entry `i - 1`, and ID 0 means no state.
 #[derive(Debug, Default)]
 pub(super) struct LocalStates {
     entries: Vec<LocalState>,
     free: Vec<u32>,
-    /// Takes the place of a state that is borrowed.
+    /// Placeholder for a state that is temporarily taken out.
     empty: LocalState,
 }
 
 impl LocalStates {
-    /// Reserves an entry and returns its id.
+    /// Reserves an entry and returns it with its ID.
     fn reserve(&mut self) -> (u32, &mut LocalState) {
         let i = self.free.pop().unwrap_or_else(|| {
             self.entries.push(LocalState::default());
@@ -48,15 +48,14 @@ impl LocalStates {
         (i + 1, &mut self.entries[i as usize])
     }
 
-    /// Frees the entry of a state and returns the copy of the member table in it.
+    /// Frees a state's entry and returns its copy of the member table.
     pub(super) fn release(&mut self, id: u32) -> Option<PushPullStateId> {
         if id == 0 {
             return None;
         }
         debug_assert!(!self.free.contains(&(id - 1)), "a state is released once");
         let state = &mut self.entries[id as usize - 1];
-        // The sender no longer shares its event buffer, so it need not copy it before the next
-        // write.
+        // Stop sharing the sender's event buffer, so that its next write does not need a copy.
         state.events.clone_from(&self.empty.events);
         self.free.push(id - 1);
         state.members.take()
@@ -64,8 +63,8 @@ impl LocalStates {
 }
 
 impl Serf {
-    /// Copies the state for a push/pull (`LocalState`; serf 7.1). `event_buffer` is the capacity of
-    /// the event buffer, `members` the copy of the member table.
+    /// Copies the state for a push/pull sync (`LocalState`; serf 7.1). `event_buffer` is the
+    /// capacity of the event buffer, and `members` is a copy of the member table.
     pub(super) fn local_state(
         &self,
         event_buffer: u32,
@@ -105,12 +104,12 @@ impl Serf {
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     /// Merges another node's state after memberlist has merged its member list (`MergeRemoteState`;
-    /// serf 7.2). Nothing that it brings is rebroadcast.
+    /// serf 7.2). Updates learned this way are not rebroadcast.
     pub(super) fn merge_remote_state(&mut self, id: u32, join: bool) {
         if id == 0 {
             return;
         }
-        // The state is taken out of the world, which the handlers below borrow.
+        // Take the state out of the world, because the handlers below borrow the world.
         let states = &mut self.env.world.delegates.part_mut().states;
         let theirs = std::mem::replace(&mut states.entries[id as usize - 1], states.empty.clone());
         let [clock, event_clock, query_clock] = theirs.clocks;
@@ -119,7 +118,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             (&mut self.serf.clocks.event, event_clock),
             (&mut self.serf.clocks.query, query_clock),
         ] {
-            // A clock shows the next time that its owner will use.
+            // A clock's value is the next time that its owner will use.
             if remote > 0 {
                 own.witness(remote - 1);
             }
@@ -131,7 +130,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             self.env.out.members().differences(members, &mut left.into_iter(), &mut differing);
         }
         for &member in &theirs.left {
-            // The status time plus one stands for the time of the leave, which is not sent.
+            // The time of the leave is not sent, so use the status time plus one.
             let found = differing.binary_search_by_key(&member, |(member, _)| *member);
             let record = found
                 .map_or(NO_RECORD, |i| self.env.world.delegates.part().records.get(differing[i].1));
@@ -149,7 +148,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
         if !theirs.events.shares_entries(&self.serf.events) {
             for entry in theirs.events.entries() {
-                // The buffer does not keep whether an event may be coalesced, so these are not.
+                // The buffer does not store the coalesce flag, so these events are never coalesced.
                 self.handle_user_event(entry.ltime, entry.item, false, Via::PushPull);
             }
         }

@@ -1,6 +1,6 @@
-//! Queries: how a node sends, receives and answers them, and collects responses (`serf/query.go`,
-//! `serf/serf.go: Query, handleQuery, handleQueryResponse`, `serf/event.go: Query.Respond`;
-//! serf 5).
+//! Sending, receiving and answering queries, and collecting their responses (`serf/query.go`,
+//! `serf/serf.go: Query, handleQuery, handleQueryResponse`, `serf/event.go: Query.Respond`; serf
+//! 5).
 
 use rustc_hash::FxHashSet;
 
@@ -21,17 +21,17 @@ use crate::{
     view::View,
 };
 
-/// The first protocol version with queries.
+/// The first protocol version that supports queries.
 const MIN_QUERY_VERSION: u8 = 4;
 
-/// What a node does with the responses to its query.
+/// How a node uses the responses to its query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum QueryPurpose {
-    /// It passes them to the application.
+    /// Pass the responses to the application.
     Application,
-    /// It counts the members that have carried out this key operation.
+    /// Count the members that completed this key operation.
     Keys(InternalQuery),
-    /// It counts the votes for its own name.
+    /// Count the votes in a conflict over the node's own name.
     Vote,
 }
 
@@ -42,14 +42,14 @@ pub(super) struct OpenQuery {
     pub(super) id: u32,
     /// When the query closes.
     pub(super) deadline: Time,
-    /// Number of members that memberlist held alive or suspect when the query was sent.
+    /// Number of alive or suspect members in memberlist's view when the query was sent.
     pub(super) members: u32,
     pub(super) purpose: QueryPurpose,
-    /// The members whose acks came in time.
+    /// The members whose acks arrived in time.
     acks: FxHashSet<MemberId>,
-    /// The members whose responses came in time.
+    /// The members whose responses arrived in time.
     responses: FxHashSet<MemberId>,
-    /// Number of responses that report an error or, in a vote, that give this node's address.
+    /// Number of responses that report an error or, in a vote, confirm this node's address.
     pub(super) errors_or_votes: u32,
 }
 
@@ -65,24 +65,24 @@ pub(super) struct ReceivedQuery {
     pub(super) ltime: LTime,
     pub(super) id: u32,
     pub(super) params: QueryParamId,
-    /// The asker's address.
+    /// The querying node's address.
     pub(super) address: AddressId,
-    /// The asker.
+    /// The querying node.
     pub(super) source: MemberId,
-    /// After this time the application's response is not sent any more.
+    /// The deadline for sending the application's response.
     pub(super) deadline: Time,
 }
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
-    /// Sends a query (`Query`) and returns its Lamport time and random number. Returns nothing if
-    /// the query is too long or the protocol version has no queries.
+    /// Sends a query (`Query`) and returns its Lamport time and random ID. Returns `None` if the
+    /// query is too large or the protocol version does not support queries.
     pub fn query(&mut self, params: QueryParamId) -> Option<(LTime, u32)> {
         let sent = self.send_query(params, QueryPurpose::Application);
         self.end_application_call();
         sent
     }
 
-    /// Sends a query, whose responses are for `purpose`.
+    /// Sends a query whose responses are used for `purpose`.
     pub(super) fn send_query(
         &mut self,
         params: QueryParamId,
@@ -133,8 +133,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.env.world.interner.attributes(self.swim.identity().attributes).address
     }
 
-    /// Handles a query. Returns whether it is new and so is rebroadcast, which does not depend on
-    /// its filters (`handleQuery`; serf 5.2).
+    /// Handles a query. Returns whether it is new and must be rebroadcast, regardless of its
+    /// filters (`handleQuery`; serf 5.2).
     pub(super) fn handle_query(&mut self, message: SerfMessage, via: Via) -> bool {
         let SerfMessage::Query { ltime, id, params, address, source, timeout } = message else {
             return false;
@@ -183,7 +183,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         true
     }
 
-    /// How long the application takes to answer a query, in addition to `handler_time`.
+    /// Returns how long the application takes to answer a query, in addition to `handler_time`.
     pub(super) fn answer_time(&mut self, params: QueryParamId) -> Nanos {
         let param = self.env.world.delegates.part().payloads.query_param(params);
         let Some(answer) = &param.answer else { return 0 };
@@ -197,8 +197,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         time
     }
 
-    /// Sends the application's response, unless it is too long or too late (`Query.Respond`;
-    /// serf 5.5).
+    /// Sends the application's response, unless it is too large or too late (`Query.Respond`; serf
+    /// 5.5).
     pub(super) fn respond(&mut self, to: &ReceivedQuery) {
         let param = self.env.world.delegates.part().payloads.query_param(to.params);
         let len = param.answer.as_ref().map_or(0, |a| a.payload.len() as u32);
@@ -206,8 +206,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.env.out.emit_serf(Event::Responded { ltime: to.ltime, id: to.id, sent });
     }
 
-    /// Sends an ack or a response to the asker in one packet, and copies of it through relays.
-    /// Returns false if it is too long.
+    /// Sends an ack or a response directly to the querying node, and copies through relays. Returns
+    /// `false` if it is too large.
     pub(super) fn send_response(&mut self, to: &ReceivedQuery, response: Response) -> bool {
         let from = self.serf.me;
         let message = SerfMessage::Response { ltime: to.ltime, id: to.id, from, response };
@@ -224,12 +224,12 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         true
     }
 
-    /// Handles an ack or a response at the asker, who accepts one of each from each member
+    /// Handles an ack or a response on the querying node, which accepts one of each per member
     /// (`handleQueryResponse`; serf 5.7).
     pub(super) fn handle_query_response(&mut self, message: SerfMessage) {
         let SerfMessage::Response { ltime, id, from, response } = message else { return };
         let now = self.env.now;
-        // The original keeps one query for each Lamport time, the latest.
+        // Serf keeps only the latest query for each Lamport time.
         let found = self.serf.open_queries.iter().rposition(|query| query.ltime == ltime);
         let query = found.map(|i| &mut self.serf.open_queries[i]);
         let ack = response == Response::Ack;
@@ -250,14 +250,14 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Closes the node's own queries whose time is over.
+    /// Closes the node's own queries that have reached their deadline.
     pub(super) fn expire_queries(&mut self) {
         while let Some(i) = self.serf.open_queries.iter().position(|q| q.deadline <= self.env.now) {
             self.close_query(i);
         }
     }
 
-    /// Closes a query of the node's own.
+    /// Closes one of the node's own queries.
     fn close_query(&mut self, i: usize) {
         let query = self.serf.open_queries.remove(i);
         let (ltime, id) = (query.ltime, query.id);
@@ -266,8 +266,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.finish_query(&query);
     }
 
-    /// The time-out of queries that give none (`DefaultQueryTimeout`). It grows in steps at powers
-    /// of ten of the number of members (serf 5.3).
+    /// Returns the default query timeout (`DefaultQueryTimeout`). It increases by one step each
+    /// time the member count reaches a power of ten (serf 5.3).
     fn default_timeout(&self, members: u32) -> Nanos {
         let limit = formulas::retransmit_limit(self.config.query_timeout_mult, members);
         self.env.config.gossip_interval * u64::from(limit)

@@ -1,9 +1,9 @@
-//! The three broadcast queues (`serf/serf.go: broadcast, checkQueueDepth`,
+//! Serf's three broadcast queues (`serf/serf.go: broadcast, checkQueueDepth`,
 //! `serf/delegate.go: GetBroadcasts`; serf 6).
 //!
-//! Each is memberlist's broadcast queue, defects included. Its retransmit limit follows from the
-//! number of members in Serf's table, whatever their status. The depths are checked every
-//! `queue_check_interval`; checks that would find nothing are skipped.
+//! Each one is a memberlist broadcast queue, bugs included. The retransmit limit depends on the
+//! number of members in Serf's table, regardless of status. Queue depths are checked every
+//! `queue_check_interval`, but the model skips checks that would find nothing.
 
 use super::{Config, event::QueueName};
 use crate::{
@@ -13,51 +13,51 @@ use crate::{
     time::{NEVER, Time, next_tick},
 };
 
-/// The queues of one node. The parameter `id_reset` of the methods is the quirk `queue_id_reset`: a
-/// queue's id counter restarts when the queue becomes empty, so that one message may replace
-/// another.
+/// The broadcast queues of one node.
+///
+/// The `id_reset` parameter of the methods enables the `queue_id_reset` quirk: a queue's ID counter
+/// restarts when the queue becomes empty, so one message can replace another.
 #[derive(Clone, Debug, Default)]
 pub struct Queues {
     /// Number of messages in all queues.
     total: u32,
-    /// When the depths are checked next; never while no check would find anything.
+    /// Time of the next depth check, or `NEVER` while a check would find nothing.
     check_at: Time,
-    /// The first check; the others are whole intervals after it.
+    /// Time of the first check. Later checks are a whole number of intervals after it.
     first_check: Time,
     /// Boxed, so that the fields above share a cache line with others that every event reads.
     by_name: Box<[BroadcastQueue; 3]>,
 }
 
 impl Queues {
-    /// Empty queues, whose depths are checked from a time on.
+    /// Creates empty queues whose depth checks start at `first_check`.
     pub fn new(first_check: Time) -> Self {
         Self { check_at: NEVER, first_check, ..Self::default() }
     }
 
-    /// Whether anything is queued.
+    /// Returns whether all queues are empty.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.total == 0
     }
 
-    /// Number of messages in a queue.
+    /// Returns the number of messages in a queue.
     pub fn depth(&self, queue: QueueName) -> u32 {
         self.by_name[queue as usize].len()
     }
 
-    /// A queue, for tests and traces.
+    /// Returns a queue, for tests and traces.
     pub fn queue(&self, queue: QueueName) -> &BroadcastQueue {
         &self.by_name[queue as usize]
     }
 
-    /// When the depths are checked next.
+    /// Returns the time of the next depth check.
     #[inline]
     pub fn deadline(&self) -> Time {
         self.check_at
     }
 
-    /// Queues a message, given by its number and its length in bytes. None of Serf's messages
-    /// invalidates another.
+    /// Queues a message of `len` bytes. Serf messages never invalidate each other.
     pub fn push(
         &mut self,
         queue: QueueName,
@@ -71,7 +71,7 @@ impl Queues {
         self.total = self.by_name.iter().map(BroadcastQueue::len).sum();
     }
 
-    /// Schedules the next check if one of the queues is deep enough for it to find something.
+    /// Schedules the next check if a queue is deep enough to trigger a warning or be pruned.
     pub fn arm(&mut self, now: Time, config: &Config) {
         let interval = config.queue_check_interval;
         if self.check_at != NEVER || self.total == 0 || interval == 0 {
@@ -84,8 +84,8 @@ impl Queues {
         }
     }
 
-    /// Fills the room in a packet with intents, then queries, then user events (serf 6.3).
-    /// `transmit_limit` says how often each message is sent.
+    /// Fills the free space in a packet with intents, then queries, then user events (serf 6.3).
+    /// Each message is sent `transmit_limit` times.
     pub fn fill(
         &mut self,
         room: &DelegateBudget,
@@ -105,25 +105,24 @@ impl Queues {
         self.total = self.by_name.iter().map(BroadcastQueue::len).sum();
     }
 
-    /// Takes the number of a waiting call of the application ([`Notify::Call`]) whose message has
-    /// reached the retransmit limit or was dropped.
+    /// Removes and returns the ID of a waiting application call ([`Notify::Call`]) whose message
+    /// has reached the retransmit limit or was dropped.
     #[inline]
     pub fn take_finished_call(&mut self) -> Option<u32> {
         self.by_name.iter_mut().find_map(BroadcastQueue::take_finished_call)
     }
 
-    /// Whether [`Self::take_finished_call`] would return a call.
+    /// Returns whether [`Self::take_finished_call`] would return a call.
     pub fn has_finished_call(&self) -> bool {
         self.by_name.iter().any(BroadcastQueue::has_finished_call)
     }
 
-    /// Takes how many messages of each queue were silently replaced since this method was called
-    /// last.
+    /// Returns the number of silently replaced messages in each queue, and resets the counts.
     pub fn take_replaced(&mut self) -> [u32; 3] {
         self.by_name.each_mut().map(BroadcastQueue::take_replaced)
     }
 
-    /// The depth above which a queue is pruned (`getQueueMax`).
+    /// Returns the depth above which a queue is pruned (`getQueueMax`).
     pub fn max_depth(config: &Config, members: u32) -> u32 {
         match config.min_queue_depth {
             0 => config.max_queue_depth,
@@ -131,9 +130,11 @@ impl Queues {
         }
     }
 
-    /// Checks all depths (`checkQueueDepth`; serf 6.4). A queue above [`Self::max_depth`] drops the
-    /// messages that were sent most often. `warn` gets the name and depth of each queue that is too
-    /// deep and, if messages were dropped, the limit and their number.
+    /// Checks all queue depths (`checkQueueDepth`; serf 6.4).
+    ///
+    /// A queue deeper than [`Self::max_depth`] drops its most transmitted messages. For each queue
+    /// that is too deep, calls `warn` with the name, the depth and, if the queue was pruned, the
+    /// limit and the number of dropped messages.
     pub fn check(
         &mut self,
         now: Time,

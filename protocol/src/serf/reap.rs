@@ -1,9 +1,9 @@
-//! The reaper: erases members that failed or left long ago, and old buffered intents
+//! The reaper, which erases expired failed members, left members and buffered intents
 //! (`serf/serf.go: handleReap, reap, reapIntents`; serf 3.8).
 //!
-//! In the original it runs every `reap_interval`. Here most runs that would erase nothing are
-//! skipped: the next run is at the first tick after something has expired, or would have if its
-//! member had not come back.
+//! Serf runs the reaper every `reap_interval`. The model skips most runs that would erase nothing.
+//! It schedules the next run for the first tick after the earliest expiry, and keeps that run even
+//! if the member comes back.
 
 use super::{Agent, Config, Serf, SerfOutbox, intents::Forced, members::FailedOrLeft};
 use crate::{
@@ -12,14 +12,14 @@ use crate::{
 };
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
-    /// Moves the next run forward if something that was added expires before it.
+    /// Reschedules the next run if a newly added entry expires before it.
     pub(super) fn arm_reap(&mut self) {
         let serf = &mut *self.serf;
         let expiry = std::mem::replace(&mut serf.earliest_expiry, NEVER);
         let interval = self.config.reap_interval;
         if expiry != NEVER && interval > 0 {
-            // The reaper erases what is older than its time-out, so a tick at the expiry itself is
-            // too early.
+            // The reaper erases only entries that are strictly older than their timeout, so a tick
+            // at the exact expiry time is too early.
             serf.reap_at = serf.reap_at.min(next_tick(
                 serf.first_reap_tick,
                 interval,
@@ -28,7 +28,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
     }
 
-    /// Erases expired members, first the failed, then the left, and expired intents (serf 3.8).
+    /// Erases expired failed members, left members and intents, in that order (serf 3.8).
     pub(super) fn reap(&mut self) {
         let config = self.config;
         let now = self.env.now;
@@ -43,8 +43,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
                     i += 1;
                     continue;
                 }
-                // The last entry takes this index and is examined next, as in the original; so the
-                // order of the member-reap events is the same.
+                // As in Serf, the last entry moves to this index and is examined next. This
+                // preserves the order of member-reap events.
                 list.take_at(i);
                 self.erase_node(member, Forced::No);
             }
@@ -57,7 +57,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
 }
 
 impl Serf {
-    /// When the first failed member, left member or intent expires.
+    /// Returns when the first failed member, left member or intent expires.
     pub(super) fn find_earliest_expiry(&self, config: &Config) -> Time {
         let lists = [
             (self.members.failed(), config.reconnect_timeout),

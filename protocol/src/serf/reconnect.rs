@@ -1,5 +1,5 @@
-//! The reconnector, which tries to join failed members again (`serf/serf.go: handleReconnect,
-//! reconnect`; serf 3.10), and the rejoin from a snapshot (`handleRejoin`; serf 9).
+//! Reconnecting to failed members (`serf/serf.go: handleReconnect, reconnect`; serf 3.10) and
+//! rejoining from a snapshot (`handleRejoin`; serf 9).
 
 use super::{Agent, Event, RngPurpose, SerfOutbox, SerfState, members::member_record};
 use crate::{
@@ -27,8 +27,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         };
     }
 
-    /// Tries to join a random failed member. The probability of an attempt is such that the whole
-    /// cluster tries each failed member about once in an interval (serf 3.10).
+    /// Tries to join a random failed member. Attempts are skipped at random so that the cluster as
+    /// a whole tries each failed member about once per interval (serf 3.10).
     pub(super) fn reconnect(&mut self) {
         self.serf.reconnect_at = NEVER;
         let members = &self.serf.members;
@@ -36,10 +36,10 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         if failed == 0 {
             return;
         }
-        // The original counts the node itself and leaving members as alive here.
+        // Serf counts the node itself and leaving members as alive here.
         let alive = (members.len() - failed - members.left().len() as u32).max(1);
         let mut rng = self.serf.rng(self.env.world.rng_keys, RngPurpose::Reconnect);
-        // The original draws and compares 32-bit floats, which have 24 bits of precision.
+        // Serf draws and compares 32-bit floats, which have 24 bits of precision.
         let coin = (rng.word() >> 40) as f32 / (1u32 << 24) as f32;
         if coin > failed as f32 / alive as f32 {
             self.serf.store_rng(RngPurpose::Reconnect, &rng);
@@ -60,7 +60,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         match initiator {
             JoinInitiator::Application => {
                 self.serf.event_join_ignore = false;
-                // Refutations that the push/pull caused are sent before the join intent.
+                // Refutations caused by the push/pull sync are sent before the join intent.
                 self.send_refutations();
                 if successes > 0 {
                     self.broadcast_join(self.serf.clocks.member.time());
@@ -68,7 +68,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
                 self.env.out.emit_serf(Event::Joined { successes });
             }
             JoinInitiator::Reconnect => {
-                // The original starts a new timer when the attempt has ended.
+                // Serf starts a new timer when the attempt ends.
                 self.serf.is_reconnecting = false;
                 self.serf.first_reconnect_tick = self.env.now + self.config.reconnect_interval;
                 self.env.out.emit_serf(Event::Reconnected { success: successes > 0 });

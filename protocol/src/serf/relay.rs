@@ -1,5 +1,5 @@
-//! Relays: copies of acks and responses that other members forward to the asker (`serf/query.go:
-//! relayResponse`; serf 5.6).
+//! Response relaying, in which other members forward copies of acks and responses to the querying
+//! node (`serf/query.go: relayResponse`; serf 5.6).
 
 use super::{
     Agent, Event, RngPurpose, SerfOutbox, Status, members::member_record, payloads::SerfMessage,
@@ -10,8 +10,8 @@ use crate::{
 };
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
-    /// Sends the message with the number `inner`, which is for `member` at `to`, to `factor` random
-    /// members, who forward it. In a cluster of fewer than `factor + 1` members no relays are used.
+    /// Asks `factor` random members to forward message `inner` to `member` at address `to`. Does
+    /// nothing in a cluster with fewer than `factor + 1` members.
     pub(super) fn relay_response(
         &mut self,
         factor: u8,
@@ -27,7 +27,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         let len = self.message_len(message);
         let limit = self.config.query_response_size_limit;
         if len > limit {
-            // The direct copy has been sent already.
+            // The direct copy has already been sent.
             self.env.out.emit_serf(Event::TooLarge { len, limit });
             return;
         }

@@ -1,9 +1,9 @@
-//! The ring buffers that recognize duplicate user events and queries (`serf/serf.go: eventBuffer,
-//! queryBuffer`; serf 4.2, 5.2).
+//! Ring buffers that detect duplicate user events and queries
+//! (`serf/serf.go: eventBuffer, queryBuffer`; serf 4.2, 5.2).
 //!
-//! A ring has `B` slots. The items of a Lamport time `t` are in slot `t mod B` until an item of
-//! another time takes the slot over. Only filled slots are stored, in ascending order, in which a
-//! push/pull sends them. The items are the contents of user events or the ids of queries.
+//! A ring has `B` slots. Items with Lamport time `t` occupy slot `t mod B` until an item with
+//! another time overwrites them. Only filled slots are stored, in ascending order, which is also
+//! their order in a push/pull sync. An item is a user event's body or a query's ID.
 
 use std::sync::Arc;
 
@@ -25,9 +25,9 @@ pub struct RingEntry<T> {
 pub enum RingInsertion {
     /// The item is new and was inserted.
     New,
-    /// The ring has the item already.
+    /// The ring already contains the item.
     Duplicate,
-    /// The item's time is more than the ring's size behind the clock.
+    /// The item's time trails the clock by more than the ring's size.
     TooOld,
 }
 
@@ -44,8 +44,8 @@ impl<T> Default for RingBuffer<T> {
 }
 
 impl<T: Clone + Copy + PartialEq> RingBuffer<T> {
-    /// Inserts an item of the Lamport time `ltime`, unless it is a duplicate or too old. `size` is
-    /// the number of slots, `clock` the node's Lamport clock after it has witnessed `ltime`.
+    /// Inserts an item with Lamport time `ltime`, unless it is a duplicate or too old. `size` is
+    /// the number of slots, and `clock` is the node's Lamport clock after witnessing `ltime`.
     pub fn insert(&mut self, size: u32, clock: LTime, ltime: LTime, item: T) -> RingInsertion {
         let window = u64::from(size);
         if clock > window && ltime < clock - window {
@@ -67,8 +67,7 @@ impl<T: Clone + Copy + PartialEq> RingBuffer<T> {
         RingInsertion::New
     }
 
-    /// Moves the items to the slots of a ring of another size. Those that are too old for it are
-    /// dropped.
+    /// Resizes the ring, dropping items that are too old for the new size.
     pub fn resize(&mut self, size: u32, clock: LTime) {
         let mut entries = std::mem::take(self).entries.to_vec();
         entries.sort_by_key(|entry| entry.ltime);
@@ -77,12 +76,12 @@ impl<T: Clone + Copy + PartialEq> RingBuffer<T> {
         }
     }
 
-    /// All entries, by slot.
+    /// Returns all entries, sorted by slot.
     pub fn entries(&self) -> &[RingEntry<T>] {
         &self.entries
     }
 
-    /// Whether two rings share their entries, and so are equal.
+    /// Returns whether two rings share their storage, which implies that they are equal.
     pub fn shares_entries(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.entries, &other.entries)
     }

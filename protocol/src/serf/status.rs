@@ -1,5 +1,5 @@
-//! The status of a member in Serf's table (`serf/serf.go: MemberStatus`), with its number on the
-//! wire.
+//! Member statuses in Serf's member table (`serf/serf.go: MemberStatus`). The discriminants are the
+//! wire values.
 
 /// The status of a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -8,18 +8,18 @@ pub enum Status {
     /// Unknown: there is no record.
     #[default]
     None = 0,
-    /// Alive.
+    /// The member is alive.
     Alive = 1,
-    /// Has announced that it leaves.
+    /// The member has announced that it is leaving.
     Leaving = 2,
-    /// Has left.
+    /// The member has left.
     Left = 3,
-    /// Has failed: it was lost without having announced a leave.
+    /// The member was declared dead without announcing a leave.
     Failed = 4,
 }
 
 impl Status {
-    /// Its name in `serf members`.
+    /// Returns the name shown by `serf members`.
     pub const fn name(self) -> &'static str {
         match self {
             Self::None => "none",

@@ -2,15 +2,15 @@
 
 use super::{payloads::Tags, wire};
 
-/// Longest encoded tags, in bytes (`memberlist.MetaMaxSize`).
+/// Maximum size of the encoded tags, in bytes (`memberlist.MetaMaxSize`).
 pub const META_MAX_SIZE: usize = 512;
 
-/// The Serf protocol version whose metadata is the value of the tag [`ROLE`] and nothing else.
+/// The Serf protocol version whose metadata is just the value of the [`ROLE`] tag.
 pub const ROLE_ONLY_PROTOCOL: u8 = 2;
-/// The only tag of [`ROLE_ONLY_PROTOCOL`].
+/// The only tag that [`ROLE_ONLY_PROTOCOL`] supports.
 pub const ROLE: &str = "role";
 
-/// Encoded length of tags as metadata.
+/// Returns the length of `tags` when encoded as metadata, in bytes.
 pub fn encoded_len(tags: &Tags) -> u32 {
     let mut out = Vec::new();
     let texts = tags.iter().map(|(key, value)| (key.as_bytes().into(), value.as_bytes().into()));
@@ -18,9 +18,11 @@ pub fn encoded_len(tags: &Tags) -> u32 {
     out.len() as u32
 }
 
-/// The tag that stands for metadata of a given length: its encoding takes `meta_bytes`, and its
-/// value ends in `end` if there is room for that. The header of a text grows by two bytes at a
-/// length of 32, so two lengths can only be reached with a longer name.
+/// Returns a single filler tag that encodes to `meta_bytes` bytes. Its value ends in `end` if there
+/// is room.
+///
+/// A string header grows by two bytes at length 32, so two sizes can only be reached by lengthening
+/// the tag name.
 pub fn filler(meta_bytes: u64, end: &str) -> Tags {
     let mut name = "meta".to_owned();
     loop {

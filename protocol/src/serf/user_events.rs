@@ -1,4 +1,4 @@
-//! User events: one node sends them, and each node passes them to its application once
+//! User events, which one node broadcasts and every node delivers to its application once
 //! (`serf/serf.go: UserEvent, handleUserEvent`; serf 4).
 
 use super::{
@@ -16,16 +16,17 @@ use crate::{
 };
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
-    /// Sends a user event (`UserEvent`) and returns its Lamport time, or nothing if it is too long.
-    /// `body` is its name and payload; with `coalesce` receivers may coalesce it with others of its
-    /// name. A node may send it in any state.
+    /// Sends a user event (`UserEvent`) and returns its Lamport time, or `None` if it is too large.
+    ///
+    /// `body` is the event's name and payload. With `coalesce`, receivers may coalesce it with
+    /// other events of the same name. A node may send user events in any state.
     pub fn user_event(&mut self, body: MessageBodyId, coalesce: bool) -> Option<LTime> {
         let limit = self.config.user_event_size_limit;
         let limit = limit.min(Config::MAX_USER_EVENT_SIZE);
         let (name, payload) = sizes::body_lens(&self.env.world.delegates.part().payloads, body);
         let ltime = self.serf.clocks.event.time();
         let encoded = self.message_len(SerfMessage::Event { ltime, body, coalesce });
-        // The original checks name and payload before the encoded message, which is always longer.
+        // Serf checks the name and payload before the encoded message, which is always longer.
         let len = Some(name + payload.unwrap_or(0)).filter(|&sum| sum > limit).unwrap_or(encoded);
         if len > limit {
             self.env.out.emit_serf(Event::TooLarge { len, limit });
@@ -39,7 +40,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         Some(ltime)
     }
 
-    /// Handles a user event. Returns whether it is new and so is rebroadcast (`handleUserEvent`;
+    /// Handles a user event. Returns whether it is new and must be rebroadcast (`handleUserEvent`;
     /// serf 4.2).
     pub(super) fn handle_user_event(
         &mut self,

@@ -1,7 +1,9 @@
-//! Alertmanager: silences and the notification log, spread to all peers, and who notifies when.
+//! Alertmanager clustering: replication of silences and the notification log, and notification
+//! deduplication.
 //!
-//! Both are stores of entries with time stamps. A peer waits for those before it and looks into its
-//! log before it notifies (`notify`); failed peers are joined again and again (`peers`).
+//! Silences and the notification log are both stores of timestamped entries. Before a peer sends a
+//! notification, it waits for the peers ahead of it and then checks its log (`notify`). Peers
+//! periodically try to rejoin failed peers (`peers`).
 
 mod notify;
 mod peers;
@@ -18,53 +20,57 @@ use notify::Group;
 pub use notify::{GroupSize, Receiver};
 use peers::{Peers, Settling};
 
-/// Channel of the silences.
+/// The channel that carries silences.
 pub const SILENCES: u8 = 0;
-/// Channel of the notification log.
+/// The channel that carries the notification log.
 pub const NOTIFICATIONS: u8 = 1;
 
-/// Time between two looks for entries of the notification log that have expired
-/// (`--data.maintenance-interval`).
+/// Interval between garbage collections of the notification log (`--data.maintenance-interval`).
 const MAINTENANCE_INTERVAL: Nanos = 15 * MINUTE;
-/// How long an entry stays in the log at most (`--data.retention`).
+/// Maximum time that an entry stays in the log (`--data.retention`).
 const RETENTION: Nanos = 120 * HOUR;
 
-/// The newest time of entries that a peer has dropped from its notification log: they expire after
-/// twice the `repeat_interval` (`notify/set_notifies_stage.go`, `nflog/nflog.go: GC`).
+/// Returns the timestamp up to which a peer has garbage-collected its notification log. Entries
+/// expire after twice the `repeat_interval` (`notify/set_notifies_stage.go`, `nflog/nflog.go: GC`).
 pub(super) fn log_gc_cutoff(config: &Config, started: Time, now: Time) -> Time {
     let last_maintenance = now - (now - started) % MAINTENANCE_INTERVAL;
     last_maintenance.saturating_sub((2 * config.repeat_interval).min(RETENTION))
 }
 
-/// Key and lengths around the data of a message (`clusterpb.Part`), as long as these are short.
+/// Bytes of key and length fields around a short message payload (`clusterpb.Part`).
 const PART_FRAMING: u32 = 7;
-/// The same around the two parts of a whole state, whose lengths have two digits each as a rule.
+/// Bytes of key and length fields around the two parts of a full state. Assumes that each length
+/// takes two bytes, which is typical.
 pub(super) const STATE_FRAMING: u32 = 22;
 
-/// Bytes of an alert in the notification log, a random 64-bit number: 9 or 10.
+/// Minimum size of an alert in the notification log. An alert is a random 64-bit number that
+/// encodes to 9 or 10 bytes.
 const ALERT_LEN: u32 = 9;
 
-/// Length of a message with `data` bytes of data.
+/// Returns the length of a message with a payload of `data` bytes.
 pub(super) const fn wrapped_len(data: u32) -> u32 {
     data + PART_FRAMING + (data >= 1 << 7) as u32 + (data >= 1 << 14) as u32
 }
 
-/// Number of bytes of data in a message of `message` bytes.
+/// Returns the payload length of a message that is `message` bytes long.
 pub const fn data_len(message: u32) -> u32 {
     let data = message.saturating_sub(PART_FRAMING);
     data.saturating_sub((message > PART_FRAMING + (1 << 7)) as u32)
 }
 
-/// By how many bytes the two time stamps of an entry are shorter than the longest. Both are of one
-/// instant, and its nanoseconds take a byte less in 27 % of all cases. That matters in a storm: of
-/// messages that were sent equally often the longest go first.
+/// Returns how many bytes shorter than their maximum an entry's two timestamps are.
+///
+/// Both timestamps derive from the same instant, whose nanoseconds field is one byte shorter 27% of
+/// the time. This matters in an alert storm: among messages with the same transmit count, the
+/// longest is sent first.
 fn timestamp_bytes_saved(rng: &mut impl Rng) -> u32 {
     if rng.below(1_000_000_000) < 1 << 28 { 2 } else { 0 }
 }
 
-/// Random length of an entry in the notification log for a group of `alerts` alerts, where the
-/// message with an entry for one alert has `one_alert_len` bytes on average. When the entry grows
-/// to 128 bytes or more, three length fields take a byte more each.
+/// Returns a random length for the notification log entry of a group of `alerts` alerts.
+///
+/// `one_alert_len` is the average size in bytes of the message for a single alert. Once the entry
+/// reaches 128 bytes, three length fields grow by one byte each.
 fn notification_len(alerts: u32, one_alert_len: u32, rng: &mut impl Rng) -> u32 {
     let (first, more) = (data_len(one_alert_len), alerts.saturating_sub(1));
     let numbers = more * ALERT_LEN + (0..alerts).map(|_| rng.below(2)).sum::<u32>();
@@ -72,33 +78,33 @@ fn notification_len(alerts: u32, one_alert_len: u32, rng: &mut impl Rng) -> u32 
     len + if first < 1 << 7 && len >= 1 << 7 { 3 } else { 0 }
 }
 
-/// The state of a peer, beside its store.
+/// A peer's state, excluding its store.
 #[derive(Debug, Default)]
 pub struct Alertmanager {
-    /// The wait of a new peer until it may notify; none if it is over.
+    /// The settling period of a new peer, or `None` once the peer may notify.
     settling: Option<Settling>,
-    /// Failed peers, and when they and those that DNS gives are joined again.
+    /// Failed peers, and the timers for rejoining them and the peers found in DNS.
     peers: Peers,
-    /// Groups of alerts that fire or whose end was not notified yet, by key.
+    /// Alert groups that are firing or whose resolution has not been notified yet, by key.
     groups: BTreeMap<u32, Group>,
     /// When the next step of each group is due.
     due: BTreeSet<(Time, u32)>,
 }
 
 impl Alertmanager {
-    /// That of a peer that has long been ready.
+    /// Creates the state of a peer that settled before the run began.
     pub(super) fn converged(config: &Config, now: Time, rng: &mut CounterRng) -> Self {
         let peers = Peers::new(config, |period| now + 1 + rng.below_u64(period));
         Self { peers, ..Self::default() }
     }
 
-    /// That of a peer that starts now.
+    /// Creates the state of a peer that starts now.
     pub(super) fn started(config: &Config, now: Time, gossip_interval: Nanos) -> Self {
         let settling = Some(Settling::new(now, gossip_interval, config.settle_timeout));
         Self { settling, peers: Peers::new(config, |period| now + period), ..Self::default() }
     }
 
-    /// The earliest deadline.
+    /// Returns the earliest deadline.
     pub(super) fn deadline(&self) -> Time {
         let due = self.due.first().map_or(NEVER, |due| due.0);
         let settling = self.settling.as_ref().map_or(NEVER, |settling| settling.poll_at);
@@ -107,7 +113,7 @@ impl Alertmanager {
 }
 
 impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
-    /// Sets a silence at this peer. Its message has at most `bytes` bytes.
+    /// Creates a silence on this peer. Its message is at most `bytes` bytes long.
     pub fn silence(&mut self, key: u32, bytes: u32) {
         let mut rng = self.app.rng(self.env.world.rng_keys);
         let len = data_len(bytes).saturating_sub(timestamp_bytes_saved(&mut rng)).max(1);
@@ -116,8 +122,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.publish(Entry { key, version, value: 0, len });
     }
 
-    /// Merges the silences and the notification log of another peer. Each of the two is passed on
-    /// as a whole if it is no longer than `stream_above`, once for each of its new entries.
+    /// Merges another peer's silences and notification log. A part that is no longer than
+    /// `stream_above` is rebroadcast in full, once for each new entry in it.
     pub(super) fn merge_parts(&mut self, entries: &[Entry]) {
         for channel in [SILENCES, NOTIFICATIONS] {
             let shared = shared(&mut self.env.world.delegates);
@@ -139,8 +145,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// The number of members before this peer in the order of names. A name is drawn at each start
-    /// and begins with its time, so the order is that of member ids.
+    /// Returns the number of members that sort before this peer by name. Names are generated at
+    /// startup and begin with a timestamp, so they sort like member IDs.
     fn position(&self) -> u32 {
         let mut members = Vec::new();
         self.env.view.members(&mut members);
@@ -148,12 +154,12 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         members.iter().filter(is_before).count() as u32
     }
 
-    /// How long the peer waits for those before it, before it notifies (`clusterWait`).
+    /// Returns how long this peer waits for the peers ahead of it before notifying (`clusterWait`).
     fn cluster_wait(&self) -> Nanos {
         u64::from(self.position()) * self.config.peer_timeout
     }
 
-    /// Does what is due for Alertmanager.
+    /// Handles Alertmanager's expired deadlines.
     pub(super) fn handle_alertmanager_deadlines(&mut self) {
         self.settle();
         self.rejoin_peers();
@@ -161,7 +167,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     }
 }
 
-/// The shortest time that a notification has (`notify.MinTimeout`).
+/// Minimum timeout for a notification (`notify.MinTimeout`).
 const MIN_TIMEOUT: Nanos = 10_000 * MILLISECOND;
 
 #[cfg(test)]

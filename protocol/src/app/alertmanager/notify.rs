@@ -1,14 +1,16 @@
-//! Notifications: each peer has all alerts, and all but one of them see in the log that somebody
-//! has notified (`dispatch/dispatch.go`, `notify/`).
+//! The notification pipeline (`dispatch/dispatch.go`, `notify/`).
+//!
+//! Every peer receives every alert. One peer sends the notification, and the others skip it because
+//! they find it in the notification log.
 //!
 //! ```text
 //! group_wait ─► flush ─► settled? ─► muted? ─► position x peer-timeout ─► in log? ─► send ─► log
 //!                 ▲──────────────────────── group_interval ────────────────────────┘
 //! ```
 //!
-//! The alerts of a group fire and are resolved together. A silence that the peer knows when it is
-//! settled mutes them; one that comes while it waits for those before it does not. What cannot be
-//! sent is tried again, and what is logged is gossiped.
+//! All alerts in a group fire and resolve together. A silence mutes them only if the peer has it at
+//! the `muted?` step; one that arrives while the peer waits for its turn has no effect. Failed
+//! notifications are retried, and new log entries are gossiped.
 
 use super::{AppNode, AppOutbox, Entry, MIN_TIMEOUT, notification_len};
 use crate::{
@@ -18,12 +20,12 @@ use crate::{
     view::View,
 };
 
-/// Where notifications go, the same for all peers.
+/// The notification receiver, shared by all peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Receiver {
-    /// How long it takes to accept a notification.
+    /// How long the receiver takes to accept a notification.
     pub latency: Nanos,
-    /// Chance that it fails.
+    /// Probability that a delivery attempt fails.
     pub failure_probability: Probability,
 }
 
@@ -35,7 +37,7 @@ impl Default for Receiver {
 
 /// Backoff after the first failed attempt to send a notification (`backoff.NewExponentialBackOff`).
 const INITIAL_BACKOFF: Nanos = 500 * MILLISECOND;
-/// Longest backoff between two attempts.
+/// Maximum backoff between attempts.
 const MAX_BACKOFF: Nanos = 60 * SECOND;
 
 /// The size of a group of alerts.
@@ -43,11 +45,11 @@ const MAX_BACKOFF: Nanos = 60 * SECOND;
 pub struct GroupSize {
     /// Number of alerts.
     pub alerts: u32,
-    /// Length of the message with the group's log entry if it had one alert, in bytes.
+    /// Size in bytes that the group's log message would have with a single alert.
     pub one_alert_len: u32,
 }
 
-/// A group of alerts at one peer.
+/// An alert group on one peer.
 #[derive(Clone, Copy, Debug)]
 pub struct Group {
     size: GroupSize,
@@ -56,58 +58,60 @@ pub struct Group {
     flush: Option<Flush>,
 }
 
-/// A flush under way.
+/// A flush in progress.
 #[derive(Clone, Copy, Debug)]
 struct Flush {
     began: Time,
-    /// When it is given up.
+    /// When the flush times out.
     deadline: Time,
-    /// The alerts fired when it began.
+    /// Whether the alerts were firing when the flush began.
     firing: bool,
     step: Step,
-    /// When the step is over.
+    /// When the current step ends.
     until: Time,
 }
 
-/// The step of a flush that is under way.
+/// The current step of a flush.
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    /// The peer waits until it is ready.
+    /// The peer is waiting to settle.
     Settle,
-    /// It waits for the peers before it.
+    /// The peer is waiting for the peers ahead of it.
     Wait,
-    /// It has sent the notification at the time `sent` and waits for the answer. If the receiver
-    /// fails, the next attempt follows after about `backoff`.
+    /// The peer sent the notification at `sent` and is waiting for the response. If the receiver
+    /// fails, the peer retries after about `backoff`.
     Send { sent: Time, fails: bool, backoff: Nanos },
-    /// The receiver failed, and the peer waits before it sends the notification again. If that
-    /// fails too, the next backoff is `backoff`.
+    /// The receiver failed, and the peer is waiting to retry. If the retry also fails, the next
+    /// backoff is `backoff`.
     Backoff { backoff: Nanos },
 }
 
 impl Group {
-    /// When the group's next step is due.
+    /// Returns when the group's next step is due.
     fn due(&self) -> Time {
         self.flush.map_or(self.next_flush, |flush| flush.until.min(flush.deadline))
     }
 }
 
 impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
-    /// Prometheus tells the peer that the alerts of a group fire, or that they are resolved.
+    /// Handles an update from Prometheus that a group's alerts are firing or resolved.
     pub fn alert(&mut self, key: u32, size: GroupSize, firing: bool) {
         self.update_group(key, size, firing, self.config.group_wait);
     }
 
-    /// Prometheus will tell the peer, which has just started, after the time `resend_delay` that
-    /// the alerts of a group fire. They have done so for the time `age`. By then most groups are
-    /// older than `group_wait`, and are flushed at once (`dispatch/dispatch.go: groupAlert`).
+    /// Schedules Prometheus to resend a firing group to this newly started peer after
+    /// `resend_delay`.
+    ///
+    /// `age` is how long the alerts have been firing. By the time they arrive, most groups are
+    /// older than `group_wait` and are flushed immediately (`dispatch/dispatch.go: groupAlert`).
     pub fn alert_again(&mut self, key: u32, size: GroupSize, age: Nanos, resend_delay: Nanos) {
         let is_old = age + resend_delay > self.config.group_wait;
         let wait = if is_old { 0 } else { self.config.group_wait };
         self.update_group(key, size, true, resend_delay + wait);
     }
 
-    /// Sets whether the alerts of a group fire. If the peer does not know the group, its first
-    /// flush follows after the time `first_flush`.
+    /// Sets whether a group's alerts are firing. If the group is new to this peer, schedules its
+    /// first flush after `first_flush`.
     fn update_group(&mut self, key: u32, size: GroupSize, firing: bool, first_flush: Nanos) {
         let next_flush = self.env.now + first_flush;
         let alertmanager = &mut self.app.alertmanager;
@@ -120,7 +124,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.end_application_call();
     }
 
-    /// Takes the steps of all groups that are due. A peer that leaves stops notifying first.
+    /// Advances every group that is due. A peer that has left sends no more notifications.
     pub(super) fn notify_due(&mut self) {
         if self.swim.has_left() {
             self.app.alertmanager.due.clear();
@@ -137,7 +141,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// The peer is ready: flushes that waited for it go on.
+    /// Resumes the flushes that were waiting for the peer to settle.
     pub(super) fn notify_when_ready(&mut self) {
         let alertmanager = &mut self.app.alertmanager;
         for (&key, group) in &mut alertmanager.groups {
@@ -150,8 +154,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Takes the next step for a group. Returns false if the group is over: its alerts are
-    /// resolved, and that needs no notification any more.
+    /// Advances a group by one step. Returns `false` if the group is finished: its alerts are
+    /// resolved and need no further notification.
     fn advance(&mut self, key: u32, group: &mut Group) -> bool {
         let now = self.env.now;
         let Some(mut flush) = group.flush.take() else {
@@ -205,20 +209,20 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         true
     }
 
-    /// Whether the alerts of a group are resolved and that was notified, or needed no notification.
+    /// Returns whether a group's alerts were resolved when the flush began and still are.
     fn is_resolved(group: &Group, flush: Flush) -> bool {
         !flush.firing && !group.firing
     }
 
-    /// Whether the peer knows a silence that mutes a group (`notify/mute.go`).
+    /// Returns whether the peer has a silence that mutes the group (`notify/mute.go`).
     fn is_muted(&mut self, key: u32) -> bool {
         let silence = shared(&mut self.env.world.delegates).silence_of_group.get(&key).copied();
         silence.is_some_and(|silence| self.app.entry(silence).is_some())
     }
 
-    /// Whether the notification log has no entry yet for the present state of the alerts, or one
-    /// older than `repeat_interval` (`notify/dedup_stage.go`). An entry's value is 1 for firing
-    /// alerts and 0 for resolved ones.
+    /// Returns whether the log entry for the alerts' current state is missing or older than
+    /// `repeat_interval` (`notify/dedup_stage.go`). An entry's value is 1 for firing alerts and 0
+    /// for resolved alerts.
     fn needs_notification(&self, key: u32, flush: Flush) -> bool {
         match self.app.entry(key) {
             None | Some(Entry { value: 0, .. }) => flush.firing,
@@ -227,7 +231,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Sends the notification; `backoff` is the backoff after it if the receiver fails.
+    /// Sends the notification. `backoff` is the retry delay if the receiver fails.
     fn send_notification(&mut self, flush: &mut Flush, backoff: Nanos) {
         let mut rng = self.app.rng(self.env.world.rng_keys);
         let Receiver { latency, failure_probability } =

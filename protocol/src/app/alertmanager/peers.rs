@@ -1,4 +1,4 @@
-//! When a peer is ready, and how it finds lost ones again (`cluster/cluster.go`).
+//! Settling at startup, and reconnecting to lost peers (`cluster/cluster.go`).
 
 use super::{Alertmanager, AppNode, AppOutbox, Config};
 use crate::{
@@ -9,31 +9,31 @@ use crate::{
     view::View,
 };
 
-/// Between two questions to DNS.
+/// Interval between DNS lookups.
 const REFRESH_INTERVAL: Nanos = 15 * SECOND;
-/// Between two looks for peers that have been gone for too long.
+/// Interval between checks for failed peers that have exceeded the reconnect timeout.
 const FORGET_INTERVAL: Nanos = 5 * MINUTE;
-/// Polls in a row that must show as many members as the one before.
+/// Number of consecutive polls that must find the member count unchanged.
 const STEADY_POLLS: u32 = 3;
 /// Time between two polls, as a number of gossip intervals.
 const GOSSIP_INTERVALS_PER_POLL: u64 = 10;
 
-/// The wait of a peer that has just started, until no members come or go any more.
+/// The settling period, in which a new peer waits for the member count to stabilize.
 #[derive(Clone, Copy, Debug)]
 pub struct Settling {
-    /// The next poll; never while the peer still joins for the first time.
+    /// Time of the next poll, or `NEVER` while the initial join is in progress.
     pub(super) poll_at: Time,
     poll_interval: Nanos,
-    /// When the wait ends in any case.
+    /// When settling times out.
     until: Time,
     /// Number of members at the last poll.
     members: u32,
-    /// Number of polls in a row that showed the same number.
+    /// Number of consecutive polls that found the member count unchanged.
     steady: u32,
 }
 
 impl Settling {
-    /// A wait that begins at the time `now`.
+    /// Starts a settling period at `now`.
     pub(super) fn new(now: Time, gossip_interval: Nanos, timeout: Nanos) -> Self {
         let (poll_interval, until) = (GOSSIP_INTERVALS_PER_POLL * gossip_interval, now + timeout);
         let poll_at = until.min(now + poll_interval);
@@ -41,21 +41,21 @@ impl Settling {
     }
 }
 
-/// Peers that failed, and the loops that look for them.
+/// Failed peers and the state of the reconnect and refresh loops.
 #[derive(Debug, Default)]
 pub struct Peers {
-    /// Where they were, and since when they are gone.
+    /// The address and failure time of each failed peer.
     failed: Vec<(AddressId, Time)>,
-    /// When failed peers are joined next.
+    /// Time of the next attempt to join failed peers.
     reconnect_at: Time,
-    /// When peers that DNS gives and that are no members are joined next.
+    /// Time of the next attempt to join peers that are in DNS but are not members.
     refresh_at: Time,
-    /// Joins under way: of failed peers, and of those that DNS gave.
+    /// Whether a join is in progress, for the reconnect loop and the refresh loop.
     joining: [bool; 2],
 }
 
 impl Peers {
-    /// None failed; `first` gives the first tick of a period.
+    /// Creates the state with no failed peers. `first` maps a loop's period to its first tick.
     pub(super) fn new(config: &Config, mut first: impl FnMut(Nanos) -> Time) -> Self {
         let interval = config.rejoin_interval;
         Self {
@@ -65,7 +65,8 @@ impl Peers {
         }
     }
 
-    /// A tick that comes while the loop's last join goes on waits for its end.
+    /// Returns the next tick of either loop. A loop's tick is deferred while its previous join is
+    /// in progress.
     pub(super) fn deadline(&self) -> Time {
         let ticks = [self.reconnect_at, self.refresh_at].into_iter().zip(self.joining);
         ticks.filter(|tick| !tick.1).map(|tick| tick.0).min().unwrap_or(NEVER)
@@ -73,12 +74,12 @@ impl Peers {
 }
 
 impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
-    /// Whether the peer has settled, so that it may notify.
+    /// Returns whether the peer has settled and may send notifications.
     pub(super) fn is_ready(&self) -> bool {
         self.app.alertmanager.settling.is_none()
     }
 
-    /// Looks whether the number of members is steady, if that is due.
+    /// Checks whether the member count is stable, if a poll is due.
     pub(super) fn settle(&mut self) {
         let (now, members) = (self.env.now, self.swim.alive_or_suspect());
         let settling = &mut self.app.alertmanager.settling;
@@ -93,8 +94,10 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         settling.poll_at = (now + settling.poll_interval).min(settling.until);
     }
 
-    /// Joins through these addresses. A peer that has just started begins to settle, and to look
-    /// for failed peers, when it has tried them all (`app/app.go: Run`). Until then all are failed.
+    /// Joins the cluster through `addresses`.
+    ///
+    /// A newly started peer begins to settle and to reconnect only after it has tried every address
+    /// (`app/app.go: Run`). The addresses start out on its list of failed peers.
     pub fn join_peers(&mut self, addresses: &[AddressId]) {
         let now = self.env.now;
         let Alertmanager { settling, peers, .. } = &mut self.app.alertmanager;
@@ -108,7 +111,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.call(|node, env| node.join(env, addresses, JoinInitiator::Application));
     }
 
-    /// A join by the application has ended. After the first one the peer begins to settle.
+    /// Handles the end of an application-initiated join. The peer starts settling after the first
+    /// one.
     fn application_joined(&mut self) {
         let Alertmanager { settling, peers, .. } = &mut self.app.alertmanager;
         if settling.is_some_and(|settling| settling.poll_at == NEVER) {
@@ -119,7 +123,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// A member came or went, or a join ended.
+    /// Handles a membership change or the end of a join.
     pub(in crate::app) fn peers_changed(&mut self, event: swim::Event) {
         let now = self.env.now;
         let member = match event {
@@ -147,8 +151,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Joins failed peers again, and peers that DNS gives and that are no members, if that is due.
-    /// After a leave it does neither.
+    /// When due, joins failed peers and peers that are in DNS but are not members. Does nothing
+    /// after the peer has left.
     pub(super) fn rejoin_peers(&mut self) {
         let now = self.env.now;
         let peers = &mut self.app.alertmanager.peers;
@@ -161,7 +165,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         if reconnects {
             peers.reconnect_at = tick_after(now, peers.reconnect_at, self.config.rejoin_interval);
             let (timeout, age) = (self.config.rejoin_timeout, now - self.app.started);
-            // The last tick at which peers were forgotten that had been gone for too long.
+            // The most recent tick at which timed-out peers were forgotten.
             let last_forget = now - age % FORGET_INTERVAL;
             peers.failed.retain(|peer| timeout == 0 || peer.1 + timeout > last_forget);
             let failed: Vec<AddressId> = peers.failed.iter().map(|peer| peer.0).collect();

@@ -1,4 +1,4 @@
-//! Nodes that fail, come back or are replaced (`nodemgmt.go`), and joining them again.
+//! Handling of nodes that fail, recover or are replaced (`nodemgmt.go`), and reconnecting to them.
 
 use super::{AppNode, AppOutbox, Event, Network, REAP_ENTRY_INTERVAL, View, is_serving, shared};
 use crate::{
@@ -8,21 +8,21 @@ use crate::{
     time::{HOUR, Nanos, SECOND, Time},
 };
 
-/// For how long a failed node is remembered and joined again (`nodeReapInterval`).
+/// How long a node remembers a failed node and tries to reconnect to it (`nodeReapInterval`).
 const NODE_REAP_INTERVAL: Nanos = 24 * HOUR;
 
-/// A node that failed, and where and since when.
+/// A failed node, with its address and failure time.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FailedNode {
     pub(super) member: MemberId,
     address: AddressId,
     since: Time,
-    /// Whether its endpoints may still be stored, hidden (`keep_failed`).
+    /// Whether the node's hidden endpoints may still be in the store (`keep_failed`).
     has_endpoints: bool,
 }
 
 impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
-    /// A node came or went, or a join ended.
+    /// Handles a membership change or the end of a join.
     pub(in crate::app) fn nodes_changed(&mut self, event: swim::Event) {
         let (now, interner) = (self.env.now, &self.env.world.interner);
         let is_there = |status| matches!(status, Status::Alive | Status::Suspect);
@@ -31,7 +31,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             swim::Event::Joined { by: JoinInitiator::Rejoin, .. } => db.joining[1] = false,
             swim::Event::Joined { successes, .. } => {
                 db.joining[0] = false;
-                // Up to Docker 29.7 the networks of a node that is not back yet are unknown, so
+                // In Docker 29.7 and earlier, a node's networks are unknown until it is back, so
                 // nothing is synced.
                 if successes > 0
                     && let Some(member) = db.reconnecting
@@ -74,10 +74,11 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Forgets the nodes that had the address of a new one: a process that starts again has a new
+    /// Forgets the nodes that previously had a new node's address. A restarted process gets a new
     /// name.
     fn replace_node(&mut self, member: MemberId, address: AddressId) {
-        // For Docker a node that is still held alive is gone too, whichever of the two came later.
+        // Docker also treats a node that is still alive as gone, regardless of which of the two is
+        // newer.
         let mut replaced =
             if self.config.keep_failed { Vec::new() } else { self.others_at(member, address) };
         let failed = &mut self.app.networkdb.failed;
@@ -89,7 +90,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Others at an address that are held alive.
+    /// Returns the live nodes at `address`, other than `member`.
     fn others_at(&self, member: MemberId, address: AddressId) -> Vec<MemberId> {
         let (view, interner) = (&*self.env.view, &self.env.world.interner);
         let others = self.app.networkdb.networks.iter().flat_map(Network::members);
@@ -100,7 +101,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         others
     }
 
-    /// Hides what is on a node that has failed, or shows it again when the node is back.
+    /// Hides a failed node's attachments and endpoints, or restores them when the node recovers.
     fn set_node_failed(&mut self, member: MemberId, failed: bool) {
         let networks = self.app.networkdb.networks.iter_mut();
         let attachments = networks.flat_map(|network| &mut network.attachments);
@@ -121,14 +122,16 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.forget_endpoints(|location| location.node == member);
     }
 
-    /// Whether memberlist holds a node alive or suspect, and nobody else has its address.
+    /// Returns whether a node is alive or suspect in memberlist and has not been replaced by
+    /// another node at its address.
     pub(super) fn is_active(&self, member: MemberId) -> bool {
         self.is_member(member) && !self.app.networkdb.replaced_nodes.contains(&member)
     }
 
-    /// The addresses of the managers that a node joins each minute: all but its own. After Docker
-    /// 29.7 only those that it does not hold alive; up to 28 all, but only if it holds none of them
-    /// alive.
+    /// Returns the addresses of the managers to rejoin each minute, excluding the node's own.
+    ///
+    /// Docker versions after 29.7 rejoin only the managers that are not alive in the node's view.
+    /// Docker 28 and earlier rejoin all managers, but only if none of them is alive.
     fn managers_to_join(&self) -> Vec<AddressId> {
         let own = self.env.view.address(&self.env.world.interner, self.app.me);
         let mut managers = Vec::from_iter(own);
@@ -147,7 +150,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     }
 
     /// Forgets nodes that failed long ago (`cluster.go: reapDeadNode`). Their endpoints are dropped
-    /// earlier, after the time of a tombstone (`reapTableEntries`).
+    /// earlier, after the tombstone lifetime (`reapTableEntries`).
     fn reap_failed_nodes(&mut self) {
         let now = self.env.now;
         for i in 0..self.app.networkdb.failed.len() {
@@ -163,14 +166,14 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.app.networkdb.failed.retain(|failed| failed.since + NODE_REAP_INTERVAL > now);
     }
 
-    /// Whether a node failed so long ago that its endpoints are dropped. Others that have not
-    /// dropped them yet would bring them back.
+    /// Returns whether a node failed so long ago that its endpoints were dropped. Without this
+    /// check, nodes that still have the endpoints would reintroduce them.
     pub(super) fn has_dropped_endpoints(&self, member: MemberId) -> bool {
         let failed = &self.app.networkdb.failed;
         failed.iter().any(|failed| failed.member == member && !failed.has_endpoints)
     }
 
-    /// Joins one of the failed nodes again.
+    /// Tries to reconnect to a random failed node.
     pub(super) fn join_failed_node(&mut self) {
         self.reap_failed_nodes();
         let mut rng = self.app.rng(self.env.world.rng_keys);
@@ -182,12 +185,12 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.join_again(address.as_slice(), JoinInitiator::Reconnect);
     }
 
-    /// Joins the managers again.
+    /// Rejoins the managers.
     pub(super) fn join_managers(&mut self) {
         self.join_again(&self.managers_to_join(), JoinInitiator::Rejoin);
     }
 
-    /// Joins these addresses, unless the node has left or a join by this initiator is under way.
+    /// Joins `addresses`, unless the node has left or a join by the same initiator is in progress.
     fn join_again(&mut self, addresses: &[AddressId], by: JoinInitiator) {
         let joining = &mut self.app.networkdb.joining[usize::from(by == JoinInitiator::Rejoin)];
         let is_left = self.swim.has_left();

@@ -1,4 +1,4 @@
-//! Bulk syncs: two nodes give each other all endpoints of the networks that they share, by stream.
+//! Bulk syncs, in which two nodes exchange all endpoints of their shared networks over TCP.
 
 use super::{
     AppNode, AppOutbox, Entries, Entry, Event, FRAMING, JoinState, TOMBSTONE, View, shared,
@@ -8,34 +8,34 @@ use crate::{
     time::{Nanos, SECOND, Time},
 };
 
-/// A bulk sync begins with an entry for each network. This bit marks their keys; the other bits are
-/// the sender. The value is the number of the network, shifted by one bit, and 1 if an answer is
-/// wanted.
+/// Key bit that marks a bulk sync header entry, of which there is one per network. The other key
+/// bits are the sender. The entry's value is the network ID shifted left by one, with the low bit
+/// set if the sender wants a response.
 const SYNC: u32 = 1 << 30;
-/// Bytes of the message without its entries, and of each network in it.
+/// Sizes in bytes of the message header and of each network in the message.
 const HEADER_LEN: u32 = 30;
 const NETWORK_LEN: u32 = 27;
-/// How long an answer is waited for.
+/// How long to wait for a response.
 const ANSWER_TIMEOUT: Nanos = 30 * SECOND;
-/// While more events than this wait to be passed on, those of bulk syncs are not passed on.
+/// Rebroadcast queue length above which events from bulk syncs are not rebroadcast.
 pub(super) const MAX_QUEUE_LEN_ON_SYNC: u32 = 500;
 
-/// A series of bulk syncs, one after another.
+/// A series of bulk syncs that run sequentially.
 #[derive(Debug, Default)]
 pub struct BulkSyncs {
-    /// The network that the node joins: it syncs with all of its members.
+    /// The network being joined, if any. The node syncs with all of its members.
     joining_network: Option<u16>,
-    /// These are the periodic syncs, with one member of each network.
+    /// Whether this is the periodic series, which syncs with one member of each network.
     is_periodic: bool,
     /// For periodic syncs: the networks that are still to be synced.
     networks: Vec<u16>,
-    /// The members that are asked next, the last one first.
+    /// The members to sync with next, in reverse order.
     members: Vec<MemberId>,
-    /// The number of the message that was sent last.
+    /// The ID of the last message sent.
     message_id: u32,
-    /// The member whose answer is awaited.
+    /// The member whose response is pending.
     awaited: Option<MemberId>,
-    /// Until when it is awaited.
+    /// The deadline for the response.
     pub(super) until: Time,
 }
 
@@ -50,8 +50,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         });
     }
 
-    /// Begins bulk syncs with one member of each network, unless the last such series is still
-    /// under way.
+    /// Begins bulk syncs with one member of each network, unless the previous periodic series is
+    /// still running.
     pub(super) fn begin_periodic_sync(&mut self) {
         if self.app.networkdb.syncs.iter().any(|sync| sync.is_periodic) {
             return;
@@ -65,17 +65,17 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.next_sync(BulkSyncs { is_periodic: true, networks, ..BulkSyncs::default() });
     }
 
-    /// Syncs with one member, which has failed and can be reached again.
+    /// Syncs with a failed member that has become reachable again.
     pub(super) fn sync_with(&mut self, member: MemberId) {
         self.next_sync(BulkSyncs { members: vec![member], ..BulkSyncs::default() });
     }
 
-    /// Begins the next bulk sync of a series. If there is none the series is over, and with it the
-    /// joining of a network.
+    /// Begins the next bulk sync in a series. If none is left, ends the series and completes any
+    /// network join that started it.
     fn next_sync(&mut self, mut sync: BulkSyncs) {
         loop {
             if let Some(member) = sync.members.pop() {
-                // Who has failed or left since the series began shares no network any more.
+                // A member that has failed or left since the series began has no shared networks.
                 let shared = self.shared_networks(member);
                 let address = self.env.view.address(&self.env.world.interner, member);
                 let Some(to) = address.filter(|_| !shared.is_empty()) else { continue };
@@ -89,21 +89,19 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                 return self.finish_joining(network);
             }
             let Some(network) = sync.networks.pop() else { return };
-            // The second is asked if the first cannot be reached.
+            // The second member is a fallback in case the first is unreachable.
             sync.members = self.random_members(network, 2).into_vec();
         }
     }
 
-    /// Up to Docker 28 a node can await only one answer of another node. So when it sends `member`
-    /// a bulk sync or an answer, an earlier sync with it no longer ends by an answer but by its
-    /// time-out.
+    /// In Docker 28 and earlier, a node can wait for only one response per peer. Sending `member` a
+    /// bulk sync or a response therefore leaves any earlier sync with it to time out.
     fn stop_awaiting_answer(&mut self, member: MemberId) {
         let syncs = self.app.networkdb.syncs.iter_mut().filter(|_| self.config.before_29);
         syncs.filter(|sync| sync.awaited == Some(member)).for_each(|sync| sync.awaited = None);
     }
 
-    /// Ends the joining of a network after all of its members were asked, and starts the containers
-    /// that waited for it.
+    /// Completes a network join after syncing with all members, and starts the waiting containers.
     fn finish_joining(&mut self, number: u16) {
         let network = self.app.networkdb.network(number);
         if network.join_state == JoinState::Joining {
@@ -114,15 +112,15 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// The networks that a node and another are in.
+    /// Returns the networks that this node shares with `member`.
     fn shared_networks(&self, member: MemberId) -> Vec<u16> {
         let all = (0..).zip(&self.app.networkdb.networks);
         let own = all.filter(|(_, network)| network.join_state != JoinState::NotJoined);
         own.filter(|(_, network)| network.has(member)).map(|(number, _)| number).collect()
     }
 
-    /// Sends all endpoints of these networks to another node, and asks for its own if it
-    /// `wants_answer`. Returns the number of the message.
+    /// Sends all endpoints of `networks` to another node, and requests that node's endpoints if
+    /// `wants_answer` is set. Returns the message ID.
     fn send_sync(&mut self, to: AddressId, networks: &[u16], wants_answer: bool) -> u32 {
         let key = SYNC | self.app.me.0;
         let mut entries: Entries = networks
@@ -152,8 +150,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         message_id
     }
 
-    /// Handles a bulk sync, and answers it if an answer is wanted. Returns false if the entries are
-    /// not those of a bulk sync.
+    /// Handles a bulk sync and responds if requested. Returns `false` if the entries are not a bulk
+    /// sync.
     pub(super) fn handle_sync(&mut self, entries: &[Entry]) -> bool {
         let is_header = |entry: &&Entry| entry.key & (SYNC | super::ATTACHMENT) == SYNC;
         let networks: Vec<u16> =
@@ -176,14 +174,13 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             && (self.config.keep_failed || self.is_active(from))
             && let Some(to) = self.env.view.address(&self.env.world.interner, from)
         {
-            // The answer wants none itself.
+            // A response does not request another response.
             self.send_sync(to, &networks, false);
         }
         true
     }
 
-    /// Goes on with the next bulk sync of a series, since this message of the present one could not
-    /// be sent.
+    /// Moves on to the next bulk sync in a series after sending `message_id` failed.
     pub(in crate::app) fn sync_failed(&mut self, message_id: u32) {
         let syncs = &self.app.networkdb.syncs;
         if let Some(i) = syncs.iter().position(|sync| sync.message_id == message_id) {
@@ -192,7 +189,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Ends bulk syncs whose answers did not come in time, as if they had come.
+    /// Ends the bulk syncs that have timed out, as if their responses had arrived.
     pub(super) fn expire_syncs(&mut self) {
         let now = self.env.now;
         while let Some(i) = self.app.networkdb.syncs.iter().position(|sync| sync.until <= now) {
@@ -200,8 +197,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Ends a bulk sync that was sent, and begins the next of its series. In a periodic series all
-    /// networks shared with that member are done.
+    /// Ends a bulk sync and begins the next one in its series. In a periodic series, all networks
+    /// shared with that member count as synced.
     fn end_sync(&mut self, i: usize) {
         let mut sync = self.app.networkdb.syncs.remove(i);
         if sync.is_periodic {

@@ -1,5 +1,5 @@
-//! The coordinate of a node, and how a measured round trip updates it (`coordinate/client.go:
-//! Update`; serf 10.3).
+//! A node's network coordinate, and its update from a measured round-trip time
+//! (`coordinate/client.go: Update`; serf 10.3).
 
 use super::{
     CC, CE, Coordinate, Delta, ERROR_MAX, GRAVITY_RHO, HEIGHT_MIN, ZERO_THRESHOLD, difference,
@@ -10,7 +10,7 @@ use crate::rng::Rng;
 /// Number of samples that the adjustment averages over (`AdjustmentWindowSize`).
 pub(super) const WINDOW: usize = 20;
 
-/// A node's coordinate, with the state that each update reads: two cache lines.
+/// A node's coordinate and the state that every update reads. Occupies two cache lines.
 #[derive(Clone, Copy, Debug, Default)]
 #[repr(C, align(64))]
 pub(super) struct Client {
@@ -19,27 +19,26 @@ pub(super) struct Client {
     pub(super) prefix_sum: f64,
     /// Index of the adjustment sample that is replaced next.
     pub(super) next_sample: u32,
-    /// Tells the node's random stream from those of others.
+    /// Distinguishes this node's random stream from those of other nodes.
     pub(super) rng_stream: u32,
-    /// How many numbers were drawn from it.
+    /// Number of values drawn from the random stream.
     pub(super) draws: u32,
-    /// How often the coordinate became invalid and was reset.
+    /// Number of times the coordinate became invalid and was reset.
     pub(super) resets: u32,
 }
 
-/// The samples of a node's adjustment: three cache lines.
+/// A node's adjustment samples. Occupies three cache lines.
 #[derive(Clone, Debug, Default)]
 #[repr(C, align(64))]
 pub(super) struct ClientHistory {
-    /// By how much measured round trips were above the estimates without adjustment, in seconds; 0
-    /// where there is no sample yet.
+    /// Measured RTT minus the unadjusted estimate, in seconds. Unused samples are 0.
     pub(super) adjustment_samples: [f64; WINDOW],
 }
 
 const _: () = assert!(size_of::<Client>() == 2 * 64 && size_of::<ClientHistory>() == 3 * 64);
 
 impl ClientHistory {
-    /// The sum of all samples in index order, where `sum` is that of the samples up to `index`.
+    /// Returns the sum of all samples in index order, given the `sum` up to and including `index`.
     #[inline]
     pub(super) fn finish_sum(&self, index: u32, sum: f64) -> f64 {
         self.adjustment_samples[index as usize + 1..].iter().fold(sum, |sum, sample| sum + sample)
@@ -47,7 +46,7 @@ impl ClientHistory {
 }
 
 impl Client {
-    /// Moves on to the next sample, where `sum` is that of the samples up to the present one.
+    /// Advances to the next sample, given the `sum` up to and including the current one.
     #[inline]
     pub(super) fn advance_sample(&mut self, sum: f64) {
         let wraps = self.next_sample as usize + 1 == WINDOW;
@@ -55,9 +54,8 @@ impl Client {
             if wraps { (0, 0.0) } else { (self.next_sample + 1, sum) };
     }
 
-    /// Updates the coordinate by a round trip of `rtt` seconds, which has passed the latency
-    /// filter, to the node with the coordinate `other`. Returns the round trip in nanoseconds as it
-    /// was estimated before.
+    /// Updates the coordinate with a filtered round-trip time of `rtt` seconds to the node at
+    /// `other`. Returns the RTT estimate from before the update, in nanoseconds.
     pub(super) fn update(
         &mut self,
         history: &mut ClientHistory,
@@ -66,7 +64,7 @@ impl Client {
         rng: &mut impl Rng,
     ) -> i64 {
         let own = &mut self.coordinate;
-        // Vivaldi (`updateVivaldi`). The limits are comparisons, which keep a NaN.
+        // Vivaldi (`updateVivaldi`). Clamp with comparisons so that NaN propagates.
         let delta = Delta::between(&other.vec, &own.vec);
         let estimate = own.distance_with(other, delta.length);
         let distance = seconds(estimate);
@@ -90,7 +88,7 @@ impl Client {
         let pull = seconds(Coordinate::NEW.distance_with(own, delta.length)) / GRAVITY_RHO;
         own.apply_force(-(pull * pull), delta, HEIGHT_MIN, rng);
 
-        // A reset keeps the adjustment samples. So an invalid one resets the coordinate with each
+        // A reset keeps the adjustment samples, so an invalid sample resets the coordinate on every
         // update until it is replaced.
         if !own.is_valid() {
             *own = Coordinate::NEW;

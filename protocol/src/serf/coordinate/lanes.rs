@@ -1,10 +1,10 @@
-//! Updates of several coordinates at once, with SIMD instructions.
+//! Batched coordinate updates using SIMD instructions.
 //!
-//! The operations of one update depend on each other, but those of different nodes do not. So each
-//! step is computed for several nodes together, one per *lane*, in loops that the compiler can
-//! vectorize. A lane does the operations of [`Client::update`] in the same order, so the results
-//! are equal bit for bit. Updates that draw random numbers, or may result in infinity or NaN, are
-//! left to [`Client::update`].
+//! The operations within an update depend on each other, but updates for different nodes are
+//! independent. Each step is therefore computed for several nodes together, one per *lane*, in
+//! loops that the compiler can vectorize. A lane performs the same operations as [`Client::update`]
+//! in the same order, so the results are bit-identical. Updates that draw random numbers or may
+//! produce infinity or NaN fall back to [`Client::update`].
 
 use super::{
     CC, CE, Coordinate, DIMENSIONS, ERROR_MAX, GRAVITY_RHO, HEIGHT_MIN, ZERO_THRESHOLD,
@@ -12,7 +12,7 @@ use super::{
     store::PendingUpdate,
 };
 
-/// Number of updates at once.
+/// Number of updates per batch.
 pub(super) const LANES: usize = 16;
 
 /// A number for each lane.
@@ -20,10 +20,10 @@ type Scalars = [f64; LANES];
 /// A vector for each lane, by dimension.
 type Vectors = [Scalars; DIMENSIONS];
 
-/// Floats from here on have no fraction, so adding it to a smaller float rounds that to a whole
-/// number.
+/// Floats this large have no fractional part, so adding this value to a smaller float rounds it to
+/// an integer.
 const TWO_POW_52: f64 = (1u64 << 52) as f64;
-/// Nanoseconds of a second.
+/// Nanoseconds per second.
 const NANOS_PER_SECOND: f64 = 1.0e9;
 
 /// A coordinate for each lane.
@@ -57,32 +57,32 @@ impl CoordinateLanes {
     }
 }
 
-/// The state of the computation. Unused lanes compute with old numbers, whose results are ignored.
+/// Working state for a batch. Unused lanes compute on stale values, and their results are ignored.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Lanes {
-    /// The coordinates that are updated.
+    /// The coordinates being updated.
     own: CoordinateLanes,
-    /// The coordinates of the nodes to which the round trips were measured.
+    /// The coordinates of the probed nodes.
     other: CoordinateLanes,
-    /// Round trips, in nanoseconds until [`Self::vivaldi`], then in seconds.
+    /// Round-trip times, in nanoseconds before [`Self::vivaldi`] and in seconds after it.
     rtt: Scalars,
     /// The sums of the adjustment samples up to the new one.
     sums: Scalars,
-    /// The vectors from the other positions to the own ones.
+    /// The vectors from `other` to `own`.
     delta: Vectors,
-    /// Their lengths.
+    /// The lengths of the `delta` vectors.
     euclidean: Scalars,
     force: Scalars,
-    /// The reciprocals of the lengths of the vectors along which the force acts.
+    /// The reciprocal length of each vector along which the force acts.
     scale: Scalars,
     /// The new adjustment samples.
     residual: Scalars,
-    /// The longest of all times in the computation, in nanoseconds.
+    /// The longest duration seen in each lane, in nanoseconds.
     longest: Scalars,
 }
 
-/// As `Coordinate::distance_with`, in whole nanoseconds rounded towards zero, for distances that
-/// are neither negative nor large.
+/// Equivalent of `Coordinate::distance_with` for small, non-negative distances. Returns whole
+/// nanoseconds, rounded toward zero.
 #[inline]
 fn distance(euclidean: f64, heights: [f64; 2], adjustments: [f64; 2]) -> f64 {
     let raw = euclidean + heights[0] + heights[1];
@@ -92,7 +92,7 @@ fn distance(euclidean: f64, heights: [f64; 2], adjustments: [f64; 2]) -> f64 {
     rounded - if rounded > exact { 1.0 } else { 0.0 }
 }
 
-/// The lengths of vectors. The squares are added in index order.
+/// Computes the length of each vector, adding the squares in index order.
 #[inline]
 fn lengths(vectors: &Vectors, lengths: &mut Scalars) {
     for (l, length) in lengths.iter_mut().enumerate() {
@@ -114,7 +114,7 @@ fn difference(to: &Vectors, from: &Vectors, delta: &mut Vectors) {
 }
 
 impl Lanes {
-    /// Sets the coordinate that a lane updates, and that of the other node.
+    /// Loads a lane with the coordinate to update and the other node's coordinate.
     #[inline]
     pub(super) fn set(&mut self, l: usize, own: &Client, other: &Coordinate) {
         self.own.set(l, &own.coordinate);
@@ -122,14 +122,14 @@ impl Lanes {
         self.sums[l] = own.prefix_sum;
     }
 
-    /// Sets the round trip of a lane, which has passed the latency filter.
+    /// Sets a lane's filtered round-trip time.
     #[inline]
     pub(super) fn set_rtt(&mut self, l: usize, nanoseconds: u64) {
         self.rtt[l] = nanoseconds as f64;
     }
 
-    /// Makes the updates of the first lanes. Returns false, and changes nothing, if one of them
-    /// must be left to [`Client::update`].
+    /// Applies the `pending` updates, one per lane. Returns `false` without changing any client if
+    /// an update must fall back to [`Client::update`].
     pub(super) fn update(
         &mut self,
         clients: &mut [Client],
@@ -158,7 +158,7 @@ impl Lanes {
         true
     }
 
-    /// The steps up to the new adjustment samples (`updateVivaldi`).
+    /// Runs the steps up to computing the new adjustment samples (`updateVivaldi`).
     fn vivaldi(&mut self) {
         let Self { own, other, delta, euclidean, force, scale, .. } = self;
         difference(&own.vec, &other.vec, delta);
@@ -194,9 +194,9 @@ impl Lanes {
         }
     }
 
-    /// The steps after the sums of the adjustment samples (`updateAdjustment`, `updateGravity`).
-    /// Returns the length of the shortest vector along which a force acted, or NaN where a
-    /// coordinate became invalid.
+    /// Runs the steps after summing the adjustment samples (`updateAdjustment`, `updateGravity`).
+    /// For each lane, returns the length of the shortest vector along which a force acted, or NaN
+    /// if the coordinate became invalid.
     fn gravity(&mut self) -> Scalars {
         let Self { own, delta, euclidean, force, scale, .. } = self;
         let mut from_origin = Scalars::default();
@@ -223,8 +223,8 @@ impl Lanes {
                 check[l] += own[l].abs();
             }
         }
-        // `check` is infinite or NaN if one of its terms is, and times 0 that is NaN. It does not
-        // overflow for valid coordinates, whose terms are small.
+        // If any term of `check` is infinite or NaN, `check * 0.0` is NaN. The sum cannot overflow
+        // for valid coordinates, whose terms are small.
         std::array::from_fn(|l| {
             let shortest =
                 if from_origin[l] < euclidean[l] { from_origin[l] } else { euclidean[l] };

@@ -1,10 +1,10 @@
-//! The latency filters of all nodes: the last three round trips from each node to each member
+//! Latency filters, which keep the last three round-trip times from each node to each member
 //! (`coordinate/client.go: latencyFilter`; serf 10.3).
 //!
-//! Their number grows with the square of the cluster, and each probe reads an entry that is in no
-//! cache. Up to [`MAX_MATRIX_MEMBERS`] members there is one array with an entry for each pair, on
-//! huge pages to avoid TLB misses. In larger clusters a node probes only few of the members in a
-//! run, so each node has a hash table.
+//! The number of filters is quadratic in the cluster size, and every probe reads one that is not in
+//! the CPU cache. Clusters of up to [`MAX_MATRIX_MEMBERS`] members use a single matrix, backed by
+//! huge pages to avoid TLB misses. In larger clusters, a node probes only a few of the members
+//! during a run, so each node uses a hash table instead.
 
 use crate::{
     belief::MemberId,
@@ -12,17 +12,17 @@ use crate::{
     table::{Table, TableRecord},
 };
 
-/// Greatest number of members with an entry for each pair, which take 400 MB then.
+/// Largest cluster that uses the matrix, which takes 400 MB at this size.
 const MAX_MATRIX_MEMBERS: u32 = 5120;
-/// Bits that a round trip in nanoseconds takes; the longest one has 10^10.
+/// Bits needed for a round-trip time in nanoseconds. The maximum RTT is 10^10 ns.
 const RTT_BITS: u32 = 34;
 const RTT_MASK: u64 = (1 << RTT_BITS) - 1;
 
-/// The last three round trips to a member in [`RTT_BITS`] each, the newest in the lowest bits. A
-/// round trip of `n` nanoseconds is stored as `n + 1`, and 0 stands for none.
+/// The last three round-trip times to a member, [`RTT_BITS`] bits each, with the newest in the
+/// lowest bits. An RTT of `n` nanoseconds is stored as `n + 1`, and 0 means no sample.
 type PackedRtts = u128;
 
-/// An entry of a node's table.
+/// An entry in a node's hash table.
 #[derive(Clone, Copy, Debug)]
 #[repr(C, packed(4))]
 struct MemberRtts {
@@ -43,15 +43,15 @@ impl TableRecord for MemberRtts {
 /// The latency filters of all nodes.
 #[derive(Clone, Debug)]
 pub(super) struct LatencyFilters {
-    /// Nodes and members below this number have an entry for each pair.
+    /// The matrix covers the nodes and members with an index below this value.
     matrix_members: usize,
-    /// The entries of pairs, by node and member.
+    /// The matrix entries, indexed by node and then member.
     matrix: Vec<PackedRtts>,
-    /// The entries of other nodes and members, by node.
+    /// Per-node hash tables for the pairs outside the matrix.
     tables: Vec<Table<MemberRtts>>,
 }
 
-/// Memory in bytes for a node that has probed `probed` of `members`.
+/// Returns the bytes used by a node that has probed `probed` of the cluster's `members`.
 pub(super) fn memory(members: u64, probed: u64) -> u64 {
     if members <= u64::from(MAX_MATRIX_MEMBERS) {
         members * size_of::<PackedRtts>() as u64
@@ -61,11 +61,12 @@ pub(super) fn memory(members: u64, probed: u64) -> u64 {
     }
 }
 
-/// Adds a round trip and returns the median of the last three, or the larger of two.
+/// Adds a round-trip time and returns the median of the last three, or the larger one if there are
+/// only two.
 #[inline]
 fn push(rtts: &mut PackedRtts, nanoseconds: u64) -> u64 {
     *rtts = *rtts << RTT_BITS | PackedRtts::from(nanoseconds + 1);
-    // A missing round trip becomes `u64::MAX`.
+    // A missing sample becomes `u64::MAX`.
     let time = |i: u32| ((*rtts >> (i * RTT_BITS)) as u64 & RTT_MASK).wrapping_sub(1);
     let (a, b, c) = (time(0), time(1), time(2));
     let median = a.min(b).max(a.max(b).min(c));
@@ -73,7 +74,7 @@ fn push(rtts: &mut PackedRtts, nanoseconds: u64) -> u64 {
 }
 
 impl LatencyFilters {
-    /// The empty filters of a cluster of `members` members.
+    /// Creates empty filters for a cluster of `members` members.
     pub(super) fn new(members: u32) -> Self {
         let matrix_members = if members > MAX_MATRIX_MEMBERS { 0 } else { members as usize };
         let matrix = vec![0; matrix_members * matrix_members];
@@ -81,15 +82,16 @@ impl LatencyFilters {
         Self { matrix_members, matrix, tables: Vec::new() }
     }
 
-    /// The index in `matrix` of a node and a member, if they have an entry there.
+    /// Returns the `matrix` index for a node and a member, or `None` if they are outside the
+    /// matrix.
     #[inline]
     fn matrix_index(&self, slot: u32, member: MemberId) -> Option<usize> {
         let (slot, member) = (slot as usize, member.index());
         (slot.max(member) < self.matrix_members).then_some(slot * self.matrix_members + member)
     }
 
-    /// Adds a round trip of a node to a member, at most 10 s long. Returns the median of the last
-    /// three in nanoseconds, or the larger of two.
+    /// Adds a round-trip time of at most 10s from a node to a member. Returns the median of the
+    /// last three in nanoseconds, or the larger one if there are only two.
     #[inline]
     pub(super) fn push(&mut self, slot: u32, member: MemberId, nanoseconds: u64) -> u64 {
         if let Some(index) = self.matrix_index(slot, member) {
@@ -105,7 +107,7 @@ impl LatencyFilters {
         median
     }
 
-    /// Prefetches a node's entry of a member.
+    /// Prefetches a node's entry for a member.
     #[inline]
     pub(super) fn prefetch(&self, slot: u32, member: MemberId) {
         if let Some(index) = self.matrix_index(slot, member) {
@@ -115,7 +117,7 @@ impl LatencyFilters {
         }
     }
 
-    /// Removes a node's entry of a member.
+    /// Removes a node's entry for a member.
     pub(super) fn remove(&mut self, slot: u32, member: MemberId) {
         if let Some(index) = self.matrix_index(slot, member) {
             self.matrix[index] = 0;
@@ -124,7 +126,7 @@ impl LatencyFilters {
         }
     }
 
-    /// Removes all entries of a node.
+    /// Removes all of a node's entries.
     pub(super) fn clear(&mut self, slot: u32) {
         let slot = slot as usize;
         if slot < self.matrix_members {

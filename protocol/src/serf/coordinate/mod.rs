@@ -1,10 +1,10 @@
 //! Network coordinates: Vivaldi with height, adjustment and gravity (`coordinate/`; serf 10).
 //!
-//! A node measures a round trip with each probe and moves its own coordinate a little. The results
-//! are equal to the original's, bit for bit: the arithmetic consists of IEEE additions,
+//! Each probe gives a node a round-trip time (RTT), which it uses to adjust its own coordinate. The
+//! results are bit-identical to Serf's: the model performs the same IEEE additions,
 //! multiplications, divisions and square roots in the same order, without fused operations, and
-//! distances are rounded to whole nanoseconds. Only magnitudes that the original computes twice
-//! from the same vector are computed once.
+//! rounds distances to whole nanoseconds. The only difference is that it reuses a vector's
+//! magnitude where Serf computes it twice.
 
 mod client;
 mod lanes;
@@ -15,28 +15,29 @@ pub use store::{CoordinateRef, CoordinateStore};
 
 use crate::rng::Rng;
 
-/// Dimensions of the position.
+/// Number of dimensions in a position.
 pub const DIMENSIONS: usize = 8;
 /// Number of floats in a coordinate: position, error, adjustment, height.
 pub const WORDS: usize = DIMENSIONS + 3;
-/// Longest round trip that is accepted, in nanoseconds.
+/// Maximum accepted round-trip time, in nanoseconds.
 pub const LONGEST_RTT: i64 = 10_000_000_000;
 
-/// Error of a new coordinate, and the greatest one (`VivaldiErrorMax`).
+/// Maximum error, which is also a new coordinate's error (`VivaldiErrorMax`).
 const ERROR_MAX: f64 = 1.5;
-/// Weight of an observation for the error (`VivaldiCE`).
+/// Weight of an observation when updating the error (`VivaldiCE`).
 const CE: f64 = 0.25;
-/// Weight of an observation for the position (`VivaldiCC`).
+/// Weight of an observation when updating the position (`VivaldiCC`).
 const CC: f64 = 0.25;
-/// Least height, in seconds (`HeightMin`).
+/// Minimum height, in seconds (`HeightMin`).
 const HEIGHT_MIN: f64 = 10.0e-6;
-/// Scale of the gravity towards the origin, in seconds (`GravityRho`): the greater, the weaker.
+/// Scale of the gravity toward the origin, in seconds (`GravityRho`). Larger values weaken the
+/// pull.
 const GRAVITY_RHO: f64 = 150.0;
-/// Positions closer than this, in seconds, coincide (`zeroThreshold`). It is also the least divisor
-/// where a round trip or an error divides.
+/// Distance in seconds below which two positions coincide (`zeroThreshold`). Also the minimum
+/// divisor when dividing by a round-trip time or an error.
 const ZERO_THRESHOLD: f64 = 1.0e-6;
 
-/// A network coordinate; all parts but the error are in seconds.
+/// A network coordinate. All fields except `error` are in seconds.
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[repr(C)]
 pub struct Coordinate {
@@ -55,7 +56,7 @@ impl Coordinate {
     pub const NEW: Self =
         Self { vec: [0.0; DIMENSIONS], error: ERROR_MAX, adjustment: 0.0, height: HEIGHT_MIN };
 
-    /// The bits of all floats: position, error, adjustment, height.
+    /// Returns the bit patterns of all floats, in order: position, error, adjustment, height.
     pub fn to_words(&self) -> [u64; WORDS] {
         let mut words = [0; WORDS];
         for (word, part) in words.iter_mut().zip(self.vec) {
@@ -67,18 +68,18 @@ impl Coordinate {
         words
     }
 
-    /// The estimated round trip between two nodes, in nanoseconds (`DistanceTo`); `i64::MIN` if it
-    /// is out of range.
+    /// Returns the estimated round-trip time between two nodes in nanoseconds (`DistanceTo`), or
+    /// `i64::MIN` if it is out of range.
     pub fn distance(&self, other: &Self) -> i64 {
         self.distance_with(other, magnitude(&difference(&self.vec, &other.vec)))
     }
 
-    /// Whether all floats are finite (`IsValid`).
+    /// Returns whether all floats are finite (`IsValid`).
     fn is_valid(&self) -> bool {
         self.to_words().iter().all(|word| f64::from_bits(*word).is_finite())
     }
 
-    /// [`Self::distance`], given the Euclidean distance of the positions.
+    /// Computes [`Self::distance`] from the Euclidean distance between the positions.
     #[inline]
     fn distance_with(&self, other: &Self, euclidean: f64) -> i64 {
         let raw = euclidean + self.height + other.height;
@@ -86,8 +87,8 @@ impl Coordinate {
         nanoseconds(if adjusted > 0.0 { adjusted } else { raw })
     }
 
-    /// Moves away from another coordinate by a force (`ApplyForce`). `delta` is the vector from the
-    /// other coordinate to this one.
+    /// Applies a force that pushes this coordinate away from another (`ApplyForce`). `delta` is the
+    /// vector from the other coordinate to this one.
     #[inline]
     fn apply_force(&mut self, force: f64, delta: Delta, other_height: f64, rng: &mut impl Rng) {
         let (unit, euclidean) = delta.unit(rng);
@@ -108,15 +109,15 @@ impl Default for Coordinate {
     }
 }
 
-/// Memory in bytes for a node's coordinate and its history, in a cluster of `members`, of which the
-/// node has probed `probed`.
+/// Returns the bytes used by the coordinate and history of a node that has probed `probed` of the
+/// cluster's `members`.
 pub fn memory(members: u64, probed: u64) -> u64 {
     let node = size_of::<client::Client>() + size_of::<client::ClientHistory>();
     node as u64 + latency_filter::memory(members, probed)
 }
 
-/// A round trip was rejected and the coordinate not updated: the round trip is longer than
-/// [`LONGEST_RTT`], or the other node's coordinate is no longer stored.
+/// The error returned when a round-trip time is rejected and the coordinate is left unchanged.
+/// Either the RTT exceeds [`LONGEST_RTT`] or the other node's coordinate is no longer stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rejected;
 
@@ -128,15 +129,15 @@ struct Delta {
 }
 
 impl Delta {
-    /// The vector from one position to another.
+    /// Returns the vector from one position to another.
     #[inline]
     fn between(from: &[f64; DIMENSIONS], to: &[f64; DIMENSIONS]) -> Self {
         let vec = difference(to, from);
         Self { vec, length: magnitude(&vec) }
     }
 
-    /// The unit vector of the same direction, and the magnitude (`unitVectorAt`). If the vector is
-    /// too short to have a direction, a random unit vector and 0.
+    /// Returns the unit vector and the magnitude (`unitVectorAt`). If the vector is too short to
+    /// have a direction, returns a random unit vector and 0.
     #[inline]
     fn unit(self, rng: &mut impl Rng) -> ([f64; DIMENSIONS], f64) {
         if self.length > ZERO_THRESHOLD {
@@ -147,8 +148,8 @@ impl Delta {
     }
 }
 
-/// A unit vector in a random direction, which takes eight draws; the first axis if all of them are
-/// nearly 0.
+/// Returns a random unit vector, using eight draws. Falls back to the first axis if all components
+/// are close to 0.
 #[cold]
 fn random_unit(rng: &mut impl Rng) -> [f64; DIMENSIONS] {
     // The upper 53 bits as a fraction, which a float represents exactly.
@@ -168,22 +169,22 @@ fn difference(a: &[f64; DIMENSIONS], b: &[f64; DIMENSIONS]) -> [f64; DIMENSIONS]
     std::array::from_fn(|i| a[i] - b[i])
 }
 
-/// The length of a vector. The squares are added in index order, as another order would round
-/// differently.
+/// Returns the length of a vector. Adds the squares in index order, because any other order would
+/// round differently.
 #[inline]
 fn magnitude(vec: &[f64; DIMENSIONS]) -> f64 {
     vec.iter().fold(0.0, |sum, part| sum + part * part).sqrt()
 }
 
-/// Whole nanoseconds, rounded towards zero; `i64::MIN` if they do not fit, as Go converts them on
-/// amd64.
+/// Converts seconds to whole nanoseconds, rounding toward zero. Returns `i64::MIN` on overflow, as
+/// Go does on amd64.
 #[inline]
 fn nanoseconds(seconds: f64) -> i64 {
     let scaled = seconds * 1.0e9;
     if scaled.abs() < 9_223_372_036_854_775_808.0 { scaled as i64 } else { i64::MIN }
 }
 
-/// Go's `Duration.Seconds`.
+/// Converts nanoseconds to seconds like Go's `Duration.Seconds`.
 #[inline]
 fn seconds(nanoseconds: i64) -> f64 {
     const SECOND: i64 = 1_000_000_000;

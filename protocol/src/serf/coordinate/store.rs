@@ -1,10 +1,14 @@
-//! The coordinates of all simulated Serf nodes, by slot (the number of a node's host).
+//! Storage for the coordinates of all simulated Serf nodes, indexed by slot (the index of the
+//! node's host).
 //!
 //! A simulated ack carries a reference to the sender's coordinate (slot and version) instead of the
-//! coordinate itself. Updates are deferred until several can be computed together with SIMD
-//! instructions (`lanes`). The results are the same as with immediate updates: before a second
-//! update of a coordinate, or one that reads it, all deferred updates are made; and if a coordinate
-//! changes while an ack refers to it, its old version is kept until the ack is too old to be used.
+//! coordinate itself. Updates are deferred so that they can be batched with SIMD instructions
+//! (`lanes`). Two rules keep the results identical to those of immediate updates:
+//!
+//! - Deferred updates are applied before another update reads or writes a coordinate that has one
+//!   pending.
+//! - If a coordinate changes while an ack refers to it, the old version is kept until the ack is
+//!   too old to be used.
 
 use std::collections::VecDeque;
 
@@ -25,35 +29,35 @@ use crate::{
     time::{Nanos, SECOND, Time},
 };
 
-/// How long an old version of a coordinate is kept. An ack that was sent earlier is rejected, as
-/// its round trip is above [`LONGEST_RTT`] even on a clock that runs at half speed.
+/// How long an old version of a coordinate is kept. Any older ack is rejected, because its
+/// round-trip time exceeds [`LONGEST_RTT`] even on a clock that runs at half speed.
 const OLD_VERSION_LIFETIME: Nanos = 2 * LONGEST_RTT as Nanos + SECOND;
-/// Greatest number of updates that are computed together.
+/// Maximum number of updates per batch.
 const MAX_BATCH: usize = LANES;
-/// Fewer updates than this are computed one by one, which is faster.
+/// Minimum batch size. Smaller batches are faster to compute one update at a time.
 const MIN_BATCH: usize = 3;
 
 /// The part of a coordinate's state that every ack reads.
 #[derive(Clone, Copy, Debug, Default)]
 struct CoordinateStatus {
-    /// Number of updates so far, pending ones included.
+    /// Number of updates so far, including pending ones.
     version: u32,
     /// Number of sent acks that refer to this version and have not been used yet.
     acks_in_flight: u32,
-    /// Whether an update of it is deferred.
+    /// Whether the coordinate has a deferred update.
     has_pending_update: bool,
-    /// Whether it belongs to a running node.
+    /// Whether the coordinate belongs to a running node.
     is_in_use: bool,
 }
 
 /// A deferred update.
 #[derive(Clone, Debug)]
 pub(super) struct PendingUpdate {
-    /// The slot of the coordinate that is updated.
+    /// The slot of the coordinate to update.
     pub(super) slot: u32,
-    /// The member to which the round trip was measured.
+    /// The probed member.
     member: MemberId,
-    /// The round trip, in nanoseconds.
+    /// The round-trip time, in nanoseconds.
     rtt: u64,
     other: OtherCoordinate,
 }
@@ -61,9 +65,9 @@ pub(super) struct PendingUpdate {
 /// The coordinate of the other node in an update.
 #[derive(Clone, Debug)]
 enum OtherCoordinate {
-    /// The current version of the coordinate on this slot.
+    /// The current version of the coordinate in this slot.
     Current(u32),
-    /// An old version, as the coordinate has changed since the ack was sent.
+    /// An old version, because the coordinate has changed since the ack was sent.
     Old(Coordinate),
 }
 
@@ -77,13 +81,13 @@ impl OtherCoordinate {
     }
 }
 
-/// The coordinates of all nodes, and the old versions that acks in flight refer to.
+/// The coordinates of all nodes, and the old versions that in-flight acks refer to.
 #[derive(Clone, Debug)]
 pub struct CoordinateStore {
     keys: RngKeys,
-    /// Updates are not deferred.
+    /// Whether updates are applied immediately instead of deferred.
     is_immediate: bool,
-    /// Coordinates are not computed, but acks are as long as with them.
+    /// Whether coordinate computation is skipped. Acks keep the same size.
     is_disabled: bool,
     statuses: Vec<CoordinateStatus>,
     clients: Vec<Client>,
@@ -91,31 +95,31 @@ pub struct CoordinateStore {
     latencies: LatencyFilters,
     pending: Vec<PendingUpdate>,
     lanes: Box<Lanes>,
-    /// Old versions of coordinates, to which acks in flight refer.
+    /// Old coordinate versions that in-flight acks refer to.
     old_versions: FxHashMap<AckPayload, Coordinate>,
     /// When each old version is removed, in ascending order.
     expiries: VecDeque<(Time, AckPayload)>,
 }
 
-/// The coordinate of the node being called.
+/// A handle to the current node's coordinate.
 #[derive(Debug)]
 pub struct CoordinateRef<'a> {
     /// The store of all coordinates.
     pub store: &'a mut CoordinateStore,
     /// The node's slot.
     pub slot: u32,
-    /// The simulated time, not that of the node's own clock.
+    /// The global simulated time, not the time on the node's own clock.
     pub now: Time,
 }
 
-/// The payload of an ack: a reference to a version of a coordinate.
+/// Builds an ack payload that refers to one version of a coordinate.
 const fn pack_payload(slot: u32, version: u32) -> AckPayload {
     (slot as u64) << 32 | version as u64
 }
 
 impl CoordinateStore {
-    /// An empty store for a cluster of `members` members. With `is_immediate` updates are not
-    /// deferred, and [`Self::update`] returns their results.
+    /// Creates an empty store for a cluster of `members` members. With `is_immediate`, updates are
+    /// not deferred and [`Self::update`] returns their results.
     pub fn new(keys: RngKeys, members: u32, is_immediate: bool) -> Self {
         Self {
             keys,
@@ -132,17 +136,17 @@ impl CoordinateStore {
         }
     }
 
-    /// A store that computes no coordinates; acks are as long as with them.
+    /// Creates a store that skips coordinate computation. Acks keep the same size.
     pub fn disabled(keys: RngKeys) -> Self {
         Self { is_disabled: true, ..Self::new(keys, 0, false) }
     }
 
-    /// Whether coordinates are computed.
+    /// Returns whether coordinates are computed.
     pub fn is_enabled(&self) -> bool {
         !self.is_disabled
     }
 
-    /// Gives the new node on a slot a new coordinate and a random stream of its own.
+    /// Initializes the coordinate and random stream of a new node in `slot`.
     pub fn open(&mut self, now: Time, slot: u32, rng_stream: u32) {
         let i = slot as usize;
         if self.is_disabled {
@@ -155,7 +159,7 @@ impl CoordinateStore {
             self.histories.resize(i + 1, ClientHistory::default());
             self.statuses.resize(i + 1, CoordinateStatus::default());
         }
-        // Deferred updates may concern the coordinate of the former node on this slot.
+        // Deferred updates may involve the slot's previous node.
         self.apply_pending();
         if self.statuses[i].version > 0 {
             self.latencies.clear(slot);
@@ -166,14 +170,14 @@ impl CoordinateStore {
         self.histories[i] = ClientHistory::default();
     }
 
-    /// The node on a slot has stopped. Acks that it has sent can still be used.
+    /// Marks the node in `slot` as stopped. Acks that it already sent remain usable.
     pub fn close(&mut self, slot: u32) {
         if let Some(status) = self.statuses.get_mut(slot as usize) {
             status.is_in_use = false;
         }
     }
 
-    /// The coordinate on a slot. [`Self::apply_pending`] must have been called before.
+    /// Returns the coordinate in `slot`. Call [`Self::apply_pending`] first.
     pub fn coordinate(&self, slot: u32) -> &Coordinate {
         debug_assert!(
             !self.statuses[slot as usize].has_pending_update,
@@ -182,13 +186,13 @@ impl CoordinateStore {
         &self.clients[slot as usize].coordinate
     }
 
-    /// How often the coordinate on a slot became invalid and was reset, deferred updates not
-    /// counted.
+    /// Returns how many times the coordinate in `slot` became invalid and was reset, not counting
+    /// deferred updates.
     pub fn resets(&self, slot: u32) -> u64 {
         self.clients.get(slot as usize).map_or(0, |client| u64::from(client.resets))
     }
 
-    /// The payload of an ack from the node on a slot, if the node has a coordinate
+    /// Returns the payload for an ack from the node in `slot`, or `None` if it has no coordinate
     /// (`serf/ping_delegate.go: AckPayload`).
     #[inline]
     pub fn ack_payload(&mut self, slot: u32) -> Option<AckPayload> {
@@ -197,12 +201,16 @@ impl CoordinateStore {
         Some(pack_payload(slot, status.version))
     }
 
-    /// Updates the coordinate on a slot, if its node has one, by the round trip `rtt` to a member
-    /// and the payload of that member's ack (`Update`). If updates are not deferred, returns the
-    /// round trip in nanoseconds as it was estimated before.
+    /// Updates the coordinate in `slot`, if any, from the round-trip time to `member` and the
+    /// payload of that member's ack (`Update`). If updates are not deferred, returns the RTT
+    /// estimate from before the update, in nanoseconds.
     ///
-    /// Eight numbers are drawn if the two positions coincide, and eight if the new position then
+    /// Draws eight random numbers if the two positions coincide, and eight if the new position
     /// coincides with the origin.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `rtt` exceeds `LONGEST_RTT` or the sender's coordinate is no longer stored.
     #[inline]
     pub fn update(
         &mut self,
@@ -252,7 +260,7 @@ impl CoordinateStore {
         Ok(None)
     }
 
-    /// Forgets the round trips from the node on a slot to a member (`ForgetNode`).
+    /// Forgets the round-trip times from the node in `slot` to `member` (`ForgetNode`).
     pub fn forget(&mut self, slot: u32, member: MemberId) {
         if self.is_disabled {
             return;
@@ -263,7 +271,7 @@ impl CoordinateStore {
         self.latencies.remove(slot, member);
     }
 
-    /// Makes all deferred updates.
+    /// Applies all deferred updates.
     pub fn apply_pending(&mut self) {
         let pending = std::mem::take(&mut self.pending);
         if pending.len() < MIN_BATCH {
@@ -280,8 +288,8 @@ impl CoordinateStore {
         self.pending.clear();
     }
 
-    /// Gives a coordinate that is about to change a new version number, and keeps the old version
-    /// if sent acks refer to it.
+    /// Increments the version of a coordinate that is about to change. Keeps the old version if
+    /// in-flight acks refer to it.
     #[inline]
     fn bump_version(&mut self, now: Time, slot: u32) {
         let status = &mut self.statuses[slot as usize];
@@ -308,7 +316,7 @@ impl CoordinateStore {
         self.expiries.push_back((now + OLD_VERSION_LIFETIME, payload));
     }
 
-    /// Makes several updates with SIMD instructions.
+    /// Applies a batch of updates using SIMD instructions.
     fn update_together(&mut self, pending: &[PendingUpdate]) {
         for update in pending {
             self.latencies.prefetch(update.slot, update.member);
@@ -334,7 +342,7 @@ impl CoordinateStore {
         self.update_filtered(update, rtt)
     }
 
-    /// Makes an update with a round trip that has passed the latency filter.
+    /// Applies an update with an already filtered round-trip time.
     fn update_filtered(
         &mut self,
         PendingUpdate { slot, other, .. }: &PendingUpdate,

@@ -1,4 +1,4 @@
-//! Lengths of Serf's messages, encoded and compressed.
+//! Encoded and compressed sizes of Serf's messages.
 
 mod packets;
 mod states;
@@ -48,20 +48,21 @@ impl SharedDelegateData for Shared {
 
 /// Length of a key in bytes, as for AES-256.
 const KEY_LEN: usize = 32;
-/// Stands for a key in Base64.
+/// Placeholder for a Base64-encoded key.
 const KEY_BASE64: &[u8] = &[b'='; 44];
-/// Stands for the error message of a refused key operation; the original's have 35 to 45 bytes.
+/// Placeholder for the error message of a rejected key operation. Serf's messages are 35 to 45
+/// bytes long.
 const REFUSAL: &[u8] = &[b'?'; 40];
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
-    /// Adds a message to the payload table and returns its number.
+    /// Adds a message to the payload table and returns its ID.
     pub(super) fn add_message(&mut self, message: SerfMessage) -> u32 {
         let len = self.message_len(message);
         let world = &mut *self.env.world;
         world.delegates.part_mut().payloads.add(&mut world.interner, message, len)
     }
 
-    /// Encoded length of a message.
+    /// Returns the encoded length of a message, in bytes.
     pub(super) fn message_len(&self, message: SerfMessage) -> u32 {
         let (world, mut out) = (&*self.env.world, Vec::new());
         let contents = Contents { interner: &world.interner, delegates: world.delegates.part() };
@@ -71,8 +72,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     }
 }
 
-/// Appends a message. Parts of which only the length is known are filled with zeros
-/// or placeholders.
+/// Appends an encoded message. Fields for which only the length is known are filled with zeros or
+/// placeholders.
 fn encode(
     contents: Contents<'_, Shared>,
     config: &Config,
@@ -119,14 +120,14 @@ fn encode(
     }
 }
 
-/// The payload of a key operation's query, with a key of `len` bytes.
+/// Returns the query payload for a key operation with a key of `len` bytes.
 fn key_request(len: usize) -> Vec<u8> {
     let mut out = Vec::new();
     wire::KeyRequest { key: Some(vec![0; len].into()) }.encode(&mut out);
     out
 }
 
-/// The payload of a response; none for an ack.
+/// Returns the payload of a response, or `None` for an ack.
 fn response_payload(
     contents: Contents<'_, Shared>,
     config: &Config,
@@ -150,8 +151,7 @@ fn response_payload(
                 ..wire::Member::default()
             };
             member.encode(Compat::Head, &mut out);
-            // The tags replace the nil byte at the end; they are the metadata without its first
-            // byte.
+            // The tags replace the trailing nil byte. They are the metadata without its first byte.
             let meta_len = contents.interner.attributes(known.attributes).meta_len;
             out.resize(out.len() - 1 + usize::from(meta_len.max(2) - 1), 0);
         }
@@ -167,8 +167,8 @@ fn response_payload(
                 wire::KeyResponse { result: success, message, keys, primary_key }.encode(&mut out);
                 out.len() as u32
             };
-            // As many keys as fit into a response. The original tries at most one for each 25 bytes
-            // (`minEncodedKeyLength`); 60 bytes are left for the response's other fields.
+            // Include as many keys as fit in a response. Serf tries at most one key per 25 bytes
+            // (`minEncodedKeyLength`). Reserve 60 bytes for the response's other fields.
             let most = installed.min(response_limit / 25);
             let fits = |keys: &u32| encode_with(*keys) + 60 <= response_limit;
             let keys = (1..=most).rev().find(fits).unwrap_or(installed.min(1));
@@ -178,13 +178,13 @@ fn response_payload(
     Some(out)
 }
 
-/// The lengths of the name and the payload of a user event or query.
+/// Returns the name and payload lengths of a user event or query.
 pub(super) fn body_lens(payloads: &PayloadTable, body: MessageBodyId) -> (u32, Option<u32>) {
     let body = payloads.body(body);
     (body.name.len() as u32, body.payload.as_ref().map(|p| p.len() as u32))
 }
 
-/// Encoded length of a user event in the state of a push/pull.
+/// Returns the encoded length of a user event in a push/pull state.
 pub(super) fn slot_event_len(payloads: &PayloadTable, body: MessageBodyId) -> u32 {
     let (name, payload) = body_lens(payloads, body);
     len::slot_event(name, payload)

@@ -1,11 +1,11 @@
-//! The shapes of packets with Serf's messages, and sample packets of a shape.
+//! Shapes of packets that contain Serf messages, and sample packets for each shape.
 //!
-//! The compressed length of a packet is estimated from sample packets of the same shape
-//! (`crate::sizes::packets`). A shape has the number of intents and how long and how different
-//! their Lamport times are. Up to two user events and two queries are part of the shape with their
-//! contents, because a burst sends the same few again and again; of more only the number counts,
-//! and samples contain any that were sent so far. Acks and responses are alone in their packets and
-//! have a length instead of a shape.
+//! A packet's compressed length is estimated from sample packets with the same shape
+//! (`crate::sizes::packets`). A shape records the number of intents and the width and range of
+//! their Lamport times. It also records the exact contents of up to two user events and two
+//! queries, because a burst repeats the same few messages. Beyond two, it records only the count,
+//! and samples are drawn from all contents sent so far. Acks and responses are sent in their own
+//! packets and use a length instead of a shape.
 
 use crate::{
     belief::{MemberId, PORT},
@@ -24,22 +24,21 @@ use crate::{
     wire::MessageType,
 };
 
-/// Greatest number of user events, and of queries, whose contents are part of a shape.
+/// Maximum number of user events, and of queries, whose exact contents are part of a shape.
 const MAX_EXACT_BODIES: usize = 2;
 
 const CLASS_ACK: u8 = 0;
 const CLASS_RELAY: u8 = 4;
 
-/// The user events or the queries of a packet.
+/// The user events or the queries in a packet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct Bodies {
-    /// Their number.
+    /// Number of messages.
     count: u8,
-    /// The ids of their contents, ascending, if there are no more than [`MAX_EXACT_BODIES`]. Else
-    /// the first element is the number of contents that were sent so far, rounded down to a power
-    /// of two.
+    /// The sorted content IDs, if there are at most [`MAX_EXACT_BODIES`]. Otherwise the first
+    /// element is the number of contents sent so far, rounded down to a power of two.
     ids: [u32; MAX_EXACT_BODIES],
-    /// The [`ltime_width`] of their longest Lamport time.
+    /// The [`ltime_width`] of the highest Lamport time.
     ltime_width: u8,
 }
 
@@ -57,13 +56,13 @@ impl Bodies {
     /// Must be called after the last [`Self::add`].
     fn finish(&mut self) {
         if usize::from(self.count) > MAX_EXACT_BODIES {
-            // Ids are consecutive, so all up to the greatest exist.
+            // IDs are consecutive, so every ID up to the highest one exists.
             let sent = u64::from(self.ids[1]) + 1;
             self.ids = [1 << sent.ilog2(), 0];
         }
     }
 
-    /// The id of the content at an index in a sample packet.
+    /// Returns the content ID for message `i` of a sample packet.
     fn pick(&self, i: usize, rng: &mut CounterRng) -> u32 {
         if usize::from(self.count) <= MAX_EXACT_BODIES {
             self.ids[i]
@@ -80,11 +79,11 @@ pub struct SerfShape {
     leaves: u8,
     /// Number of names in intents that no other message of the packet contains.
     new_names: u8,
-    /// The [`ltime_width`] of the longest Lamport time of the intents.
+    /// The [`ltime_width`] of the intents' highest Lamport time.
     ltime_width: u8,
-    /// Bits of the difference between the least and greatest Lamport time of the intents.
+    /// Number of bits in the difference between the intents' highest and lowest Lamport times.
     ltime_range_bits: u8,
-    /// These two times, until the shape is finished.
+    /// The intents' lowest and highest Lamport times. Cleared when the shape is finished.
     times: Option<(u64, u64)>,
     queries: Bodies,
     events: Bodies,
@@ -95,9 +94,10 @@ impl MessageData for Shared {
 
     const ACK_PAYLOAD_LEN: u32 = serf::len::COORDINATE;
 
-    /// A coordinate as acks carry it after some measured round trips.
+    /// Appends a typical coordinate for a node that has measured several round-trip times.
     fn ack_payload(number: u32, out: &mut Vec<u8>) {
-        // Numbers of the order of milliseconds that use all bits of a float, as measured ones do.
+        // Like real measurements, the values are in the millisecond range and use all bits of a
+        // float.
         let share = |i| (content::word(number, i) >> 12) as f64 / (1u64 << 52) as f64;
         let part = |i| (share(i) - 0.5) * 0.01;
         let coordinate = serf::Coordinate {
@@ -109,8 +109,8 @@ impl MessageData for Shared {
         coordinate.encode(out);
     }
 
-    /// The class of a message that is alone in its packet: an ack, a response by its kind, or a
-    /// relay message.
+    /// Returns the class of a message that is sent in its own packet: an ack, one of the response
+    /// types, or a relay message.
     fn standalone_class(&self, message_id: u32) -> Option<u8> {
         match self.payloads.message(message_id) {
             SerfMessage::Response { response: Response::Ack, .. } => Some(CLASS_ACK),
@@ -122,8 +122,8 @@ impl MessageData for Shared {
         }
     }
 
-    /// Appends a typical message of a class, `len` bytes long. The first pass finds how many bytes
-    /// of payload are missing, the second adds them.
+    /// Appends a typical message of the given class, `len` bytes long. The first pass determines
+    /// how many payload bytes are needed, and the second adds them.
     fn make_standalone(
         class: u8,
         len: u32,
@@ -213,14 +213,13 @@ impl MessageData for Shared {
             messages: messages.map(u32::from).iter().sum(),
             new_names,
             names: new_names + usize::from(shape.queries.count > 0),
-            // The shape does not say which bodies these are, so typical packets contain others than
-            // the real one.
+            // The shape does not identify these bodies, so sample packets differ from the real one.
             is_sample: shape.queries.count.max(shape.events.count) as usize > MAX_EXACT_BODIES,
         }
     }
 
-    /// `named` are members whose names memberlist's messages in the packet contain, and `drawn`
-    /// further ones.
+    /// `named` lists the members that the packet's memberlist messages name, and `drawn` lists
+    /// additional members.
     fn make_messages(
         contents: Contents<'_, Self>,
         shape: &SerfShape,
@@ -272,12 +271,12 @@ impl MessageData for Shared {
     }
 }
 
-/// Bytes of an encoded Lamport time after the first.
+/// Returns the encoded length of a Lamport time, excluding the first byte.
 const fn ltime_width(ltime: u64) -> u8 {
     (serf::len::ltime(ltime) - 1) as u8
 }
 
-/// A Lamport time of this [`ltime_width`].
+/// Returns a Lamport time with the given [`ltime_width`].
 const fn ltime(ltime_width: u8, number: u64) -> u64 {
     match ltime_width {
         0 => 1 + number % 127,
@@ -295,7 +294,7 @@ pub fn event(body: &MessageBody, ltime: u64, coalesce: bool, out: &mut Vec<u8>) 
     serf::UserEvent { ltime, name, payload, coalesce }.encode(out);
 }
 
-/// Appends a query with its Lamport time, random number and time-out in nanoseconds.
+/// Appends a query with the given Lamport time, ID and timeout in nanoseconds.
 pub fn query(
     contents: Contents<'_, Shared>,
     params: &QueryParam,
@@ -324,7 +323,7 @@ pub fn query(
     query.encode(compat, out);
 }
 
-/// Appends a relay message, which asks to forward `inner` to a node.
+/// Appends a relay message that asks the receiver to forward `inner` to `to`.
 pub fn relay(to: NodeInfo<'_>, inner: Vec<u8>, compat: Compat, out: &mut Vec<u8>) {
     let (ip, zone) = (to.address(), b""[..].into());
     let address = serf::UdpAddress { ip: ip.bytes(), port: PORT.into(), zone };
@@ -332,7 +331,7 @@ pub fn relay(to: NodeInfo<'_>, inner: Vec<u8>, compat: Compat, out: &mut Vec<u8>
     serf::Relay { header, inner: inner.into() }.encode(compat, out);
 }
 
-/// The encoded form of a filter.
+/// Encodes a filter.
 fn filter(filter: &Filter) -> Vec<u8> {
     let mut out = Vec::new();
     match filter {

@@ -1,10 +1,10 @@
-//! The length that Serf's state adds to a compressed push/pull.
+//! Estimates how many bytes Serf's state adds to a compressed push/pull sync.
 //!
-//! The state is compressed together with memberlist's member list, whose names it repeats. So
-//! sample lists are compressed with and without it. The parts of the state are measured separately
-//! and their lengths added: the event buffer without events, the events, the names of members that
-//! left, and the status times. Samples exist for counts rounded to five significant bits, and the
-//! measured lengths are scaled to the exact counts.
+//! The state is compressed together with memberlist's member list and repeats its names, so the
+//! estimate compresses sample lists with and without the state. Four parts are measured separately
+//! and summed: the empty event buffer, the events, the names of left members, and the status times.
+//! Samples use counts rounded to five significant bits, and the measured lengths are scaled to the
+//! exact counts.
 
 use rustc_hash::FxHashMap;
 
@@ -24,27 +24,27 @@ use crate::{
     wire::{Text, len, lzw::Meter, message::PushPullHeader},
 };
 
-/// Greatest number of members in a sample; further ones are taken to add as much as these do on
-/// average.
+/// Maximum number of members in a sample. Each additional member is assumed to add the sample's
+/// average length.
 const MAX_MEASURED: u32 = 4096;
-/// Events are measured with at most this many members: with more the encoder's table is full, and
+/// Maximum number of members when measuring events. Beyond this, the encoder's table is full and
 /// events add the same length.
 const TABLE_FULL_AT: u32 = 256;
-/// Samples are the same in all runs.
+/// A fixed seed, so that samples are the same in all runs.
 const SEED: u64 = 0xab07e;
-/// Number of sample lists of which the mean is taken.
+/// Number of sample lists to average over.
 const SAMPLES: u32 = 4;
-/// The events in a sample are drawn from the latest ones, up to this number.
+/// Number of most recent events that a sample draws from.
 const LATEST_BODIES: u32 = 512;
 
-/// The measured lengths of states.
+/// A cache of measured state lengths.
 #[derive(Debug)]
 pub struct SerfStates {
-    /// Number of members when `order` was made, which happens again when it has doubled.
+    /// The member count when `order` was built. `order` is rebuilt when the count doubles.
     members: u32,
-    /// Some of them in a random order.
+    /// A subset of the members, in random order.
     order: Vec<MemberId>,
-    /// Encoded length of all their names.
+    /// Total encoded length of the names in `order`.
     names_len: u64,
     measured: FxHashMap<Shape, Measured>,
     keys: RngKeys,
@@ -57,29 +57,29 @@ impl Default for SerfStates {
     }
 }
 
-/// States with equal shapes are estimated from the same samples. Counts and lengths are rounded
-/// ([`quantize`]) except `event_buffer`.
+/// The shape of a state. States with the same shape are estimated from the same samples. All counts
+/// and lengths except `event_buffer` are rounded ([`quantize`]).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct Shape {
     /// Number of members.
     members: u16,
-    /// Bytes of metadata of each member.
+    /// Metadata size per member, in bytes.
     meta: u16,
     /// Number of slots in the event buffer.
     event_buffer: u32,
-    /// The status times are below 2 to this power.
+    /// Number of bits in a status time.
     time_bits: u8,
     /// Number of members that left.
     left: u16,
     /// Number of filled slots in the event buffer.
     slots: u16,
-    /// Bytes of each filled slot.
+    /// Size of each filled slot, in bytes.
     slot_len: u16,
-    /// Number of different user events that were sent so far.
+    /// Number of distinct user events sent so far.
     bodies: u16,
 }
 
-/// The lengths of states of a shape, summed over all samples.
+/// The measured lengths for one shape, summed over all samples.
 #[derive(Clone, Copy, Debug, Default)]
 struct Measured {
     /// Compressed: everything before the status times.
@@ -95,8 +95,8 @@ struct Measured {
 }
 
 impl SerfStates {
-    /// The length that a state adds to the LZW form of a member list with `n` records of
-    /// `records_len` bytes in all.
+    /// Returns how many bytes a state adds to an LZW-compressed member list with `n` records
+    /// totaling `records_len` bytes.
     pub fn lzw_len(
         &mut self,
         contents: Contents<'_, Shared>,
@@ -118,7 +118,7 @@ impl SerfStates {
             time_bits: time_bits(state, name_len),
             ..Shape::default()
         };
-        // The state without members that left and without events.
+        // The state without left members or events.
         let members_only = self.measured(contents, shape);
         let mut sum = members_only.before_times / u64::from(SAMPLES);
         // The measurement from which the length of the status times is taken.
@@ -143,7 +143,7 @@ impl SerfStates {
             let added = with.before_times.saturating_sub(without.before_times);
             sum += added * state.slot_bytes / with.slot_bytes.max(1);
             if members <= TABLE_FULL_AT {
-                // The events fill the encoder's table, which then forgets the names of the list.
+                // The events fill the encoder's table, which evicts the member list's names.
                 times_from = with;
             }
         }
@@ -151,7 +151,7 @@ impl SerfStates {
         sum as u32
     }
 
-    /// Draws the members of the samples, if there are none yet or there are twice as many members.
+    /// Draws the sample members on first use and whenever the member count has doubled.
     fn refresh(&mut self, contents: Contents<'_, Shared>) {
         let member_count = contents.interner.member_count();
         if self.order.is_empty() || u64::from(member_count) >= 2 * u64::from(self.members) {
@@ -166,7 +166,7 @@ impl SerfStates {
         }
     }
 
-    /// The lengths of a shape, which are measured at its first use.
+    /// Returns the lengths for a shape, measuring them on first use.
     fn measured(&mut self, contents: Contents<'_, Shared>, shape: Shape) -> Measured {
         if let Some(measured) = self.measured.get(&shape) {
             return *measured;
@@ -177,8 +177,8 @@ impl SerfStates {
     }
 }
 
-/// The number of bits of the status times, estimated from the clock, which is above them, and from
-/// their mean encoded length.
+/// Estimates the number of bits in the status times from their mean encoded length and from the
+/// clock, which is an upper bound.
 fn time_bits(state: &StateLen, name_len: u64) -> u8 {
     let clock = state.clock.max(1).saturating_mul(3) / 2;
     // Lengths are in sixteenths of a byte.
@@ -260,7 +260,7 @@ fn measure(
     sum
 }
 
-/// The event buffer of a sample, with events drawn from the latest ones.
+/// Builds a sample's event buffer from the most recent events.
 fn event_buffer<'a>(
     payloads: &'a PayloadTable,
     shape: Shape,
@@ -280,7 +280,7 @@ fn event_buffer<'a>(
             BufferedEvent { name: body.name.as_bytes().into(), payload }
         } else {
             let mut payload = Vec::new();
-            // A slot has some 40 bytes beside the payload.
+            // A slot has about 40 bytes of overhead in addition to the payload.
             let len = bucket_middle(shape.slot_len).saturating_sub(40);
             content::text_payload(rng.word() as u32, len, &mut payload);
             BufferedEvent { name: b"deploy"[..].into(), payload: Some(payload.into()) }

@@ -1,44 +1,43 @@
-//! The snapshot file, from which a restarted node knows the members and clocks of its cluster
+//! The snapshot file, from which a restarted node recovers its cluster's members and clocks
 //! (`serf/snapshot.go`; serf 9).
 //!
-//! Each change appends a line of text through a buffer of 4096 bytes. The buffer is flushed with a
-//! line that comes more than 500 ms after the last timed flush. When it overflows, whole buffers
-//! are written, which may cut a line. So a crash loses the last lines, and if one was cut, the
-//! first line of the next process is appended to it and lost too (serf S24). A file that is too
-//! long is compacted to the living members and the clocks.
+//! Each change appends a line of text through a 4,096-byte buffer. The buffer is flushed when a
+//! line is written more than 500ms after the last timed flush. On overflow, only full buffers are
+//! written, which can split a line. A crash therefore loses the last lines. If it leaves a partial
+//! line, the next process's first line is appended to it and is also lost (serf S24). When the file
+//! grows too large, it is compacted to the live members and the clocks.
 //!
-//! A [`Snapshotter`] keeps the text of the file and how much of it is on the disk. The original
-//! writes a changed clock at the next tick of a timer. Here no timer runs: each call first writes
-//! what the tick before it would have written.
+//! A [`Snapshotter`] stores the file's text and tracks how much of it is on disk. Serf writes a
+//! changed clock on the next timer tick. The model has no timer; instead, each call first writes
+//! whatever the preceding tick would have written.
 
 use super::{config::SNAPSHOT_INTERVAL, event::MemberEvent, lamport::LTime};
 use crate::time::{NEVER, Time, next_tick};
 
 /// Size of the write buffer, in bytes.
 const BUFFER: usize = 4096;
-/// The file is compacted when it is longer than this and than [`BYTES_PER_NODE`] for each living
-/// member.
+/// The file is compacted when it exceeds both this size and [`BYTES_PER_NODE`] per live member.
 const MIN_COMPACT_SIZE: usize = 128 * 1024;
-/// Twice the original's estimate of the bytes that a living member takes.
+/// Twice Serf's estimate of the bytes per live member.
 const BYTES_PER_NODE: usize = 2 * 128;
 
-/// A snapshot file as it is on the disk.
+/// A snapshot file as stored on disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SnapshotFile(Vec<u8>);
 
 impl SnapshotFile {
-    /// A file with this content.
+    /// Creates a file with the given content.
     pub fn new(content: impl Into<Vec<u8>>) -> Self {
         Self(content.into())
     }
 
-    /// Its content.
+    /// Returns the file's content.
     pub fn bytes(&self) -> &[u8] {
         &self.0
     }
 
-    /// Names and addresses (`IP:PORT`) of the members that were alive, by name. Unless
-    /// `rejoin_after_leave` is set, those written before a leave do not count.
+    /// Returns the names and addresses (`IP:PORT`) of the live members, sorted by name. Entries
+    /// written before a leave are ignored unless `rejoin_after_leave` is set.
     pub fn alive(&self, rejoin_after_leave: bool) -> Vec<(String, String)> {
         let string = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let AliveNodes(alive) = Replay::new(&self.0, rejoin_after_leave).alive;
@@ -54,36 +53,36 @@ impl SnapshotFile {
 #[derive(Clone, Debug)]
 pub struct Snapshotter {
     text: Vec<u8>,
-    /// Number of bytes of the text that are on the disk.
+    /// Number of bytes of `text` that are on disk.
     flushed: usize,
     alive: AliveNodes,
     written: WrittenClocks,
     /// The member clock at the latest call.
     clock: LTime,
-    /// The next tick that will write the clock; never if the file has its time already.
+    /// The next tick that writes the clock, or `NEVER` if the file is up to date.
     clock_tick: Time,
-    /// When the process started; ticks are whole intervals after it.
+    /// When the process started. Ticks are a whole number of intervals after this time.
     start: Time,
-    /// The latest timed flush, or compaction.
+    /// Time of the last timed flush or compaction.
     last_flush: Option<Time>,
     is_leaving: bool,
     rejoin_after_leave: bool,
 }
 
-/// The latest time of each Lamport clock in a file; 0: none.
+/// The last recorded time of each Lamport clock in a file, or 0 if there is none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WrittenClocks {
-    /// Of intents.
+    /// The member clock, used for intents.
     pub member: LTime,
-    /// Of user events; those up to this time are not delivered again.
+    /// The event clock. User events up to this time are not redelivered.
     pub event: LTime,
-    /// Of queries; those up to this time are not delivered again.
+    /// The query clock. Queries up to this time are not redelivered.
     pub query: LTime,
 }
 
 impl Snapshotter {
-    /// Opens the file of the former process, or an empty one. Unless `rejoin_after_leave` is set,
-    /// what it has before a leave does not count.
+    /// Opens the previous process's file, which may be empty. Entries written before a leave are
+    /// ignored unless `rejoin_after_leave` is set.
     pub fn open(now: Time, file: SnapshotFile, rejoin_after_leave: bool) -> Self {
         let SnapshotFile(text) = file;
         let Replay { alive, clocks } = Replay::new(&text, rejoin_after_leave);
@@ -101,13 +100,13 @@ impl Snapshotter {
         }
     }
 
-    /// The latest times of the clocks in the file.
+    /// Returns the last clock times recorded in the file.
     pub fn written_clocks(&self) -> WrittenClocks {
         self.written
     }
 
-    /// Records a member event (`processMemberEvent`). `address` is `IP:PORT`, with an IPv6 address
-    /// in brackets, and used for a join only.
+    /// Records a member event (`processMemberEvent`). `address` is used only for a join and has the
+    /// form `IP:PORT`, with IPv6 addresses in brackets.
     pub fn process_member_event(
         &mut self,
         now: Time,
@@ -153,7 +152,8 @@ impl Snapshotter {
         }
     }
 
-    /// Must be called when the member clock has changed; that of a new node shows 1.
+    /// Updates the member clock. Must be called whenever the clock changes. A new node's clock is
+    /// 1.
     pub fn clock_changed(&mut self, now: Time, clock: LTime) {
         self.write_pending_clock(now);
         self.clock = clock;
@@ -162,7 +162,7 @@ impl Snapshotter {
         }
     }
 
-    /// Records that the node leaves. Afterwards only the member clock is recorded.
+    /// Records that the node is leaving. From then on, only the member clock is recorded.
     pub fn leave(&mut self, now: Time) {
         self.write_pending_clock(now);
         self.is_leaving = true;
@@ -173,7 +173,7 @@ impl Snapshotter {
         self.flushed = self.text.len();
     }
 
-    /// The file after the process has shut down, which flushes the buffer.
+    /// Flushes the buffer and returns the file, as on a clean shutdown.
     #[must_use]
     pub fn shutdown(mut self, now: Time) -> SnapshotFile {
         self.write_pending_clock(now);
@@ -181,7 +181,7 @@ impl Snapshotter {
         SnapshotFile(self.text)
     }
 
-    /// The file after the process has crashed, which loses the content of the buffer.
+    /// Discards the buffer and returns the file, as on a crash.
     #[must_use]
     pub fn crash(mut self, now: Time) -> SnapshotFile {
         self.write_pending_clock(now);
@@ -206,8 +206,8 @@ impl Snapshotter {
         self.clock_tick = NEVER;
     }
 
-    /// Whether the clock is above the time in the file. A clock that has wrapped to 0 stands for
-    /// the greatest time.
+    /// Returns whether the clock is ahead of the time in the file. A clock that has wrapped to 0
+    /// represents the maximum time.
     fn has_clock_advanced(&self) -> bool {
         self.clock.wrapping_sub(1) > self.written.member
     }
@@ -216,7 +216,7 @@ impl Snapshotter {
     fn append_line(&mut self, now: Time, line: std::fmt::Arguments<'_>) {
         use std::io::Write as _;
         self.text.write_fmt(line).expect("a vector takes all that is written");
-        // The buffer is flushed when the first byte after a full one comes.
+        // A full buffer is flushed when the next byte is written.
         while self.text.len() - self.flushed > BUFFER {
             self.flushed += BUFFER;
         }
@@ -229,8 +229,8 @@ impl Snapshotter {
         }
     }
 
-    /// Rewrites the file with the living members and the clocks only (`compact`). An earlier
-    /// `leave` line is lost by this.
+    /// Rewrites the file with only the live members and the clocks (`compact`). This discards any
+    /// earlier `leave` line.
     fn compact(&mut self, now: Time) {
         let old = std::mem::take(&mut self.text);
         for entry in &mut self.alive.0 {
@@ -249,11 +249,11 @@ impl Snapshotter {
 const ALIVE: &[u8] = b"alive: ";
 const NOT_ALIVE: &[u8] = b"not-alive: ";
 
-/// The living members, sorted by name. An entry refers to the text instead of copying the name.
+/// The live members, sorted by name. Entries point into the text instead of copying names.
 #[derive(Clone, Debug, Default)]
 struct AliveNodes(Vec<Entry>);
 
-/// The position in the text of a name and, after a space, its address.
+/// The location of a name and its address in the text, where a space separates them.
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     /// Where the name begins.
@@ -290,13 +290,13 @@ impl AliveNodes {
         }
     }
 
-    /// The index of a name, or the index at which it would be inserted.
+    /// Returns the index of a name, or the index at which it would be inserted.
     fn find(&self, text: &[u8], name: &[u8]) -> Result<usize, usize> {
         self.0.binary_search_by(|entry| entry.name(text).cmp(name))
     }
 }
 
-/// The state after all lines of a file were read (`replay`).
+/// The state after replaying all lines of a file (`replay`).
 #[derive(Default)]
 struct Replay {
     alive: AliveNodes,
@@ -304,7 +304,8 @@ struct Replay {
 }
 
 impl Replay {
-    /// Reads the text of a file. A last line without a newline was cut by a crash and is ignored.
+    /// Parses a file's text. A final line without a newline was truncated by a crash and is
+    /// ignored.
     fn new(text: &[u8], rejoin_after_leave: bool) -> Self {
         let mut replay = Self::default();
         let mut offset = 0;
@@ -334,7 +335,7 @@ impl Replay {
         let clocks: [(&[u8], _); 3] =
             [(b"clock: ", member), (b"event-clock: ", event), (b"query-clock: ", query)];
         for (prefix, clock) in clocks {
-            // The last line of a clock counts, even if an earlier one has a greater time.
+            // The last line for a clock wins, even if an earlier line has a higher time.
             if let Some(ltime) = line.strip_prefix(prefix).and_then(parse_uint) {
                 *clock = ltime;
             }
@@ -342,7 +343,7 @@ impl Replay {
     }
 }
 
-/// A number as Go's `ParseUint` reads it: digits alone.
+/// Parses a number like Go's `ParseUint`, which accepts only digits.
 fn parse_uint(digits: &[u8]) -> Option<LTime> {
     if !digits.iter().all(u8::is_ascii_digit) {
         return None;

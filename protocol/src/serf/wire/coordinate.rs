@@ -1,4 +1,5 @@
-//! The payload of an ack: its sender's network coordinate (`serf/ping_delegate.go`; serf 10.4).
+//! The ack payload, which contains the sender's network coordinate (`serf/ping_delegate.go`; serf
+//! 10.4).
 
 use crate::{
     config::Compat,
@@ -12,7 +13,7 @@ use crate::{
 /// The version byte before the coordinate.
 const VERSION: u8 = 1;
 
-/// A network coordinate (`coordinate/coordinate.go: Coordinate`); all parts but the error are in
+/// A network coordinate (`coordinate/coordinate.go: Coordinate`). All fields except `error` are in
 /// seconds.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Coordinate {

@@ -8,11 +8,11 @@ use crate::wire::message::record;
 pub struct UserEvent<'a> {
     /// Lamport time.
     pub ltime: u64,
-    /// Its name.
+    /// The event name.
     pub name: Text<'a>,
-    /// Its payload; nil and empty mean the same.
+    /// The payload. Nil and empty are equivalent.
     pub payload: Bytes<'a>,
-    /// Receivers may coalesce it with others of its name (`CC`).
+    /// Whether receivers may coalesce the event with others of the same name (`CC`).
     pub coalesce: bool,
 }
 
@@ -26,20 +26,20 @@ record!(UserEvent<'a> as MessageType::UserEvent {
 /// A user event in the event buffer (`userEvent`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BufferedEvent<'a> {
-    /// Its name.
+    /// The event name.
     pub name: Text<'a>,
-    /// Its payload, nil or empty as in the message.
+    /// The payload. Nil and empty are preserved from the message.
     pub payload: Bytes<'a>,
 }
 
 record!(BufferedEvent<'a> { b"Name" => name, b"Payload" => payload });
 
-/// The events of one Lamport time in the event buffer (`userEvents`).
+/// The buffered events for one Lamport time (`userEvents`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EventsAtTime<'a> {
     /// Lamport time.
     pub ltime: u64,
-    /// The events, in the order in which they came.
+    /// The events, in arrival order.
     pub events: Vec<BufferedEvent<'a>>,
 }
 

@@ -1,4 +1,4 @@
-//! The filters of a query. Each is a byte string of a type byte and a msgpack value
+//! Query filters. Each is a byte string that contains a type byte and a msgpack value
 //! (`serf/messages.go: filterType`).
 
 use super::{Text, decode_record};
@@ -11,10 +11,10 @@ use crate::{
     },
 };
 
-/// A filter, which says who answers a query.
+/// A filter that selects the members that answer a query.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Filter<'a> {
-    /// Members of these names (`filterNode`).
+    /// Members with these names (`filterNode`).
     Nodes(Vec<Text<'a>>),
     /// Members with a matching tag.
     Tag(TagFilter<'a>),
@@ -23,17 +23,17 @@ pub enum Filter<'a> {
 /// Matches the value of a tag against a regular expression (`filterTag`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TagFilter<'a> {
-    /// Which tag.
+    /// The tag name.
     pub tag: Text<'a>,
-    /// The expression.
+    /// The regular expression.
     pub expr: Text<'a>,
 }
 
 record!(TagFilter<'a> { b"Tag" => tag, b"Expr" => expr });
 
 impl<'a> Filter<'a> {
-    /// Decodes a filter. One that cannot be decoded rejects all members; so does an empty one here,
-    /// which makes the original panic.
+    /// Decodes a filter. A malformed filter rejects all members. An empty filter makes Serf panic,
+    /// but is treated as malformed here.
     pub fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
         let (&first, body) = bytes.split_first().ok_or(Malformed::Truncated)?;
         match first {

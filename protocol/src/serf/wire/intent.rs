@@ -8,7 +8,7 @@ use crate::wire::message::record;
 pub struct Join<'a> {
     /// Lamport time.
     pub ltime: u64,
-    /// Who has joined.
+    /// The name of the member that joined.
     pub node: Text<'a>,
 }
 
@@ -19,7 +19,7 @@ record!(Join<'a> as MessageType::Join { b"LTime" => ltime, b"Node" => node });
 pub struct Leave<'a> {
     /// Lamport time.
     pub ltime: u64,
-    /// Who leaves.
+    /// The name of the leaving member.
     pub node: Text<'a>,
     /// Whether the receivers erase the member.
     pub prune: bool,

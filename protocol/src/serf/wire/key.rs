@@ -1,28 +1,28 @@
-//! The payloads of key operations' queries and responses (`serf/keymanager.go: keyRequest`,
+//! Query and response payloads for key operations (`serf/keymanager.go: keyRequest`,
 //! `internal_query.go: nodeKeyResponse`).
 
 use super::{Bytes, MessageType, Text};
 use crate::wire::message::record;
 
-/// The key of an operation (`keyRequest`).
+/// The request for a key operation (`keyRequest`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyRequest<'a> {
-    /// The key itself; empty when keys are listed.
+    /// The key, which is empty when listing keys.
     pub key: Bytes<'a>,
 }
 
 record!(KeyRequest<'a> as MessageType::KeyRequest { b"Key" => key });
 
-/// The result of an operation at one member (`nodeKeyResponse`).
+/// One member's result for a key operation (`nodeKeyResponse`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyResponse<'a> {
-    /// Whether it succeeded.
+    /// Whether the operation succeeded.
     pub result: bool,
     /// An error or warning.
     pub message: Text<'a>,
-    /// When keys are listed: all keys, in Base64.
+    /// All keys in Base64, when listing keys.
     pub keys: Option<Vec<Text<'a>>>,
-    /// When keys are listed: the primary key, in Base64.
+    /// The primary key in Base64, when listing keys.
     pub primary_key: Text<'a>,
 }
 

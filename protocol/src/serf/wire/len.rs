@@ -1,30 +1,30 @@
-//! The encoded length of the state in a push/pull (serf 7.1, 12).
+//! The encoded length of Serf's push/pull state (serf 7.1, 12).
 //!
-//! States are long and are sent often, so their length is computed from counts and sums that nodes
-//! keep. Other messages are encoded once to know their length. The constants in the sums count what
-//! is always there: type bytes, map headers and field names.
+//! States are large and sent often, so their length is computed from counts and sums that each node
+//! maintains. Other messages are encoded once to measure their length. The constants in the
+//! formulas cover the fixed overhead: type bytes, map headers and field names.
 
 use crate::wire::len::{raw_len, uint_width};
 
-/// Length of an ack's payload with a coordinate of eight dimensions.
+/// Length in bytes of an ack payload with an eight-dimensional coordinate.
 pub const COORDINATE: u32 = 130;
 
-/// The counts and sums from which the length of a [`State`](super::State) follows.
+/// The counts and sums that determine the length of a [`State`](super::State).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StateLen {
-    /// Number of members in the table, whatever their status.
+    /// Number of members in the table, regardless of status.
     pub members: u32,
-    /// Bytes of their names and status times.
+    /// Encoded size of all member names and status times, in bytes.
     pub member_bytes: u64,
     /// Number of members that left.
     pub left: u32,
-    /// Bytes of their names.
+    /// Encoded size of the left members' names, in bytes.
     pub left_bytes: u64,
     /// Number of slots in the event buffer, filled or not.
     pub event_buffer: u32,
     /// Number of filled slots.
     pub slots: u32,
-    /// Bytes of the filled slots.
+    /// Encoded size of the filled slots, in bytes.
     pub slot_bytes: u64,
     /// The member clock.
     pub clock: u64,
@@ -35,7 +35,7 @@ pub struct StateLen {
 }
 
 impl StateLen {
-    /// Length of the state with its type byte.
+    /// Returns the length of the state in bytes, including its type byte.
     #[inline]
     pub const fn bytes(&self) -> u32 {
         let bytes = self.member_bytes + self.left_bytes + self.slot_bytes;
@@ -50,31 +50,31 @@ impl StateLen {
     }
 }
 
-/// Length of a Lamport time.
+/// Returns the encoded length of a Lamport time.
 #[inline]
 pub const fn ltime(ltime: u64) -> u32 {
     1 + uint_width(ltime)
 }
 
-/// Length of the header of an array or map with `items` items.
+/// Returns the header length of an array or map with `items` items.
 #[inline]
 const fn header(items: u32) -> u32 {
     1 + 2 * (items > 15) as u32 + 2 * (items > 0xffff) as u32
 }
 
-/// Length of a filled slot of the event buffer, whose events have `events_bytes` in all.
+/// Returns the encoded length of a filled event buffer slot whose events total `events_bytes`.
 #[inline]
 pub const fn slot(slot_ltime: u64, events: u32, events_bytes: u32) -> u32 {
     14 + header(events) + events_bytes + ltime(slot_ltime)
 }
 
-/// Length of a user event in a slot.
+/// Returns the encoded length of a user event in a slot.
 #[inline]
 pub fn slot_event(name_len: u32, payload_len: Option<u32>) -> u32 {
     14 + raw_len(name_len) + payload_len.map_or(1, raw_len)
 }
 
-/// Length of a member's name and status time.
+/// Returns the encoded length of a member's name and status time.
 #[inline]
 pub const fn status_entry(name_len: u32, status_ltime: u64) -> u32 {
     raw_len(name_len) + ltime(status_ltime)

@@ -1,4 +1,4 @@
-//! A member's record, which is the response in a vote about a name (serf 5.9).
+//! The member record that a node sends as its vote in a name conflict (serf 5.9).
 
 use super::{Bytes, MessageType, Text};
 use crate::{
@@ -9,31 +9,31 @@ use crate::{
 /// A member's record (`serf/serf.go: Member`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member<'a> {
-    /// Its name.
+    /// The member's name.
     pub name: Text<'a>,
-    /// Its address, 4 or 16 bytes.
+    /// The member's IP address, 4 or 16 bytes.
     pub address: Bytes<'a>,
-    /// Its port.
+    /// The member's port.
     pub port: u16,
-    /// Its tags; Serf v0.9.4 writes nil as an empty map.
+    /// The member's tags. Serf v0.9.4 encodes nil as an empty map.
     pub tags: TagMap<'a>,
-    /// Its [status](crate::serf::Status) by number.
+    /// The member's numeric [status](crate::serf::Status).
     pub status: i64,
-    /// `PMin`: memberlist's least protocol version.
+    /// `PMin`: the minimum memberlist protocol version.
     pub protocol_min: u8,
-    /// `PMax`: memberlist's greatest protocol version.
+    /// `PMax`: the maximum memberlist protocol version.
     pub protocol_max: u8,
-    /// `PCur`: memberlist's protocol version in use.
+    /// `PCur`: the memberlist protocol version in use.
     pub protocol_cur: u8,
-    /// `DMin`: Serf's least protocol version.
+    /// `DMin`: the minimum Serf protocol version.
     pub delegate_min: u8,
-    /// `DMax`: Serf's greatest protocol version.
+    /// `DMax`: the maximum Serf protocol version.
     pub delegate_max: u8,
-    /// `DCur`: Serf's protocol version in use.
+    /// `DCur`: the Serf protocol version in use.
     pub delegate_cur: u8,
 }
 
-/// Tags by key; absent is nil.
+/// Tags as key-value pairs. `None` is nil on the wire.
 pub type TagMap<'a> = Option<Vec<(Text<'a>, Text<'a>)>>;
 
 record!(Member<'a> {

@@ -1,13 +1,14 @@
 //! The wire format of Serf's messages (serf 12).
 //!
-//! A message is a type byte and one msgpack value; memberlist carries it as a user message. The
-//! values are encoded as memberlist's are, with sorted keys. [`StateLen`] gives the length of the
-//! state in a push/pull without encoding it.
+//! A message is a type byte followed by one msgpack value, and memberlist carries it as a user
+//! message. Values are encoded like memberlist's, with sorted keys. [`StateLen`] computes the
+//! length of a push/pull state without encoding it.
 //!
-//! The timeout of a query and the port of a relay message are signed integers in Go, which releases
-//! encode differently. Each can decode what the others encode.
+//! A query's timeout and a relay message's port are signed integers in Go, and their encoding
+//! varies between releases. Every release can decode the other releases' encodings.
 //!
-//! In all fields [`Text`] is a byte string of any content, and [`Bytes`] one that may be nil.
+//! In all fields, [`Text`] is an arbitrary byte string and [`Bytes`] is a byte string that may be
+//! nil.
 
 mod coordinate;
 mod event;
@@ -45,13 +46,13 @@ use crate::{
 };
 
 message_types! {
-    /// The first byte of each of Serf's messages (`serf/messages.go: messageType`).
+    /// The first byte of every Serf message (`serf/messages.go: messageType`).
     pub enum MessageType {
         /// A leave intent.
         Leave = 0,
         /// A join intent.
         Join = 1,
-        /// The state in a push/pull.
+        /// A push/pull state.
         PushPull = 2,
         /// A user event.
         UserEvent = 3,
@@ -59,25 +60,25 @@ message_types! {
         Query = 4,
         /// An ack or a response to a query.
         QueryResponse = 5,
-        /// A vote about a name; inside responses only.
+        /// A vote in a name conflict. Only appears inside responses.
         ConflictResponse = 6,
-        /// The key of a key operation; inside queries only.
+        /// The request for a key operation. Only appears inside queries.
         KeyRequest = 7,
-        /// The result of a key operation; inside responses only.
+        /// The result of a key operation. Only appears inside responses.
         KeyResponse = 8,
         /// A message to be forwarded.
         Relay = 9,
     }
 }
 
-/// One of Serf's messages.
+/// A Serf message.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Message<'a> {
     /// A leave intent.
     Leave(Leave<'a>),
     /// A join intent.
     Join(Join<'a>),
-    /// The state in a push/pull.
+    /// A push/pull state.
     PushPull(State<'a>),
     /// A user event.
     UserEvent(UserEvent<'a>),
@@ -85,9 +86,9 @@ pub enum Message<'a> {
     Query(Query<'a>),
     /// An ack or a response to a query.
     QueryResponse(QueryResponse<'a>),
-    /// A vote about a name: the voter's record of it, if it has one.
+    /// A vote in a name conflict: the voter's record for the name, if any.
     ConflictResponse(Option<Member<'a>>),
-    /// The key of a key operation.
+    /// The request for a key operation.
     KeyRequest(KeyRequest<'a>),
     /// The result of a key operation.
     KeyResponse(KeyResponse<'a>),
@@ -96,8 +97,8 @@ pub enum Message<'a> {
 }
 
 impl<'a> Message<'a> {
-    /// Decodes a message with its type byte. Bytes after the message are ignored; those of a relay
-    /// message are the message inside.
+    /// Decodes a message, including its type byte. Trailing bytes are ignored, except in a relay
+    /// message, where they are the wrapped message.
     pub fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
         let (&first, body) = bytes.split_first().ok_or(Malformed::Truncated)?;
         Ok(match MessageType::from_byte(first).ok_or(Malformed::Kind(first))? {

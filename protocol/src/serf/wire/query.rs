@@ -6,9 +6,9 @@ use crate::{
     wire::{message::record, msgpack::Writer},
 };
 
-/// Flag of a query: an ack is wanted. Flag of a response: it is an ack (`queryFlagAck`).
+/// On a query, requests an ack. On a response, marks it as an ack (`queryFlagAck`).
 pub const FLAG_ACK: u32 = 1;
-/// Flag of a query: receivers do not rebroadcast it (`queryFlagNoBroadcast`).
+/// On a query, tells receivers not to rebroadcast it (`queryFlagNoBroadcast`).
 pub const FLAG_NO_BROADCAST: u32 = 2;
 
 /// A query (`messageQuery`).
@@ -16,25 +16,25 @@ pub const FLAG_NO_BROADCAST: u32 = 2;
 pub struct Query<'a> {
     /// Lamport time.
     pub ltime: u64,
-    /// A random number that tells it from other queries of the same Lamport time.
+    /// A random ID that distinguishes queries with the same Lamport time.
     pub id: u32,
-    /// The asker's address, 4 or 16 bytes.
+    /// The querying node's IP address, 4 or 16 bytes.
     pub address: Bytes<'a>,
-    /// The asker's port.
+    /// The querying node's port.
     pub port: u16,
-    /// Who asks.
+    /// The querying node's name.
     pub source_node: Text<'a>,
-    /// The bytes of encoded [`Filter`](super::Filter)s, all of which must accept a member.
+    /// The encoded [`Filter`](super::Filter)s, all of which must accept a member.
     pub filters: Option<Vec<Text<'a>>>,
-    /// [`FLAG_ACK`], [`FLAG_NO_BROADCAST`].
+    /// A combination of [`FLAG_ACK`] and [`FLAG_NO_BROADCAST`].
     pub flags: u32,
     /// How many members relay each ack and response.
     pub relay_factor: u8,
-    /// How long the asker collects responses, in nanoseconds.
+    /// How long the querying node collects responses, in nanoseconds.
     pub timeout: i64,
-    /// Its name.
+    /// The query name.
     pub name: Text<'a>,
-    /// Its payload.
+    /// The query payload.
     pub payload: Bytes<'a>,
 }
 
@@ -64,11 +64,11 @@ impl Query<'_> {
 pub struct QueryResponse<'a> {
     /// Lamport time of the query.
     pub ltime: u64,
-    /// Random number of the query.
+    /// The query's random ID.
     pub id: u32,
-    /// Who responds.
+    /// The responding member's name.
     pub from: Text<'a>,
-    /// [`FLAG_ACK`] if it is an ack.
+    /// [`FLAG_ACK`] for an ack.
     pub flags: u32,
     /// The response's payload; nil in an ack.
     pub payload: Bytes<'a>,

@@ -1,4 +1,4 @@
-//! Relay messages: a header and the message that is to be forwarded (serf 12.6).
+//! Relay messages, which consist of a header and the message to forward (serf 12.6).
 
 use super::{Bytes, MessageType, Text};
 use crate::{
@@ -13,18 +13,18 @@ use crate::{
 /// A message to be forwarded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Relay<'a> {
-    /// To whom.
+    /// The destination.
     pub header: RelayHeader<'a>,
-    /// The bytes of the message inside, with its type byte; the relay does not look at them.
+    /// The wrapped message, including its type byte. The relay does not inspect it.
     pub inner: Text<'a>,
 }
 
 /// The destination of a relayed message (`relayHeader`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RelayHeader<'a> {
-    /// The address.
+    /// The destination address.
     pub address: UdpAddress<'a>,
-    /// The name of the node there.
+    /// The destination node's name.
     pub name: Text<'a>,
 }
 
@@ -44,7 +44,7 @@ pub struct UdpAddress<'a> {
 record!(UdpAddress<'a> { b"IP" => ip, b"Port" => port, b"Zone" => zone });
 
 impl<'a> Relay<'a> {
-    /// Decodes what follows the type byte: the header and the message inside.
+    /// Decodes the header and the wrapped message that follow the type byte.
     pub(super) fn decode(body: &'a [u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(body);
         let header = reader.record()?;

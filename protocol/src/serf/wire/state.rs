@@ -1,4 +1,4 @@
-//! Serf's state in a push/pull (serf 7.1).
+//! Serf's push/pull state (serf 7.1).
 
 use super::{EventsAtTime, MessageType, Text};
 use crate::wire::message::record;
@@ -8,13 +8,13 @@ use crate::wire::message::record;
 pub struct State<'a> {
     /// The member clock.
     pub ltime: u64,
-    /// The status time of each member, in any order. If a name occurs twice, the last one counts.
+    /// The status time of each member, in any order. If a name appears twice, the last entry wins.
     pub status_ltimes: Vec<(Text<'a>, u64)>,
     /// The members that left.
     pub left_members: Vec<Text<'a>>,
     /// The event clock.
     pub event_ltime: u64,
-    /// The event buffer, with its empty slots.
+    /// The event buffer, including empty slots.
     pub events: Vec<Option<EventsAtTime<'a>>>,
     /// The query clock.
     pub query_ltime: u64,

@@ -1,4 +1,5 @@
-//! Tags as memberlist's metadata: a byte and a map (`serf/serf.go: encodeTags`; serf 8).
+//! Tags encoded as memberlist metadata: a magic byte followed by a map (`serf/serf.go: encodeTags`;
+//! serf 8).
 
 use super::Text;
 use crate::{
@@ -9,10 +10,10 @@ use crate::{
     },
 };
 
-/// The first byte of metadata that are tags (`tagMagicByte`).
+/// The first byte of metadata that contains tags (`tagMagicByte`).
 pub const MAGIC: u8 = 0xff;
 
-/// Appends tags in the given order. The original's order is random; here tags are sorted by key.
+/// Appends tags in the given order. Serf's order is random; the model sorts tags by key.
 pub fn encode(tags: &[(Text<'_>, Text<'_>)], out: &mut Vec<u8>) {
     let mut writer = Writer::new(out, Compat::Head);
     writer.byte(MAGIC);
@@ -22,8 +23,8 @@ pub fn encode(tags: &[(Text<'_>, Text<'_>)], out: &mut Vec<u8>) {
     }
 }
 
-/// Decodes the tags in metadata, in their order. Metadata without the magic byte are the value of
-/// the tag `role`.
+/// Decodes the tags in metadata, preserving their order. Metadata without the magic byte is treated
+/// as the value of the `role` tag.
 pub fn decode(meta: &[u8]) -> Result<Vec<(Text<'_>, Text<'_>)>, Malformed> {
     match meta.split_first() {
         Some((&MAGIC, body)) => Reader::new(body).map_entries(),

@@ -1,9 +1,9 @@
-//! Members, and beliefs about them, interned once for all nodes.
+//! Members and member states, interned once for all nodes.
 //!
-//! A *belief* is a node's record of a member: status, incarnation and attributes. Most nodes of a
-//! cluster hold equal beliefs, so they store ids of four bytes. An *accusation*, the content of a
-//! suspect or dead message, is a belief without attributes. The caller owns the interner. All nodes
-//! of a simulation share one.
+//! A `Belief` is a member state as one node sees it: status, incarnation and attributes. Most nodes
+//! in a cluster have identical states, so they store four-byte IDs instead of copies. The content
+//! of a suspect or dead message is a `Belief` without attributes (`accusation` in identifiers). The
+//! caller owns the interner, and all nodes in a simulation share it.
 
 use std::hash::{Hash, Hasher};
 
@@ -16,7 +16,7 @@ macro_rules! id {
         pub struct $name(pub u32);
 
         impl $name {
-            /// The id as an index.
+            /// Returns the ID as an index.
             #[inline]
             pub const fn index(self) -> usize {
                 self.0 as usize
@@ -26,39 +26,41 @@ macro_rules! id {
 }
 
 id!(
-    /// The number of a member's name, by which the protocol identifies it.
+    /// The ID of a member's name. The protocol identifies members by name.
     MemberId
 );
 id!(
-    /// The number of a network address (IP and port).
+    /// The ID of a network address (IP and port).
     AddressId
 );
 id!(
-    /// The number of interned [`Attributes`].
+    /// The ID of an interned [`Attributes`] value.
     AttributesId
 );
 id!(
-    /// The number of an interned [`Belief`].
+    /// The ID of an interned [`Belief`].
     BeliefId
 );
 
-/// The default port of memberlist and Serf. The ports of other products have four digits too, so
-/// texts and messages that contain them are as long.
+/// The default port of memberlist and Serf. Other products also use four-digit ports, so strings
+/// and messages that contain a port have the same length.
 pub const PORT: u16 = 7946;
 
 impl AddressId {
-    /// The address as `IP:PORT`: simulated members live in 10.0.0.0/8, counted from 10.0.0.1.
+    /// Formats the address as `IP:PORT`. Simulated addresses are in 10.0.0.0/8, starting at
+    /// 10.0.0.1.
     pub fn text(self, port: u16) -> String {
         format!("{}:{port}", self.ip())
     }
 
-    /// The address without its port.
+    /// Formats the IP address without a port.
     pub fn ip(self) -> String {
         let [_, a, b, c] = (self.0 + 1).to_be_bytes();
         format!("10.{a}.{b}.{c}")
     }
 
-    /// Reads what [`AddressId::text`] wrote with [`PORT`].
+    /// Parses the output of [`AddressId::text`]. Returns `None` unless `text` is a simulated
+    /// address with port [`PORT`].
     pub fn from_text(text: &str) -> Option<Self> {
         let ip = text.strip_suffix(&format!(":{PORT}"))?;
         let mut parts = ip.strip_prefix("10.")?.split('.').map(str::parse::<u8>);
@@ -71,30 +73,30 @@ impl AddressId {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Status {
-    /// Believed to run.
+    /// The member is considered alive.
     Alive = 0,
-    /// Suspected to have failed; a suspicion timer runs.
+    /// The member is suspected of having failed, and a suspicion timer is running.
     Suspect = 1,
-    /// Declared dead by another member.
+    /// Another member declared the member dead.
     Dead = 2,
-    /// Declared dead by itself: it has left.
+    /// The member left the cluster by declaring itself dead.
     Left = 3,
 }
 
 impl Status {
-    /// Dead or left.
+    /// Returns whether the status is `Dead` or `Left`.
     #[inline]
     pub const fn is_dead_or_left(self) -> bool {
         matches!(self, Self::Dead | Self::Left)
     }
 }
 
-/// What an alive message says beside name and incarnation.
+/// The fields of an alive message other than the name and incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Attributes {
     /// The address at which the member listens.
     pub address: AddressId,
-    /// The number of the metadata: equal numbers stand for equal bytes.
+    /// The metadata ID. Equal IDs represent identical bytes.
     pub meta: u32,
     /// Length of the metadata in bytes; at most 512.
     pub meta_len: u16,
@@ -102,23 +104,23 @@ pub struct Attributes {
     pub protocol: u8,
 }
 
-/// A node's record of a member, or what a message claims about the member.
+/// A member's state, as recorded by a node or claimed by a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Belief {
-    /// The member that it is about.
+    /// The member that this state describes.
     pub member: MemberId,
-    /// State.
+    /// The member's status.
     pub status: Status,
-    /// Incarnation.
+    /// The member's incarnation number.
     pub incarnation: u32,
-    /// Attributes; [`Interner::NO_ATTRIBUTES`] in an accusation.
+    /// The member's attributes, or [`Interner::NO_ATTRIBUTES`] in a suspect or dead message.
     pub attributes: AttributesId,
 }
 
-/// Number of entries in the cache of beliefs.
+/// Number of entries in `Interner::accepted_cache`.
 const ACCEPTED_CACHE_LEN: usize = 4096;
 
-/// All members' names, attributes and beliefs, and the lengths of user messages.
+/// Shared storage for member names, attributes, member states and user message lengths.
 #[derive(Clone, Debug, Default)]
 pub struct Interner {
     names: String,
@@ -128,7 +130,7 @@ pub struct Interner {
     attributes_index: FxHashMap<Attributes, AttributesId>,
     beliefs: Vec<Belief>,
     belief_index: FxHashMap<Belief, BeliefId>,
-    /// By accusation, modulo its length: what [`Self::intern_accepted`] returned last.
+    /// Recent results of [`Self::intern_accepted`], indexed by claim ID modulo the cache length.
     accepted_cache: Vec<BeliefId>,
     user_message_lens: Vec<u32>,
     free_user_messages: Vec<u32>,
@@ -137,15 +139,15 @@ pub struct Interner {
 }
 
 impl Interner {
-    /// Stands for the attributes in an accusation.
+    /// The placeholder for the attributes in a suspect or dead message.
     pub const NO_ATTRIBUTES: AttributesId = AttributesId(u32::MAX);
 
-    /// An empty interner; on the wire, addresses take `address_bytes`, 4 or 16.
+    /// Creates an empty interner. `address_bytes` is the length of an address on the wire: 4 or 16.
     pub fn new(address_bytes: u8) -> Self {
         Self { address_bytes, ..Self::default() }
     }
 
-    /// Adds a member by its name.
+    /// Adds a member with the given name and returns its ID.
     pub fn add_member(&mut self, name: &str) -> MemberId {
         self.names.push_str(name);
         self.name_ends.push(self.names.len() as u32);
@@ -153,13 +155,13 @@ impl Interner {
         MemberId(self.name_lens.len() as u32 - 1)
     }
 
-    /// A member's name.
+    /// Returns a member's name.
     pub fn name(&self, member: MemberId) -> &str {
         let end = self.name_ends[member.index()] as usize;
         &self.names[end - usize::from(self.name_lens[member.index()])..end]
     }
 
-    /// The number for new metadata of `meta_len` bytes; 0 stands for empty metadata.
+    /// Allocates an ID for new metadata of `meta_len` bytes. Empty metadata always has ID 0.
     pub fn new_meta(&mut self, meta_len: u16) -> u32 {
         if meta_len == 0 {
             return 0;
@@ -178,12 +180,12 @@ impl Interner {
         self.user_message_lens.len() as u32 - 1
     }
 
-    /// Releases the id of a user message that is no longer in use; a later message gets it.
+    /// Releases the ID of a user message so that a later message can reuse it.
     pub fn release_user_message(&mut self, id: u32) {
         self.free_user_messages.push(id);
     }
 
-    /// The id of these attributes, which are added if they are new.
+    /// Interns `attributes` and returns the ID.
     pub fn intern_attributes(&mut self, attributes: Attributes) -> AttributesId {
         let next = AttributesId(self.attributes.len() as u32);
         let id = *self.attributes_index.entry(attributes).or_insert(next);
@@ -193,7 +195,7 @@ impl Interner {
         id
     }
 
-    /// The id of a belief, which is added if it is new.
+    /// Interns a member state and returns its ID.
     #[inline]
     pub fn intern_belief(&mut self, belief: Belief) -> BeliefId {
         let next = BeliefId(self.beliefs.len() as u32);
@@ -204,8 +206,10 @@ impl Interner {
         id
     }
 
-    /// The id of the belief of a node that has accepted an accusation. Usually that is the belief of
-    /// the last node that did, which is not looked up again.
+    /// Interns the state that results from accepting a suspect or dead message.
+    ///
+    /// Most nodes that accept the same message end up with the same state, so the last result is
+    /// cached.
     #[inline]
     pub fn intern_accepted(&mut self, accusation: BeliefId, belief: Belief) -> BeliefId {
         let place = accusation.index() % ACCEPTED_CACHE_LEN;
@@ -220,8 +224,7 @@ impl Interner {
         }
     }
 
-    /// The id of an accusation, which is added if it is new: the member is suspect or dead at this
-    /// incarnation.
+    /// Interns the claim that `member` is suspect or dead at `incarnation`, and returns its ID.
     pub fn intern_accusation(
         &mut self,
         member: MemberId,
@@ -231,48 +234,48 @@ impl Interner {
         self.intern_belief(Belief { member, status, incarnation, attributes: Self::NO_ATTRIBUTES })
     }
 
-    /// Number of members ever added.
+    /// Returns the number of members ever added.
     pub fn member_count(&self) -> u32 {
         self.name_lens.len() as u32
     }
 
-    /// A hash of all names, in their order, and of the length of addresses: all that
-    /// [`MeasuredLengths`](crate::sizes::MeasuredLengths) take from the interner.
+    /// Returns a hash of the member names, in order, and the address length.
+    /// [`MeasuredLengths`](crate::sizes::MeasuredLengths) depends on nothing else in the interner.
     pub fn fingerprint(&self) -> u64 {
         let mut hasher = FxHasher::default();
         (&self.names, &self.name_lens, self.address_bytes).hash(&mut hasher);
         hasher.finish()
     }
 
-    /// Number of attributes interned.
+    /// Returns the number of interned attribute sets.
     pub fn attributes_count(&self) -> u32 {
         self.attributes.len() as u32
     }
 
-    /// The belief with this id.
+    /// Returns the member state with the given ID.
     #[inline]
     pub fn belief(&self, id: BeliefId) -> Belief {
         self.beliefs[id.index()]
     }
 
-    /// The attributes with this id, which must not be [`Interner::NO_ATTRIBUTES`].
+    /// Returns the attributes with the given ID, which must not be [`Interner::NO_ATTRIBUTES`].
     #[inline]
     pub fn attributes(&self, id: AttributesId) -> Attributes {
         self.attributes[id.index()]
     }
 
-    /// Length of a member's name in bytes.
+    /// Returns the length of a member's name in bytes.
     #[inline]
     pub fn name_len(&self, member: MemberId) -> u32 {
         u32::from(self.name_lens[member.index()])
     }
 
-    /// Length of a user message in bytes.
+    /// Returns the length of a user message in bytes.
     pub fn user_message_len(&self, id: u32) -> u32 {
         self.user_message_lens[id as usize]
     }
 
-    /// Length of an address on the wire in bytes.
+    /// Returns the length of an address on the wire in bytes.
     pub const fn address_bytes(&self) -> u8 {
         self.address_bytes
     }

@@ -1,85 +1,84 @@
-//! The settings of one node: memberlist's `Config`, with its three profiles.
+//! memberlist's `Config` and its LAN, WAN and local presets.
 //!
-//! Field names are the snake_case of the Go names; values and their meaning are those of
-//! `config.go: DefaultLANConfig, DefaultWANConfig, DefaultLocalConfig`. Settings that cannot change
-//! a history (loggers, metric labels, DNS) are absent.
+//! Field names are the Go names in snake_case. Values and semantics follow `config.go:
+//! DefaultLANConfig, DefaultWANConfig, DefaultLocalConfig`. Settings that cannot affect a run
+//! (loggers, metric labels, DNS) are omitted.
 
 use crate::{
     message::Envelope,
     time::{MILLISECOND, Nanos, SECOND},
 };
 
-/// Which release to follow where releases differ (memberlist 16, serf 16).
+/// The upstream release to emulate where releases differ (memberlist 16, serf 16).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Compat {
-    /// The newest source, which `docs/spec` describes.
+    /// The latest upstream source, as described in `docs/spec`.
     Head,
-    /// Release v0.2.2, which Debian's Serf contains. Among others, members that left are never
-    /// reaped there, and a ping that cannot be written ends its probe without a result.
+    /// Release v0.2.2, used by Debian's Serf package. Among other differences, it never reaps
+    /// members that left, and it ends a probe without a result if sending the ping fails.
     V0_2,
 }
 
-/// Known defects of the original that can be switched off to see what they cost.
+/// Known upstream bugs. Disable one to measure its impact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Quirks {
-    /// The broadcast queue's id counter restarts whenever the queue becomes empty, so that one
-    /// broadcast may silently replace another (memberlist B1).
+    /// The broadcast queue resets its ID counter whenever it becomes empty, so one broadcast can
+    /// silently replace another (memberlist B1).
     pub queue_id_reset: bool,
-    /// Serf: a prune of a member that has not left blocks the whole node for six seconds
-    /// (serf 3.9). Off: the node goes on meanwhile, as in later commits.
+    /// In Serf, pruning a member that has not left blocks the whole node for 6s (serf 3.9). If
+    /// disabled, the node keeps running, as it does in later upstream commits.
     pub prune_freeze: bool,
-    /// Serf: tags are encoded in the random order of a Go map, so that a restart may change the
-    /// metadata (serf 8).
+    /// Serf encodes tags in Go's random map order, so a restart can change the metadata (serf 8).
     pub tag_order: bool,
-    /// Serf: the agent reads `disable_coordinates` and `validate_node_names` and ignores them
-    /// (serf S28).
+    /// The Serf agent parses `disable_coordinates` and `validate_node_names` but ignores them (serf
+    /// S28).
     pub dead_config: bool,
 }
 
 impl Quirks {
-    /// The defects of the newest source.
+    /// The bugs present in the latest upstream source.
     pub const HEAD: Self =
         Self { queue_id_reset: true, prune_freeze: false, tag_order: true, dead_config: true };
 }
 
-/// Encryption of packets and streams.
+/// Encryption settings for UDP packets and TCP connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Encryption {
-    /// Version of the encryption: 0 (padded, for protocol version 1) or 1.
+    /// The encryption version: 0 (padded, for protocol version 1) or 1.
     pub version: u8,
-    /// The key that encrypts, by its index among the scenario's keys (0 to 63).
+    /// The key used for encryption, as an index into the scenario's keys (0 to 63).
     pub primary: u8,
-    /// The keys that decrypt: a bit for each of the scenario's keys.
+    /// The keys used for decryption, as a bitmask over the scenario's keys.
     pub keys: u64,
 }
 
 /// A cluster label.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Label {
-    /// Its text, by the index among the scenario's labels; 0 is the empty one.
+    /// The label's index among the scenario's labels. 0 is the empty label.
     pub id: u16,
-    /// Its length in bytes, at most 255; with 0, no label header is sent.
+    /// The label's length in bytes, at most 255. If it is 0, no label header is sent.
     pub len: u8,
 }
 
-/// Which parts of Lifeguard are on (Dadgar et al. 2018, section IV). memberlist has all of them; to
-/// measure what each is good for, they can be turned off.
+/// The enabled Lifeguard components (Dadgar et al. 2018, section IV). memberlist uses all of them.
+/// Disable one to measure its benefit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Lifeguard {
-    /// LHA-Probe: which times of a probe grow with the node's health score.
+    /// LHA-Probe: the probe timeouts that scale with the node's health score.
     pub probe: ProbeScaling,
-    /// LHA-Suspicion: a suspicion begins with its longest time-out, and each confirmation shortens
-    /// it. Off: it always has the shortest.
+    /// LHA-Suspicion: a suspicion starts with the maximum timeout, and each confirmation shortens
+    /// it. If disabled, every suspicion uses the minimum timeout.
     pub suspicion: bool,
     /// Buddy System: the ping to a suspected member carries the suspect message.
     pub buddy_system: bool,
-    /// `K`, the number of confirmations that shorten a suspicion to its minimum. By default it is
+    /// `K`, the number of confirmations that reduce a suspicion timeout to its minimum. Defaults to
     /// `SuspicionMult - 2`, as in memberlist.
     pub confirmations: Option<u32>,
 }
 
 impl Lifeguard {
-    /// As in memberlist.
+    /// The Lifeguard configuration that memberlist uses.
     pub const MEMBERLIST: Self = Self {
         probe: ProbeScaling::Interval,
         suspicion: true,
@@ -95,84 +94,85 @@ impl Lifeguard {
     };
 }
 
-/// Which times of a probe grow with the health score.
+/// The probe timeouts that scale with the health score.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum ProbeScaling {
-    /// None: the score stays 0.
+    /// No scaling. The health score stays at 0.
     Off,
-    /// The deadline of the whole probe, as in memberlist (`state.go: probeNode`).
+    /// Scale the overall probe deadline, as memberlist does (`state.go: probeNode`).
     Interval,
-    /// The deadline of the whole probe and the wait for a direct ack, as in the paper.
+    /// Scale both the overall probe deadline and the direct ack timeout, as the paper does.
     IntervalAndTimeout,
 }
 
-/// The settings of one node (`config.go: Config`).
+/// A node's memberlist settings (`config.go: Config`).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Config {
-    /// `TCPTimeout`: how long a dial may take, and then each step on the stream.
+    /// `TCPTimeout`: the timeout for establishing a TCP connection and for each later step on it.
     pub tcp_timeout: Nanos,
-    /// `IndirectChecks`: number of relays in an indirect probe.
+    /// `IndirectChecks`: the number of members asked to probe a target indirectly.
     pub indirect_checks: u32,
-    /// `RetransmitMult`: multiplier of the retransmit limit.
+    /// `RetransmitMult`: the multiplier for the retransmit limit.
     pub retransmit_mult: u32,
-    /// `SuspicionMult`: multiplier of the shortest suspicion time-out. `SuspicionMult - 2` is the
-    /// number of expected confirmations.
+    /// `SuspicionMult`: the multiplier for the minimum suspicion timeout. A suspicion expects
+    /// `SuspicionMult - 2` confirmations.
     pub suspicion_mult: u32,
-    /// `SuspicionMaxTimeoutMult`: the longest suspicion time-out, as a multiple of the shortest.
+    /// `SuspicionMaxTimeoutMult`: the maximum suspicion timeout, as a multiple of the minimum.
     pub suspicion_max_timeout_mult: u32,
-    /// `PushPullInterval`: period of push/pull up to 32 members; 0 turns the periodic push/pull
-    /// off.
+    /// `PushPullInterval`: the time between push/pull syncs in clusters of up to 32 members. 0
+    /// disables periodic syncs.
     pub push_pull_interval: Nanos,
-    /// `ProbeInterval`: period of probes, and deadline of a probe at health score 0; 0 turns
-    /// probing off.
+    /// `ProbeInterval`: the time between probes, and the probe deadline at health score 0. An
+    /// interval of 0 disables probing.
     pub probe_interval: Nanos,
-    /// `ProbeTimeout`: how long a prober waits for a direct ack, and a relay before it sends a
-    /// nack.
+    /// `ProbeTimeout`: how long a node waits for a direct ack, and how long the intermediary in an
+    /// indirect probe waits before it sends a nack.
     pub probe_timeout: Nanos,
-    /// `DisableTcpPings`: no fallback ping on a stream beside the indirect pings.
+    /// `DisableTcpPings`: disables the TCP fallback ping that accompanies an indirect probe.
     pub disable_tcp_pings: bool,
-    /// `AwarenessMaxMultiplier`: the health score is less than this.
+    /// `AwarenessMaxMultiplier`: the exclusive upper bound of the health score.
     pub awareness_max_multiplier: u32,
-    /// `GossipInterval`: gossip period; 0 turns gossip off.
+    /// `GossipInterval`: the time between gossip ticks. 0 disables gossip.
     pub gossip_interval: Nanos,
-    /// `GossipNodes`: number of members that a gossip tick sends to; 0 turns gossip off.
+    /// `GossipNodes`: the number of members to gossip to per tick. 0 disables gossip.
     pub gossip_nodes: u32,
-    /// `GossipToTheDeadTime`: how long dead members still get gossip and keep their records.
+    /// `GossipToTheDeadTime`: how long a node keeps a dead member's record and gossips to it.
     pub gossip_to_the_dead_time: Nanos,
-    /// `DeadNodeReclaimTime`: after how long a dead member's name may be used at a new address; 0
-    /// is never.
+    /// `DeadNodeReclaimTime`: how long a member must be dead before its name can be reused at a new
+    /// address. 0 means never.
     pub dead_node_reclaim_time: Nanos,
-    /// `EnableCompression`: LZW for streams, and for packets that it makes shorter.
+    /// `EnableCompression`: enables LZW for all TCP messages, and for UDP packets if it makes them
+    /// smaller.
     pub enable_compression: bool,
-    /// `GossipVerifyIncoming`: with keys, refuse plaintext.
+    /// `GossipVerifyIncoming`: rejects plaintext if keys are configured.
     pub gossip_verify_incoming: bool,
-    /// `GossipVerifyOutgoing`: with keys, encrypt what is sent.
+    /// `GossipVerifyOutgoing`: encrypts outgoing messages if keys are configured.
     pub gossip_verify_outgoing: bool,
-    /// Encryption, if there are keys.
+    /// The encryption settings, or `None` if no keys are configured.
     pub encryption: Option<Encryption>,
-    /// `Label`.
+    /// `Label`: the cluster label.
     pub label: Label,
-    /// `SkipInboundLabelCheck`.
+    /// `SkipInboundLabelCheck`: expects incoming traffic to have its label already removed.
     pub skip_inbound_label_check: bool,
-    /// `HandoffQueueDepth`: limit of each of the two handoff queues.
+    /// `HandoffQueueDepth`: the capacity of each of the two handoff queues, in messages.
     pub handoff_queue_depth: u32,
-    /// `UDPBufferSize`: up to how many bytes a packet is filled with broadcasts.
+    /// `UDPBufferSize`: the size in bytes up to which a packet is filled with broadcasts.
     pub udp_buffer_size: u32,
     /// `ProtocolVersion`, 1 to 5.
     pub protocol_version: u8,
-    /// Which release to follow.
+    /// The upstream release to emulate.
     pub compat: Compat,
-    /// Which of the original's defects are on.
+    /// The upstream bugs to reproduce.
     pub quirks: Quirks,
-    /// Which parts of Lifeguard are on.
+    /// The enabled Lifeguard components.
     pub lifeguard: Lifeguard,
-    /// Number of processors that the process may use (`GOMAXPROCS`). With one, a process that was
-    /// frozen answers all waiting pings before it handles the gossip that waited with them.
+    /// The number of CPUs available to the process (`GOMAXPROCS`). With one CPU, a process that
+    /// resumes after a pause answers all pending pings before it handles pending gossip.
     pub processors: u32,
 }
 
 impl Config {
-    /// `DefaultLANConfig`.
+    /// Returns memberlist's `DefaultLANConfig`.
     pub const fn lan() -> Self {
         Self {
             tcp_timeout: 10 * SECOND,
@@ -205,7 +205,7 @@ impl Config {
         }
     }
 
-    /// `DefaultWANConfig`.
+    /// Returns memberlist's `DefaultWANConfig`.
     pub const fn wan() -> Self {
         Self {
             tcp_timeout: 30 * SECOND,
@@ -220,7 +220,7 @@ impl Config {
         }
     }
 
-    /// `DefaultLocalConfig`.
+    /// Returns memberlist's `DefaultLocalConfig`.
     pub const fn local() -> Self {
         Self {
             tcp_timeout: SECOND,
@@ -235,7 +235,7 @@ impl Config {
         }
     }
 
-    /// Label and encryption of the packets that this node sends.
+    /// Returns the label and encryption key for this node's outgoing packets.
     pub const fn envelope(&self) -> Envelope {
         let key = match self.encryption {
             Some(encryption) if self.gossip_verify_outgoing => encryption.primary + 1,
@@ -244,15 +244,15 @@ impl Config {
         Envelope { label: self.label.id, key }
     }
 
-    /// Whether this node can read a packet with this label and encryption (`net.go: ingestPacket`;
-    /// memberlist 11.1).
+    /// Returns whether this node can read a packet with the given label and encryption key
+    /// (`net.go: ingestPacket`; memberlist 11.1).
     #[inline]
     pub fn accepts(&self, envelope: Envelope) -> bool {
         self.reject_reason(envelope).is_none()
     }
 
-    /// Why this node cannot read a packet or a dialled stream with this label and encryption; none
-    /// if it can.
+    /// Returns the reason this node rejects a packet or an incoming TCP connection with the given
+    /// label and encryption key, or `None` if it accepts it.
     #[inline]
     pub fn reject_reason(&self, envelope: Envelope) -> Option<RejectReason> {
         let wanted = if self.skip_inbound_label_check { 0 } else { self.label.id };
@@ -265,11 +265,11 @@ impl Config {
         self.stream_reject_reason(envelope).or(is_label_wrong.then_some(RejectReason::Key))
     }
 
-    /// The same for an answer on a stream, which carries no label (`net.go: readStream`;
-    /// memberlist 11.3).
+    /// Returns the reason this node rejects a TCP reply, or `None` if it accepts it. Replies carry
+    /// no label (`net.go: readStream`; memberlist 11.3).
     ///
-    /// A node that accepts plaintext takes a message that is encrypted with an unknown key for
-    /// plaintext, and then fails to decode it.
+    /// A node that accepts plaintext treats a message encrypted with an unknown key as plaintext,
+    /// and then fails to decode it.
     #[inline]
     pub fn stream_reject_reason(&self, envelope: Envelope) -> Option<RejectReason> {
         match self.encryption {
@@ -284,7 +284,7 @@ impl Config {
         }
     }
 
-    /// The wait for a direct ack at a health score.
+    /// Returns the direct ack timeout at the given health score.
     #[inline]
     pub const fn probe_timeout_at(&self, score: u32) -> Nanos {
         match self.lifeguard.probe {
@@ -293,7 +293,7 @@ impl Config {
         }
     }
 
-    /// The greatest possible health score, which is the worst.
+    /// Returns the maximum (worst) health score.
     pub const fn worst_health(&self) -> u32 {
         match self.lifeguard.probe {
             ProbeScaling::Off => 0,
@@ -302,12 +302,14 @@ impl Config {
         }
     }
 
-    /// Bytes of the label header on every packet and dialled stream (`label.go: labelOverhead`).
+    /// Returns the length in bytes of the label header on every packet and outgoing TCP connection
+    /// (`label.go: labelOverhead`).
     pub const fn label_overhead(&self) -> u32 {
         if self.label.len == 0 { 0 } else { 2 + self.label.len as u32 }
     }
 
-    /// The most bytes that encryption may add; 0 without keys (`security.go: encryptOverhead`).
+    /// Returns the maximum encryption overhead in bytes, or 0 if no keys are configured
+    /// (`security.go: encryptOverhead`).
     pub const fn encrypt_overhead(&self) -> u32 {
         match self.encryption {
             None => 0,
@@ -317,17 +319,17 @@ impl Config {
     }
 }
 
-/// Why a node cannot read a packet or a stream.
+/// The reason a node rejects a UDP packet or TCP message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RejectReason {
-    /// It has the cluster label of this number, not the node's own.
+    /// The message has an unexpected cluster label. Contains that label's ID.
     Label(u16),
-    /// It cannot be decrypted: the node does not have the key, or authenticates another label than
-    /// the sender.
+    /// Decryption failed because the node lacks the key or authenticates a different label than the
+    /// sender.
     Key,
-    /// It is encrypted, and the node has no keys.
+    /// The message is encrypted, but the node has no keys.
     Encrypted,
-    /// It is not encrypted, and the node accepts only what is.
+    /// The message is plaintext, but the node requires encryption.
     Plaintext,
 }
 

@@ -5,8 +5,8 @@ use crate::{
     time::{MILLISECOND, Nanos, SECOND},
 };
 
-/// How often each of `n` members sends a broadcast: `mult * ceil(log10(n + 1))`, at least once
-/// (`util.go: retransmitLimit`; memberlist 8.2).
+/// Returns how many times a node sends each broadcast in a cluster of `n` members:
+/// `mult * ceil(log10(n + 1))`, but at least once (`util.go: retransmitLimit`; memberlist 8.2).
 #[inline]
 pub const fn retransmit_limit(mult: u32, n: u32) -> u32 {
     // ceil(log10(n + 1)) is the number of decimal digits of n.
@@ -15,8 +15,8 @@ pub const fn retransmit_limit(mult: u32, n: u32) -> u32 {
     if limit == 0 { 1 } else { limit }
 }
 
-/// The factor by which `n` members stretch the push/pull interval: 1 up to 32 members, then one
-/// more for each doubling (`util.go: pushPullScale`; memberlist 3.4).
+/// Returns the push/pull interval multiplier for `n` members: 1 for up to 32 members, plus 1 for
+/// each doubling beyond that (`util.go: pushPullScale`; memberlist 3.4).
 pub const fn push_pull_scale(n: u32) -> u64 {
     if n <= 32 {
         return 1;
@@ -25,27 +25,27 @@ pub const fn push_pull_scale(n: u32) -> u64 {
     (ceil_log2 - 5 + 1) as u64
 }
 
-/// The limits of a suspicion's time-out, fixed when it starts.
+/// The bounds of a suspicion timeout, fixed when the suspicion starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SuspicionLimits {
-    /// Time-out after all expected confirmations.
+    /// The timeout after all expected confirmations have arrived.
     pub min: Nanos,
-    /// Time-out without confirmations.
+    /// The timeout with no confirmations.
     pub max: Nanos,
-    /// Number of expected confirmations, `k` in the original.
+    /// The number of expected confirmations (`k` in memberlist).
     pub expected: u32,
 }
 
 impl SuspicionLimits {
-    /// The longest that the suspicion can last: where nobody can confirm it, its least time-out
-    /// (`suspicion.go: newSuspicion`).
+    /// Returns the longest time the suspicion can last: `max`, or `min` if no confirmations are
+    /// expected (`suspicion.go: newSuspicion`).
     pub const fn longest(self) -> Nanos {
         if self.expected == 0 { self.min } else { self.max }
     }
 }
 
-/// The limits of a suspicion that starts among `n` known members (`util.go: suspicionTimeout`,
-/// `state.go: suspectNode`; memberlist 5.1).
+/// Returns the timeout bounds for a suspicion that starts with `n` known members
+/// (`util.go: suspicionTimeout`, `state.go: suspectNode`; memberlist 5.1).
 pub fn suspicion_limits(config: &Config, n: u32) -> SuspicionLimits {
     let scale = libm::log10(f64::from(n.max(1))).max(1.0);
     let thousandths = (scale * 1000.0) as u64;
@@ -54,19 +54,20 @@ pub fn suspicion_limits(config: &Config, n: u32) -> SuspicionLimits {
     SuspicionLimits { min, max, expected: expected_confirmations(config, n) }
 }
 
-/// The number of confirmations that shorten a suspicion to its minimum, among `n` known members
-/// (`state.go: suspectNode`).
+/// Returns the number of confirmations that reduce a suspicion timeout to its minimum, given `n`
+/// known members (`state.go: suspectNode`).
 pub fn expected_confirmations(config: &Config, n: u32) -> u32 {
     if !config.lifeguard.suspicion {
         return 0;
     }
     let wanted = config.lifeguard.confirmations.unwrap_or(config.suspicion_mult.saturating_sub(2));
-    // Where there are fewer other members, no confirmation is expected.
+    // Expect no confirmations if there are too few other members to provide them.
     if i64::from(n) - 2 < i64::from(wanted) { 0 } else { wanted }
 }
 
-/// The time-out after this number of confirmations, counted from the start of the suspicion, in
-/// whole milliseconds and at least `min` (`suspicion.go: remainingSuspicionTime`; memberlist 5.2).
+/// Returns the suspicion timeout after the given number of confirmations, measured from the start
+/// of the suspicion. The result is rounded down to whole milliseconds and is at least `min`
+/// (`suspicion.go: remainingSuspicionTime`; memberlist 5.2).
 pub fn suspicion_timeout(limits: SuspicionLimits, confirmations: u32) -> Nanos {
     let SuspicionLimits { min, max, expected } = limits;
     if expected == 0 {
@@ -80,8 +81,8 @@ pub fn suspicion_timeout(limits: SuspicionLimits, confirmations: u32) -> Nanos {
     timeout.max(min)
 }
 
-/// The health score after it changed by `delta`; `worst` is the greatest possible one
-/// (`awareness.go: ApplyDelta`; memberlist 2.4).
+/// Returns the health score `score + delta`, clamped to `0..=worst` (`awareness.go: ApplyDelta`;
+/// memberlist 2.4).
 pub fn awareness_after(score: u32, delta: i32, worst: u32) -> u32 {
     score.saturating_add_signed(delta).min(worst)
 }

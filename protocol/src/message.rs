@@ -1,5 +1,6 @@
-//! Messages and packets as the state machine handles them: ids instead of bytes, and their length
-//! on the wire.
+//! The state machine's representation of messages and packets.
+//!
+//! Messages contain IDs instead of encoded bytes, and each packet carries its length on the wire.
 
 use crate::belief::{AddressId, BeliefId, MemberId};
 
@@ -11,14 +12,14 @@ pub enum MessageKind {
     Alive = 0,
     /// A member is suspected.
     Suspect = 1,
-    /// A member is dead, or has left when it says so itself.
+    /// A member is dead, or has left if the message comes from the member itself.
     Dead = 2,
     /// A user message.
     User = 3,
 }
 
-/// A gossiped message in eight bytes: its kind, the id of its belief or user message, and the
-/// accuser.
+/// A gossip message packed into eight bytes: its kind, the ID of its member state or user message,
+/// and the member that reported the suspicion or death.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Message {
     content: u32,
@@ -32,27 +33,27 @@ impl Message {
         Self { content, kind_and_from: (kind as u32) << Self::FROM_BITS | from }
     }
 
-    /// An alive message with its belief.
+    /// Creates an alive message for a member state.
     pub const fn alive(belief: BeliefId) -> Self {
         Self::new(MessageKind::Alive, belief.0, 0)
     }
 
-    /// A suspect message: an accusation by `from`.
+    /// Creates a suspect message reported by `from`.
     pub const fn suspect(accusation: BeliefId, from: MemberId) -> Self {
         Self::new(MessageKind::Suspect, accusation.0, from.0)
     }
 
-    /// A dead message: an accusation by `from`.
+    /// Creates a dead message reported by `from`.
     pub const fn dead(accusation: BeliefId, from: MemberId) -> Self {
         Self::new(MessageKind::Dead, accusation.0, from.0)
     }
 
-    /// A user message by its id in the interner.
+    /// Creates a user message from its ID in the interner.
     pub const fn user(id: u32) -> Self {
         Self::new(MessageKind::User, id, 0)
     }
 
-    /// The kind, without the contents.
+    /// Returns the message kind.
     #[inline]
     pub const fn kind(self) -> MessageKind {
         match self.kind_and_from >> Self::FROM_BITS {
@@ -63,53 +64,54 @@ impl Message {
         }
     }
 
-    /// The id of the belief or accusation that it carries; for a user message, the message's id.
+    /// Returns the ID of the member state in the message. For a user message, the value is the user
+    /// message ID.
     #[inline]
     pub const fn belief(self) -> BeliefId {
         BeliefId(self.content)
     }
 
-    /// The id of a user message in the interner.
+    /// Returns a user message's ID in the interner.
     #[inline]
     #[must_use]
     pub const fn user_message_id(self) -> u32 {
         self.content
     }
 
-    /// The member that accuses.
+    /// Returns the member that reported the suspicion or death.
     #[inline]
     pub const fn from(self) -> MemberId {
         MemberId(self.kind_and_from & ((1 << Self::FROM_BITS) - 1))
     }
 
-    /// The message as one word.
+    /// Packs the message into a `u64`.
     #[inline]
     pub const fn to_word(self) -> u64 {
         (self.kind_and_from as u64) << 32 | self.content as u64
     }
 
-    /// The message that [`Self::to_word`] gave as a word.
+    /// Unpacks a message from the output of [`Self::to_word`].
     #[inline]
     pub const fn from_word(word: u64) -> Self {
         Self { content: word as u32, kind_and_from: (word >> 32) as u32 }
     }
 }
 
-/// A packet's first message, if it is one of a probe. The receiver handles it at once.
+/// The probe message at the start of a packet, if any. The receiver handles it immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Primary {
-    /// None: the packet holds gossip or user messages only.
+    /// No probe message. The packet contains only gossip or user messages.
     None,
     /// A ping.
     Ping {
         /// Sequence number.
         seq: u32,
-        /// The member that is to answer.
+        /// The member that should reply.
         target: MemberId,
-        /// Where the ack goes.
+        /// The address to send the ack to.
         reply_to: AddressId,
     },
-    /// The request to a relay to ping another member.
+    /// A request to ping another member on the sender's behalf.
     IndirectPing {
         /// Sequence number of the sender's probe.
         seq: u32,
@@ -117,26 +119,26 @@ pub enum Primary {
         target: MemberId,
         /// The target's address.
         address: AddressId,
-        /// Whether the relay is to send a nack if the target does not answer in time.
+        /// Whether the recipient should send a nack if the target does not reply in time.
         nack: bool,
-        /// Where the ack or nack goes.
+        /// The address to send the ack or nack to.
         reply_to: AddressId,
     },
-    /// The answer to a ping.
+    /// The reply to a ping.
     Ack {
         /// Sequence number of the ping.
         seq: u32,
-        /// Whether [`Packet::payload`] goes with it.
+        /// Whether the ack carries [`Packet::payload`].
         payload: bool,
     },
-    /// A relay's message that the target did not answer in time.
+    /// An intermediary's notice that the target of an indirect probe did not reply in time.
     Nack {
         /// Sequence number of the indirect ping.
         seq: u32,
     },
 }
 
-/// What a packet is for: the kinds of load in reports.
+/// The traffic category that a packet counts toward in reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Purpose {
@@ -149,49 +151,50 @@ pub enum Purpose {
 /// The layers around a packet's plaintext: label and encryption.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Envelope {
-    /// The number of the cluster label; 0 for none.
+    /// The cluster label ID, or 0 for no label.
     pub label: u16,
-    /// The number of the encryption key plus one; 0 for plaintext.
+    /// The encryption key index plus one, or 0 for plaintext.
     pub key: u8,
 }
 
-/// The payload that an ack may carry: its sender's network coordinate, as a reference into the
+/// An ack's optional payload: the sender's network coordinate, as a reference into the
 /// [`crate::serf::coordinate::CoordinateStore`].
 pub type AckPayload = u64;
 
-/// A packet that is to be sent, before its length is known.
+/// An outgoing packet whose length has not been computed yet.
 #[derive(Clone, Copy, Debug)]
 pub struct OutgoingPacket<'a> {
     /// The primary message.
     pub primary: Primary,
-    /// The other messages, in the packet's order.
+    /// The remaining messages, in packet order.
     pub messages: &'a [Message],
-    /// Length of `messages` in all, without what a compound adds; none if it has to be computed.
+    /// The total length of `messages` in bytes, excluding compound overhead, or `None` if it has
+    /// not been computed.
     pub messages_len: Option<u32>,
-    /// Whether it gets a checksum.
+    /// Whether to add a checksum.
     pub crc: bool,
 }
 
 impl<'a> OutgoingPacket<'a> {
-    /// A packet without a checksum.
+    /// Creates a packet without a checksum.
     pub const fn new(primary: Primary, messages: &'a [Message]) -> Self {
         Self { primary, messages, messages_len: None, crc: false }
     }
 }
 
-/// A packet: a primary message, others, and its length on the wire.
+/// A UDP packet: its messages and its length on the wire.
 #[derive(Clone, Copy, Debug)]
 pub struct Packet<'a> {
     /// The primary message.
     pub primary: Primary,
-    /// The other messages, in the packet's order.
+    /// The remaining messages, in packet order.
     pub messages: &'a [Message],
     /// The payload of an ack, if it has one.
     pub payload: Option<AckPayload>,
-    /// Its label and encryption.
+    /// The packet's label and encryption key.
     pub envelope: Envelope,
-    /// Length of the datagram's payload in bytes, without headers of UDP and IP.
+    /// The UDP payload length in bytes, excluding the UDP and IP headers.
     pub len: u32,
-    /// Which kind of load it is in reports.
+    /// The traffic category that the packet counts toward in reports.
     pub purpose: Purpose,
 }

@@ -1,57 +1,57 @@
-//! All settings of a node, layer by layer.
+//! A node's settings for all protocol layers.
 
 use std::ops::{Deref, DerefMut};
 
 use crate::{app, config as memberlist, serf::config as serf};
 
-/// The settings of a node: of memberlist, and of Serf or another application above it. It
-/// dereferences to memberlist's settings.
+/// A node's settings for memberlist and for Serf or another application. Dereferences to the
+/// memberlist settings.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct NodeConfig {
-    /// The settings of memberlist.
+    /// The memberlist settings.
     pub memberlist: memberlist::Config,
-    /// The settings of Serf, if the node runs it.
+    /// The Serf settings, if the node runs Serf.
     pub serf: Option<serf::Config>,
-    /// The settings of another application, if the node runs one.
+    /// The application settings, if the node runs another application.
     pub app: Option<app::Config>,
 }
 
 impl NodeConfig {
-    /// Settings of a node that runs memberlist alone.
+    /// Creates settings for a node that runs only memberlist.
     pub const fn memberlist(memberlist: memberlist::Config) -> Self {
         Self { memberlist, serf: None, app: None }
     }
 
-    /// `DefaultLANConfig`.
+    /// Returns memberlist's `DefaultLANConfig`.
     pub const fn lan() -> Self {
         Self::memberlist(memberlist::Config::lan())
     }
 
-    /// `DefaultWANConfig`.
+    /// Returns memberlist's `DefaultWANConfig`.
     pub const fn wan() -> Self {
         Self::memberlist(memberlist::Config::wan())
     }
 
-    /// `DefaultLocalConfig`.
+    /// Returns memberlist's `DefaultLocalConfig`.
     pub const fn local() -> Self {
         Self::memberlist(memberlist::Config::local())
     }
 
-    /// The same settings with a Serf agent.
+    /// Adds a Serf agent with default settings.
     #[must_use]
     pub const fn with_serf(mut self) -> Self {
         self.serf = Some(serf::Config::agent());
         self
     }
 
-    /// The same settings with another application.
+    /// Adds an application with the given settings.
     #[must_use]
     pub const fn with_app(mut self, app: app::Config) -> Self {
         self.app = Some(app);
         self
     }
 
-    /// The same settings, changed.
+    /// Applies `change` to the settings and returns them.
     #[must_use]
     pub fn with(mut self, change: impl FnOnce(&mut Self)) -> Self {
         change(&mut self);

@@ -1,20 +1,21 @@
-//! The order of a node's member list, which is its probe order (memberlist 3.5 to 3.7).
+//! The order of a node's member list, which is also its probe order (memberlist 3.5 to 3.7).
 //!
-//! The original keeps a shuffled vector. A million nodes with a million members each have no memory
-//! for that. So whenever the probe cursor wraps, the new order is a keyed permutation of the known
-//! members in ascending order: a key and a length are all that is stored. Until the next wrap, each
-//! new member takes a random position, whose member moves to the end, as in the original. These
-//! changes are stored as overrides. The list is stored as a vector once the overrides exceed an
-//! eighth of it, or where the known members are not exactly `0 .. n`. Both forms give the same
-//! order, so how a list is stored never changes a history.
+//! memberlist keeps a shuffled vector, which would need too much memory for a million nodes with a
+//! million members each. Instead, whenever the probe cursor wraps, the new order is a keyed
+//! permutation of the sorted members, so only a key and a length are stored.
+//!
+//! Until the next wrap, each new member is inserted at a random position and the displaced member
+//! moves to the end, as in memberlist. These changes are stored as overrides. The list falls back
+//! to a vector if the overrides exceed an eighth of its length, or if the known members are not
+//! exactly `0 .. n`. Both representations yield the same order, so the choice never affects a run.
 
 use crate::{
     belief::MemberId,
     rng::{CounterRng, Rng, folded_multiply},
 };
 
-/// Shorter lists are shuffled by Fisher and Yates: over all keys, the keyed permutation does not
-/// reach all orders of a short list with the same probability.
+/// Shorter lists use a Fisher-Yates shuffle, because the keyed permutation is not uniform over the
+/// orderings of a short list.
 const MIN_KEYED_LEN: u32 = 256;
 
 /// A keyed permutation of `0 .. n`: an unbalanced Feistel network with cycle walking.
@@ -32,33 +33,33 @@ pub struct Permutation {
 const ROUNDS: usize = 6;
 
 impl Permutation {
-    /// The permutation of `0 .. n` with a key.
+    /// Creates the permutation of `0 .. n` for `key`.
     pub fn new(key: u64, n: u32) -> Self {
         let left = n.isqrt().max(1);
         let right = n.div_ceil(left).max(1);
         Self { key, n, left, right }
     }
 
-    /// The permutation of as many numbers with another key.
+    /// Returns a permutation of the same length with a different key.
     #[must_use]
     #[inline]
     pub const fn with_key(self, key: u64) -> Self {
         Self { key, ..self }
     }
 
-    /// The key that it was made with.
+    /// Returns the permutation's key.
     #[inline]
     pub const fn key(self) -> u64 {
         self.key
     }
 
-    /// How many numbers it permutes.
+    /// Returns the number of elements.
     #[inline]
     pub const fn len(self) -> u32 {
         self.n
     }
 
-    /// Whether it permutes no numbers.
+    /// Returns whether the permutation has no elements.
     pub const fn is_empty(self) -> bool {
         self.n == 0
     }
@@ -78,14 +79,14 @@ impl Permutation {
         (((word >> 32) * u64::from(range)) >> 32) as u32
     }
 
-    /// The number at a position.
+    /// Returns the element at `position`.
     #[inline]
     pub fn apply(self, position: u32) -> u32 {
         let [x] = self.apply_each([position]);
         x
     }
 
-    /// The numbers at some positions, in less time than one after the other takes.
+    /// Returns the elements at several positions. This is faster than calling `apply` for each.
     #[inline]
     pub fn apply_each<const N: usize>(self, positions: [u32; N]) -> [u32; N] {
         let round_keys = self.round_keys();
@@ -113,7 +114,7 @@ impl Permutation {
         digits.map(|(a, b)| a * self.right + b)
     }
 
-    /// The position of the number `x`.
+    /// Returns the position of the element `x`.
     pub fn invert(self, x: u32) -> u32 {
         let round_keys = self.round_keys();
         let mut x = x;
@@ -135,13 +136,13 @@ impl Permutation {
 
 #[derive(Clone, Debug)]
 enum Repr {
-    /// Members `0 .. n` in the order of a permutation, but for these positions (ascending).
+    /// Members `0 .. n` in permuted order, except at the overridden positions (sorted).
     Keyed { permutation: Permutation, overrides: Vec<(u32, MemberId)> },
-    /// The members in their order.
+    /// An explicit list of members.
     Listed(Vec<MemberId>),
 }
 
-/// The member list's order. `clone_from` reuses memory.
+/// The order of a member list. `clone_from` reuses the existing allocation.
 #[derive(Debug)]
 pub struct MemberOrder {
     repr: Repr,
@@ -169,8 +170,10 @@ impl Default for MemberOrder {
 }
 
 impl MemberOrder {
-    /// A new random order of the `len` known members, which `members` appends in ascending order.
-    /// With `is_dense` they are exactly `0 .. len`, and for a long list `members` is not called.
+    /// Creates a random order of the `len` known members, which the `members` callback must append
+    /// in ascending order.
+    ///
+    /// Set `is_dense` if the members are exactly `0 .. len`. Long dense lists skip the callback.
     pub fn shuffled(
         len: u32,
         is_dense: bool,
@@ -193,18 +196,18 @@ impl MemberOrder {
         Self { repr: Repr::Listed(list), len }
     }
 
-    /// Length of the list.
+    /// Returns the number of members in the list.
     #[inline]
     pub fn len(&self) -> u32 {
         self.len
     }
 
-    /// Whether the list is empty.
+    /// Returns whether the list is empty.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The member at a position.
+    /// Returns the member at `position`.
     #[inline]
     pub fn at(&self, position: u32) -> MemberId {
         match &self.repr {
@@ -220,7 +223,7 @@ impl MemberOrder {
         }
     }
 
-    /// The members at some positions, in less time than one after the other takes.
+    /// Returns the members at several positions. This is faster than calling `at` for each.
     #[inline]
     pub fn at_each<const N: usize>(&self, positions: [u32; N]) -> [MemberId; N] {
         match self.permutation() {
@@ -229,7 +232,8 @@ impl MemberOrder {
         }
     }
 
-    /// The permutation, if the list is one of `0 .. len` without overrides.
+    /// Returns the underlying permutation of `0 .. len`, or `None` if the list is stored explicitly
+    /// or has overrides.
     pub fn permutation(&self) -> Option<Permutation> {
         match &self.repr {
             Repr::Keyed { permutation, overrides } if overrides.is_empty() => Some(*permutation),
@@ -237,7 +241,7 @@ impl MemberOrder {
         }
     }
 
-    /// Inserts a new member: it takes a random position, whose member moves to the end
+    /// Inserts a new member at a random position and moves the displaced member to the end
     /// (`state.go: aliveNode`; memberlist 3.6).
     pub fn insert(&mut self, member: MemberId, rng: &mut CounterRng) {
         let n = self.len;
@@ -269,14 +273,15 @@ impl MemberOrder {
         }
     }
 
-    /// Sorts `items` by the list positions of their members, the order in which a push/pull sends
-    /// them. All of them have to be listed, unless the list is empty: then they are sorted by
-    /// number.
+    /// Sorts `items` by their members' list positions, which is the order a push/pull sync sends
+    /// them in.
+    ///
+    /// Every member must be in the list. If the list is empty, the items are sorted by member ID.
     pub fn sort_by_position<T>(&self, items: &mut [T], member: impl Fn(&T) -> MemberId) {
         if items.len() < 2 {
             return;
         }
-        // The positions that are stored, by member.
+        // The explicitly stored positions, by member.
         let mut stored: Vec<(MemberId, u32)> = match &self.repr {
             Repr::Keyed { overrides, .. } => overrides.iter().map(|&(p, m)| (m, p)).collect(),
             Repr::Listed(list) => {

@@ -1,10 +1,10 @@
-//! Hints about memory to the processor and the operating system.
+//! Memory access hints for the CPU and the operating system.
 //!
-//! Successive events concern different nodes, whose memory is rarely in the cache. Prefetching it
-//! some events ahead hides most of the latency, and huge pages save page table walks. Neither
-//! changes a result.
+//! Consecutive events involve different nodes, whose memory is rarely cached. Prefetching a few
+//! events ahead hides most of the latency, and huge pages reduce page table walks. Neither affects
+//! results.
 
-/// Bytes of a cache line.
+/// The cache line size in bytes.
 const CACHE_LINE: usize = 64;
 
 /// Prefetches the first `lines` cache lines of an item.
@@ -36,10 +36,10 @@ pub fn prefetch_all<T>(items: &[T]) {
     }
 }
 
-/// Asks for huge pages for the memory of a large vector with random accesses, best before it is
-/// filled. Does nothing where the operating system has none.
+/// Requests huge pages for a large, randomly accessed vector. Works best before the vector is
+/// filled. Does nothing if the operating system does not support huge pages.
 pub fn advise_huge_pages<T>(list: &Vec<T>) {
-    /// Bytes of the smallest huge page on most systems.
+    /// The smallest huge page size on most systems, in bytes.
     const PAGE: usize = 2 << 20;
     let first = list.as_ptr() as usize;
     let (start, end) = (first.next_multiple_of(PAGE), first + list.capacity() * size_of::<T>());
@@ -51,8 +51,8 @@ pub fn advise_huge_pages<T>(list: &Vec<T>) {
 #[cfg(target_os = "linux")]
 #[expect(unsafe_code, reason = "a hint")]
 fn madvise_huge(start: usize, len: usize) {
-    // SAFETY: the range lies within one allocation; the advice changes how it is mapped, not what
-    // it holds.
+    // SAFETY: the range is within one allocation, and the advice changes only how the memory is
+    // mapped, not its contents.
     unsafe { libc::madvise(start as *mut libc::c_void, len, libc::MADV_HUGEPAGE) };
 }
 

@@ -1,28 +1,28 @@
-//! Random numbers: a counter-based generator for each node and purpose, keyed by ChaCha.
+//! Deterministic random numbers, with a counter-based generator per node and purpose.
 //!
-//! A draw is a pure function of (keys, stream, counter). So draws for one purpose never change
-//! those for another, and a node keeps only a counter of four bytes for each stream.
-//! [`rand_chacha`] makes the [`RngKeys`] from the run's seed. All decisions compare integers, so
-//! that all platforms decide alike.
+//! Each draw is a pure function of (keys, stream, counter). Draws for one purpose therefore never
+//! affect another, and a node stores only a four-byte counter per stream. [`rand_chacha`] derives
+//! the [`RngKeys`] from the run's seed. All random decisions compare integers, so results are
+//! identical across platforms.
 
 use rand_chacha::{
     ChaCha12Rng,
     rand_core::{Rng as _, SeedableRng as _},
 };
 
-// Multipliers of wyhash.
+// The wyhash multipliers.
 const P0: u64 = 0xa076_1d64_78bd_642f;
 const P1: u64 = 0xe703_7ed1_a0b4_28db;
 const P2: u64 = 0x8ebc_6af0_9c88_c6e3;
 
-/// Multiplies to 128 bits and combines the halves by exclusive or (wyhash's mixing step).
+/// Computes the 128-bit product and XORs its halves (wyhash's mixing step).
 #[inline]
 pub(crate) const fn folded_multiply(a: u64, b: u64) -> u64 {
     let wide = (a as u128).wrapping_mul(b as u128);
     (wide as u64) ^ ((wide >> 64) as u64)
 }
 
-/// The key of all counter-based streams of a run.
+/// The keys shared by all counter-based streams in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RngKeys {
     a: u64,
@@ -30,13 +30,13 @@ pub struct RngKeys {
 }
 
 impl RngKeys {
-    /// The keys of a run, from its seed.
+    /// Derives a run's keys from its seed.
     pub fn new(seed: u64) -> Self {
         let mut rng = chacha(seed, u64::MAX);
         Self { a: rng.next_u64(), b: rng.next_u64() }
     }
 
-    /// The draw number `counter` of the stream `stream`.
+    /// Returns draw number `counter` of `stream`.
     #[inline]
     pub const fn draw(self, stream: u64, counter: u64) -> u64 {
         let k = folded_multiply(stream ^ self.a ^ P0, self.b ^ P1);
@@ -44,43 +44,44 @@ impl RngKeys {
         folded_multiply(x ^ self.b, k ^ P0)
     }
 
-    /// The generator of a stream, before its first draw.
+    /// Returns a generator positioned at the start of `stream`.
     pub const fn stream(self, stream: u64) -> CounterRng {
         CounterRng { keys: self, stream, counter: 0 }
     }
 }
 
-/// A ChaCha generator for what is drawn once for a run: which nodes the timeline selects, when its
-/// entries happen, when tickers start.
+/// Creates a ChaCha generator for values drawn once per run, such as the nodes that the timeline
+/// selects, the times of its events, and ticker start times.
 ///
-/// `purpose` selects an independent stream of the same seed.
+/// `purpose` selects an independent stream for the same seed.
 pub fn chacha(seed: u64, purpose: u64) -> ChaCha12Rng {
     let mut rng = ChaCha12Rng::seed_from_u64(seed);
     rng.set_stream(purpose);
     rng
 }
 
-/// A source of uniform 64-bit words. What is sampled from them is written here, so that the golden
-/// values of tests do not depend on a library's version.
+/// A source of uniform 64-bit words. The sampling methods are implemented here so that golden test
+/// values do not depend on a library version.
 pub trait Rng {
-    /// A uniform 64-bit word.
+    /// Returns a uniform 64-bit word.
     fn word(&mut self) -> u64;
 
-    /// A uniform integer in `0..n` by widening multiplication; 0 when `n` is 0.
+    /// Returns a uniform integer in `0..n`, or 0 if `n` is 0.
     ///
-    /// It always takes one draw, at the price of a bias below 2^-32.
+    /// Uses a widening multiplication, which always consumes exactly one draw and has a bias below
+    /// 2^-32.
     #[inline]
     fn below(&mut self, n: u32) -> u32 {
         ((u128::from(self.word()) * u128::from(n)) >> 64) as u32
     }
 
-    /// The same for 64 bits, as durations need: a uniform integer in `0..n`; 0 when `n` is 0.
+    /// Returns a uniform 64-bit integer in `0..n`, such as a duration, or 0 if `n` is 0.
     #[inline]
     fn below_u64(&mut self, n: u64) -> u64 {
         ((u128::from(self.word()) * u128::from(n)) >> 64) as u64
     }
 
-    /// Shuffles uniformly (Fisher and Yates).
+    /// Shuffles `items` uniformly (Fisher-Yates).
     fn shuffle<T>(&mut self, items: &mut [T]) {
         for i in (1..items.len()).rev() {
             let j = self.below(i as u32 + 1) as usize;
@@ -89,7 +90,7 @@ pub trait Rng {
     }
 }
 
-/// A counter-based generator: one stream, and the number of its next draw.
+/// A counter-based generator: a stream and the index of its next draw.
 #[derive(Clone, Copy, Debug)]
 pub struct CounterRng {
     keys: RngKeys,
@@ -98,14 +99,14 @@ pub struct CounterRng {
 }
 
 impl CounterRng {
-    /// The same stream from the draw number `counter` on.
+    /// Returns the generator positioned at draw number `counter`.
     #[must_use]
     pub const fn with_counter(mut self, counter: u64) -> Self {
         self.counter = counter;
         self
     }
 
-    /// The number of draws so far.
+    /// Returns the number of draws so far.
     pub const fn drawn(&self) -> u64 {
         self.counter
     }
@@ -126,17 +127,17 @@ impl Rng for ChaCha12Rng {
     }
 }
 
-/// A probability `p` as an integer threshold: true for `p * 2^64` of all 64-bit words.
+/// A probability `p`, stored as the integer threshold `p * 2^64`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Probability(u64);
 
 impl Probability {
-    /// Never.
+    /// The probability of an event that never occurs.
     pub const ZERO: Self = Self(0);
-    /// Always.
+    /// The probability of an event that always occurs.
     pub const ONE: Self = Self(u64::MAX);
 
-    /// From a fraction between 0 and 1; values outside are clamped.
+    /// Creates a probability from a fraction, clamped to the range 0 to 1.
     pub fn from_share(share: f64) -> Self {
         if share >= 1.0 {
             Self::ONE
@@ -148,33 +149,33 @@ impl Probability {
         }
     }
 
-    /// The threshold: the probability times 2^64; all ones mean always.
+    /// Returns the threshold, which is the probability times 2^64. `u64::MAX` means always.
     pub const fn bits(self) -> u64 {
         self.0
     }
 
-    /// From a threshold, as [`Self::bits`] gives it.
+    /// Creates a probability from a threshold returned by [`Self::bits`].
     pub const fn from_bits(bits: u64) -> Self {
         Self(bits)
     }
 
-    /// The probability as a fraction between 0 and 1, for display.
+    /// Returns the probability as a fraction between 0 and 1, for display.
     pub fn share(self) -> f64 {
         if self == Self::ONE { 1.0 } else { self.0 as f64 / 18_446_744_073_709_551_616.0 }
     }
 
-    /// Whether it is never true.
+    /// Returns whether the probability is 0.
     pub const fn is_zero(self) -> bool {
         self.0 == 0
     }
 
-    /// Whether the event happens, by one uniform word.
+    /// Returns whether the event occurs, given a uniform random word.
     #[inline]
     pub const fn hit(self, word: u64) -> bool {
         word < self.0 || self.0 == u64::MAX
     }
 
-    /// The probability that at least one of two independent events happens.
+    /// Returns the probability that at least one of two independent events occurs.
     #[must_use]
     pub fn or(self, other: Self) -> Self {
         if self == Self::ONE || other == Self::ONE {
@@ -184,7 +185,7 @@ impl Probability {
         Self((a + b - ((a * b) >> 64)) as u64)
     }
 
-    /// The probability that both of two independent events happen.
+    /// Returns the probability that two independent events both occur.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         match (self, other) {

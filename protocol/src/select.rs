@@ -1,4 +1,4 @@
-//! Random members of a list (`util.go: kRandomNodes`; memberlist 4.4).
+//! Random member selection (`util.go: kRandomNodes`; memberlist 4.4).
 
 use crate::{
     belief::MemberId,
@@ -6,14 +6,14 @@ use crate::{
     rng::{CounterRng, Rng},
 };
 
-/// Number of draws that are made at once; usual settings select three members.
+/// The number of draws per batch. Typical settings select three members.
 const BATCH: usize = 3;
 
-/// Appends up to `k` distinct members to `selected`, out of those that `is_eligible` accepts.
+/// Appends up to `k` distinct random members that satisfy `is_eligible` to `selected`.
 ///
-/// Long lists are sampled with replacement, with at most three draws for each listed member, so
-/// fewer than `k` may be found. If `exhaustive` (since v0.6.0), lists shorter than `3k` are
-/// shuffled and read through. `scratch` is overwritten.
+/// Long lists are sampled with replacement, with at most three draws per listed member, so fewer
+/// than `k` members may be found. If `exhaustive` is set (memberlist v0.6.0 and later), lists
+/// shorter than `3k` are shuffled and scanned instead. `scratch` is overwritten.
 pub fn k_random_nodes(
     order: &MemberOrder,
     k: u32,
@@ -34,7 +34,7 @@ pub fn k_random_nodes(
     }
     let mut draws_left = 3 * u64::from(n);
     while draws_left > 0 && selected.len() - first < k as usize {
-        // As many draws as members are missing are made in any case: up to three at a time.
+        // Each missing member needs at least one draw, so batch up to three of them.
         let missing = k as usize - (selected.len() - first);
         let draws = missing.min(BATCH).min(draws_left as usize);
         draws_left -= draws as u64;

@@ -1,27 +1,29 @@
-//! A table of small records with a number as their key. Once it holds a good part of all numbers up
-//! to its greatest, the key is the index of the record. Until then it is a hash table, by open
-//! addressing with linear probing. A lookup usually touches one cache line, which can be
-//! prefetched.
+//! A map of small records with integer keys.
+//!
+//! When the keys are dense enough, records are indexed directly by key. Otherwise the table is a
+//! hash table with open addressing and linear probing. A lookup usually touches one cache line,
+//! which can be prefetched.
 
 use crate::prefetch::prefetch;
 
-/// What a [`Table`] holds.
+/// A record that can be stored in a [`Table`].
 pub(crate) trait TableRecord: Copy {
     /// Marks a vacant slot; its key is `u32::MAX`, which no record has.
     const VACANT: Self;
-    /// A table is indexed by key if that takes at most so many slots for each record.
+    /// A table uses direct indexing if that needs at most this many slots per record.
     const MAX_SLOTS_PER_RECORD: usize = 4;
 
-    /// The record's key.
+    /// Returns the record's key.
     fn key(&self) -> u32;
 }
 
-/// The table.
+/// A map from `u32` keys to small records.
 #[derive(Clone, Debug)]
 pub(crate) struct Table<R> {
     slots: Vec<R>,
     len: u32,
-    /// Each record is at the index of its key. Else at least a quarter of the slots is vacant.
+    /// Whether records are indexed directly by key. If not, at least a quarter of the slots are
+    /// vacant.
     is_direct: bool,
 }
 
@@ -32,7 +34,7 @@ impl<R> Default for Table<R> {
 }
 
 impl<R: TableRecord> Table<R> {
-    /// Number of records.
+    /// Returns the number of records.
     #[inline]
     pub fn len(&self) -> u32 {
         self.len
@@ -48,13 +50,14 @@ impl<R: TableRecord> Table<R> {
         ((spread * self.slots.len() as u64) >> u32::BITS) as usize
     }
 
-    /// The slot after another one; the first follows the last.
+    /// Returns the next slot, wrapping around at the end.
     #[inline]
     fn after(&self, slot: usize) -> usize {
         if slot + 1 == self.slots.len() { 0 } else { slot + 1 }
     }
 
-    /// The slot of the record with a key, or else the vacant slot where it would be.
+    /// Returns `Ok` with the slot that contains `key`, or `Err` with the vacant slot where it
+    /// belongs.
     #[inline]
     fn find(&self, key: u32) -> Result<usize, usize> {
         let mut slot = self.home(key);
@@ -70,30 +73,30 @@ impl<R: TableRecord> Table<R> {
         Err(slot)
     }
 
-    /// Prefetches the record with a key.
+    /// Prefetches the record for `key`.
     #[inline]
     pub fn prefetch(&self, key: u32) {
         prefetch(&self.slots, self.home(key), 1);
     }
 
-    /// The record with a key.
+    /// Returns the record for `key`.
     #[inline]
     pub fn get(&self, key: u32) -> Option<&R> {
         self.find(key).ok().map(|slot| &self.slots[slot])
     }
 
-    /// The record with a key, to be changed; the key has to stay.
+    /// Returns the record for `key` mutably. The caller must not change the key.
     #[inline]
     pub fn get_mut(&mut self, key: u32) -> Option<&mut R> {
         self.find(key).ok().map(|slot| &mut self.slots[slot])
     }
 
-    /// All records, in arbitrary order.
+    /// Returns all records in arbitrary order.
     pub fn iter(&self) -> impl Iterator<Item = &R> {
         self.slots.iter().filter(|record| record.key() != u32::MAX)
     }
 
-    /// Adds a record. Returns the one with the same key, which it replaces.
+    /// Inserts a record and returns the previous record with the same key, if any.
     #[inline]
     pub fn insert(&mut self, record: R) -> Option<R> {
         let has_room = |slot| {
@@ -111,7 +114,7 @@ impl<R: TableRecord> Table<R> {
         None
     }
 
-    /// Moves all records, and a new one, into a table of the right size for them.
+    /// Rebuilds the table at a size that fits its records plus `new`.
     #[cold]
     fn resize(&mut self, new: Option<R>) {
         let len = self.len as usize + usize::from(new.is_some());
@@ -127,19 +130,19 @@ impl<R: TableRecord> Table<R> {
         }
     }
 
-    /// Removes all records, and keeps the room.
+    /// Removes all records but keeps the allocation.
     pub fn clear(&mut self) {
         self.slots.fill(R::VACANT);
         self.len = 0;
     }
 
-    /// Removes the record with a key, if there is one.
+    /// Removes and returns the record for `key`, if any.
     pub fn remove(&mut self, key: u32) -> Option<R> {
         let mut hole = self.find(key).ok()?;
         let removed = std::mem::replace(&mut self.slots[hole], R::VACANT);
         self.len -= 1;
         let mut slot = self.after(hole);
-        // Records after the hole move back into it, unless that leads before their own home.
+        // Shift later records back into the hole, but never to before their home slot.
         while !self.is_direct && self.slots[slot].key() != u32::MAX {
             let home = self.home(self.slots[slot].key());
             let stays =

@@ -1,7 +1,7 @@
-//! Simulated time: whole nanoseconds since the start of a run.
+//! Simulated time, in whole nanoseconds since the start of a run.
 //!
-//! A node never reads a clock: each call is given the time. Times are integers, so that no rounding
-//! can differ between two platforms.
+//! A node never reads a clock; the caller passes in the time. Times are integers, so rounding
+//! cannot differ between platforms.
 
 #![expect(clippy::inline_always, reason = "as cheap as integers in unoptimised builds too")]
 
@@ -10,11 +10,11 @@ use std::{
     ops::{Add, AddAssign, Sub},
 };
 
-/// A point in time, in nanoseconds since the start of the run. Nodes are given the time of their
-/// own clocks, which may run too fast or too slowly.
+/// A point in time, in nanoseconds since the start of the run. Each node sees its local clock,
+/// which may run fast or slow.
 ///
-/// Plans and outcomes hold [`Nanos`] since the start instead: `Time(offset)` is the point in time
-/// of such an offset, and [`Time::since_start`] the way back.
+/// Plans and outcomes store [`Nanos`] offsets from the start instead. Use `Time(offset)` and
+/// [`Time::since_start`] to convert between the two.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Time(pub u64);
 
@@ -39,45 +39,45 @@ impl Time {
     /// The start of the run.
     pub const ZERO: Self = Self(0);
 
-    /// How long after the start of the run this is.
+    /// Returns the time elapsed since the start of the run.
     #[inline(always)]
     pub const fn since_start(self) -> Nanos {
         self.0
     }
 
-    /// How long after `earlier` this is; none if it is before.
+    /// Returns the time elapsed since `earlier`, or `None` if `earlier` is later than `self`.
     #[inline(always)]
     pub const fn checked_since(self, earlier: Self) -> Option<Nanos> {
         self.0.checked_sub(earlier.0)
     }
 
-    /// How long after `earlier` this is; 0 if it is before.
+    /// Returns the time elapsed since `earlier`, or 0 if `earlier` is later than `self`.
     #[inline(always)]
     pub const fn saturating_since(self, earlier: Self) -> Nanos {
         self.0.saturating_sub(earlier.0)
     }
 
-    /// How far this and `other` are apart.
+    /// Returns the absolute difference between `self` and `other`.
     #[inline(always)]
     pub const fn abs_diff(self, other: Self) -> Nanos {
         self.0.abs_diff(other.0)
     }
 
-    /// `span` later, or [`NEVER`] if there is no such time.
+    /// Adds `span`, saturating at [`NEVER`].
     #[inline(always)]
     #[must_use]
     pub const fn saturating_add(self, span: Nanos) -> Self {
         Self(self.0.saturating_add(span))
     }
 
-    /// `offset` nanoseconds later, or earlier if it is negative; from the start to [`NEVER`].
+    /// Adds a signed offset in nanoseconds, saturating at the start of the run and at [`NEVER`].
     #[inline(always)]
     #[must_use]
     pub const fn saturating_add_signed(self, offset: i64) -> Self {
         Self(self.0.saturating_add_signed(offset))
     }
 
-    /// `span` earlier, but not before the start of the run.
+    /// Subtracts `span`, saturating at the start of the run.
     #[inline(always)]
     #[must_use]
     pub const fn saturating_sub(self, span: Nanos) -> Self {
@@ -131,7 +131,7 @@ impl fmt::Display for Time {
     }
 }
 
-/// The next tick after `now` of a ticker that ticks at `first` and every `period` from then on.
+/// Returns the first tick after `now` for a ticker that fires at `first` and then every `period`.
 #[inline]
 pub fn next_tick(first: Time, period: Nanos, now: Time) -> Time {
     if now < first { first } else { first + ((now - first) / period + 1) * period }

@@ -1,50 +1,49 @@
-//! A node's view: what it believes about each member, in a store that the caller owns.
+//! A node's view: its state for each member, kept in a store that the caller owns.
 //!
-//! The node itself keeps its probe cursor, queue, timers and suspicions. [`PlainTable`] is the
-//! simplest store, with an entry for each member. Real agents would use it, and tests compare the
-//! simulator's shared store with it.
+//! The node itself stores its probe cursor, queue, timers and suspicions. [`PlainTable`] is the
+//! simplest store, with one entry per member. A real agent would use it, and tests compare the
+//! simulator's shared store against it.
 
 use crate::{
     belief::{AddressId, BeliefId, Interner, MemberId},
     order::MemberOrder,
 };
 
-/// The number of a list of members' states that was copied for a push/pull. The store keeps the
-/// copy until it is released.
+/// The ID of a view snapshot taken for a push/pull sync. The store keeps the snapshot until it is
+/// released.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PushPullStateId(pub u32);
 
-/// One node's view.
+/// One node's view of the cluster.
 pub trait View {
-    /// The belief about a member, if it is known.
+    /// Returns a member's state, or `None` if the member is unknown.
     fn get(&self, member: MemberId) -> Option<BeliefId>;
 
-    /// The address of a member, if it is known.
+    /// Returns a member's address, or `None` if the member is unknown.
     #[inline]
     fn address(&self, interner: &Interner, member: MemberId) -> Option<AddressId> {
         let attributes = interner.belief(self.get(member)?).attributes;
         Some(interner.attributes(attributes).address)
     }
 
-    /// Sets the belief about a member, known or not.
+    /// Sets a member's state, adding the member if it is unknown.
     fn set(&mut self, member: MemberId, belief: BeliefId);
 
-    /// Forgets a member.
+    /// Removes a member from the view.
     fn forget(&mut self, member: MemberId);
 
-    /// Whether the known members are exactly `0 .. n`.
+    /// Returns whether the known members are exactly `0 .. n`.
     fn is_dense(&self, n: u32) -> bool;
 
     /// Appends the known members in ascending order.
     fn members(&self, out: &mut Vec<MemberId>);
 
-    /// Copies the whole view as it is now, with the order of the member list, to be sent in a
-    /// push/pull.
+    /// Takes a snapshot of the view and the member list order to send in a push/pull sync.
     fn copy_for_push_pull(&mut self, order: &MemberOrder) -> PushPullStateId;
 
-    /// Appends the beliefs in another node's state `theirs` that differ from this view's, in the
-    /// order of the sender's member list. Of the members in `also` (ascending), equal beliefs are
-    /// appended too.
+    /// Appends the member states in the snapshot `theirs` that differ from this view, in the order
+    /// of the sender's member list. States for the members in `also`, which must be in ascending
+    /// order, are appended even if they match.
     fn differences(
         &mut self,
         theirs: PushPullStateId,
@@ -53,17 +52,17 @@ pub trait View {
     );
 }
 
-/// The simplest store: a vector with the belief about each member.
+/// The simplest view store: a vector with one state per member.
 #[derive(Clone, Debug, Default)]
 pub struct PlainTable {
     entries: Vec<BeliefId>,
     known: u32,
 }
 
-/// The entry of a member that is not known.
+/// The entry for an unknown member.
 const UNKNOWN: BeliefId = BeliefId(u32::MAX);
 
-/// Copies of views that are on their way in a push/pull, with the order of their member lists.
+/// The view snapshots and member list orders of in-flight push/pull syncs.
 #[derive(Clone, Debug, Default)]
 pub struct PushPullStates {
     lists: Vec<(PlainTable, MemberOrder)>,
@@ -71,41 +70,41 @@ pub struct PushPullStates {
 }
 
 impl PushPullStates {
-    /// Releases a copy; its number may be used again.
+    /// Releases a snapshot so that its ID can be reused.
     pub fn release(&mut self, id: PushPullStateId) {
         debug_assert!(!self.free.contains(&id.0));
         self.free.push(id.0);
     }
 
-    /// Number of copies that are not released yet.
+    /// Returns the number of snapshots that have not been released.
     pub fn in_use(&self) -> usize {
         self.lists.len() - self.free.len()
     }
 }
 
 impl PlainTable {
-    /// A table in which members `0 .. beliefs.len()` are known, with these beliefs.
+    /// Creates a table with the given states for members `0 .. beliefs.len()`.
     pub fn of(beliefs: Vec<BeliefId>) -> Self {
         Self { known: beliefs.len() as u32, entries: beliefs }
     }
 
-    /// The table as a [`View`], whose copies for push/pull go to `states`.
+    /// Returns the table as a [`View`] that stores its push/pull snapshots in `states`.
     pub fn view<'a>(&'a mut self, states: &'a mut PushPullStates) -> PlainView<'a> {
         PlainView { table: self, states }
     }
 
-    /// Number of known members.
+    /// Returns the number of known members.
     pub fn member_count(&self) -> u32 {
         self.known
     }
 
-    /// The belief about a member, if it is known.
+    /// Returns a member's state, or `None` if the member is unknown.
     #[inline]
     pub fn get(&self, member: MemberId) -> Option<BeliefId> {
         self.entries.get(member.index()).copied().filter(|b| *b != UNKNOWN)
     }
 
-    /// Sets the belief about a member; belief `u32::MAX` forgets the member.
+    /// Sets a member's state. Passing `BeliefId(u32::MAX)` removes the member.
     pub fn set(&mut self, member: MemberId, belief: BeliefId) {
         if self.entries.len() <= member.index() {
             self.entries.resize(member.index() + 1, UNKNOWN);
@@ -115,14 +114,14 @@ impl PlainTable {
         self.known -= u32::from(old != UNKNOWN);
     }
 
-    /// All entries in ascending order of members.
+    /// Returns all entries in ascending member order.
     fn iter(&self) -> impl Iterator<Item = (MemberId, BeliefId)> {
         let all = (0..).map(MemberId).zip(self.entries.iter().copied());
         all.filter(|(_, belief)| *belief != UNKNOWN)
     }
 }
 
-/// A [`PlainTable`] as a [`View`], with the copies for push/pull.
+/// A [`View`] backed by a [`PlainTable`] and a store for push/pull snapshots.
 #[derive(Debug)]
 pub struct PlainView<'a> {
     table: &'a mut PlainTable,

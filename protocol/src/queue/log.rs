@@ -1,20 +1,23 @@
-//! A long broadcast queue: its broadcasts (*items*) in the order of their ids, and bitmaps that
-//! tell which of them are queued, how often they were sent and how long they are.
+//! Storage for long broadcast queues.
+//!
+//! Broadcasts (*items*) are stored in ID order. Bitmaps track which items are still queued, how
+//! many times each was sent, and how long each is.
 //!
 //! ```text
 //! messages     m0 m1 m2 m3 m4 .. gap ..
 //! queued        1  0  1  1  1              m1 was invalidated
-//! sent never    0  0  0  1  1              a bitmap for each number of transmits, a *tier*
+//! never sent    0  0  0  1  1              one bitmap per transmit count, called a tier
 //! sent once     1  1  1  0  0
-//! 33 bytes      1  1  0  1  1              a bitmap for each length
+//! 33 bytes      1  1  0  1  1              one bitmap per length
 //! 31 bytes      0  0  1  0  0
 //! ```
-//! Nothing is searched or moved. A new item is appended, one that is invalidated loses its bit, and
-//! the intersection of three bitmaps gives the next items of a packet. When the gap is used up, the
-//! log is written anew without the items that have left.
 //!
-//! After the ids have restarted (memberlist B1), older items have greater ids than new ones. They
-//! wait behind the gap, and cross it when the ids have caught up.
+//! The common operations neither search nor move items. Inserting appends an item, invalidating
+//! clears its bit, and intersecting three bitmaps yields the next items for a packet. When the gap
+//! is used up, the log is compacted.
+//!
+//! After the ID counter resets (memberlist B1), older items have higher IDs than new ones. They are
+//! stored after the gap and move across it when the counter catches up.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -30,20 +33,21 @@ use crate::{
 /// Number of items in a word of a bitmap.
 const WORD: usize = u64::BITS as usize;
 
-/// At most so many words of bitmaps are prefetched; more would push each other out of the cache.
+/// The maximum number of bitmap words to prefetch. More would evict each other from the cache.
 const MAX_PREFETCHED_WORDS: usize = 512;
-/// The same for the number of lengths, and of tiers: the first few have nearly all that is read.
+/// The maximum number of length bitmaps, and of tiers, to prefetch. Nearly all reads hit the first
+/// few.
 const MAX_PREFETCHED_BITMAPS: usize = 3;
 
-/// A bitmap, by the index of its first word among those of all bitmaps.
+/// A bitmap, identified by the index of its first word in `Log::bitmaps`.
 #[derive(Clone, Copy, Debug, Default)]
 struct Bitmap(u32);
 
-/// The items that are queued. In all other bitmaps, the bits of those that are not mean nothing.
+/// The bitmap of queued items. The other bitmaps are meaningful only for queued items.
 const QUEUED: Bitmap = Bitmap(0);
 
 impl Bitmap {
-    /// The index of one of its words.
+    /// Returns the index of one of the bitmap's words in `Log::bitmaps`.
     #[inline]
     const fn word(self, word: usize) -> usize {
         self.0 as usize + word
@@ -57,7 +61,7 @@ struct Entry {
     name: u32,
 }
 
-/// The position of the last item with a name, which may have left the queue.
+/// The position of the latest item with a given name. The item may no longer be queued.
 #[derive(Clone, Copy, Debug)]
 struct NameEntry {
     name: u32,
@@ -73,21 +77,21 @@ impl TableRecord for NameEntry {
     }
 }
 
-/// The items with the same number of transmits.
+/// The items that share a transmit count.
 #[derive(Clone, Debug)]
 struct Tier {
     items: Bitmap,
-    /// No other words of the bitmap have a queued item.
+    /// The range of bitmap words that may contain queued items.
     words: Range<u32>,
 }
 
-/// A range without words, which [`Log::add_to_tier`] can extend.
+/// An empty range that [`Log::add_to_tier`] can extend.
 const NO_WORDS: Range<u32> = Range { start: u32::MAX, end: 0 };
 
-/// Items of one word and tier that were taken into a packet.
+/// Items from one word of one tier that were selected for a packet.
 #[derive(Clone, Copy, Debug)]
 struct Sent {
-    /// Their transmits before this one.
+    /// The items' transmit count before this packet.
     transmits: u16,
     word: u32,
     items: u64,
@@ -109,29 +113,30 @@ impl Sent {
 /// All items of a queue, in an append-only log that is compacted when it is full.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Log {
-    /// By position; apart from `entries`, which filling a packet rarely reads.
+    /// Messages by position. Stored separately from `entries`, which is rarely read while filling a
+    /// packet.
     messages: Vec<Message>,
     entries: Vec<Entry>,
-    /// By position: the calls that wait for items.
+    /// The calls waiting for items, by position.
     calls: BTreeMap<usize, u32>,
-    /// The vacant positions; a new item takes the first.
+    /// The vacant positions. A new item goes into the first one.
     gap: Range<usize>,
     /// Number of queued items.
     len: u32,
     positions: Table<NameEntry>,
     /// The words of all bitmaps.
     bitmaps: Vec<u64>,
-    /// The items that need a look of their own when they are sent: a call waits for them, or a
-    /// neighbour may have the same id, and so come to have the same key.
+    /// Items that need individual handling when sent: either a call is waiting for them, or a
+    /// neighbor may have the same ID and end up with the same key.
     slow_path: Bitmap,
     /// The items of each length, longest first.
     by_len: SmallVec<[(u32, Bitmap); 10]>,
-    /// By number of transmits.
+    /// Tiers, indexed by transmit count.
     tiers: SmallVec<[Tier; 16]>,
 }
 
 impl Log {
-    /// A log of these items, ascending by id, whose keys all differ.
+    /// Creates a log from items that are sorted by ID and have distinct keys.
     pub fn new(items: &[Broadcast]) -> Self {
         let mut log = Self::default();
         log.rewrite(0, items.len() * 3 / 2);
@@ -141,8 +146,7 @@ impl Log {
         log
     }
 
-    /// Writes the log anew without the items that have left, and with a gap of `room` positions
-    /// where an item with the id `new_id` belongs.
+    /// Compacts the log, leaving a gap of `room` positions where an item with ID `new_id` belongs.
     #[inline(never)]
     fn rewrite(&mut self, new_id: u32, room: usize) {
         let capacity = self.len as usize + room;
@@ -164,7 +168,7 @@ impl Log {
         let (mut by_len, mut tiers) = (self.by_len.clone(), self.tiers.clone());
         let bitmap_words = capacity.div_ceil(WORD);
         let mut bitmaps = Vec::with_capacity(bitmap_words * (2 + by_len.len() + tiers.len()));
-        // Returns the new bitmap, and its words that have items.
+        // Returns the new bitmap and the range of its nonempty words.
         let mut copy = |bitmap| {
             let (first, mut words) = (bitmaps.len(), NO_WORDS);
             bitmaps.resize(first + bitmap_words, 0);
@@ -208,7 +212,7 @@ impl Log {
         self.entries.len().div_ceil(WORD)
     }
 
-    /// Adds a bitmap without items.
+    /// Adds an empty bitmap.
     #[cold]
     fn new_bitmap(&mut self) -> Bitmap {
         let first = self.bitmaps.len();
@@ -227,7 +231,7 @@ impl Log {
         self.bitmaps[bitmap.word(position / WORD)] |= 1 << (position % WORD);
     }
 
-    /// Calls `visit` with the position of each queued item of a bitmap, ascending.
+    /// Calls `visit` with the position of each queued item in `bitmap`, in ascending order.
     fn for_each(&self, bitmap: Bitmap, mut visit: impl FnMut(usize)) {
         for word in 0..self.words() {
             let mut items = self.bitmaps[QUEUED.word(word)] & self.bitmaps[bitmap.word(word)];
@@ -238,13 +242,13 @@ impl Log {
         }
     }
 
-    /// Number of queued items.
+    /// Returns the number of queued items.
     #[inline]
     pub fn len(&self) -> u32 {
         self.len
     }
 
-    /// All queued items, ascending by id.
+    /// Returns all queued items in ascending ID order.
     pub fn items(&self) -> impl Iterator<Item = Broadcast> {
         (0..self.entries.len()).filter_map(|position| self.item(position))
     }
@@ -259,7 +263,7 @@ impl Log {
         Some(Broadcast { message, id, name, len, transmits, notify })
     }
 
-    /// The number of the call that waits for an item, or [`NOBODY`].
+    /// Returns the ID of the call waiting for an item, or [`NOBODY`].
     #[inline]
     fn call(&self, position: usize) -> u32 {
         self.calls.get(&position).copied().unwrap_or(NOBODY)
@@ -305,20 +309,20 @@ impl Log {
         tier.words = tier.words.start.min(word)..tier.words.end.max(word + 1);
     }
 
-    /// Takes the queued item at a position out of the queue.
+    /// Removes the queued item at `position`.
     #[inline]
     fn remove(&mut self, position: usize) {
         self.bitmaps[QUEUED.word(position / WORD)] &= !(1 << (position % WORD));
         self.len -= 1;
     }
 
-    /// Inserts an item. Returns the one that it replaced because their keys are equal.
+    /// Inserts an item. If it replaces an item with an equal key, returns that item.
     #[inline]
     pub fn insert(&mut self, item: Broadcast) -> Option<Broadcast> {
         let have_ids_restarted =
             self.gap.start > 0 && self.entries[self.gap.start - 1].id > item.id;
         if self.gap.is_empty() || have_ids_restarted {
-            // A queue from which items leave fills its log sooner than one that only grows.
+            // A queue with turnover fills its log sooner than one that only grows.
             let (len, left) = (self.len as usize, self.entries.len() - self.len as usize);
             self.rewrite(item.id, (len / 4 + left).min(len / 2) + 16);
         }
@@ -331,7 +335,8 @@ impl Log {
         if self.contains(self.slow_path, position) { self.remove_equal(position) } else { None }
     }
 
-    /// Moves the first item behind the gap before it, unless it has left the queue.
+    /// Moves the first item after the gap to the front of the gap, or drops it if it is no longer
+    /// queued.
     #[cold]
     fn cross_gap(&mut self) {
         let position = self.gap.end;
@@ -351,7 +356,7 @@ impl Log {
         }
     }
 
-    /// Removes another item that has the key of the one at a position.
+    /// Removes any other item with the same key as the item at `position`.
     #[inline(never)]
     fn remove_equal(&mut self, position: usize) -> Option<Broadcast> {
         let has_id = |other: &usize| self.entries[*other].id == self.entries[position].id;
@@ -364,7 +369,7 @@ impl Log {
         self.take(other)
     }
 
-    /// Deletes the item with a key, whatever its name is.
+    /// Deletes the item with the given key, regardless of its name.
     #[cold]
     pub fn delete(&mut self, key: SortKey) -> Option<Broadcast> {
         let mut with_id =
@@ -378,7 +383,7 @@ impl Log {
         self.take(position)
     }
 
-    /// Whether the item at a position has the length and the transmits of a key.
+    /// Returns whether the item at `position` matches the length and transmit count of `key`.
     #[inline]
     fn has_len_and_transmits(&self, position: usize, key: SortKey) -> bool {
         let tier = self.tiers.get(usize::from(key.transmits.0));
@@ -389,13 +394,13 @@ impl Log {
                 .any(|&(len, of_len)| len == key.len && self.contains(of_len, position))
     }
 
-    /// Takes the queued item at a position out of the queue, and returns it.
+    /// Removes and returns the queued item at `position`.
     fn take(&mut self, position: usize) -> Option<Broadcast> {
         self.item(position).inspect(|_| self.remove(position))
     }
 
-    /// Deletes the item with a name. Returns the number of the call to be notified, or [`NOBODY`];
-    /// none if there is no such item.
+    /// Deletes the item with the given name. Returns the ID of the call to notify (possibly
+    /// [`NOBODY`]), or `None` if no such item is queued.
     #[inline]
     pub fn invalidate(&mut self, name: u32) -> Option<u32> {
         let position = self.positions.get(name)?.position as usize;
@@ -412,7 +417,7 @@ impl Log {
         self.positions.prefetch(name);
     }
 
-    /// Prefetches where the next item will be, and the bitmaps that say whether others are queued.
+    /// Prefetches the next item's slot and the bitmaps that track queued items.
     pub fn prefetch_for_insert(&self) {
         prefetch_all(&self.bitmaps[..2 * self.words()]);
         prefetch(&self.messages, self.gap.start, 1);
@@ -429,8 +434,7 @@ impl Log {
         }
     }
 
-    /// Prefetches the bitmaps, unless they are very many, and the newest messages of the first
-    /// tiers.
+    /// Prefetches the bitmaps, up to a limit, and the newest messages in the first tiers.
     pub fn prefetch_for_fill(&self) {
         prefetch_all(&self.bitmaps[..self.bitmaps.len().min(MAX_PREFETCHED_WORDS)]);
         let mut before = u32::MAX;
@@ -444,8 +448,8 @@ impl Log {
         }
     }
 
-    /// Calls `take` with each item that fits, in order, and counts a transmit for it. Tells `cold`
-    /// of the finished items and the replaced ones. Returns the bytes used, with overheads.
+    /// Calls `take` with each item that fits, in order, and increments its transmit count. Records
+    /// finished and replaced items in `cold`. Returns the bytes used, including overhead.
     #[inline(never)]
     pub fn fill(&mut self, budget: Budget, cold: &mut Cold, mut take: impl FnMut(Message)) -> u32 {
         let mut all_sent = SmallVec::new();
@@ -454,7 +458,7 @@ impl Log {
             .iter()
             .flat_map(Sent::positions)
             .for_each(|position| take(self.messages[position]));
-        // Transmits are counted at the end, so that no item is taken twice.
+        // Update transmit counts last so that no item is selected twice.
         let mut any_slow_path = false;
         for &Sent { transmits, word, items } in &all_sent {
             self.bitmaps[self.tiers[usize::from(transmits)].items.word(word as usize)] &= !items;
@@ -479,13 +483,13 @@ impl Log {
         used
     }
 
-    /// Appends each item that fits, in order, to `sent`. Returns the bytes used, with overheads.
+    /// Appends each item that fits to `sent`, in order. Returns the bytes used, including overhead.
     #[inline]
     fn select(&mut self, budget: Budget, sent: &mut SmallVec<[Sent; 64]>) -> u32 {
         let (bitmaps, by_len) = (&self.bitmaps[..], &self.by_len[..]);
         let shortest = by_len.last().map_or(0, |(len, _)| *len);
         let mut used = 0;
-        // The words of a tier that have queued items, with these items; the newest first.
+        // A tier's nonempty words and their queued items, newest first.
         let mut words: SmallVec<[(u32, u64); 64]> = SmallVec::new();
         for (transmits, tier) in (0..).zip(&mut self.tiers) {
             words.clear();
@@ -508,7 +512,7 @@ impl Log {
                     if items == 0 {
                         continue;
                     }
-                    // The newest go first, so the oldest are left out until the last one fits.
+                    // Newer items have priority, so drop the oldest until the rest fit.
                     let mut count = items.count_ones();
                     let each = u64::from(budget.overhead + len);
                     while u64::from(count - 1) * each > spare.into() {

@@ -1,15 +1,15 @@
-//! The transmit-limited broadcast queue, with its defects (`queue.go`; memberlist 8).
+//! memberlist's transmit-limited broadcast queue, including its bugs (`queue.go`; memberlist 8).
 //!
-//! Broadcasts that were sent least often go first; of these the longest, then the newest. The
-//! original keeps them in a B-tree ordered by (transmits, length, id), with an index by name. Its
-//! id counter restarts whenever the tree becomes empty. So a new broadcast may get the same key as
-//! another and silently replace it (memberlist B1). The name of the replaced one stays in the
-//! index, and when that name is broadcast again, whatever has the key is deleted. All this is
-//! modelled.
+//! Broadcasts with the fewest transmits are sent first. Ties go to the longest, then the newest.
+//! memberlist stores them in a B-tree keyed by (transmits, length, ID), with an index by name. It
+//! resets the ID counter whenever the tree becomes empty, so a new broadcast can get the same key
+//! as an existing one and silently replace it (memberlist B1). The replaced name stays in the
+//! index, and broadcasting that name again deletes whichever broadcast now has its key. This module
+//! reproduces all of that.
 //!
-//! Up to 64 broadcasts are a sorted list here, and two need no memory of their own: in a large
-//! cluster, most queues hold one or two. More are in a `log`. Names whose broadcast was replaced
-//! are kept apart.
+//! Up to 64 broadcasts are stored in a sorted list. Two fit inline, because most queues in a large
+//! cluster contain only one or two. Longer queues use the `log` module. The names of replaced
+//! broadcasts are stored separately.
 
 mod log;
 #[cfg(test)]
@@ -27,18 +27,19 @@ use log::Log;
 /// (`broadcast.go: Invalidates`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum BroadcastName {
-    /// A member's name, for all broadcasts about it except its own refutations.
+    /// A member's name, used for every broadcast about the member except its own refutations.
     Member(MemberId),
-    /// The IP address of the node itself, for its refutations.
+    /// The local node's IP address, used for its refutations.
     Address,
-    /// No name: a unique broadcast, which is never invalidated.
+    /// An unnamed broadcast, which is never invalidated.
     Unique,
 }
 
 const UNIQUE: u32 = u32::MAX;
 
 impl BroadcastName {
-    /// A number for the name; those of members lie close together, so that a table can be indexed.
+    /// Returns a numeric key for the name. Member keys are contiguous so that they can index a
+    /// table.
     const fn number(self) -> u32 {
         match self {
             Self::Address => 0,
@@ -48,12 +49,12 @@ impl BroadcastName {
     }
 }
 
-/// Who is notified when a broadcast is finished (`memberlist.go: notify`).
+/// The call to notify when a broadcast finishes (`memberlist.go: notify`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Notify {
-    /// Nobody.
+    /// No call is waiting.
     None,
-    /// A waiting call, by a number that the queue's owner chose, below `u32::MAX`.
+    /// A waiting call, identified by a number below `u32::MAX` that the queue's owner chooses.
     Call(u32),
 }
 
@@ -71,24 +72,24 @@ impl Notify {
 /// A queued broadcast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Broadcast {
-    /// What is sent.
+    /// The message to send.
     pub message: Message,
     id: u32,
     name: u32,
-    /// Length in bytes. Programs that send packets over connections have very long ones.
+    /// Length in bytes. This can be very large for applications that send packets over TCP.
     len: u32,
     transmits: u16,
-    /// The number of the call that is notified when this broadcast is finished, or [`NOBODY`].
+    /// The ID of the call to notify when this broadcast finishes, or [`NOBODY`].
     notify: u32,
 }
 
 impl Broadcast {
-    /// Length in bytes.
+    /// Returns the length in bytes.
     pub const fn len(&self) -> u32 {
         self.len
     }
 
-    /// Whether it has no bytes.
+    /// Returns whether the length is 0.
     pub const fn is_empty(&self) -> bool {
         self.len == 0
     }
@@ -98,7 +99,7 @@ impl Broadcast {
     }
 }
 
-/// The key that broadcasts are sorted by. The greatest is sent first.
+/// A broadcast's sort key. The broadcast with the highest key is sent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct SortKey {
     transmits: Reverse<u16>,
@@ -106,16 +107,16 @@ struct SortKey {
     id: u32,
 }
 
-/// Marks a broadcast that was taken into the present packet, instead of its number of transmits.
+/// A sentinel transmit count that marks a broadcast as selected for the current packet.
 const TAKEN: u16 = u16::MAX;
-/// More broadcasts than this are moved to a [`Log`].
+/// A queue with more broadcasts than this switches to a [`Log`].
 const MAX_SORTED: usize = 64;
-/// Fewer broadcasts than this are moved back to a sorted list.
+/// A queue with fewer broadcasts than this switches back to a sorted list.
 const MIN_IN_LOG: u32 = 32;
 
 #[derive(Clone, Debug)]
 enum Items {
-    /// Ascending by their keys: the last one is sent first.
+    /// Sorted by ascending key, so the last broadcast is sent first.
     Sorted(SmallVec<[Broadcast; 2]>),
     Log(Box<Log>),
 }
@@ -123,29 +124,30 @@ enum Items {
 /// State that most queues never need.
 #[derive(Clone, Debug, Default)]
 struct ColdState {
-    /// Names in the original's index whose broadcast was replaced or deleted, with its key.
+    /// The names and keys of replaced or deleted broadcasts that would remain in memberlist's
+    /// index.
     stale_names: FxHashMap<u32, SortKey>,
-    /// Bit `name % 64` is set for each of these names; most others need not be looked up.
+    /// Has bit `name % 64` set for each stale name, which avoids most lookups.
     stale_filter: u64,
-    /// Calls to be notified that their broadcast was finished.
+    /// Calls whose broadcasts have finished and that have not been notified yet.
     finished_calls: Vec<u32>,
     /// Number of broadcasts that were replaced.
     replaced: u32,
 }
 
-/// The [`ColdState`] of a queue, once it has any.
+/// A queue's lazily allocated [`ColdState`].
 #[derive(Clone, Debug, Default)]
 struct Cold(Option<Box<ColdState>>);
 
 impl Cold {
-    /// A broadcast is finished: its call, if there is one, is to be notified.
+    /// Records that a broadcast finished, so that any waiting call is notified.
     fn finish(&mut self, notify: u32) {
         if notify != NOBODY {
             self.0.get_or_insert_default().finished_calls.push(notify);
         }
     }
 
-    /// A broadcast was replaced by one with the name `by`. A call that waits for it is never
+    /// Records that a broadcast named `by` replaced `old`. A call waiting for `old` is never
     /// notified.
     fn note_replaced(&mut self, old: Broadcast, by: u32) {
         self.0.get_or_insert_default().replaced += 1;
@@ -154,7 +156,7 @@ impl Cold {
         }
     }
 
-    /// Keeps the name of a broadcast that has left the queue, but not the original's index.
+    /// Records the name of a broadcast that left the queue but would remain in memberlist's index.
     fn add_stale_name(&mut self, item: Broadcast) {
         if item.name != UNIQUE {
             let cold = self.0.get_or_insert_default();
@@ -180,7 +182,7 @@ impl Cold {
 #[derive(Clone, Debug)]
 pub struct BroadcastQueue {
     items: Items,
-    /// The last id that was given to a broadcast.
+    /// The most recently assigned broadcast ID.
     id: u32,
     cold: Cold,
 }
@@ -191,20 +193,20 @@ impl Default for BroadcastQueue {
     }
 }
 
-/// What may be taken out of a queue for a packet.
+/// Limits on the broadcasts selected for one packet.
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
-    /// Bytes that each message takes in addition to its length.
+    /// The per-message overhead in bytes.
     pub overhead: u32,
-    /// Bytes for all messages with their overheads.
+    /// The bytes available for all messages, including overhead.
     pub limit: u32,
     /// Number of transmits after which a broadcast is finished.
     pub transmit_limit: u32,
 }
 
 impl Budget {
-    /// The bytes that are left beside a message of length `len` when `used` are taken; none if it
-    /// does not fit. An empty one needs a byte of room, too.
+    /// Returns the bytes left after adding a message of `len` bytes to the `used` bytes, or `None`
+    /// if it does not fit. An empty message counts as one byte.
     #[inline]
     fn spare(&self, used: u32, len: u32) -> Option<u32> {
         self.limit.checked_sub(used + self.overhead + len.max(1))
@@ -212,11 +214,11 @@ impl Budget {
 }
 
 impl BroadcastQueue {
-    /// Queues a broadcast. It invalidates an earlier one of the same name, which counts as
+    /// Queues a broadcast and invalidates any earlier one with the same name, which counts as
     /// finished.
     ///
-    /// It gets its id before that. If the queue then becomes empty, the id counter restarts, unless
-    /// `id_reset` is false (`queue.go: queueBroadcast`; memberlist 8.3).
+    /// The new broadcast gets its ID before the invalidation. If the invalidation empties the queue
+    /// and `id_reset` is true, the ID counter resets (`queue.go: queueBroadcast`; memberlist 8.3).
     pub fn push(
         &mut self,
         name: BroadcastName,
@@ -235,8 +237,8 @@ impl BroadcastQueue {
         self.insert(item);
     }
 
-    /// Deletes the broadcast of a name, which counts as finished. If that was replaced before,
-    /// deletes the one that has its key now, as the original does.
+    /// Deletes the named broadcast, which counts as finished. If it was already replaced, deletes
+    /// the broadcast that now has its key, as memberlist does.
     fn invalidate(&mut self, name: u32, id_reset: bool) {
         let invalidated = match &mut self.items {
             Items::Sorted(items) => {
@@ -263,13 +265,14 @@ impl BroadcastQueue {
         self.reset_if_empty(id_reset);
     }
 
-    /// Deletes the broadcast of a name, as if a new one invalidated it.
+    /// Deletes the named broadcast as if a new one had invalidated it.
     pub fn remove(&mut self, name: BroadcastName, id_reset: bool) {
         self.invalidate(name.number(), id_reset);
     }
 
-    /// Fills a packet: calls `take` with each broadcast that fits, in order, and counts a transmit
-    /// for it. Returns the bytes used, with overheads (`queue.go: GetBroadcasts`; memberlist 8.4).
+    /// Fills a packet by calling `take` with each broadcast that fits, in order, and incrementing
+    /// its transmit count. Returns the bytes used, including overhead (`queue.go: GetBroadcasts`;
+    /// memberlist 8.4).
     pub fn fill(&mut self, budget: Budget, id_reset: bool, mut take: impl FnMut(Message)) -> u32 {
         let items = match &mut self.items {
             Items::Sorted(items) => items,
@@ -286,7 +289,7 @@ impl BroadcastQueue {
                     take(message);
                 });
                 if not_taken == 0 && id_reset {
-                    // The original's queue was empty before the broadcasts were put back.
+                    // memberlist's queue would be empty until it reinserts the broadcasts.
                     self.id = 0;
                 }
                 return used;
@@ -294,8 +297,8 @@ impl BroadcastQueue {
         };
         let all: u64 = items.iter().map(|item| u64::from(budget.overhead + item.len)).sum();
         if all < budget.limit.into() && !items.is_empty() {
-            // All fit, and keep their order. The original removes them and inserts them again. In
-            // between, the queue is empty, which restarts the ids.
+            // All broadcasts fit, so their order is unchanged. memberlist removes and reinserts
+            // them, which briefly empties the queue and resets the ID counter.
             let mut finished = 0;
             for item in items.iter_mut().rev() {
                 take(item.message);
@@ -314,10 +317,10 @@ impl BroadcastQueue {
             return all as u32;
         }
         let mut used = 0;
-        // Broadcasts that stay queued are put back at the end, so that none is taken twice.
+        // Reinsert unfinished broadcasts last so that none is selected twice.
         let mut taken: SmallVec<[Broadcast; MAX_SORTED]> = SmallVec::new();
-        // Among broadcasts with equal transmits the longest come first, and the room only shrinks.
-        // So one that did not fit will not fit later, and one pass is enough.
+        // For equal transmit counts, the longest broadcast comes first, and the free space only
+        // shrinks. A broadcast that does not fit now will not fit later, so one pass is enough.
         for item in items.iter_mut().rev() {
             if budget.spare(used, item.len).is_some() {
                 used += budget.overhead + item.len();
@@ -343,13 +346,13 @@ impl BroadcastQueue {
         used
     }
 
-    /// Puts broadcasts back that a packet took, in the order in which it took them.
+    /// Reinserts the broadcasts selected for a packet. `taken` must be in selection order.
     fn put_back(&mut self, taken: &[Broadcast]) {
         let Items::Sorted(items) = &mut self.items else { return };
         let mut old = items.len();
         items.reserve_exact(taken.len());
         items.extend_from_slice(taken);
-        // Merges the two sorted lists from the end on, where the vector has room.
+        // Merge the two sorted lists from the back, where the vector has free space.
         let mut room = items.len();
         for item in taken {
             while old > 0 && items[old - 1].key() > item.key() {
@@ -368,7 +371,7 @@ impl BroadcastQueue {
         }
     }
 
-    /// Prefetches what is needed to invalidate the broadcast about a member.
+    /// Prefetches the memory needed to invalidate the broadcast about `member`.
     #[inline]
     pub fn prefetch_member(&self, member: MemberId) {
         if let Items::Log(log) = &self.items {
@@ -376,7 +379,7 @@ impl BroadcastQueue {
         }
     }
 
-    /// Prefetches what the queue points to, and so what the other prefetches read.
+    /// Prefetches the queue's heap allocations, which the other prefetch methods read.
     #[inline]
     pub fn prefetch_pointees(&self) {
         match &self.items {
@@ -386,7 +389,7 @@ impl BroadcastQueue {
         prefetch_all(self.cold.0.as_deref().map_or(&[], std::slice::from_ref));
     }
 
-    /// Prefetches what is needed to queue broadcasts.
+    /// Prefetches the memory needed to queue broadcasts.
     #[inline]
     pub fn prefetch_for_push(&self) {
         if let Items::Log(log) = &self.items {
@@ -394,7 +397,7 @@ impl BroadcastQueue {
         }
     }
 
-    /// Prefetches what is needed to fill a packet.
+    /// Prefetches the memory needed to fill a packet.
     #[inline]
     pub fn prefetch_for_fill(&self) {
         if let Items::Log(log) = &self.items {
@@ -407,7 +410,7 @@ impl BroadcastQueue {
         *self = Self { id: self.id, ..Self::default() };
     }
 
-    /// Number of queued broadcasts.
+    /// Returns the number of queued broadcasts.
     #[inline]
     pub fn len(&self) -> u32 {
         match &self.items {
@@ -416,13 +419,13 @@ impl BroadcastQueue {
         }
     }
 
-    /// Whether nothing is queued.
+    /// Returns whether the queue is empty.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// All broadcasts with their numbers of transmits, the next one to be sent first.
+    /// Returns all broadcasts with their transmit counts, in send order.
     pub fn items(&self) -> impl Iterator<Item = (u32, Broadcast)> + '_ {
         let mut items: Vec<Broadcast> = match &self.items {
             Items::Sorted(items) => items.to_vec(),
@@ -432,26 +435,26 @@ impl BroadcastQueue {
         items.into_iter().map(|item| (item.transmits.into(), item))
     }
 
-    /// Number of broadcasts that were silently replaced since the last call.
+    /// Returns the number of broadcasts silently replaced since the last call.
     #[inline]
     pub fn take_replaced(&mut self) -> u32 {
         self.cold.0.as_mut().map_or(0, |cold| std::mem::take(&mut cold.replaced))
     }
 
-    /// Takes the number of a call that is to be notified that its broadcast was finished.
+    /// Removes and returns the ID of a call whose broadcast has finished, if any.
     #[inline]
     pub fn take_finished_call(&mut self) -> Option<u32> {
         self.cold.0.as_mut()?.finished_calls.pop()
     }
 
-    /// Whether a call is to be notified that its broadcast was finished.
+    /// Returns whether any call has yet to be notified that its broadcast finished.
     #[inline]
     pub fn has_finished_call(&self) -> bool {
         self.cold.0.as_ref().is_some_and(|cold| !cold.finished_calls.is_empty())
     }
 
-    /// Drops broadcasts until `keep` are left, the last in order first. They count as finished.
-    /// Returns how many were dropped (`queue.go: Prune`; memberlist 8.5).
+    /// Drops the lowest-priority broadcasts until `keep` remain, and returns the number dropped.
+    /// Dropped broadcasts count as finished (`queue.go: Prune`; memberlist 8.5).
     pub fn prune(&mut self, keep: u32, id_reset: bool) -> u32 {
         let dropped = self.len().saturating_sub(keep);
         if dropped > 0 {

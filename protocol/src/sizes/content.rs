@@ -1,15 +1,15 @@
-//! Invented bytes for addresses, metadata and payloads, of which the simulation has numbers only.
+//! Synthetic bytes for addresses, metadata and payloads, which the simulation tracks only by ID.
 //!
-//! How long a message is after compression depends on them, so they resemble those of deployments:
+//! A message's compressed length depends on its content, so the bytes resemble production data:
 //!
-//! - Addresses are consecutive private IPv4 addresses, with memberlist's port.
-//! - Metadata are tags like those of Consul's servers. They are the same for all members, but long
-//!   metadata contain an id of 36 characters, which differs. Random or encrypted metadata would
-//!   compress worse.
-//! - Payloads of user messages are random bytes, which cannot be compressed, unless the delegate
-//!   knows better ([`SharedDelegateData`](super::SharedDelegateData)).
+//! - Addresses are consecutive private IPv4 addresses with memberlist's default port.
+//! - Metadata resembles the tags of a Consul server. It is identical for all members, except that
+//!   long metadata includes a unique 36-character ID. Random or encrypted metadata would compress
+//!   less well.
+//! - User message payloads are incompressible random bytes, unless the delegate describes their
+//!   content ([`SharedDelegateData`](super::SharedDelegateData)).
 //!
-//! The bytes are a pure function of the number.
+//! The bytes are a pure function of the ID.
 
 use std::borrow::Cow;
 
@@ -23,40 +23,40 @@ use crate::{
     },
 };
 
-/// `PMin, PMax, PCur, DMin, DMax, DCur`, as all releases since v0.2.0 send them, without versions
-/// of a delegate.
+/// `PMin, PMax, PCur, DMin, DMax, DCur` as sent by all releases since v0.2.0, with no delegate
+/// versions.
 const VERSIONS: [u8; 6] = [1, 5, 2, 0, 0, 0];
-/// Metadata of at least this length contain an id.
+/// The minimum length of metadata that includes an ID.
 const MIN_LEN_WITH_ID: u16 = 64;
-/// Number of characters of an id, which is a UUID.
+/// The length of an ID (a UUID) in characters.
 const ID_LEN: usize = 36;
 /// The first tag; the id follows it.
 const FIRST_TAG: &[u8] = b"role=node,";
-/// The other tags, which are the same for all members; they are repeated to fill long metadata.
+/// The remaining tags, which are identical for all members and repeat to fill long metadata.
 const TAGS: &[u8] = b"dc=dc1,segment=,vsn=2,vsn_min=2,vsn_max=3,build=1.16.0:4e6b1c2f,acls=0,\
     rack=r12,region=eu-west,tier=standard,owner=platform,os=linux,arch=amd64,";
 
 const SALT: u64 = 0x8cb9_2ba7_2f3d_8dd7;
 
-/// A member's name and address, as messages contain them.
+/// A member's name and address as they appear in messages.
 #[derive(Clone, Copy, Debug)]
 pub struct NodeInfo<'a> {
-    /// Its name.
+    /// The member's name.
     pub name: &'a str,
-    /// The number of its address.
+    /// The member's address ID.
     pub address: u32,
-    /// Bytes of an address: 4 or 16.
+    /// The address length in bytes: 4 or 16.
     pub address_bytes: u8,
 }
 
 impl<'a> NodeInfo<'a> {
-    /// The name and address of a member. Its address has the same number as the member.
+    /// Returns a member's name and address. The address ID equals the member ID.
     pub fn of(interner: &'a Interner, member: MemberId) -> Self {
         let (name, address_bytes) = (interner.name(member), interner.address_bytes());
         Self { name, address: member.0, address_bytes }
     }
 
-    /// The address on the wire.
+    /// Returns the address in wire format.
     pub fn address(&self) -> Address {
         let host = (self.address + 1) & 0x00ff_ffff;
         let mut bytes = [0; 16];
@@ -66,20 +66,20 @@ impl<'a> NodeInfo<'a> {
     }
 }
 
-/// An address on the wire: 4 bytes of IPv4, or the same mapped to IPv6.
+/// An address in wire format: a 4-byte IPv4 address or its IPv4-mapped IPv6 form.
 pub struct Address {
     bytes: [u8; 16],
     start: usize,
 }
 
 impl Address {
-    /// As a field of a message.
+    /// Returns the address as a message field.
     pub fn bytes(&self) -> Bytes<'_> {
         non_empty(&self.bytes[self.start..])
     }
 }
 
-/// Replaces the contents of `out` by the metadata with this number and length.
+/// Overwrites `out` with `len` bytes of metadata for the ID `number`.
 pub fn meta(number: u32, len: u16, out: &mut Vec<u8>) {
     out.clear();
     out.extend_from_slice(FIRST_TAG);
@@ -101,13 +101,13 @@ pub fn meta(number: u32, len: u16, out: &mut Vec<u8>) {
     out.truncate(len.into());
 }
 
-/// Appends the random payload with this number and length.
+/// Appends a random payload of `len` bytes for the ID `number`.
 pub fn payload(number: u32, len: u32, out: &mut Vec<u8>) {
     out.extend((0..u64::from(len)).map(|i| (word(number, i) >> 56) as u8));
 }
 
-/// Appends a payload of text with this number and length: names and values, as a monitoring script
-/// reports them.
+/// Appends a text payload of `len` bytes for the ID `number`. The text consists of name-value
+/// pairs, like the output of a monitoring script.
 pub fn text_payload(number: u32, len: u32, out: &mut Vec<u8>) {
     const WORDS: [&str; 12] = [
         "load=", "cpu=", "mem=", "disk=", "up=", "version=", "state=", "count=", "build=", "zone=",
@@ -145,7 +145,7 @@ pub fn accusation(kind: MessageType, node: &str, from: &str, incarnation: u32, o
     Accusation { incarnation, node, from }.encode(kind, out);
 }
 
-/// Appends a ping that `source` sends.
+/// Appends a ping from `source`.
 pub fn ping(seq: u32, node: &str, source: NodeInfo<'_>, out: &mut Vec<u8>) {
     let source_address = source.address();
     let ping = Ping {
@@ -158,7 +158,7 @@ pub fn ping(seq: u32, node: &str, source: NodeInfo<'_>, out: &mut Vec<u8>) {
     ping.encode(out);
 }
 
-/// Appends an indirect ping: `source` asks for a ping to `target`.
+/// Appends an indirect ping in which `source` requests a ping to `target`.
 pub fn indirect_ping(seq: u32, target: NodeInfo<'_>, source: NodeInfo<'_>, out: &mut Vec<u8>) {
     let (target_address, source_address) = (target.address(), source.address());
     let ping = IndirectPing {
@@ -189,12 +189,12 @@ pub fn node_state(node: NodeInfo<'_>, incarnation: u32, meta: &[u8], out: &mut V
     record.encode(Compat::Head, out);
 }
 
-/// The bytes as a field of a message; nil if there are none.
+/// Returns `bytes` as a message field, or nil if it is empty.
 fn non_empty(bytes: &[u8]) -> Bytes<'_> {
     if bytes.is_empty() { None } else { Some(Cow::Borrowed(bytes)) }
 }
 
-/// The random word `i` of a payload or id with this number.
+/// Returns random word `i` of the payload or UUID identified by `number`.
 pub fn word(number: u32, i: u64) -> u64 {
     folded_multiply(
         folded_multiply(u64::from(number) ^ SALT, i ^ SALT.rotate_left(29)),

@@ -1,5 +1,5 @@
-//! What a delegate tells about its messages and states, so that their lengths on the wire are
-//! known.
+//! Traits through which a delegate describes its messages and states, so that their wire lengths
+//! can be computed.
 
 use std::{fmt::Debug, hash::Hash};
 
@@ -9,23 +9,23 @@ use crate::{
     rng::CounterRng,
 };
 
-/// What the delegates of all nodes share: the data that the ids of messages and states stand for.
+/// Data shared by the delegates of all nodes, which message IDs and state IDs refer to.
 pub trait SharedDelegateData: Debug + Default + 'static {
-    /// The contents of messages; `()` if they are random bytes.
+    /// The message contents, or `()` if messages are random bytes.
     type Messages: MessageData;
-    /// What determines the length of a node's state.
+    /// The data that determines the length of a node's state.
     type StateLen: Copy + Debug;
-    /// What was measured by compressing states.
+    /// Cached measurements of compressed states.
     type MeasuredStates: Debug + Default;
 
-    /// The contents of messages.
+    /// Returns the message contents.
     fn messages(&self) -> &Self::Messages;
 
-    /// Length of a state in bytes.
+    /// Returns the length of a state in bytes.
     fn state_len(len: &Self::StateLen) -> u32;
 
-    /// How many bytes a state adds to the compressed list of `n` members, whose records are
-    /// `records_len` bytes long. None if it is random bytes.
+    /// Returns the number of bytes that a state adds to a compressed list of `n` members whose
+    /// records total `records_len` bytes, or `None` if the state is random bytes.
     fn state_lzw_len(
         contents: Contents<'_, Self>,
         measured: &mut Self::MeasuredStates,
@@ -35,27 +35,27 @@ pub trait SharedDelegateData: Debug + Default + 'static {
     ) -> Option<u32>;
 }
 
-/// The contents of a delegate's messages, on which their compressed length depends. The interner
-/// has the uncompressed length.
+/// The contents of a delegate's messages, which determine their compressed lengths. The interner
+/// stores their uncompressed lengths.
 pub trait MessageData: Debug + Default + 'static {
-    /// The shape of a packet's user messages. Packets of equal shape are taken to be compressed
-    /// alike.
+    /// The shape of a packet's user messages. Packets with the same shape are assumed to compress
+    /// equally well.
     type Shape: Copy + Debug + Default + Eq + Hash;
 
     /// Length of an ack's payload in bytes (`PingDelegate.AckPayload`).
     const ACK_PAYLOAD_LEN: u32 = 0;
 
-    /// Appends a typical payload of an ack; each number gives another one.
+    /// Appends a sample ack payload. Each number yields a different payload.
     fn ack_payload(_number: u32, _out: &mut Vec<u8>) {}
 
-    /// The class of a message that is alone in its packet. Messages of equal class and length are
-    /// taken to be compressed alike. None if there is no class for it.
+    /// Returns the class of a message that is alone in its packet, or `None` if it has no class.
+    /// Messages with the same class and length are assumed to compress equally well.
     fn standalone_class(&self, _message_id: u32) -> Option<u8> {
         None
     }
 
-    /// Appends a typical message of a class that `from` sends to `to`, with `len` bytes if their
-    /// names are short enough.
+    /// Appends a sample message of the given class from one node to another. The message is `len`
+    /// bytes long if the node names are short enough.
     fn make_standalone(
         _class: u8,
         _len: u32,
@@ -66,8 +66,8 @@ pub trait MessageData: Debug + Default + 'static {
     ) {
     }
 
-    /// Adds a message to the shape of its packet. Returns false if it is random bytes. `is_new`
-    /// tells whether a name in the message is new in the packet.
+    /// Adds a message to its packet's shape. Returns `false` if the message is random bytes.
+    /// `is_new` reports whether a member name appears in the packet for the first time.
     fn add_to_shape(
         &self,
         _shape: &mut Self::Shape,
@@ -77,19 +77,19 @@ pub trait MessageData: Debug + Default + 'static {
         false
     }
 
-    /// The final shape when all messages are added, with its counts `rounded`. None if no message
-    /// was added.
+    /// Finalizes a shape by applying `rounded` to its counts. Returns `None` if no message was
+    /// added.
     fn finish_shape(_shape: Self::Shape, _rounded: impl Fn(u32) -> u32) -> Option<Self::Shape> {
         None
     }
 
-    /// How many messages and names a typical packet of this shape contains.
+    /// Returns the number of messages and names in a sample packet of the given shape.
     fn shape_counts(_shape: &Self::Shape) -> ShapeCounts {
         ShapeCounts::default()
     }
 
-    /// Appends typical messages of a shape to `parts`. `named` are members whose names the packet's
-    /// other messages contain, and `drawn` further ones.
+    /// Appends sample messages for a shape to `parts`. `named` lists the members that the packet's
+    /// other messages mention, and `drawn` lists additional members.
     fn make_messages(
         _contents: Contents<'_, Self>,
         _shape: &Self::Shape,
@@ -101,23 +101,24 @@ pub trait MessageData: Debug + Default + 'static {
     }
 }
 
-/// How many messages and names a packet of some shape contains.
+/// The number of messages and names in a packet of a given shape.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ShapeCounts {
-    /// Number of the delegate's messages.
+    /// The number of delegate messages.
     pub messages: u32,
-    /// Number of names that only these messages contain.
+    /// The number of names that appear only in the delegate messages.
     pub new_names: usize,
-    /// The same, and further names that are needed to make a typical packet.
+    /// `new_names` plus any additional names needed to generate a sample packet.
     pub names: usize,
-    /// Typical messages may differ much from real ones, so only the ratio of compression is used.
+    /// Whether sample messages may differ so much from real ones that only their compression ratio
+    /// should be used.
     pub is_sample: bool,
 }
 
-/// What the ids in messages stand for, to find their lengths.
+/// The data needed to resolve the IDs in messages and compute message lengths.
 #[derive(Debug)]
 pub struct Contents<'a, D: ?Sized> {
-    /// Members, beliefs and lengths of user messages.
+    /// Members, member states and user message lengths.
     pub interner: &'a Interner,
     /// The contents of the delegate's messages.
     pub delegates: &'a D,
@@ -132,7 +133,7 @@ impl<D: ?Sized> Clone for Contents<'_, D> {
 impl<D: ?Sized> Copy for Contents<'_, D> {}
 
 impl<'a, D: SharedDelegateData> Contents<'a, D> {
-    /// The same without the delegate's states.
+    /// Returns the message contents, without the delegate's states.
     #[inline]
     pub(crate) fn messages(self) -> Contents<'a, D::Messages> {
         Contents { interner: self.interner, delegates: self.delegates.messages() }

@@ -1,4 +1,5 @@
-//! Lengths that simulations share: each is measured once, by whichever needs it first.
+//! A cache of compressed lengths shared between simulations. The first simulation that needs a
+//! length measures it.
 
 use std::{
     hash::Hash,
@@ -12,12 +13,13 @@ use super::{
     states::MetaMix,
 };
 
-/// Compressed lengths of packets and state lists, for delegates of one type. They depend only on
-/// the members, so runs on any threads can share them. Keys begin with the members'
-/// [`Interner::fingerprint`](crate::belief::Interner::fingerprint).
+/// Compressed lengths of packets and state lists for one delegate type.
+///
+/// The lengths depend only on the members, so runs can share them across threads. Each key starts
+/// with the members' [`Interner::fingerprint`](crate::belief::Interner::fingerprint).
 #[derive(Debug, Default)]
 pub struct MeasuredLengths {
-    /// By shape.
+    /// Packet lengths, by shape.
     pub(super) packets: Cache<(u64, ShapeKey), Measured, { 1 << 16 }>,
     /// Growth curves, by metadata and number of records.
     pub(super) states: Cache<(u64, MetaMix, usize), Arc<[u32]>, 256>,
@@ -34,7 +36,8 @@ impl<K, V, const MAX: usize> Default for Cache<K, V, MAX> {
 }
 
 impl<K: Eq + Hash, V: Clone, const MAX: usize> Cache<K, V, MAX> {
-    /// The value of a key. Other threads wait while it is measured, as they usually want the same.
+    /// Returns the value for `key`, measuring it on a miss. Other threads block in the meantime,
+    /// since they usually need the same value.
     pub fn get(&self, key: K, measure: impl FnOnce() -> V) -> V {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(value) = known.get(&key) {

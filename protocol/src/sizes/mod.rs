@@ -1,13 +1,13 @@
-//! Lengths on the wire of everything that a node sends, without encoding it.
+//! Computes the wire length of everything a node sends, without encoding it.
 //!
-//! Without compression, they follow exactly from the lengths of names, metadata and numbers. To
-//! compress a message one needs its bytes, which `content` invents. Short messages on streams are
-//! encoded and compressed each time. For packets (`packets`) and state lists (`states`), a few
-//! typical ones are compressed, and their lengths are used for all similar ones: on average the
-//! error is below 2 %. `delegate_data` is the interface to the messages and states of delegates.
+//! Uncompressed lengths follow exactly from the lengths of names, metadata and numbers. Compressed
+//! lengths depend on the bytes, which `content` synthesizes. Short TCP messages are encoded and
+//! compressed every time. For packets (`packets`) and state lists (`states`), a few samples are
+//! compressed and the result is applied to all similar messages, with an average error below 2%.
+//! `delegate_data` is the interface to delegates' messages and states.
 //!
-//! A length does not depend on which lengths were asked for before. So runs with the same members
-//! can share what was measured ([`MeasuredLengths`]).
+//! A length never depends on earlier queries, so runs with the same members can share measurements
+//! ([`MeasuredLengths`]).
 
 pub(crate) mod content;
 mod delegate_data;
@@ -33,34 +33,34 @@ pub use measured::MeasuredLengths;
 use packets::Packets;
 use states::GrowthCurves;
 
-/// Of a longer user message on a stream, only the first bytes are compressed; the rest is taken to
-/// shrink or grow as much.
+/// The maximum number of bytes to compress when measuring a TCP user message. The rest is assumed
+/// to have the same compression ratio.
 const MAX_MEASURED_USER: u32 = 1 << 16;
 
-/// Number of entries in the cache of packets with a single message.
+/// Number of entries in the single-message packet cache.
 const SINGLE_MESSAGES: usize = 256;
 
-/// Computes lengths on the wire, and keeps what it measured by compressing.
+/// Computes wire lengths and caches compression measurements.
 #[derive(Debug, Default)]
 pub struct Sizes<D: SharedDelegateData = ()> {
     packets: Packets<D::Messages>,
-    /// A cache of packets with a single message: the message, whether it was compressed, its
-    /// length.
+    /// A cache of single-message packets: (message, compression enabled, length).
     single_messages: Vec<(u64, bool, u32)>,
     states: GrowthCurves,
     user_states: D::MeasuredStates,
-    /// Compressed lengths of user messages on streams, with their header, by uncompressed length.
+    /// Compressed lengths of TCP user messages, including the header, by uncompressed length.
     user_stream_lens: FxHashMap<u32, u32>,
     scratch: Vec<u8>,
 }
 
 impl<D: SharedDelegateData> Sizes<D> {
-    /// Uses what others measured, and measures for them. That saves time and changes no length.
+    /// Shares measurements with other users of `lengths`. This saves time and does not affect
+    /// results.
     pub fn share(&mut self, lengths: &Arc<MeasuredLengths>) {
         (self.packets.shared, self.states.shared) = (Arc::clone(lengths), Arc::clone(lengths));
     }
 
-    /// Length of a gossiped message.
+    /// Returns the length of a gossip message in bytes.
     pub fn message(&self, interner: &Interner, message: Message) -> u32 {
         match message.kind() {
             MessageKind::Alive => {
@@ -79,7 +79,8 @@ impl<D: SharedDelegateData> Sizes<D> {
         }
     }
 
-    /// Length of a ping, indirect ping, ack or nack sent by `me`; 0 for none.
+    /// Returns the length in bytes of a ping, indirect ping, ack or nack sent by `me`, or 0 for
+    /// `Primary::None`.
     #[expect(clippy::inline_always, reason = "most callers know the kind of message")]
     #[inline(always)]
     pub fn primary_len(&self, interner: &Interner, me: MemberId, primary: Primary) -> u32 {
@@ -103,8 +104,8 @@ impl<D: SharedDelegateData> Sizes<D> {
         }
     }
 
-    /// Length of a datagram's payload: compound, compression, checksum if it has one, encryption,
-    /// label.
+    /// Returns a packet's UDP payload length in bytes, accounting for the compound header,
+    /// compression, optional checksum, encryption and label.
     #[inline]
     pub fn packet(
         &mut self,
@@ -114,8 +115,8 @@ impl<D: SharedDelegateData> Sizes<D> {
         OutgoingPacket { primary, messages, messages_len, crc }: OutgoingPacket<'_>,
     ) -> u32 {
         let interner = contents.interner;
-        // Most gossip packets hold a single message, which millions of nodes send: its length is
-        // cached.
+        // Most gossip packets contain a single message that millions of nodes send, so cache its
+        // length.
         let single = match (primary, messages) {
             (Primary::None, &[message]) if message.kind() != MessageKind::User => Some(message),
             _ => None,
@@ -145,7 +146,8 @@ impl<D: SharedDelegateData> Sizes<D> {
         config.packet_len(len, crc)
     }
 
-    /// Length of a datagram that holds only a ping or an ack of `primary_len` bytes.
+    /// Returns the length in bytes of a packet that contains only a ping or ack of `primary_len`
+    /// bytes.
     #[inline]
     pub fn bare_packet(
         &mut self,
@@ -164,7 +166,7 @@ impl<D: SharedDelegateData> Sizes<D> {
         config.packet_len(len, false)
     }
 
-    /// Length of a member's record in a state list.
+    /// Returns the length in bytes of a member's record in a state list.
     #[inline]
     pub fn state_entry(&self, interner: &Interner, belief: Belief) -> u32 {
         let meta_len = u32::from(interner.attributes(belief.attributes).meta_len);
@@ -172,9 +174,9 @@ impl<D: SharedDelegateData> Sizes<D> {
         wire::push_node_state_len(belief.incarnation, interner.address_bytes(), meta_len, name)
     }
 
-    /// Length of a push/pull message with `n` records of `records_len` bytes in all and the
-    /// delegate's state, if there is one. The dialler's message has a label before it, which is not
-    /// counted.
+    /// Returns the length in bytes of a push/pull message with `n` records totaling `records_len`
+    /// bytes, plus the delegate's state, if any. Excludes the label that precedes the initiator's
+    /// message.
     pub fn state(
         &mut self,
         contents: Contents<'_, D>,
@@ -187,7 +189,7 @@ impl<D: SharedDelegateData> Sizes<D> {
         let len = if config.enable_compression {
             let mut lzw = self.states.lzw_len(contents.interner, n, records_len, config.compat);
             if let Some(user) = user {
-                // The header was measured with a state of length 0, a number that takes one byte.
+                // The header was measured with a state length of 0, which encodes as one byte.
                 lzw += wire::int_len(user_len.into(), config.compat) - 1;
                 let measured =
                     D::state_lzw_len(contents, &mut self.user_states, n, records_len, user);
@@ -200,7 +202,7 @@ impl<D: SharedDelegateData> Sizes<D> {
         u64::from(config.stream_len(len))
     }
 
-    /// Length of a fallback ping on a stream, with the label before it.
+    /// Returns the length of a TCP fallback ping in bytes, including the label.
     pub fn stream_ping(
         &mut self,
         interner: &Interner,
@@ -216,7 +218,7 @@ impl<D: SharedDelegateData> Sizes<D> {
         u64::from(config.label_overhead() + config.stream_len(len))
     }
 
-    /// Length of the ack to a fallback ping.
+    /// Returns the length in bytes of the ack to a TCP fallback ping.
     pub fn stream_ack(&mut self, config: &Config, seq: u32) -> u64 {
         self.scratch.clear();
         Ack { seq, payload: None }.encode(&mut self.scratch);
@@ -224,7 +226,7 @@ impl<D: SharedDelegateData> Sizes<D> {
         u64::from(config.stream_len(len))
     }
 
-    /// Length of a user message of `len` bytes on a stream, with the label before it.
+    /// Returns the wire length of a TCP user message of `len` bytes, including the label.
     pub fn stream_user(&mut self, config: &Config, len: u32) -> u64 {
         let len = if config.enable_compression {
             wire::compress_len(self.user_lzw_len(config, len))
@@ -234,14 +236,15 @@ impl<D: SharedDelegateData> Sizes<D> {
         u64::from(config.label_overhead() + config.stream_len(len))
     }
 
-    /// The same of a message that is text in part, which is taken to keep its length when it is
-    /// compressed.
+    /// Returns the wire length of a TCP user message of `len` bytes that is partly text, including
+    /// the label. Compression is assumed not to change its length.
     pub fn stream_text(&self, config: &Config, len: u32) -> u64 {
         let len = wire::user_stream_len(len, config.compat);
         u64::from(config.label_overhead() + config.stream_len(len))
     }
 
-    /// What `len` random bytes add to a message on a stream: compression makes them longer.
+    /// Returns the number of bytes that `len` random bytes add to a TCP message. Compression
+    /// expands random data.
     pub fn random_bytes(&mut self, config: &Config, len: u32) -> u32 {
         if !config.enable_compression {
             return len;
@@ -249,7 +252,7 @@ impl<D: SharedDelegateData> Sizes<D> {
         self.user_lzw_len(config, len) - self.user_lzw_len(config, 0)
     }
 
-    /// Compressed length of a user message of `len` bytes on a stream, with its header.
+    /// Returns the compressed length of a TCP user message of `len` bytes, including its header.
     fn user_lzw_len(&mut self, config: &Config, len: u32) -> u32 {
         let raw = wire::user_stream_len(len, config.compat);
         let measured = len.min(MAX_MEASURED_USER);
@@ -260,8 +263,8 @@ impl<D: SharedDelegateData> Sizes<D> {
         (u64::from(lzw) * u64::from(raw) / u64::from(raw - (len - measured))) as u32
     }
 
-    /// Length of the message in `scratch` after compression, which on streams is used even if it
-    /// makes a message longer.
+    /// Returns the length of the TCP message in `scratch` after compression, which applies even if
+    /// it makes the message longer.
     fn scratch_len(&mut self, config: &Config) -> u32 {
         if config.enable_compression {
             compress::compressed_stream_len(&self.scratch, &mut self.packets.encoder)
@@ -271,7 +274,7 @@ impl<D: SharedDelegateData> Sizes<D> {
     }
 }
 
-/// Compresses a user message of `len` bytes with its header, as on a stream.
+/// Measures the compressed length of a TCP user message of `len` bytes, including its header.
 fn measure_user(config: &Config, len: u32) -> u32 {
     let (mut meter, mut bytes) = (Meter::default(), Vec::new());
     UserHeader { user_message_len: len.into() }.encode(config.compat, &mut bytes);

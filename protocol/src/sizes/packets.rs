@@ -1,13 +1,13 @@
-//! Compressed lengths of packets.
+//! Estimates of compressed packet lengths.
 //!
-//! The compressed length of a packet depends above all on its *shape*: how many messages of which
-//! kind it contains, how long they are, and how many different names there are. For each shape,
-//! some typical packets are made and compressed, and their average length is stored. Where a packet
-//! is longer or shorter than they are, the result is adapted.
+//! A packet's compressed length depends mainly on its *shape*: the number of messages of each kind,
+//! their lengths, and the number of distinct names. For each shape, this module generates and
+//! compresses a few sample packets and stores their average length. It then adjusts the estimate
+//! for packets that are longer or shorter than the samples.
 //!
-//! A shape's typical packets depend only on the shape and on the members that were in the interner
-//! at the first call, not on the order of calls. A crash leads to some hundred shapes; a datagram
-//! cannot have more than some thousand.
+//! The samples depend only on the shape and on the members in the interner at the first call, not
+//! on the order of calls. A crash produces a few hundred shapes, and the size of a UDP packet
+//! limits the total to a few thousand.
 
 use std::{ops::Range, sync::Arc};
 
@@ -25,44 +25,45 @@ use crate::{
     wire::{Ack, MessageType, Nack, compound, len, lzw::Encoder},
 };
 
-/// Compressed lengths of shorter packets with a primary message alone are in a table.
+/// Packets shorter than this that contain only a primary message use a lookup table.
 const PRIMARY_TABLE_LEN: usize = 512;
-/// Number of typical packets for a shape; twice as many for a shape with few messages.
+/// The number of sample packets per shape. Shapes with few messages use twice as many.
 const SAMPLES: u32 = 8;
-/// Smaller counts of messages and names are exact in a shape.
+/// A shape stores message and name counts below this value exactly.
 const EXACT_BELOW: u32 = 32;
-/// Up to so many messages, a shape has the exact numbers of names, suspect and dead messages.
+/// Shapes with up to this many messages store exact counts of names, suspect messages and dead
+/// messages.
 const MAX_DETAILED: u32 = 4;
-/// Greatest number of different names that are counted in a packet.
+/// The maximum number of distinct names counted per packet.
 const MAX_NAMES: u32 = 128;
-/// The seed of the typical packets, the same in all runs.
+/// The seed for sample packets, which is the same in every run.
 const SEED: u64 = 0x5a9e5;
 
-/// Computes compressed lengths of packets, and keeps what it measured.
+/// Computes compressed packet lengths and caches the measurements.
 #[derive(Debug)]
 pub struct Packets<D: MessageData> {
     pub(super) encoder: Encoder,
     /// Number of members at the first call; 0 before that.
     members: u32,
-    /// Their [`Interner::fingerprint`].
+    /// The [`Interner::fingerprint`] at the first call.
     fingerprint: u64,
-    /// Where lengths of packets without messages of the delegate are shared.
+    /// The shared cache for packets without delegate messages.
     pub(super) shared: Arc<MeasuredLengths>,
-    /// Compressed length of packets with a primary message alone, by its kind and uncompressed
-    /// length; 0 if it was not measured.
+    /// Compressed lengths of packets that contain only a primary message, by kind and uncompressed
+    /// length. 0 means not measured yet.
     primary_lens: [Vec<u16>; PRIMARY_KINDS],
-    /// Lengths of other packets.
+    /// Measurements for other packets without delegate messages.
     shapes: FxHashMap<ShapeKey, Measured>,
-    /// The same for packets with messages of the delegate.
+    /// Measurements for packets with delegate messages.
     user_shapes: FxHashMap<(ShapeKey, D::Shape), Measured>,
-    /// Compressed length of packets with a single message of the delegate, by its class and
-    /// uncompressed length.
+    /// Compressed lengths of packets with a single delegate message, by class and uncompressed
+    /// length.
     single_user_lens: FxHashMap<(u8, u32), u32>,
     keys: RngKeys,
-    /// By member: the number of the last packet that contained its name, and below that the name's
-    /// tally ([`ONE_NAME`]).
+    /// One entry per member. The high half is the number of the last packet that contained the
+    /// member's name, and the low half is the name's tally ([`ONE_NAME`]).
     names: Vec<u64>,
-    /// The number of the present packet.
+    /// The number of the current packet.
     packet: u32,
 }
 
@@ -86,14 +87,14 @@ impl<D: MessageData> Default for Packets<D> {
     }
 }
 
-/// The shape of a packet. Packets of equal shape are taken to be compressed alike.
+/// The shape of a packet. Packets with the same shape are assumed to compress equally well.
 #[derive(Clone, Copy, Debug, Default)]
 struct Shape {
     /// The kind of its primary message ([`primary_index`]).
     primary: u8,
     /// Number of messages of each [`MessageKind`].
     kinds: [u8; 4],
-    /// Number of different names in all messages.
+    /// Number of distinct names across all messages.
     names: u8,
     /// Whether the incarnations in its messages differ.
     has_mixed_incarnations: bool,
@@ -106,7 +107,7 @@ struct Shape {
 }
 
 impl Shape {
-    /// The shape in two words, by which it is looked up.
+    /// Packs the shape into a two-word lookup key.
     fn key(self) -> ShapeKey {
         let [alive, suspect, dead, user] = self.kinds.map(u64::from);
         let kinds = alive << 24 | suspect << 16 | dead << 8 | user;
@@ -116,7 +117,7 @@ impl Shape {
         (kinds << 32 | counts, primary << 21 | mixed << 20 | lens)
     }
 
-    /// Number of messages beside the primary one.
+    /// Returns the number of messages, excluding the primary message.
     fn count(self) -> u32 {
         self.kinds.iter().map(|&kind| u32::from(kind)).sum()
     }
@@ -125,17 +126,17 @@ impl Shape {
 /// See [`Shape::key`].
 pub(super) type ShapeKey = (u64, u32);
 
-/// Lengths of the typical packets of a shape, summed over all of them.
+/// Byte counts summed over a shape's sample packets.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Measured {
     compressed: u32,
     /// Uncompressed.
     raw: u32,
-    /// Of `raw`, the metadata.
+    /// The metadata bytes in `raw`.
     meta: u32,
-    /// Of `raw`, the names, each counted once for a packet.
+    /// The name bytes in `raw`, counting each name once per packet.
     names: u32,
-    /// Of `raw`, the payloads of user messages.
+    /// The user payload bytes in `raw`.
     user: u32,
     /// Number of packets.
     samples: u32,
@@ -151,7 +152,8 @@ struct ByteCounts {
 }
 
 impl<D: MessageData> Packets<D> {
-    /// Length of a packet of `raw` bytes after compression, if that makes it shorter, else `raw`.
+    /// Returns the compressed length of a packet of `raw` bytes, or `raw` if compression does not
+    /// shrink it.
     #[inline]
     pub fn len(
         &mut self,
@@ -175,7 +177,7 @@ impl<D: MessageData> Packets<D> {
             return self.single_user_len(contents, class, raw);
         }
         let (shape, user, bytes) = self.shape_of(contents, me, primary, messages);
-        // A packet of mostly random bytes, each of which takes at least nine bits, gets longer.
+        // LZW needs at least nine bits per random byte, so it expands mostly random packets.
         if user.is_none() && bytes.user / 8 > raw - bytes.user {
             return raw;
         }
@@ -183,14 +185,15 @@ impl<D: MessageData> Packets<D> {
         raw.min(measured.len::<D>(shape, user, bytes, raw))
     }
 
-    /// The same for a packet with a primary message alone, if it was asked for before.
+    /// Returns the cached compressed length of a packet that contains only a primary message, or
+    /// `None` if it has not been measured.
     #[inline]
     pub fn known_primary_len(&self, primary: Primary, raw: u32) -> Option<u32> {
         let len = *self.primary_lens[usize::from(primary_index(primary))].get(raw as usize)?;
         (len > 0).then_some(len.into())
     }
 
-    /// The lengths of a shape's typical packets; measures them at the first call.
+    /// Returns the measurements for a shape, computing them on first use.
     #[inline]
     fn measured(
         &mut self,
@@ -218,7 +221,7 @@ impl<D: MessageData> Packets<D> {
         measured
     }
 
-    /// Compressed length of a packet with a single message of the delegate.
+    /// Returns the compressed length of a packet with a single delegate message.
     fn single_user_len(&mut self, contents: Contents<'_, D>, class: u8, raw: u32) -> u32 {
         if let Some(&len) = self.single_user_lens.get(&(class, raw)) {
             return len;
@@ -240,14 +243,14 @@ impl<D: MessageData> Packets<D> {
         len
     }
 
-    /// The first call: from now on, typical packets contain the present members.
+    /// Fixes the set of members used in sample packets. Runs on the first call.
     #[cold]
     fn start(&mut self, interner: &Interner) {
         self.members = interner.member_count();
         self.fingerprint = interner.fingerprint();
     }
 
-    /// Compressed length of a packet with a primary message alone.
+    /// Returns the compressed length of a packet that contains only a primary message.
     fn lone_primary(&mut self, contents: Contents<'_, D>, primary: Primary, raw: u32) -> u32 {
         let primary = primary_index(primary);
         let names = if has_names(primary) { 2 } else { 0 };
@@ -262,8 +265,8 @@ impl<D: MessageData> Packets<D> {
         len
     }
 
-    /// The shape of a packet, that of its user messages, and how many bytes are metadata, payloads
-    /// and names.
+    /// Returns a packet's shape, the shape of its user messages, and its metadata, payload and name
+    /// byte counts.
     fn shape_of(
         &mut self,
         contents: Contents<'_, D>,
@@ -302,8 +305,8 @@ impl<D: MessageData> Packets<D> {
         bytes.names = names.tally % ONE_NAME;
         let mut names = claim_names;
         if claims > MAX_DETAILED {
-            // The number of accusers is rounded to a multiple of four. If there are suspect and
-            // dead messages, they are taken to be as many of each.
+            // Round the number of reporters to a multiple of four. If the packet has both suspect
+            // and dead messages, assume an even split.
             let others = names.saturating_sub(claims);
             names = claims + (others + 2) / 4 * 4;
             if suspect > 0 && dead > 0 {
@@ -323,7 +326,7 @@ impl<D: MessageData> Packets<D> {
         (shape, D::finish_shape(user_shape, rounded), bytes)
     }
 
-    /// Makes and compresses the typical packets of a shape.
+    /// Generates and compresses the sample packets for a shape.
     #[cold]
     fn measure(&mut self, contents: Contents<'_, D>, shape: Shape, user: D::Shape) -> Measured {
         let mut sum = Measured::default();
@@ -356,7 +359,7 @@ impl<D: MessageData> Packets<D> {
     }
 }
 
-/// What the alive, suspect and dead messages of a packet add to its shape.
+/// The contribution of a packet's alive, suspect and dead messages to its shape.
 struct Claims {
     alive: u32,
     suspect: u32,
@@ -395,16 +398,16 @@ impl Claims {
     }
 }
 
-/// A *tally* has a number of names in its high bits and their length in its low ones, so that one
-/// addition counts both. This is one name without bytes.
+/// The tally of one zero-length name. A *tally* packs a name count into its high bits and the total
+/// name length into its low bits, so one addition updates both.
 const ONE_NAME: u32 = 1 << 24;
 
-/// Counts the different names in a packet.
+/// Counts the distinct names in a packet.
 struct Names<'a> {
-    /// As [`Packets::names`].
+    /// See [`Packets::names`].
     all: &'a mut [u64],
     packet: u32,
-    /// Of the names so far ([`ONE_NAME`]).
+    /// The tally of the names seen so far ([`ONE_NAME`]).
     tally: u32,
 }
 
@@ -429,7 +432,7 @@ impl Measured {
         (self.raw - self.names - self.meta - self.user) / self.samples
     }
 
-    /// Compressed length of a packet of this shape with `raw` bytes.
+    /// Estimates the compressed length of a packet of this shape with `raw` bytes.
     fn len<D: MessageData>(
         self,
         shape: Shape,
@@ -442,21 +445,21 @@ impl Measured {
         if shape.count() + of_user.messages >= EXACT_BELOW || of_user.is_sample {
             return in_proportion as u32;
         }
-        // The packet may have more or fewer bytes than the typical ones. LZW turns a random byte of
-        // a payload into nine bits and a byte of a new name into eight. Of the other bytes, which
-        // are repeated names and numbers, it saves half, and of metadata three quarters.
+        // Adjust for the size difference from the samples. LZW spends nine bits per random payload
+        // byte and eight per byte of a new name. It shrinks metadata by three quarters, and the
+        // remaining bytes (repeated names and numbers) by half.
         let samples = i64::from(self.samples);
         let more = |actual: u32, sum: u32| i64::from(actual) * samples - i64::from(sum);
         let (meta, names) = (more(actual.meta, self.meta), more(actual.names, self.names));
         let user = more(actual.user, self.user);
         let others = more(raw, self.raw) - meta - names - user;
         let sum = i64::from(self.compressed) + user * 9 / 8 + names + others / 2 + meta / 4;
-        // If names are much shorter than the typical ones, the sum becomes too small.
+        // The sum is too low if the names are much shorter than those in the samples.
         (sum / samples).max(in_proportion as i64 / 2) as u32
     }
 }
 
-/// Makes typical packets.
+/// Generates sample packets.
 struct PacketGenerator<'a, D> {
     contents: Contents<'a, D>,
     /// Number of members to draw from.
@@ -464,18 +467,18 @@ struct PacketGenerator<'a, D> {
     rng: CounterRng,
     /// Random members, whose names are in the packet.
     drawn: Vec<MemberId>,
-    /// How many of them memberlist's messages contain.
+    /// The number of drawn members that appear in memberlist messages.
     used: usize,
-    /// Those that only the delegate's messages contain.
+    /// The range of drawn members that appear only in delegate messages.
     new_names: Range<usize>,
     /// The messages of the packet.
     parts: Vec<Vec<u8>>,
-    /// Those of earlier packets, to be reused.
+    /// Buffers from earlier packets, kept for reuse.
     buffers: Vec<Vec<u8>>,
 }
 
 impl<D: MessageData> PacketGenerator<'_, D> {
-    /// A typical packet of a shape.
+    /// Generates a sample packet of the given shape.
     fn packet(&mut self, shape: Shape, user_shape: D::Shape) -> Vec<u8> {
         let of_user = D::shape_counts(&user_shape);
         let [alive, suspect, dead, user] = shape.kinds;
@@ -485,9 +488,9 @@ impl<D: MessageData> PacketGenerator<'_, D> {
         self.new_names = names..names + of_user.new_names;
         self.buffers.append(&mut self.parts);
         self.push_primary(shape.primary);
-        // The drawn members are first those in the primary message, then other subjects, then other
-        // accusers. If there are fewer names than that, the members in the primary message are
-        // among the subjects, its target first.
+        // `drawn` lists the members in the primary message, then other subjects, then other
+        // reporters. If there are too few names, the members in the primary message double as
+        // subjects, starting with its target.
         let primary_names = if has_names(shape.primary) { 2 } else { 0 };
         let shared = (primary_names + claims).saturating_sub(names);
         let mut kinds = Vec::new();
@@ -508,8 +511,8 @@ impl<D: MessageData> PacketGenerator<'_, D> {
                 metas = metas.saturating_sub(1);
                 content::alive(self.contents.node_info(node), incarnation, &meta, &mut part);
             } else {
-                // Each accuser once, then random ones. If there are none, the sender of the primary
-                // message, or a subject.
+                // Use each reporter once, then pick at random. If there are no reporters, use the
+                // sender of the primary message or a subject.
                 let from = if accusers < others.len() {
                     self.drawn[others.start + accusers]
                 } else if !others.is_empty() {
@@ -596,7 +599,7 @@ impl<D: MessageData> PacketGenerator<'_, D> {
         self.parts.push(part);
     }
 
-    /// Draws random members, which all differ if there are enough.
+    /// Draws `count` random members, without repeats if there are enough members.
     fn draw(&mut self, count: usize) {
         self.drawn.clear();
         while self.drawn.len() < count {
@@ -623,37 +626,37 @@ fn primary_index(primary: Primary) -> u8 {
     }
 }
 
-/// Whether a primary message of this kind contains names, which are then two.
+/// Returns whether this kind of primary message contains names. If so, it contains two.
 fn has_names(primary: u8) -> bool {
     matches!(primary, 1 | 2)
 }
 
-/// Rounds a number down to its five leading bits. The result is a floating-point number of ten
-/// bits: exponent and mantissa.
+/// Rounds a number down to its five most significant bits and encodes it as a 10-bit float
+/// (exponent and mantissa).
 pub(crate) fn quantize(value: u32) -> u16 {
     let shift = (u32::BITS - value.leading_zeros()).saturating_sub(5);
     (shift << 5 | value >> shift) as u16
 }
 
-/// The middle of the numbers that [`quantize`] rounds to `quantized`.
+/// Returns the midpoint of the range that [`quantize`] maps to `quantized`.
 pub(crate) fn bucket_middle(quantized: u16) -> u32 {
     let (shift, leading) = (u32::from(quantized) >> 5, u32::from(quantized) & 31);
     (leading << shift) + ((1 << shift) >> 1)
 }
 
-/// The least of the numbers that [`quantize`] rounds to `quantized`.
+/// Returns the smallest number that [`quantize`] maps to `quantized`.
 pub(crate) fn bucket_min(quantized: u16) -> u32 {
     (u32::from(quantized) & 31) << (quantized >> 5)
 }
 
-/// A count, exact below [`EXACT_BELOW`].
+/// Rounds a count. Counts below [`EXACT_BELOW`] are unchanged.
 fn rounded(count: u32) -> u32 {
     bucket_middle(quantize(count))
 }
 
 #[cfg(test)]
 impl<D: super::SharedDelegateData> super::Sizes<D> {
-    /// Number of shapes that were measured.
+    /// Returns the number of shapes measured so far.
     pub fn shapes(&self) -> usize {
         self.packets.shapes.len() + self.packets.user_shapes.len()
     }

@@ -1,13 +1,15 @@
-//! Compressed lengths of state lists.
+//! Estimates of compressed state list lengths.
 //!
-//! The longer a list, the better LZW compresses the next record, until its table is full and
-//! cleared. So the real encoder compresses the records of all members once, in a few random orders.
-//! The compressed length after each record is stored: this *growth curve* gives the length of every
-//! list. There is one for each length of metadata. If a list contains members with two lengths of
-//! metadata, its uncompressed length tells in which ratio, and curves for such mixtures are used.
+//! LZW compresses each record better as a list grows, until its table fills up and is cleared. To
+//! capture this, the real encoder compresses all members' records once in each of a few random
+//! orders, and the compressed length after each record is stored. The resulting *growth curve*
+//! gives the length of any list.
 //!
-//! A curve depends only on the members that were in the interner at the first call. It is measured
-//! again when their number has doubled.
+//! There is one curve per metadata length. If a list mixes two metadata lengths, their ratio is
+//! inferred from the uncompressed length, and curves for that mixture are used.
+//!
+//! A curve depends only on the members in the interner at the first call. It is measured again when
+//! the member count doubles.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -27,26 +29,26 @@ use crate::{
 /// Number of records in the longest curve. Beyond it, each record adds the average of the curve's
 /// second half. LZW clears its table about every 400 records, so a curve covers many clears.
 const MAX_MEASURED: usize = 8192;
-/// Number of orders in which the members are compressed; a curve holds the sum.
+/// The number of member orders to compress. A curve stores the sum over all orders.
 const ORDERS: usize = 4;
 /// The seed of the orders, the same in all runs.
 const SEED: u64 = 0x57a7e;
 
-/// In lists shorter than this, LZW never clears its table, so what records with longer metadata add
-/// can be measured separately.
+/// LZW never clears its table in lists shorter than this, so the cost of longer metadata can be
+/// measured separately.
 const ADDITIVE_BELOW: u32 = 32;
-/// If two lengths of metadata differ by less, no mixture of them is measured.
+/// Mixtures are measured only for metadata lengths that differ by at least this many bytes.
 const MIN_MIXED_STEP: u64 = 32;
-/// In the mixtures that are measured, the share of members with the longer metadata is a multiple
-/// of `1 / PARTS`.
+/// In a measured mixture, the fraction of members with the longer metadata is a multiple of
+/// `1 / PARTS`.
 const PARTS: u64 = 16;
 
-/// How long the metadata of a curve's members are: one or two lengths, in a ratio.
+/// The metadata lengths for a curve: a single length, or two lengths in a given ratio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct MetaMix {
     shorter: u16,
     longer: u16,
-    /// How many of [`PARTS`] members have the longer metadata.
+    /// The number of members out of every [`PARTS`] that have the longer metadata.
     longer_parts: u64,
 }
 
@@ -63,14 +65,14 @@ impl MetaMix {
     }
 }
 
-/// The curves that were measured so far.
+/// The growth curves measured so far.
 #[derive(Debug, Default)]
 pub struct GrowthCurves {
-    /// Where curves are shared.
+    /// The cache shared with other runs.
     pub(super) shared: Arc<MeasuredLengths>,
-    /// Number of members when the present curves were begun.
+    /// The member count when the curves were last reset.
     members: u32,
-    /// The [`Interner::fingerprint`] of then.
+    /// The [`Interner::fingerprint`] when the curves were last reset.
     fingerprint: u64,
     /// The members of the curves in a random order.
     order: Vec<MemberId>,
@@ -79,14 +81,14 @@ pub struct GrowthCurves {
     lens_without_meta: Vec<u32>,
     /// Compressed length of the first records, summed over the orders, by number of records.
     curves: FxHashMap<MetaMix, Arc<[u32]>>,
-    /// The lengths of metadata in the interner.
+    /// The distinct metadata lengths in the interner.
     meta_lens: BTreeSet<u16>,
-    /// Number of the interner's attributes that are considered in `meta_lens`.
+    /// The number of interned attribute sets already included in `meta_lens`.
     attributes: u32,
 }
 
 impl GrowthCurves {
-    /// Compressed length of a list with `n` records of `records_len` bytes in all.
+    /// Returns the compressed length of a list of `n` records totaling `records_len` bytes.
     pub fn lzw_len(
         &mut self,
         interner: &Interner,
@@ -101,12 +103,12 @@ impl GrowthCurves {
         if let Some(longer) = longer {
             // Each record with the longer metadata adds `step` bytes to the uncompressed length.
             let step = u64::from(len::raw_len(longer.into()) - len::raw_len(shorter.into()));
-            // Bytes beyond those of a list in which all metadata have the shorter length.
+            // The excess over a list in which every record has the shorter metadata.
             let mut excess = records_len - raw;
             raw = records_len;
             let (low, high);
             if n < ADDITIVE_BELOW || step < MIN_MIXED_STEP {
-                // The longer metadata of `k` records add as much as in a list of only `k` records.
+                // Longer metadata on `k` records adds as much as it would in a list of just `k`.
                 let mut extra = |k| {
                     let with = self.measured(interner, k, MetaMix::all(longer));
                     with.saturating_sub(self.measured(interner, k, MetaMix::all(shorter)))
@@ -123,13 +125,13 @@ impl GrowthCurves {
             }
             len = low + high.saturating_sub(low) * excess / step;
         }
-        // The rest of the difference is due to longer names and incarnations. It is added whole, as
-        // if LZW did not shorten it. The header was measured with a count that takes one byte.
+        // Any remaining difference comes from longer names and incarnations, and is added
+        // uncompressed. The header was measured with a one-byte count.
         let wider_count = u64::from(len::int_len(n.into(), compat) - 1);
         (len + wider_count + records_len).saturating_sub(raw) as u32
     }
 
-    /// Considers what was added to the interner since the last call.
+    /// Picks up the members and attributes interned since the last call.
     fn refresh(&mut self, interner: &Interner) {
         if self.order.is_empty()
             || u64::from(interner.member_count()) >= 2 * u64::from(self.members)
@@ -153,8 +155,8 @@ impl GrowthCurves {
         }
     }
 
-    /// The two lengths of metadata between which the average of a list lies, or the nearest one if
-    /// it lies outside of all.
+    /// Returns the two metadata lengths that bracket a list's average, or only the nearest length
+    /// if the average is out of range.
     fn neighbours(&self, n: u32, records_len: u64) -> (u16, Option<u16>) {
         let above =
             self.meta_lens.iter().position(|&meta| self.uncompressed_len(n, meta) > records_len);
@@ -167,7 +169,7 @@ impl GrowthCurves {
         }
     }
 
-    /// Compressed length of a list of `n` members with such metadata.
+    /// Returns the compressed length of a list of `n` members with the given metadata mix.
     fn measured(&mut self, interner: &Interner, n: u32, mix: MetaMix) -> u64 {
         let wanted = (n as usize).next_power_of_two().min(self.order.len());
         let curve = self.curves.entry(mix).or_default();
@@ -185,8 +187,8 @@ impl GrowthCurves {
     }
 }
 
-/// The value of a curve at `n`. Beyond its end, it goes on with the average slope of its second
-/// half.
+/// Returns a curve's value at `n`. Past the end, extrapolates with the average slope of the curve's
+/// second half.
 fn curve_at(curve: &[u32], n: u32) -> u64 {
     let (n, last) = (n as usize, curve.len() - 1);
     if n <= last {
@@ -197,7 +199,7 @@ fn curve_at(curve: &[u32], n: u32) -> u64 {
     u64::from(curve[last]) + u64::from(rise) * (n - last) as u64 / steps as u64
 }
 
-/// Where each of the orders starts in the order of all members.
+/// Returns the offset into the shuffled member list at which each order starts.
 fn starts(len: usize) -> impl Iterator<Item = usize> {
     (0..ORDERS).map(move |i| i * len / ORDERS)
 }

@@ -1,7 +1,7 @@
-//! Checks that a node's state agrees with its view, for tests and assertions.
+//! Consistency checks between a node's state and its view, for tests and assertions.
 //!
-//! A node stores some things that follow from its view: who is in its member list, who is not
-//! alive, and the length of all records. Here they are computed from the view and compared.
+//! A node caches data derived from its view: its member list, the members that are not alive, and
+//! the total record length. These checks recompute that data and compare it.
 
 use std::fmt::Arguments;
 
@@ -15,17 +15,17 @@ use crate::{
     view::View,
 };
 
-/// An error with the text `wrong`, unless the condition `holds`.
+/// Returns an error with the message `wrong` unless `holds` is true.
 pub(crate) fn ensure(holds: bool, wrong: Arguments<'_>) -> Result<(), String> {
     if holds { Ok(()) } else { Err(wrong.to_string()) }
 }
 
 impl Node {
-    /// Compares the node's state with its view and the limits of its settings.
+    /// Checks the node's state against its view and its configured limits.
     ///
     /// # Errors
     ///
-    /// The first disagreement, as a text.
+    /// Returns a description of the first inconsistency.
     pub fn audit<V: View, D: SharedDelegateData>(
         &self,
         config: &Config,
@@ -55,8 +55,8 @@ impl Node {
         self.audit_timers()
     }
 
-    /// No cached deadline is later than the deadline that it stands for: a node that is woken too
-    /// late misses a timer.
+    /// Checks that no cached deadline is later than the actual one, which would make the node miss
+    /// a timer.
     fn audit_timers(&self) -> Result<(), String> {
         let other = self.other_timers().min().unwrap_or(NEVER);
         let non_gossip = other.min(self.next_probe_tick).min(self.probe.next_timer());
@@ -104,7 +104,7 @@ impl Node {
         ensure(bytes == kept, format_args!("records take {bytes} bytes, kept {kept}"))
     }
 
-    /// There is at most one broadcast about each member, and one more refutation about the node
+    /// Checks that at most one broadcast is queued per member, plus one refutation for the node
     /// itself.
     fn audit_queue<D: SharedDelegateData>(&self, world: &World<D>) -> Result<(), String> {
         let broadcasts = self.queue.items().map(|(_, item)| item.message);

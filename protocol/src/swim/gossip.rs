@@ -13,33 +13,35 @@ use crate::{
     view::View,
 };
 
-/// Bytes that a message takes in a compound in addition to its length (`net.go: compoundOverhead`).
+/// The per-message overhead in a compound message, in bytes (`net.go: compoundOverhead`).
 const COMPOUND_OVERHEAD: u32 = 2;
-/// The same for a user message, which has a type byte too.
+/// The overhead of a user message in a compound message, including its type byte.
 const USER_OVERHEAD: u32 = COMPOUND_OVERHEAD + 1;
-/// Bytes of a compound's header.
+/// The length of a compound header in bytes.
 const COMPOUND_HEADER_OVERHEAD: u32 = 2;
 
-/// The state of a gossip tick that is not over: its node is frozen, or its delegate goes first.
+/// The state of an unfinished gossip tick, which is waiting for the node to resume or for its
+/// delegate.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Gossip {
-    /// Members that the tick has still to send to; the last one is next.
+    /// The targets that remain in this tick, in reverse order.
     remaining: Vec<MemberId>,
-    /// When a send blocked, because the node is frozen.
+    /// The time at which a send blocked because the node was paused.
     blocked_since: Option<Time>,
     /// The tick waits for the delegate ([`Outbox::interrupts_gossip`]).
     is_interrupted: bool,
 }
 
 impl Gossip {
-    /// Whether a tick is not over.
+    /// Returns whether a tick is in progress.
     pub(super) fn is_unfinished(&self) -> bool {
         self.blocked_since.is_some() || self.is_interrupted
     }
 }
 
 impl Node {
-    /// Schedules the next gossip tick after this instant, unless one is scheduled.
+    /// Schedules the first gossip tick strictly after the current time, unless one is already
+    /// scheduled.
     #[inline]
     pub(super) fn arm_gossip<V, O: Outbox>(&mut self, env: &Env<'_, V, O>) {
         if self.next_gossip_tick == NEVER {
@@ -47,17 +49,16 @@ impl Node {
         }
     }
 
-    /// The same, but a gossip tick at this very instant is still to come: calls of the application
-    /// precede it.
+    /// Like `arm_gossip`, but also allows a tick at the current time, because application calls run
+    /// before that tick.
     pub(super) fn arm_gossip_before_tick<V, O: Outbox>(&mut self, env: &Env<'_, V, O>) {
         if self.next_gossip_tick == NEVER {
             self.schedule_gossip_tick(env, env.now.saturating_sub(1));
         }
     }
 
-    /// Schedules the first gossip tick after a time, if a broadcast is queued. In the original the
-    /// ticker always runs; but a tick with empty queues has no effect, so the node is not woken for
-    /// it.
+    /// Schedules the first gossip tick after `after` if a broadcast is queued. memberlist's ticker
+    /// always runs, but a tick with empty queues has no effect, so the node is not woken for it.
     pub(super) fn schedule_gossip_tick<V, O: Outbox>(&mut self, env: &Env<'_, V, O>, after: Time) {
         let period = env.config.gossip_interval;
         if self.nothing_to_gossip(env) || period == 0 || env.config.gossip_nodes == 0 {
@@ -66,14 +67,13 @@ impl Node {
         self.next_gossip_tick = next_tick(self.first_gossip_tick, period, after);
     }
 
-    /// Whether neither the node nor its delegate has queued broadcasts.
+    /// Returns whether the node's and the delegate's broadcast queues are both empty.
     fn nothing_to_gossip<V, O: Outbox>(&self, env: &Env<'_, V, O>) -> bool {
         self.queue.is_empty() && !env.out.has_broadcasts()
     }
 
-    /// Schedules the next gossip tick after the delegate has queued a broadcast. With
-    /// `before_tick`, a tick at this very time is still to come: calls of the application precede
-    /// it.
+    /// Schedules the next gossip tick after the delegate queues a broadcast. Set `before_tick` if a
+    /// tick at the current time has yet to run, as is the case during application calls.
     pub fn rearm_gossip<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>, before_tick: bool) {
         if before_tick {
             self.arm_gossip_before_tick(env);
@@ -81,16 +81,18 @@ impl Node {
         self.update_timers(env);
     }
 
-    /// Whether a probe or a suspicion that expires at the time of a gossip tick is handled before
-    /// the tick.
+    /// Decides whether a probe or suspicion that expires at the same time as a gossip tick is
+    /// handled before the tick.
     ///
-    /// Probe and gossip tickers start together, so a failed probe often expires exactly at a gossip
-    /// tick, and its suspicion may, too. In the original the scheduler decides which goroutine runs
-    /// first. Each runs some scheduling latency after its timer. The gossip loop is late by one
-    /// latency. The probe loop is late by two: one when it set its deadline, and one when that
-    /// passes. The suspicion's timer adds a third. If all latencies are independent and have the
-    /// same exponential distribution, the sum of `k` of them is the shorter with probability
-    /// `2^-k`. The model considers scheduling nowhere else.
+    /// The probe and gossip tickers start together, so a failed probe often expires exactly on a
+    /// gossip tick, and so can the resulting suspicion. In memberlist, the Go scheduler decides
+    /// which goroutine runs first, and each timer adds some scheduling latency. The gossip loop
+    /// incurs one such delay. The probe loop incurs two: one when it sets its deadline and one when
+    /// the deadline passes. The suspicion timer adds a third.
+    ///
+    /// If the delays are independent with the same exponential distribution, the sum of `k` delays
+    /// is shorter than a single delay with probability `2^-k`. This is the only place where the
+    /// model accounts for scheduling.
     pub(super) fn overtakes_gossip<V, O: Outbox>(&self, env: &Env<'_, V, O>) -> bool {
         let (period, now) = (env.config.gossip_interval, env.now);
         let probe_expires = self.probe.expiry() == now;
@@ -108,7 +110,8 @@ impl Node {
         self.rng(env, RngPurpose::Race).word() >> (64 - latencies) == 0
     }
 
-    /// The gossip tick after what has overtaken it, whose broadcasts it sends.
+    /// Runs a gossip tick after the timer that overtook it, so the tick sends that timer's
+    /// broadcasts.
     pub(super) fn late_gossip_tick<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         self.arm_gossip_before_tick(env);
         if self.next_gossip_tick <= env.now {
@@ -116,8 +119,8 @@ impl Node {
         }
     }
 
-    /// A gossip tick: sends a packet of queued broadcasts to each of some random members
-    /// (`state.go: gossip`; memberlist 7.1).
+    /// Runs a gossip tick, which sends a packet of queued broadcasts to each of several random
+    /// members (`state.go: gossip`; memberlist 7.1).
     pub(super) fn gossip_tick<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         self.next_gossip_tick = NEVER;
         let is_blocked = self.has_unfinished_work && self.gossip.blocked_since.is_some();
@@ -133,14 +136,14 @@ impl Node {
         env.world.scratch.selected = targets;
     }
 
-    /// Goes on with a tick that is not over.
+    /// Continues an unfinished tick.
     fn continue_gossip<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         let mut targets = std::mem::take(&mut self.gossip.remaining);
         self.gossip_to(env, &mut targets);
     }
 
-    /// Fills and sends a packet for each target, from the last on. The tick ends when there are no
-    /// broadcasts left to send. If it has to wait, the remaining targets are stored.
+    /// Fills and sends a packet for each target, in reverse order, until no broadcasts are left. If
+    /// the tick has to wait, saves the remaining targets.
     fn gossip_to<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -148,7 +151,7 @@ impl Node {
     ) {
         while let Some(target) = targets.pop() {
             let config = env.config;
-            // Where there are keys, room for encryption is left even if packets are not encrypted.
+            // If keys are configured, reserve space for encryption even for plaintext packets.
             let avail = i64::from(config.udp_buffer_size)
                 - i64::from(
                     COMPOUND_HEADER_OVERHEAD + config.label_overhead() + config.encrypt_overhead(),
@@ -182,12 +185,12 @@ impl Node {
         }
     }
 
-    /// Whether a gossip tick waits for the delegate ([`Outbox::interrupts_gossip`]).
+    /// Returns whether a gossip tick is waiting for the delegate ([`Outbox::interrupts_gossip`]).
     pub fn is_gossip_interrupted(&self) -> bool {
         self.gossip.is_interrupted
     }
 
-    /// Goes on with a gossip tick that waited for the delegate, if there is one.
+    /// Resumes the gossip tick that was waiting for the delegate, if any.
     pub fn resume_gossip<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         if std::mem::take(&mut self.gossip.is_interrupted) {
             self.continue_gossip(env);
@@ -195,8 +198,8 @@ impl Node {
         }
     }
 
-    /// Goes on with a tick whose send blocked. The original's ticker remembers one tick that came
-    /// meanwhile, and that tick follows at once.
+    /// Resumes a tick whose send blocked. Go's ticker buffers one missed tick, which runs
+    /// immediately afterward.
     pub(super) fn gossip_thaw<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         let Some(since) = self.gossip.blocked_since.take() else { return };
         self.continue_gossip(env);
@@ -208,8 +211,9 @@ impl Node {
         }
     }
 
-    /// Appends the node's own broadcasts that fit into `avail` bytes, then those of the delegate
-    /// (`broadcast.go: getBroadcasts`; memberlist 7.2). Returns their length if all are the node's.
+    /// Appends as many broadcasts as fit in `avail` bytes, first the node's and then the delegate's
+    /// (`broadcast.go: getBroadcasts`; memberlist 7.2). Returns their total length, or `None` if
+    /// there is no space or the delegate may have added messages.
     fn get_broadcasts<V, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -237,7 +241,7 @@ impl Node {
         Some(len)
     }
 
-    /// Sends a ping, ack or nack with the broadcasts that fit beside it (`net.go: sendMsg`;
+    /// Sends a ping, ack or nack and piggybacks as many broadcasts as fit (`net.go: sendMsg`;
     /// memberlist 7.4).
     pub(super) fn send_with_piggyback<V: View, O: Outbox>(
         &mut self,
@@ -263,7 +267,7 @@ impl Node {
         env.world.scratch.messages = messages;
     }
 
-    /// Sends a packet. It has a checksum if the original knows the destination's record
+    /// Sends a packet. memberlist adds a checksum if it has the destination's record
     /// (`net.go: rawSendMsgPacket`; memberlist 7.3).
     pub(super) fn send_packet<V, O: Outbox>(
         &mut self,

@@ -1,4 +1,4 @@
-//! The handlers of alive, suspect and dead, and refutation
+//! Handlers for alive, suspect and dead messages, and refutation
 //! (`state.go: aliveNode, suspectNode, deadNode, refute`; memberlist 6).
 
 use super::{
@@ -14,19 +14,20 @@ use crate::{
     view::View,
 };
 
-/// Where an alive message came from.
+/// The origin of an alive message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
     /// From another node.
     Received(Via),
-    /// From the node itself: `Create` or `UpdateNode` (`bootstrap` in the original). It says which
-    /// call waits for the broadcast.
+    /// From the node itself, through `Create` or `UpdateNode` (`bootstrap` in memberlist). Contains
+    /// the call that waits for the broadcast.
     Own(Notify),
 }
 
-/// Whether a message surely changes nothing at a node that holds the belief `held` about the
-/// message's subject, or none if it does not know that member. It may be false for a message that
-/// changes nothing.
+/// Returns `true` if `message` is certain to have no effect on a node.
+///
+/// `held` is the node's state for the message's subject, or `None` if the node does not know that
+/// member. The check is conservative: it may return `false` for a message that has no effect.
 #[inline]
 pub fn is_redundant(interner: &Interner, held: Option<BeliefId>, message: Message) -> bool {
     let kind = message.kind();
@@ -47,7 +48,8 @@ pub fn is_redundant(interner: &Interner, held: Option<BeliefId>, message: Messag
 }
 
 impl Node {
-    /// Whether an accusation of `member` by `from` surely changes nothing.
+    /// Returns `true` if a suspect message about `member` reported by `from` is certain to have no
+    /// effect.
     #[inline]
     pub fn ignores_accuser(&self, member: MemberId, from: MemberId) -> bool {
         self.non_alive_filter.may_have(member) && self.non_alive.ignores(member, from)
@@ -67,11 +69,11 @@ impl Node {
         prefetch_all(self.relayed_pings.as_slices().0);
     }
 
-    /// Handles the messages of a packet: the alive ones first, and each kind from the last on.
+    /// Handles a packet's messages: alive messages first, and each group in reverse order.
     ///
-    /// Most change nothing. They are left out first, while what the others need is fetched from
-    /// memory. Only an alive message can make a later one matter that did not, about the same
-    /// member.
+    /// Most messages have no effect. A first pass filters them out and prefetches the memory that
+    /// the rest need. Only an alive message can make a later, otherwise redundant message about the
+    /// same member relevant.
     pub(super) fn handle_messages<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -127,9 +129,10 @@ impl Node {
         }
     }
 
-    /// Handles an alive message. One that is newer than the record replaces it and is gossiped on.
-    /// One about this node that differs from its own record is refuted (`state.go: aliveNode`;
-    /// memberlist 6.1).
+    /// Handles an alive message (`state.go: aliveNode`; memberlist 6.1).
+    ///
+    /// A message newer than the member's record replaces the record and is rebroadcast. A message
+    /// about this node that conflicts with its own record is refuted.
     pub(super) fn alive_node<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -196,8 +199,8 @@ impl Node {
         env.out.emit(Event::Accepted { kind: Status::Alive });
     }
 
-    /// Inserts a record for a new member, dead at incarnation 0; the alive message then replaces
-    /// it. But if the message has incarnation 0 too, the record stays dead (memberlist S22).
+    /// Inserts a new member as dead at incarnation 0, for the alive message to overwrite. If the
+    /// message also has incarnation 0, the member stays dead (memberlist S22).
     fn insert_record<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>, a: Belief) -> Belief {
         let mut rng = self.rng(env, RngPurpose::Order);
         self.order.insert(a.member, &mut rng);
@@ -220,9 +223,10 @@ impl Node {
             && !self.non_alive.get(member).is_some_and(|record| record.is_within(after, env.now))
     }
 
-    /// Handles a suspect message. The first one starts the member's suspicion, and those of other
-    /// accusers shorten its time-out. If this node is the suspect, it refutes
-    /// (`state.go: suspectNode`; memberlist 6.2).
+    /// Handles a suspect message (`state.go: suspectNode`; memberlist 6.2).
+    ///
+    /// The first message starts a suspicion, and messages from other reporters shorten its timeout.
+    /// If this node is the suspect, it refutes the message.
     pub(super) fn suspect_node<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -266,9 +270,10 @@ impl Node {
         env.out.emit(Event::Accepted { kind: Status::Suspect });
     }
 
-    /// Handles a dead message. The member has left if the message is its own, else it is dead. If
-    /// this node is declared dead, it refutes, unless it is leaving (`state.go: deadNode`;
-    /// memberlist 6.3).
+    /// Handles a dead message (`state.go: deadNode`; memberlist 6.3).
+    ///
+    /// Marks the member as left if it reported itself, and as dead otherwise. If the message is
+    /// about this node, the node refutes it unless it is leaving.
     pub(super) fn dead_node<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -308,9 +313,9 @@ impl Node {
         env.out.emit(Event::Accepted { kind: Status::Dead });
     }
 
-    /// Refutes a message about this node by an alive message with a higher incarnation, which is
-    /// queued under the node's address, not its name. The health score worsens by one
-    /// (`state.go: refute`; memberlist 6.4, S14).
+    /// Refutes a message about this node by broadcasting an alive message with a higher
+    /// incarnation, and increments the health score. The broadcast is queued under the node's
+    /// address instead of its name (`state.go: refute`; memberlist 6.4, S14).
     fn refute<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -332,7 +337,7 @@ impl Node {
         self.broadcast(env, BroadcastName::Address, Message::alive(new), Notify::None);
     }
 
-    /// The earliest suspicion timed out: declares the suspect dead (`state.go: suspectNode`;
+    /// Declares the suspect with the earliest expired suspicion dead (`state.go: suspectNode`;
     /// memberlist 5.5).
     pub(super) fn expire_suspicion<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         let suspicion =
@@ -345,7 +350,7 @@ impl Node {
         self.dead_node(env, claim, self.me(), Via::Own);
     }
 
-    /// Replaces a member's record, and with it the length of all records.
+    /// Replaces a member's record and updates the total record length.
     pub(super) fn update_record<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -371,7 +376,7 @@ impl Node {
         env.out.emit(Event::BeliefChanged { member: belief.member, old, new, from, via });
     }
 
-    /// Removes the record of a member that is reaped.
+    /// Removes a reaped member's record.
     pub(super) fn forget_record<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,

@@ -1,9 +1,9 @@
-//! The probe loop of an idle node as a few numbers, which the simulation may run without the node.
+//! A compact form of an idle node's probe loop, which the simulator can run without the node.
 //!
-//! Most of the time, most nodes do nothing but probe a member in each interval, get its ack, and
-//! answer pings. The simulation can do that faster with the numbers that [`Node::idle_probe`]
-//! gives. Before anything else happens to the node, [`Node::resume_probing`] gives them back. The
-//! results are the same.
+//! Most of the time, a node only probes one member per interval, receives the ack, and answers
+//! pings. The simulator can do this faster with the state returned by [`Node::idle_probe`]. Before
+//! the node handles anything else, [`Node::resume_probing`] writes that state back. The results are
+//! identical either way.
 
 use super::{Node, probe::Probe};
 use crate::{
@@ -15,19 +15,21 @@ use crate::{
 /// The state of an idle node's probe loop.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct IdleProbe {
-    /// When the probe ticker ticks next.
+    /// The time of the next probe tick.
     pub next_tick: Time,
-    /// The node's next deadline for something else than probes.
+    /// The node's next deadline that is unrelated to probing.
     pub next_other_timer: Time,
     /// Position in the member list of the next member to probe.
     pub cursor: u32,
-    /// The last sequence number that was used.
+    /// The most recently used sequence number.
     pub sequence: u32,
 }
 
 impl Node {
-    /// The state of its probe loop, if it is idle: no probe runs, nothing is queued, no call waits,
-    /// the health score is 0, the node is neither frozen nor busy and has not left.
+    /// Returns the probe loop's state, or `None` if the node is not idle.
+    ///
+    /// An idle node has no probe in progress, no queued messages, no pending calls and a health
+    /// score of 0. It is not paused or busy, and it has not left.
     #[inline]
     pub fn idle_probe(&self) -> Option<IdleProbe> {
         let busy = !self.queue.is_empty()
@@ -45,8 +47,8 @@ impl Node {
         (!busy).then_some(IdleProbe { next_tick, next_other_timer, cursor, sequence })
     }
 
-    /// Gives the node its probe loop back. If a probe runs, `awaiting_ack` is the belief about its
-    /// target, which was pinged one interval before the next tick.
+    /// Restores the node's probe loop. If a probe is in progress, `awaiting_ack` is the state of
+    /// its target, which was pinged one interval before the next tick.
     pub fn resume_probing(
         &mut self,
         config: &Config,
@@ -67,7 +69,7 @@ impl Node {
         self.find_next_wake();
     }
 
-    /// The order of its member list.
+    /// Returns the order of the node's member list.
     #[inline]
     pub fn order(&self) -> &crate::order::MemberOrder {
         &self.order

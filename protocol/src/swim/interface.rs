@@ -1,10 +1,12 @@
-//! The interface of a SWIM node: inputs, streams, events, the outbox.
+//! A SWIM node's interface: inputs, TCP connections, events and the outbox.
 //!
-//! Whatever happens to a node is an [`Input`] or a call of its application. What the node does goes
-//! to an [`Outbox`], in order. A delegate is an outbox between the node and the transport's.
+//! A node is driven by [`Input`] values and application calls, and it writes its output to an
+//! [`Outbox`] in order. A delegate is an outbox that sits between the node and the transport's
+//! outbox.
 //!
-//! A node knows a stream that it dialled by a *token* of its own choice, and one that it accepted
-//! by the transport's number for it.
+//! Type names follow memberlist in calling a TCP connection a *stream*. A node identifies an
+//! outgoing connection by a *token* that it chooses, and an incoming connection by an ID that the
+//! transport assigns.
 
 use super::{World, probe::ProbeEnd};
 use crate::{
@@ -20,70 +22,70 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Via {
-    /// From the node itself: a failed probe, a timer, a call of its application.
+    /// From the node itself, through a failed probe, a timer or an application call.
     Own = 0,
-    /// In a packet: gossip or piggyback.
+    /// In a UDP packet, as gossip or piggybacked on a probe message.
     Packet = 1,
-    /// In the state of a push/pull.
+    /// In a push/pull sync.
     PushPull = 2,
 }
 
-/// A message on a stream.
+/// A message on a TCP connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StreamMessage {
-    /// A probe's fallback ping.
+    /// A TCP fallback ping.
     Ping {
         /// Sequence number of the probe.
         seq: u32,
-        /// The member that is to answer.
+        /// The member that should reply.
         target: MemberId,
     },
-    /// The answer to a fallback ping.
+    /// The reply to a TCP fallback ping.
     Ack {
         /// Sequence number of the probe.
         seq: u32,
     },
-    /// One side's state in a push/pull.
+    /// One side's state in a push/pull sync.
     State {
         /// The states of all members that the sender knows.
         members: PushPullStateId,
-        /// Whether the push/pull is that of a join.
+        /// Whether the sync is part of a join.
         join: bool,
-        /// The number of the delegate's state; 0 is none.
+        /// The ID of the delegate's state, or 0 if there is none.
         user_state: u32,
     },
     /// A user message.
     User {
-        /// Its number in the interner.
+        /// The message's ID in the interner.
         message_id: u32,
     },
 }
 
-/// What a node learns of a stream.
+/// A TCP connection event delivered to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StreamEvent<M = StreamMessage> {
-    /// A dialled stream is connected.
+    /// An outgoing connection was established.
     Connected {
-        /// The token of the dial.
+        /// The connection's token.
         token: u32,
     },
-    /// The other side of a dialled stream answered.
+    /// A reply arrived on an outgoing connection.
     Reply {
-        /// The token of the dial.
+        /// The connection's token.
         token: u32,
-        /// Its answer.
+        /// The reply.
         message: M,
     },
-    /// A dialled stream failed.
+    /// An outgoing connection failed.
     Failed {
-        /// The token of the dial.
+        /// The connection's token.
         token: u32,
-        /// Why.
+        /// The cause of the failure.
         why: StreamError,
     },
-    /// A message came on an accepted stream.
+    /// A request arrived on an incoming connection.
     Request {
-        /// The transport's number for the stream.
+        /// The transport's ID for the connection.
         stream: u32,
         /// The message.
         message: M,
@@ -91,7 +93,7 @@ pub enum StreamEvent<M = StreamMessage> {
 }
 
 impl<M> StreamEvent<M> {
-    /// The same event with its message converted by `map`; none if `map` returns none.
+    /// Converts the event's message with `map`. Returns `None` if `map` does.
     pub fn filter_map<N>(self, map: impl FnOnce(M) -> Option<N>) -> Option<StreamEvent<N>> {
         Some(match self {
             Self::Connected { token } => StreamEvent::Connected { token },
@@ -104,94 +106,95 @@ impl<M> StreamEvent<M> {
     }
 }
 
-/// Why a stream failed.
+/// The reason a TCP connection failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StreamError {
-    /// Nobody listens at the address.
+    /// No process is listening at the address.
     Refused,
-    /// The dial or the request was not answered in time.
+    /// The connection attempt or the request timed out.
     TimedOut,
-    /// The process that had accepted it ended.
+    /// The process that accepted the connection exited.
     Reset,
-    /// The other side closed it without an answer.
+    /// The peer closed the connection without replying.
     Closed,
-    /// The other side could not read the request and answered with an error.
+    /// The peer could not read the request and replied with an error.
     Remote(RejectReason),
-    /// This node cannot read the other side's answer.
+    /// This node could not read the peer's reply.
     Unreadable(RejectReason),
 }
 
-/// What a node dials a stream for.
+/// The reason a node opens a TCP connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DialPurpose {
-    /// The fallback ping of a member.
+    /// A TCP fallback ping to a member.
     Ping(MemberId),
-    /// The periodic state exchange with a member.
+    /// A periodic push/pull sync with a member.
     PushPull(MemberId),
     /// A join.
     Join(JoinInitiator),
 }
 
-/// Where a message came from.
+/// The source of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// A datagram, from this address.
+    /// A UDP packet from the given address.
     Packet(AddressId),
-    /// An accepted stream, by the transport's number.
+    /// An incoming TCP connection, identified by the transport's ID.
     Stream(u32),
 }
 
-/// What a stream carries, which decides the kind of traffic that it counts as.
+/// The traffic category of a TCP connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum StreamKind {
-    /// The fallback ping of a probe.
+    /// A TCP fallback ping.
     Ping,
-    /// An exchange of state.
+    /// A push/pull sync.
     #[default]
     State,
     /// A user message.
     Message,
 }
 
-/// What a node does with a stream.
+/// A TCP operation that a node requests from the transport.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StreamAction<M = StreamMessage> {
-    /// Dial. A [`StreamEvent`] with the token follows, unless the node closes the stream before.
+    /// Open a connection. A [`StreamEvent`] with the same token follows unless the node closes the
+    /// connection first.
     Dial {
-        /// The node's own number for the stream.
+        /// The token that the node chose for the connection.
         token: u32,
         /// The address to dial.
         to: AddressId,
-        /// What the stream counts as.
+        /// The connection's traffic category.
         kind: StreamKind,
     },
-    /// Send a message on a dialled stream.
+    /// Send a message on an outgoing connection.
     Send {
-        /// The token of the dial.
+        /// The connection's token.
         token: u32,
         /// The message.
         message: M,
-        /// Its length on the wire in bytes.
+        /// The message's length on the wire in bytes.
         len: u64,
     },
-    /// Answer on an accepted stream, and close it.
+    /// Reply on an incoming connection, then close it.
     Reply {
-        /// The transport's number for the stream.
+        /// The transport's ID for the connection.
         stream: u32,
-        /// The answer.
+        /// The reply.
         message: M,
-        /// Its length on the wire in bytes.
+        /// The reply's length on the wire in bytes.
         len: u64,
     },
-    /// Close a dialled stream. No event with its token follows.
+    /// Close an outgoing connection. No further events are delivered for its token.
     Close {
-        /// The token of the dial.
+        /// The connection's token.
         token: u32,
     },
 }
 
 impl<M> StreamAction<M> {
-    /// The same action with its message converted by `map`.
+    /// Converts the action's message with `map`.
     pub fn map<N>(self, map: impl FnOnce(M) -> N) -> StreamAction<N> {
         match self {
             Self::Dial { token, to, kind } => StreamAction::Dial { token, to, kind },
@@ -206,37 +209,38 @@ impl<M> StreamAction<M> {
     }
 }
 
-/// What a node reports to observers.
+/// An event that a node reports to observers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A record changed.
+    /// A member's record changed.
     BeliefChanged {
-        /// The member that it is about.
+        /// The member whose record changed.
         member: MemberId,
-        /// The belief before, if the member was known.
+        /// The previous state, or `None` if the member was unknown.
         old: Option<BeliefId>,
-        /// The belief now.
+        /// The new state.
         new: BeliefId,
-        /// The member whose claim caused the change: the accuser, or the member itself.
+        /// The member whose claim caused the change: the reporter of a suspicion or death, or the
+        /// member itself.
         from: MemberId,
-        /// How the claim came.
+        /// How the claim arrived.
         via: Via,
     },
-    /// A record was reaped.
+    /// A member's record was reaped.
     Reaped {
-        /// The member that it was about.
+        /// The reaped member.
         member: MemberId,
-        /// The belief before.
+        /// The member's last state.
         old: BeliefId,
     },
-    /// A suspicion was confirmed by another accuser.
+    /// Another member confirmed a suspicion.
     Confirmed {
         /// The suspect.
         member: MemberId,
-        /// The accuser.
+        /// The confirming member.
         from: MemberId,
     },
-    /// A suspicion timed out, and the node declares the suspect dead.
+    /// A suspicion timed out, so the node declared the suspect dead.
     SuspicionExpired {
         /// The suspect.
         member: MemberId,
@@ -247,14 +251,14 @@ pub enum Event {
         /// When the suspicion began, on the node's clock.
         since: Time,
     },
-    /// A suspicion ended before its time-out: a dead message about the suspect arrived.
+    /// A suspicion ended early because a dead message about the suspect arrived.
     SuspicionOverruled {
         /// The suspect.
         member: MemberId,
         /// When the suspicion began, on the node's clock.
         since: Time,
     },
-    /// The node accused a member, because its own probe of it failed.
+    /// The node suspected a member because its own probe failed.
     Accused {
         /// The target of the probe.
         member: MemberId,
@@ -263,182 +267,184 @@ pub enum Event {
         /// Time since the ping was sent.
         after: Nanos,
     },
-    /// The node refuted an accusation, or an alive message about itself that it did not send.
+    /// The node refuted a suspect or dead message, or an alive message about itself that it did not
+    /// send.
     Refuted {
-        /// Its new incarnation.
+        /// The node's new incarnation.
         incarnation: u32,
-        /// The message that it refuted.
+        /// The refuted message.
         message: Message,
-        /// Its record of itself before.
+        /// The node's own state before the refutation.
         held: BeliefId,
     },
-    /// The node rejected an alive message: the member is known at another address.
+    /// The node rejected an alive message because it knows the member at a different address.
     Conflict {
         /// The member.
         member: MemberId,
         /// The address in the message.
         claimed: AddressId,
-        /// The record, which stays.
+        /// The existing record, which is unchanged.
         held: BeliefId,
     },
-    /// The name of a member that is dead or left was reclaimed by a node at another address.
+    /// A node at a different address reclaimed the name of a member that had died or left.
     Reclaimed {
-        /// The record before.
+        /// The previous record.
         held: BeliefId,
         /// The new address.
         to: AddressId,
     },
     /// The node ignored a ping for another member.
     Misaddressed {
-        /// The member that the ping is for.
+        /// The ping's intended target.
         target: MemberId,
         /// Where the ping came from.
         from: Source,
     },
     /// The health score changed.
     Health {
-        /// Before.
+        /// The previous score.
         old: u32,
-        /// Now.
+        /// The new score.
         new: u32,
     },
     /// A probe began.
     Probing {
-        /// The member that is probed.
+        /// The target of the probe.
         target: MemberId,
-        /// Its sequence number.
+        /// The probe's sequence number.
         seq: u32,
-        /// The health score at its beginning.
+        /// The node's health score when the probe began.
         score: u32,
     },
-    /// No direct ack came, and the node sends indirect pings.
+    /// No direct ack arrived, so the node started an indirect probe.
     IndirectProbe {
-        /// The member that is probed.
+        /// The target of the probe.
         target: MemberId,
-        /// Whether `ProbeTimeout` has passed; else the ping could not be sent, or the deadline of
-        /// the whole probe came before.
+        /// Whether `ProbeTimeout` elapsed. If `false`, the ping could not be sent or the overall
+        /// probe deadline passed first.
         timed_out: bool,
     },
     /// A probe ended.
     Probed {
         /// The member that was probed.
         target: MemberId,
-        /// How it ended.
+        /// The probe's outcome.
         end: ProbeEnd,
         /// Time since the ping was sent.
         after: Nanos,
     },
-    /// The handler of alive, suspect or dead messages accepted one, as the original's metrics count
-    /// them (memberlist 6).
+    /// A handler accepted an alive, suspect or dead message, as counted by memberlist's metrics
+    /// (memberlist 6).
     Accepted {
-        /// Which handler: alive, suspect or dead.
+        /// The kind of message: alive, suspect or dead.
         kind: Status,
     },
     /// A full handoff queue dropped a message.
     HandoffDropped {
         /// The message.
         message: Message,
-        /// The address that it came from.
+        /// The sender's address.
         from: AddressId,
     },
     /// A queued broadcast was silently replaced (memberlist B1).
     Replaced,
     /// A user message arrived.
     UserMessage {
-        /// Its number in the interner.
+        /// The message's ID in the interner.
         message_id: u32,
     },
-    /// A join has tried all its addresses.
+    /// A join finished trying all of its addresses.
     Joined {
-        /// Number of successful push/pulls.
+        /// Number of successful push/pull syncs.
         successes: u32,
-        /// Who asked for the join.
+        /// The initiator of the join.
         by: JoinInitiator,
     },
-    /// The application's call of leave returned.
+    /// The application's `leave` call returned.
     LeaveReturned {
-        /// Whether it returned before its time-out.
+        /// Whether the call returned before its timeout.
         in_time: bool,
     },
-    /// The application's call of update returned.
+    /// The application's `update` call returned.
     UpdateReturned {
-        /// Whether it returned before its time-out.
+        /// Whether the call returned before its timeout.
         in_time: bool,
     },
-    /// The other side's state in a push/pull was merged.
+    /// The node merged a peer's state from a push/pull sync.
     Merged {
-        /// Whether the push/pull is that of a join.
+        /// Whether the sync is part of a join.
         join: bool,
-        /// The number of the other delegate's state; 0 is none.
+        /// The ID of the remote delegate's state, or 0 if there is none.
         user_state: u32,
     },
-    /// The node dialled a stream.
+    /// The node started opening a TCP connection.
     Dialled {
-        /// The token of the dial.
+        /// The connection's token.
         token: u32,
-        /// The address.
+        /// The remote address.
         to: AddressId,
-        /// What the stream is for.
+        /// The purpose of the connection.
         purpose: DialPurpose,
     },
-    /// A dialled stream is connected.
+    /// An outgoing TCP connection was established.
     Connected {
-        /// The token of the dial.
+        /// The connection's token.
         token: u32,
     },
-    /// A push/pull failed, the periodic one or that of a join.
+    /// A push/pull sync failed, either a periodic sync or one that was part of a join.
     PushPullFailed {
-        /// The token of the dial.
+        /// The connection's token.
         token: u32,
-        /// Why.
+        /// The cause of the failure.
         why: StreamError,
     },
-    /// A fallback ping failed.
+    /// A TCP fallback ping failed.
     StreamPingFailed {
-        /// The token of the dial.
+        /// The connection's token.
         token: u32,
-        /// Why.
+        /// The cause of the failure.
         why: StreamError,
     },
 }
 
-/// Who asked for a join.
+/// The initiator of a join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JoinInitiator {
     /// The application.
     Application,
-    /// The delegate, to find a failed member again.
+    /// The delegate, reconnecting to a failed member.
     Reconnect,
-    /// The delegate, to rejoin members that it knew before a restart.
+    /// The delegate, rejoining members that it knew before a restart.
     Rejoin,
 }
 
-/// Takes what a node does, in order.
+/// Receives a node's output, in order.
 ///
-/// The first three methods are the transport and the observers. Most others are those of
-/// memberlist's `Delegate` and `PingDelegate`; the defaults are for a node without a delegate.
+/// The first three methods connect the node to the transport and to observers. Most of the others
+/// correspond to memberlist's `Delegate` and `PingDelegate`. Their defaults describe a node without
+/// a delegate.
 pub trait Outbox {
-    /// What the delegates of all nodes share; `()` without any.
+    /// Data shared by the delegates of all nodes, or `()` if there is none.
     type SharedData: SharedDelegateData;
 
-    /// Sends a datagram.
+    /// Sends a UDP packet.
     fn send(&mut self, to: AddressId, packet: Packet<'_>);
-    /// Acts on a stream.
+    /// Performs an operation on a TCP connection.
     fn stream_action(&mut self, action: StreamAction);
     /// Reports an event to observers.
     fn emit(&mut self, event: Event);
 
-    /// Whether the delegate has queued broadcasts.
+    /// Returns whether the delegate has queued broadcasts.
     #[inline]
     fn has_broadcasts(&self) -> bool {
         false
     }
 
-    /// Appends broadcasts of the delegate to a packet (`Delegate.GetBroadcasts`).
+    /// Appends the delegate's broadcasts to a packet (`Delegate.GetBroadcasts`).
     #[inline]
     fn get_broadcasts(&mut self, _room: DelegateBudget, _messages: &mut Vec<Message>) {}
 
-    /// The delegate's state for a push/pull (`Delegate.LocalState`).
+    /// Returns the delegate's state for a push/pull sync (`Delegate.LocalState`).
     #[inline]
     fn local_state(
         &mut self,
@@ -447,81 +453,85 @@ pub trait Outbox {
         None
     }
 
-    /// Whether a gossip tick has an effect. It has none while a packet of an earlier one waits for
-    /// the transport.
+    /// Returns whether a gossip tick may proceed. A tick is skipped while a packet from an earlier
+    /// tick is waiting for the transport.
     #[inline]
     fn try_begin_gossip(&mut self) -> bool {
         true
     }
 
-    /// Whether a gossip tick pauses after the packet just sent. That is so if the packet finished a
-    /// broadcast that a call of the delegate waits for: the call goes on before the next packet is
-    /// filled. [`super::Node::resume_gossip`] then resumes the tick.
+    /// Returns whether the gossip tick should yield after the packet just sent.
+    ///
+    /// This happens when the packet finishes a broadcast that a delegate call is waiting for. The
+    /// call continues before the next packet is filled, and [`super::Node::resume_gossip`] then
+    /// resumes the tick.
     #[inline]
     fn interrupts_gossip(&mut self) -> bool {
         false
     }
 
-    /// Whether the host can send datagrams; if not, writing one fails. This is the transport's
-    /// answer, not the delegate's.
+    /// Returns whether the host can send UDP packets. If it cannot, writes fail. The transport
+    /// decides this, not the delegate.
     #[inline]
     fn can_send(&self) -> bool {
         true
     }
 
-    /// Whether a member may be selected for gossip and push/pull (`NodeSelectionDelegate` in
-    /// dskit's fork of memberlist).
+    /// Returns whether a member may be selected for gossip and push/pull syncs
+    /// (`NodeSelectionDelegate` in dskit's memberlist fork).
     #[inline]
     fn may_select(&self, _: &Self::SharedData, _: MemberId) -> bool {
         true
     }
 
-    /// Appends preferred members. One of them is drawn first, whatever [`Self::may_select`] says.
+    /// Appends the preferred members. One of them is selected first, regardless of
+    /// [`Self::may_select`].
     #[inline]
     fn preferred_members(&self, _: &Self::SharedData, _: &mut Vec<MemberId>) {}
 
-    /// With how many members the node exchanges state in each round (`PushPullNodes` in that fork).
+    /// Returns the number of members to sync with per push/pull round (`PushPullNodes` in dskit's
+    /// memberlist fork).
     #[inline]
     fn push_pull_nodes(&self) -> u32 {
         1
     }
 
-    /// Whether acks carry a payload (`PingDelegate.AckPayload`).
+    /// Returns whether acks carry a payload (`PingDelegate.AckPayload`).
     #[inline]
     fn has_ack_payload(&self) -> bool {
         false
     }
 }
 
-/// The room in a packet for the delegate's messages.
+/// The space available in a packet for the delegate's messages.
 #[derive(Debug)]
 pub struct DelegateBudget {
-    /// Bytes that each message takes in addition to its own length.
+    /// The per-message overhead in bytes.
     pub overhead: u32,
-    /// Bytes for all messages with their overheads.
+    /// The bytes available for all messages, including overhead.
     pub limit: u32,
 }
 
-/// A delegate's state in a push/pull.
+/// A delegate's state in a push/pull sync.
 #[derive(Clone, Copy, Debug)]
 pub struct UserState<D: SharedDelegateData> {
-    /// The delegate's number for it; never 0.
+    /// The ID that the delegate assigned to the state. Never 0.
     pub id: u32,
-    /// What determines its length.
+    /// The data that determines the state's length.
     pub len: D::StateLen,
 }
 
-/// The shared data of several kinds of delegates, which include those of the kind with data `D`.
-/// Any data include themselves.
+/// Shared data for several delegate types, one of which uses `D`. Every shared data type also
+/// includes itself.
 pub trait Includes<D: SharedDelegateData>: SharedDelegateData {
-    /// The data of this kind of delegate.
+    /// Returns the `D` part of the data.
     fn part(&self) -> &D;
-    /// The data of this kind of delegate, to be changed.
+    /// Returns the `D` part of the data mutably.
     fn part_mut(&mut self) -> &mut D;
-    /// Converts a state of this kind of delegate.
+    /// Converts a state from the `D` delegate to the combined type.
     fn wrap_state(state: UserState<D>) -> UserState<Self>;
-    /// The number that this kind of delegate gave to the state `id`; 0 if there is no state, or it
-    /// is another delegate's.
+    /// Returns the ID that the `D` delegate assigned to state `id`, or 0 if there is no state or it
+    /// belongs to another delegate.
     fn unwrap_state_id(id: u32) -> u32;
 }
 
@@ -545,25 +555,25 @@ impl<D: SharedDelegateData> Includes<D> for D {
     }
 }
 
-/// What happens to a node.
+/// An input to a node.
 #[derive(Clone, Copy, Debug)]
 pub enum Input<'a> {
     /// A timer may be due.
     Wake,
-    /// A datagram.
+    /// A UDP packet arrived.
     Packet {
-        /// The address that it came from.
+        /// The sender's address.
         from: AddressId,
-        /// Its content.
+        /// The packet.
         packet: Packet<'a>,
     },
-    /// An event of a stream.
+    /// A TCP connection event occurred.
     Stream(StreamEvent),
-    /// The node handles the next message of its handoff queues, where messages wait while the
-    /// process is slow or the delegate is blocked.
+    /// Handle the next message in the handoff queues. Messages wait there while the process is slow
+    /// or the delegate is blocked.
     Drain,
-    /// The process stops: sends block, and nothing is received until [`Input::Thaw`].
+    /// Pause the process. Sends block, and nothing is received until [`Input::Thaw`].
     Freeze,
-    /// The process goes on, and so do blocked sends.
+    /// Resume the process and any blocked sends.
     Thaw,
 }

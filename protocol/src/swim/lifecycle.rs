@@ -1,5 +1,6 @@
-//! The application's calls: create, leave, update (`memberlist.go: Create, Leave, UpdateNode`;
-//! memberlist 10), and the state of a converged cluster.
+//! The application calls that create, leave and update a node
+//! (`memberlist.go: Create, Leave, UpdateNode`; memberlist 10), and the initial state of a
+//! converged cluster.
 
 use super::{Env, Event, Identity, Node, Outbox, RngPurpose, Via, handlers::Origin};
 use crate::{
@@ -12,12 +13,12 @@ use crate::{
     view::View,
 };
 
-/// The calls that wait for their broadcast, by their numbers in the broadcast queue.
+/// The broadcast queue IDs of the calls that wait for a broadcast.
 pub(super) const LEAVE: u32 = 0;
 const UPDATE: u32 = 1;
 
-/// When the waiting calls of the application time out, by their numbers; none for a call that does
-/// not wait.
+/// The deadlines of pending application calls, indexed by call ID. `None` means that the call is
+/// not waiting.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct PendingCalls([Option<Time>; 2]);
 
@@ -33,33 +34,34 @@ impl PendingCalls {
     }
 }
 
-/// How a node of a converged cluster starts.
+/// Parameters for starting a node in an already converged cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct ConvergedStart {
-    /// How long ago its probe and gossip tickers started, less whole cycles of both: only the phase
-    /// counts.
+    /// The time since the probe and gossip tickers started, modulo their common cycle. Only the
+    /// phase matters.
     pub ticker_age: Nanos,
-    /// Number of members, which all know each other at incarnation 1. Their ids are `0 .. members`.
+    /// The number of members. They have IDs `0 .. members` and all know each other at incarnation
+    /// 1.
     pub members: u32,
-    /// Length of all records as a push/pull encodes them, in bytes.
+    /// The total length in bytes of all records, as encoded in a push/pull sync.
     pub state_bytes: u64,
-    /// How long ago all members started, if they started together: see `resume_push_pull`.
+    /// The time since the members started, if they all started together. See `resume_push_pull`.
     pub cluster_age: Option<Nanos>,
 }
 
-/// How a new node starts.
+/// Parameters for starting a new node.
 #[derive(Clone, Copy, Debug)]
 pub struct ProcessStart {
-    /// The incarnation of its first alive message; the original's is 1.
+    /// The incarnation in the node's first alive message. memberlist uses 1.
     pub incarnation: u32,
-    /// How long ago its tickers are taken to have started: 0, or a random time, so that nodes
-    /// created at one instant do not tick in step.
+    /// The initial age of the node's tickers. Use 0, or a random duration to keep nodes created at
+    /// the same time from ticking in lockstep.
     pub ticker_age: Nanos,
 }
 
 impl Node {
-    /// A new node (`memberlist.go: Create`): it knows itself, its alive message is queued, and its
-    /// tickers have started.
+    /// Creates a node that knows only itself, queues its alive message and starts its tickers
+    /// (`memberlist.go: Create`).
     pub fn create<V: View, O: Outbox>(
         env: &mut Env<'_, V, O>,
         identity: Identity,
@@ -83,9 +85,11 @@ impl Node {
         node
     }
 
-    /// A node of a converged cluster: it knows all members at incarnation 1 and has nothing queued.
-    /// Its member list is shuffled, and its probe cursor at a random position, or at that of the
-    /// others if all started together. `env.view` has to hold the same beliefs.
+    /// Creates a node in a converged cluster. The node knows all members at incarnation 1 and has
+    /// no queued broadcasts. `env.view` must already contain those member states.
+    ///
+    /// The member list is shuffled. The probe cursor starts at a random position, or at the same
+    /// position on every node if all nodes started together.
     pub fn converged<V: View, O: Outbox>(
         env: &mut Env<'_, V, O>,
         identity: Identity,
@@ -103,7 +107,7 @@ impl Node {
         node.cursor = rng.below(start.members.max(1));
         let ticks = start.cluster_age.and_then(|age| age.checked_div(env.config.probe_interval));
         if let Some(ticks) = ticks.filter(|_| start.members > 3) {
-            // Each round of probes takes a tick for each other member, so all nodes begin it
+            // A probe round lasts one tick per other member, so all nodes start each round
             // together.
             node.cursor = (ticks % u64::from(start.members - 1)) as u32;
         }
@@ -114,7 +118,7 @@ impl Node {
         node
     }
 
-    /// Sets the next ticks of probe and gossip for tickers that started together, `ticker_age` ago
+    /// Schedules the next probe and gossip ticks for tickers that both started `ticker_age` ago
     /// (memberlist 3.2).
     fn start_tickers(&mut self, config: &Config, now: Time, ticker_age: Nanos) {
         let next = |period: Nanos| now + period - ticker_age % period;
@@ -126,12 +130,12 @@ impl Node {
         }
     }
 
-    /// Adapts to settings that changed while the node runs. Deadlines stay. A loop that was off and
-    /// now has an interval starts at a random time within it.
+    /// Applies a settings change to a running node. Existing deadlines are kept. A newly enabled
+    /// loop starts at a random time within its interval.
     pub fn reconfigured<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>, old: &Config) {
         let (config, now) = (env.config, env.now);
         let mut phase = self.rng(env, RngPurpose::Phase);
-        // The first number is that of `start_push_pull`.
+        // Skip the first draw, which `start_push_pull` uses.
         phase.word();
         let mut first_tick = |period: Nanos| now + 1 + phase.below_u64(period);
         if config.probe_interval == 0 {
@@ -148,15 +152,18 @@ impl Node {
         self.update_timers(env);
     }
 
-    /// Leaves: broadcasts the node's own dead message, and waits until that was sent as often as
-    /// the retransmit limit says, or until `timeout` has passed (0 is no time-out). A second call
-    /// returns at once (`memberlist.go: Leave`; memberlist 10.2).
+    /// Leaves the cluster by broadcasting a dead message about this node (`memberlist.go: Leave`;
+    /// memberlist 10.2).
+    ///
+    /// Emits `Event::LeaveReturned` when the broadcast reaches the retransmit limit or `timeout`
+    /// elapses. A timeout of 0 waits indefinitely. A second call emits the event immediately.
     pub fn leave<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>, timeout: Nanos) {
         self.start_leave(env, timeout, true);
     }
 
-    /// The same. With `before_tick`, a gossip tick at this very time is still to come, as for calls
-    /// of the application; without it, that tick is over, and a delegate reacts to it.
+    /// Starts leaving the cluster, like `leave`. Set `before_tick` if a gossip tick at the current
+    /// time has yet to run, as for application calls. Clear it when a delegate is reacting to that
+    /// tick.
     pub(crate) fn start_leave<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -181,7 +188,7 @@ impl Node {
         self.update_timers(env);
     }
 
-    /// Changes the node's metadata and broadcasts them (`memberlist.go: UpdateNode`;
+    /// Updates the node's metadata and broadcasts the change (`memberlist.go: UpdateNode`;
     /// memberlist 10.4).
     pub fn update<V: View, O: Outbox>(
         &mut self,
@@ -198,13 +205,13 @@ impl Node {
         };
         let claim = env.world.interner.intern_belief(belief);
         self.alive_node(env, claim, Origin::Own(Notify::Call(UPDATE)));
-        // This broadcast has replaced that of an earlier call, which returns now.
+        // If this broadcast replaced an earlier call's broadcast, that call returns now.
         let [_, is_finished] = self.take_finished();
         if is_finished && self.pending_calls.0[UPDATE as usize].take().is_some() {
             env.out.emit(Event::UpdateReturned { in_time: true });
         }
         self.wait_for_broadcast(env, UPDATE, timeout);
-        // A gossip tick at this very instant is still to come.
+        // A gossip tick at the current time has yet to run.
         self.schedule_gossip_tick(env, env.now.saturating_sub(1));
         self.update_timers(env);
     }
@@ -215,7 +222,7 @@ impl Node {
         self.alive_or_suspect() > u32::from(!self.has_left)
     }
 
-    /// Whether the broadcast of a leave, and that of an update, was finished since the last call.
+    /// Returns whether the leave and update broadcasts, respectively, finished since the last call.
     fn take_finished(&mut self) -> [bool; 2] {
         let mut finished = [false; 2];
         while let Some(call) = self.queue.take_finished_call() {
@@ -224,8 +231,8 @@ impl Node {
         finished
     }
 
-    /// Lets a call wait until its broadcast is finished, or until `timeout` has passed (0 is no
-    /// time-out). If no other member is alive, the call returns at once.
+    /// Makes a call wait until its broadcast finishes or `timeout` elapses (0 waits indefinitely).
+    /// The call returns immediately if no other member is alive.
     fn wait_for_broadcast<V, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -240,8 +247,7 @@ impl Node {
         }
     }
 
-    /// Lets those of the application's calls return whose broadcast is finished or whose time-out
-    /// has passed.
+    /// Completes the application calls whose broadcast has finished or whose timeout has elapsed.
     pub(super) fn finish_pending_calls<V, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         for (call, finished) in (0..).zip(self.take_finished()) {
             let pending = &mut self.pending_calls.0[call as usize];
@@ -252,7 +258,7 @@ impl Node {
     }
 }
 
-/// The event of a call that returns.
+/// Returns the event that signals a call's completion.
 fn return_event(call: u32, in_time: bool) -> Event {
     if call == LEAVE { Event::LeaveReturned { in_time } } else { Event::UpdateReturned { in_time } }
 }

@@ -1,12 +1,12 @@
-//! One SWIM node: memberlist's state machine (`state.go`, `net.go`), without its goroutines.
+//! A single SWIM node: memberlist's state machine (`state.go`, `net.go`) without goroutines.
 //!
-//! Whatever happens to a node is an [`Input`] or a call of its application. What the node does goes
-//! to an [`Outbox`], in order. Each of the original's goroutines (memberlist 2.5) is a small state
-//! here: the probe loop in `probe`, the gossip loop in `gossip`, push/pull and join in `push_pull`,
-//! the handlers in `handlers`, the application's calls in `lifecycle`.
+//! A node is driven by [`Input`] values and application calls, and it writes its output to an
+//! [`Outbox`] in order. Each memberlist goroutine (memberlist 2.5) becomes a small state machine:
+//! the probe loop in `probe`, the gossip loop in `gossip`, push/pull sync and join in `push_pull`,
+//! message handlers in `handlers`, and application calls in `lifecycle`.
 //!
-//! All times are by the node's own clock. After each call, [`Node::next_wake`] says when to wake
-//! the node; to wake it early or twice is harmless.
+//! All times use the node's local clock. After each call, [`Node::next_wake`] returns the time at
+//! which to wake the node. Early or duplicate wakeups are harmless.
 
 mod audit;
 mod gossip;
@@ -51,20 +51,20 @@ use probe::{Probe, RelayedPing};
 use push_pull::{Join, PushPull};
 use timeouts::Timeouts;
 
-/// What all nodes in a program share: a simulation has one `World`.
+/// State shared by all nodes. A simulation has one `World`.
 #[derive(Debug)]
 pub struct World<D: SharedDelegateData = ()> {
-    /// Members, attributes, beliefs.
+    /// Interned members, attributes and member states.
     pub interner: Interner,
-    /// Lengths on the wire.
+    /// The wire length calculator.
     pub sizes: Sizes<D>,
-    /// Keys of the counter-based streams.
+    /// The keys for the counter-based random streams.
     pub rng_keys: RngKeys,
-    /// What the delegates of all nodes share.
+    /// Data shared by the delegates of all nodes.
     pub delegates: D,
-    /// The time-outs of suspicions.
+    /// Precomputed suspicion timeouts.
     timeouts: Timeouts,
-    /// Buffers that are reused; each call leaves them in any state.
+    /// Reusable buffers. Their contents are unspecified between calls.
     scratch: Scratch,
 }
 
@@ -78,7 +78,7 @@ struct Scratch {
 }
 
 impl<D: SharedDelegateData> World<D> {
-    /// A world with these members, in which no length was measured and no delegate has data.
+    /// Creates a world for the members in `interner`, with no measured lengths or delegate data.
     pub fn new(interner: Interner, rng_keys: RngKeys) -> Self {
         Self {
             interner,
@@ -91,47 +91,49 @@ impl<D: SharedDelegateData> World<D> {
     }
 }
 
-/// The context of a call to a node.
+/// The context passed to a node with each call.
 #[derive(Debug)]
 pub struct Env<'a, V, O: Outbox> {
-    /// The time by the node's own clock.
+    /// The current time on the node's local clock.
     pub now: Time,
-    /// Its settings.
+    /// The node's settings.
     pub config: &'a Config,
-    /// What all nodes share.
+    /// State shared by all nodes.
     pub world: &'a mut World<O::SharedData>,
-    /// Its beliefs about all members.
+    /// The node's view of the cluster.
     pub view: &'a mut V,
-    /// The outbox that takes what it does.
+    /// The outbox that receives the node's output.
     pub out: &'a mut O,
 }
 
-/// Who a node is.
+/// A node's identity.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Identity {
-    /// The node as a member.
+    /// The node's own member ID.
     pub me: MemberId,
-    /// Its address and metadata.
+    /// The node's address and metadata.
     pub attributes: AttributesId,
-    /// The number of its random streams; no other process has it, nor this one after a restart.
+    /// The ID of the node's random streams. It is unique per process and changes on restart.
     pub rng_stream: u32,
 }
 
-/// What a node draws random numbers for.
+/// The purpose of a node's random stream.
 #[derive(Clone, Copy)]
 enum RngPurpose {
     /// The order of the member list.
     Order = 0,
-    /// Targets of gossip and push/pull, and relays.
+    /// The selection of gossip targets, push/pull peers and indirect probe intermediaries.
     Select = 1,
-    /// When tickers first tick.
+    /// The time of each ticker's first tick.
     Phase = 2,
-    /// Whether another timer fires before a gossip tick of the same time.
+    /// The order of a gossip tick and another timer that is due at the same time.
     Race = 3,
 }
 
-/// A SWIM node. The fields that gossip needs are together at the end, so that handling a gossiped
-/// message touches few cache lines. The default is no usable node: it only fills the fields of
+/// A SWIM node.
+///
+/// The fields used for gossip are grouped at the end, so handling a gossip message touches few
+/// cache lines. The `Default` value is not a usable node; it only supplies field values for
 /// `blank`.
 #[derive(Clone, Debug, Default)]
 #[repr(C, align(64))]
@@ -144,7 +146,7 @@ pub struct Node {
     health_score: u32,
     /// Position in the member list of the next member to probe.
     cursor: u32,
-    /// The token of the last stream that it dialled.
+    /// The token of the most recent outgoing TCP connection.
     last_token: u32,
     /// Random numbers drawn so far for [`RngPurpose::Order`].
     order_draws: u32,
@@ -153,33 +155,33 @@ pub struct Node {
     joins: Vec<Join>,
     pending_calls: PendingCalls,
     handoff: Option<Box<Handoff>>,
-    /// Length of all records as a push/pull encodes them, in bytes.
+    /// The total length in bytes of all records, as encoded in a push/pull sync.
     state_bytes: u64,
 
     next_wake: Time,
-    /// The earliest deadline, without those of probing and gossip.
+    /// The earliest deadline, excluding probing and gossip.
     next_other_timer: Time,
     next_gossip_tick: Time,
-    /// The earliest deadline, without that of gossip.
+    /// The earliest deadline, excluding gossip.
     next_non_gossip_timer: Time,
-    /// The gossip ticker's first tick, which may be yet to come.
+    /// The time of the first gossip tick, which may be in the future.
     first_gossip_tick: Time,
     next_probe_tick: Time,
     identity: Identity,
     /// Random numbers drawn so far for [`RngPurpose::Select`].
     select_draws: u32,
-    /// Which members may be suspect, dead or left; usually spares looking into `non_alive`.
+    /// The members that may be suspect, dead or left. Avoids most lookups in `non_alive`.
     non_alive_filter: MemberFilter,
-    /// The application has called leave.
+    /// The application has called `leave`.
     has_left: bool,
     is_frozen: bool,
     /// Messages wait in the handoff queues until [`Input::Drain`].
     is_handler_busy: bool,
-    /// The same, because the delegate takes no messages.
+    /// Messages wait in the handoff queues because the delegate is blocked.
     is_delegate_blocked: bool,
-    /// A call of the application waits for its broadcast, or a gossip tick is not over.
+    /// An application call is waiting for its broadcast, or a gossip tick is unfinished.
     has_unfinished_work: bool,
-    /// `next_other_timer` may be wrong.
+    /// `next_other_timer` may be stale.
     timers_dirty: bool,
     address: AddressId,
     queue: BroadcastQueue,
@@ -194,12 +196,12 @@ const GOSSIP_LINES: usize = 4;
 struct Handoff {
     /// Alive messages.
     high: Vec<Message>,
-    /// All others.
+    /// All other messages.
     low: Vec<Message>,
 }
 
 impl Node {
-    /// A node without records or timers.
+    /// Creates a node with no records or timers.
     pub(crate) fn blank(identity: Identity) -> Self {
         Self {
             identity,
@@ -213,10 +215,10 @@ impl Node {
         }
     }
 
-    /// Handles an input. It never fails: inputs that make no sense are ignored.
+    /// Handles an input. Invalid or unexpected inputs are ignored.
     pub fn handle<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>, input: Input<'_>) {
         match input {
-            // Most wakes of a node with queued broadcasts are for a gossip tick only.
+            // While broadcasts are queued, most wakeups are only for a gossip tick.
             Input::Wake
                 if env.now < self.next_non_gossip_timer
                     && !self.has_unfinished_work
@@ -251,109 +253,111 @@ impl Node {
         self.update_timers(env);
     }
 
-    /// Prefetches what a node of a list needs for gossip.
+    /// Prefetches the fields of `nodes[index]` that gossip uses.
     #[inline]
     pub fn prefetch(nodes: &[Option<Self>], index: usize) {
         prefetch_end(nodes, index, GOSSIP_LINES);
     }
 
-    /// Prefetches what [`Self::ignores_accuser`] reads of a node of a list, but for the record.
+    /// Prefetches the fields of `nodes[index]` that [`Self::ignores_accuser`] reads, except for the
+    /// member's record.
     #[inline]
     pub fn prefetch_for_accusation(nodes: &[Option<Self>], index: usize) {
         prefetch(nodes, index, 1);
         prefetch_end(nodes, index, 1);
     }
 
-    /// When to wake the node, by its own clock.
+    /// Returns the time at which to wake the node, on its local clock.
     #[inline]
     pub fn next_wake(&self) -> Time {
         self.next_wake
     }
 
-    /// Whether the next wake is for the time-out of a direct ack. Usually the ack comes before.
+    /// Returns whether the next wakeup is for a direct ack timeout. The ack usually arrives first.
     #[inline]
     pub fn next_wake_is_ack_timeout(&self) -> bool {
         self.next_wake == self.probe.direct_timeout()
     }
 
-    /// Its member, attributes and random streams.
+    /// Returns the node's identity.
     pub fn identity(&self) -> Identity {
         self.identity
     }
 
-    /// Its incarnation.
+    /// Returns the node's incarnation number.
     pub fn incarnation(&self) -> u32 {
         self.incarnation
     }
 
-    /// Its health score (`GetHealthScore`): 0 is healthy.
+    /// Returns the node's health score, where 0 is healthy (`GetHealthScore`).
     pub fn health(&self) -> u32 {
         self.health_score
     }
 
-    /// Number of queued membership broadcasts.
+    /// Returns the number of queued membership broadcasts.
     #[inline]
     pub fn queued(&self) -> u32 {
         self.queue.len()
     }
 
-    /// The broadcast queue, for tests and traces.
+    /// Returns the broadcast queue, for tests and traces.
     pub fn queue(&self) -> &BroadcastQueue {
         &self.queue
     }
 
-    /// Number of its records, with itself, the dead and the left (`estNumNodes`).
+    /// Returns the number of known members, including this node and members that died or left
+    /// (`estNumNodes`).
     pub fn known(&self) -> u32 {
         self.order.len()
     }
 
-    /// Number of members that it believes alive or suspect, with itself (`NumMembers`).
+    /// Returns the number of alive or suspect members, including this node (`NumMembers`).
     pub fn alive_or_suspect(&self) -> u32 {
         self.order.len() - self.non_alive.dead_or_left()
     }
 
-    /// Whether its application has called leave.
+    /// Returns whether the application has called `leave`.
     pub fn has_left(&self) -> bool {
         self.has_left
     }
 
-    /// Number of running suspicions.
+    /// Returns the number of active suspicions.
     pub fn suspected(&self) -> usize {
         self.non_alive.suspects() as usize
     }
 
-    /// Number of messages in the handoff queues.
+    /// Returns the number of messages in the handoff queues.
     pub fn handoff_depth(&self) -> usize {
         self.handoff.as_ref().map_or(0, |h| h.high.len() + h.low.len())
     }
 
-    /// Messages in the handoff queues.
+    /// Returns the messages in the handoff queues.
     pub fn waiting_messages(&self) -> impl Iterator<Item = Message> + '_ {
         self.handoff.iter().flat_map(|h| h.high.iter().chain(&h.low).copied())
     }
 
-    /// Sets whether messages wait for [`Input::Drain`] instead of being handled at once.
+    /// Sets whether messages wait for [`Input::Drain`] instead of being handled immediately.
     pub fn set_handler_busy(&mut self, busy: bool) {
         self.is_handler_busy = busy;
     }
 
-    /// Whether messages wait for [`Input::Drain`] because the process is slow.
+    /// Returns whether messages wait for [`Input::Drain`] because the process is slow.
     pub fn is_handler_busy(&self) -> bool {
         self.is_handler_busy
     }
 
-    /// Sets whether the delegate is blocked: then all messages wait in the handoff queues.
+    /// Sets whether the delegate is blocked. While it is, all messages wait in the handoff queues.
     pub(crate) fn set_delegate_blocked(&mut self, blocked: bool) {
         self.is_delegate_blocked = blocked;
     }
 
-    /// Whether messages wait because the delegate is blocked.
+    /// Returns whether messages wait because the delegate is blocked.
     pub fn is_delegate_blocked(&self) -> bool {
         self.is_delegate_blocked
     }
 
-    /// Updates the deadlines of gossip and, if `probe_changed`, of the probe; the others only where
-    /// they may have changed.
+    /// Updates the gossip deadline and, if `probe_changed`, the probe deadline. Recomputes the
+    /// other deadlines only if they may have changed.
     #[inline]
     fn update_timers_fast<V: View, O: Outbox>(
         &mut self,
@@ -372,7 +376,7 @@ impl Node {
         }
     }
 
-    /// Finds the next wake from `next_other_timer` and the deadlines of probe and gossip.
+    /// Computes the next wakeup from `next_other_timer` and the probe and gossip deadlines.
     #[inline]
     fn find_next_wake(&mut self) {
         self.next_non_gossip_timer =
@@ -380,8 +384,8 @@ impl Node {
         self.next_wake = self.next_non_gossip_timer.min(self.next_gossip_tick);
     }
 
-    /// The last step of whatever is called on a node: lets those of the application's calls return
-    /// whose broadcast is finished, schedules the gossip tick and finds the next deadline.
+    /// Runs at the end of every call into the node. Completes application calls whose broadcast has
+    /// finished, schedules the gossip tick and computes the next deadline.
     fn update_timers<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         if self.pending_calls.any() {
             self.finish_pending_calls(env);
@@ -393,7 +397,7 @@ impl Node {
         self.timers_dirty = false;
     }
 
-    /// All deadlines except those of probing and gossip.
+    /// Returns all deadlines except those for probing and gossip.
     #[inline]
     fn other_timers(&self) -> impl Iterator<Item = Time> {
         let relay = self.relayed_pings.front().map_or(NEVER, |relay| relay.deadline);
@@ -402,9 +406,9 @@ impl Node {
         [relay, calls, exchange, self.non_alive.next_deadline()].into_iter().chain(joins)
     }
 
-    /// Handles all timers that are due, in the likeliest order of the original's goroutines: probe
-    /// tick, gossip tick, expiry of the probe, its direct time-out, relayed pings, suspicions,
-    /// push/pull (memberlist 3.8). `overtakes_gossip` decides whether the gossip tick comes later.
+    /// Handles all due timers in the order that memberlist's goroutines most likely run: probe
+    /// tick, gossip tick, probe expiry, direct ack timeout, indirect pings, suspicions, push/pull
+    /// (memberlist 3.8). `overtakes_gossip` decides whether the gossip tick is deferred.
     fn wake<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         let now = env.now;
         if self.next_probe_tick <= now {
@@ -441,7 +445,7 @@ impl Node {
         }
     }
 
-    /// Goes on with the sends that blocked.
+    /// Resumes the node and its blocked sends.
     fn thaw<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         self.is_frozen = false;
         self.probe_thaw(env);
@@ -449,8 +453,8 @@ impl Node {
         self.push_pull_thaw(env);
     }
 
-    /// Handles a packet: messages of probes at once, the others as the handoff queues order them
-    /// (`net.go: ingestPacket, handleCommand, packetHandler`; memberlist 11.1).
+    /// Handles a packet. Probe messages are handled immediately, and other messages in handoff
+    /// queue order (`net.go: ingestPacket, handleCommand, packetHandler`; memberlist 11.1).
     fn handle_packet<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -476,9 +480,9 @@ impl Node {
             self.hand_off(env, from, packet.messages);
             return;
         }
-        // The handler runs after the listener has queued the whole packet. So it handles alive
-        // messages first, and the last message of each queue first (memberlist 11.2, S12). A queue
-        // drops what is beyond its depth.
+        // The handler runs after the listener has queued the whole packet, so it handles alive
+        // messages first and drains each queue in LIFO order (memberlist 11.2, S12). A full queue
+        // drops further messages.
         let depth = env.config.handoff_queue_depth as usize;
         if packet.messages.len() > depth {
             self.hand_off(env, from, packet.messages);
@@ -493,7 +497,7 @@ impl Node {
         }
     }
 
-    /// Puts messages into the handoff queues; a full one drops them.
+    /// Adds messages to the handoff queues, dropping any that do not fit.
     fn hand_off<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -513,7 +517,7 @@ impl Node {
         }
     }
 
-    /// Handles the next message of the handoff queues.
+    /// Handles the next message in the handoff queues.
     fn drain_one<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         let next = self.handoff.as_mut().and_then(|h| h.high.pop().or_else(|| h.low.pop()));
         if let Some(message) = next {
@@ -521,7 +525,7 @@ impl Node {
         }
     }
 
-    /// The node's random numbers for a purpose, from the next one on.
+    /// Returns the node's random generator for `purpose`, positioned at its next draw.
     fn rng<V, O: Outbox>(&self, env: &Env<'_, V, O>, purpose: RngPurpose) -> CounterRng {
         let drawn = match purpose {
             RngPurpose::Order => self.order_draws,
@@ -542,7 +546,7 @@ impl Node {
         self.sequence
     }
 
-    /// The token of the next stream that it dials; never 0.
+    /// Allocates a nonzero token for an outgoing TCP connection.
     fn next_token(&mut self) -> u32 {
         self.last_token = self.last_token.wrapping_add(1).max(1);
         self.last_token

@@ -1,9 +1,9 @@
-//! The members that a node holds suspect, dead or left, and the timers of suspicions
-//! (`suspicion.go`; memberlist 5).
+//! A node's suspect, dead and left members, and its suspicion timers (`suspicion.go`; memberlist
+//! 5).
 //!
-//! There is one small record for each such member. After a crash, every node has one; after a
-//! network partition, every node has one for each member of the other side. Dead and left members
-//! keep theirs until the probe cursor wraps and they are reaped.
+//! Each of these members has one small record. After a crash, every node has one record. After a
+//! network partition, every node has one for each member on the other side. Records of dead and
+//! left members remain until the probe cursor wraps and they are reaped.
 
 use std::{cmp::Reverse, collections::BinaryHeap};
 
@@ -21,10 +21,10 @@ use crate::{
     time::{NEVER, Nanos, Time},
 };
 
-/// Bits for a time; the status is above them.
+/// The number of bits for the timestamp. The status is stored in the bits above.
 const SINCE_BITS: u32 = 62;
 const SINCE: u64 = (1 << SINCE_BITS) - 1;
-/// Stands for all accusers: no accusation changes anything.
+/// A sentinel that matches every reporter, so all further suspect messages are ignored.
 const EVERYBODY: MemberId = MemberId(u32::MAX);
 
 /// A member that is suspect, dead or left.
@@ -32,12 +32,12 @@ const EVERYBODY: MemberId = MemberId(u32::MAX);
 #[repr(C)]
 pub(super) struct NonAliveMember {
     pub(super) member: MemberId,
-    /// The first two accusers of a suspect, or the first twice: all that the LAN profile needs,
-    /// because the one who completes the expected confirmations need not be known.
+    /// The first two members to report the suspicion, or the first one twice. This is enough for
+    /// the LAN preset, because the last expected confirmer does not need to be stored.
     accusers: [MemberId; 2],
-    /// How far a suspicion has come.
+    /// The suspicion's current stage.
     pub(super) stage: Stage,
-    /// When the member got its status, and above that the status.
+    /// The time of the last status change in the low bits, and the status in the high bits.
     since_and_status: u64,
 }
 
@@ -70,25 +70,26 @@ impl NonAliveMember {
         }
     }
 
-    /// When the member got its status; [`NEVER`] if it was never alive here, only inserted as dead.
+    /// Returns the time of the last status change, or [`NEVER`] if the member was inserted as dead
+    /// and has never been alive in this view.
     pub(super) fn since(&self) -> Time {
         let since = self.since_and_status & SINCE;
         if since == NEVER.0 & SINCE { NEVER } else { Time(since) }
     }
 
-    /// Whether the member got its status no longer than `span` ago.
+    /// Returns whether the member's status changed within the last `span`.
     pub(super) fn is_within(&self, span: Nanos, now: Time) -> bool {
         self.since() != NEVER && now - self.since() <= span
     }
 
-    /// When its suspicion times out; none if it is no suspect.
+    /// Returns the suspicion deadline, or `None` if the member is not suspect.
     #[inline]
     fn deadline(&self, timeouts: &Timeouts) -> Option<Time> {
         (self.status() == Status::Suspect).then(|| self.since() + timeouts.get(self.stage).timeout)
     }
 }
 
-/// A Bloom filter of members with one hash function: their number modulo 64.
+/// A Bloom filter of members with a single hash function: the member ID modulo 64.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct MemberFilter(u64);
 
@@ -111,31 +112,31 @@ impl MemberFilter {
     }
 }
 
-/// The records of all such members at a node. What an accusation that changes nothing reads comes
-/// first, in one cache line.
+/// A node's records for all members that are not alive. The fields needed to reject a redundant
+/// suspect message come first and share one cache line.
 #[derive(Clone, Debug)]
 #[repr(C)]
 pub(super) struct NonAliveMembers {
     records: Table<NonAliveMember>,
-    /// What most nodes never need.
+    /// State that most nodes never need.
     cold: Option<Box<ColdState>>,
     suspects: u32,
-    /// Deadlines before this time are in `ColdState::timers`; all others only in the records. Most
-    /// suspicions end before it comes, and so never have a timer.
+    /// Deadlines before this time have an entry in `ColdState::timers`. Later ones are stored only
+    /// in the records. Most suspicions end before the horizon and never need a timer.
     horizon: Time,
-    /// The earlier one of the horizon and the first timer.
+    /// The horizon or the first timer, whichever is earlier.
     next_deadline: Time,
-    /// A lower bound of the times at which the dead died. It is 0 if a member has left or was
-    /// inserted as dead, since these are never gossiped to.
+    /// A lower bound on the time of death of all dead members. It is 0 if any member left or was
+    /// inserted as dead, because those members never receive gossip.
     earliest_death: Time,
 }
 
 #[derive(Clone, Debug, Default)]
 struct ColdState {
-    /// By suspect: the accusers that did not fit into its record.
+    /// The reporters that did not fit in each suspect's record.
     more_accusers: FxHashMap<MemberId, SmallVec<[MemberId; 4]>>,
-    /// Deadlines and their suspects. A timer stays when its suspicion ends or is shortened, and is
-    /// dropped when it is the first.
+    /// Suspicion deadlines. When a suspicion ends or is shortened, its stale timer stays in the
+    /// heap until it reaches the top.
     timers: BinaryHeap<Reverse<(Time, MemberId)>>,
 }
 
@@ -170,7 +171,7 @@ impl NonAliveMembers {
     pub(super) fn filter(&self) -> MemberFilter {
         let mut filter = MemberFilter::default();
         if self.records.len() >= 16 {
-            // Many bits would be set, and finding them takes time.
+            // Most bits would be set anyway, so skip the scan.
             return MemberFilter(u64::MAX);
         }
         self.records.iter().for_each(|record| filter.insert(record.member));
@@ -183,13 +184,13 @@ impl NonAliveMembers {
         self.records.prefetch(member.0);
     }
 
-    /// Prefetches what is kept beside the records.
+    /// Prefetches the cold state.
     #[inline]
     pub(super) fn prefetch_pointees(&self) {
         prefetch_all(self.cold.as_deref().map_or(&[], std::slice::from_ref));
     }
 
-    /// The record of a member, unless it is alive or unknown.
+    /// Returns a member's record, or `None` if the member is alive or unknown.
     #[inline]
     pub(super) fn get(&self, member: MemberId) -> Option<&NonAliveMember> {
         self.records.get(member.0)
@@ -201,8 +202,8 @@ impl NonAliveMembers {
         self.get(member).map_or(Status::Alive, NonAliveMember::status)
     }
 
-    /// Whether a member may be selected, which depends on its record if it has one. Not inlined, so
-    /// that only members that may have one cost a cache miss.
+    /// Returns whether a member may be selected, based on its record, if any. Not inlined, so that
+    /// only members that may have a record cause a cache miss.
     #[inline(never)]
     pub(super) fn is_eligible(
         &self,
@@ -227,7 +228,7 @@ impl NonAliveMembers {
         })
     }
 
-    /// The members whose records are `wanted`, ascending.
+    /// Returns the members whose records satisfy `wanted`, in ascending order.
     fn members(&self, wanted: impl Fn(&NonAliveMember) -> bool) -> Vec<MemberId> {
         let mut members: Vec<_> = self
             .records
@@ -239,7 +240,7 @@ impl NonAliveMembers {
         members
     }
 
-    /// The suspects, ascending.
+    /// Returns the suspects in ascending order.
     pub(super) fn suspected_members(&self) -> Vec<MemberId> {
         if self.suspects == 0 {
             Vec::new()
@@ -248,14 +249,14 @@ impl NonAliveMembers {
         }
     }
 
-    /// A lower bound of the next deadline of a suspicion. After [`Self::advance_horizon`] it is
-    /// exact if it is due.
+    /// Returns a lower bound on the next suspicion deadline. After [`Self::advance_horizon`], the
+    /// bound is exact if it is due.
     #[inline]
     pub(super) fn next_deadline(&self) -> Time {
         self.next_deadline
     }
 
-    /// A suspect that would not time out in time, for audits.
+    /// Returns a suspect whose deadline would be missed, if any. Used by audits.
     pub(super) fn suspect_without_timer(&self, timeouts: &Timeouts) -> Option<MemberId> {
         let timers = || self.cold.iter().flat_map(|cold| &cold.timers).map(|timer| timer.0);
         let is_covered = |record: &&NonAliveMember| {
@@ -268,8 +269,8 @@ impl NonAliveMembers {
         self.records.iter().find(|record| !is_covered(record)).map(|record| record.member)
     }
 
-    /// Whether an accusation of `member` by `from` changes nothing: the member is dead or left, or
-    /// it is a suspect with this accuser or with all expected confirmations.
+    /// Returns whether a suspect message about `member` from `from` has no effect: the member is
+    /// dead or left, `from` already reported it, or the suspicion has all expected confirmations.
     #[inline]
     pub(super) fn ignores(&self, member: MemberId, from: MemberId) -> bool {
         let Some(&NonAliveMember { accusers: [first, second], .. }) = self.get(member) else {
@@ -300,8 +301,8 @@ impl NonAliveMembers {
         self.schedule(now, now + unconfirmed.timeout, member);
     }
 
-    /// Adds an accuser of a suspect, which shortens the time-out. [`Self::ignores`] has to be false
-    /// for it (`suspicion.go: Confirm`; memberlist 5.2, 5.3).
+    /// Records a confirmation, which shortens the suspicion timeout. [`Self::ignores`] must return
+    /// `false` for it (`suspicion.go: Confirm`; memberlist 5.2, 5.3).
     pub(super) fn confirm(
         &mut self,
         timeouts: &Timeouts,
@@ -320,12 +321,13 @@ impl NonAliveMembers {
         } else {
             self.cold.get_or_insert_default().more_accusers.entry(member).or_default().push(from);
         }
-        // If the shorter time-out has passed already, the suspicion times out now.
+        // If the shortened timeout has already elapsed, the suspicion expires now.
         let deadline = (record.since() + stage.timeout).max(now);
         self.schedule(now, deadline, member);
     }
 
-    /// Records that a member is dead or left since a time; none if it was never alive here.
+    /// Marks a member as dead or left. `since` is `None` if the member has never been alive in this
+    /// view.
     pub(super) fn set_dead_or_left(
         &mut self,
         timeouts: &Timeouts,
@@ -360,7 +362,7 @@ impl NonAliveMembers {
             cold.more_accusers.remove(&old.member);
         }
         if old.since() + stage.timeout > self.next_deadline {
-            // It did not have the first timer.
+            // The earliest timer belongs to another suspicion.
             return;
         }
         while let Some(&Reverse((at, member))) = cold.timers.peek() {
@@ -374,7 +376,7 @@ impl NonAliveMembers {
         self.next_deadline = self.horizon;
     }
 
-    /// The suspect whose deadline is the next one, if it has a timer.
+    /// Returns the suspect with the earliest timer, if any.
     pub(super) fn next_to_expire(&self) -> Option<NonAliveMember> {
         let Reverse((_, member)) = self.cold.as_ref()?.timers.peek()?;
         self.get(*member).copied()
@@ -395,7 +397,7 @@ impl NonAliveMembers {
         self.next_deadline = self.next_deadline.min(deadline);
     }
 
-    /// Moves the horizon beyond the present time, if it has been reached.
+    /// Advances the horizon past `now` if it has been reached.
     #[inline]
     pub(super) fn advance_horizon(&mut self, timeouts: &Timeouts, now: Time) {
         if self.horizon <= now {
@@ -403,8 +405,8 @@ impl NonAliveMembers {
         }
     }
 
-    /// Starts the timers of the suspicions that end within a quarter of the least time-out. So
-    /// the records are read only a few times in the life of a suspicion.
+    /// Starts timers for the suspicions that expire within a quarter of the minimum timeout, so the
+    /// records are scanned only a few times per suspicion.
     #[cold]
     fn start_timers(&mut self, timeouts: &Timeouts, now: Time) {
         let suspect = self.records.iter().find(|record| record.status() == Status::Suspect);
@@ -421,8 +423,7 @@ impl NonAliveMembers {
         self.next_deadline = timers.peek().map_or(self.horizon, |first| first.0.0);
     }
 
-    /// Removes the records of the dead and left for which `is_due` holds, and returns these
-    /// members, ascending.
+    /// Removes the dead and left members that satisfy `is_due` and returns them in ascending order.
     pub(super) fn reap(&mut self, is_due: impl Fn(&NonAliveMember) -> bool) -> Vec<MemberId> {
         if self.dead_or_left() == 0 {
             return Vec::new();

@@ -1,14 +1,18 @@
-//! The probe loop, and the handlers of pings, indirect pings, acks and nacks (`state.go: probe,
-//! probeNode`, `net.go: handlePing, handleIndirectPing, handleAck, handleNack`; memberlist 3.2 to
-//! 4.8).
+//! The probe loop and the handlers for pings, indirect pings, acks and nacks
+//! (`state.go: probe, probeNode`, `net.go: handlePing, handleIndirectPing, handleAck, handleNack`;
+//! memberlist 3.2 to 4.8).
 //!
 //! ```text
 //! Idle --tick--> Direct --ack--> Idle
 //!                   \--ProbeTimeout--> AskingRelays --> Indirect --ack or expiry--> Idle
 //! ```
-//! A node runs one probe at a time. Without an ack, a probe lasts until it expires, after
-//! `ProbeInterval * (score + 1)`, also where the fallback ping on a stream was answered before. If
-//! ticks come while a probe runs, the next probe starts as soon as it ends.
+//!
+//! A node runs one probe at a time. Without a UDP ack, a probe runs until it expires after
+//! `ProbeInterval * (score + 1)`, even if the TCP fallback ping succeeds earlier. If a tick occurs
+//! during a probe, the next probe starts as soon as the current one ends.
+//!
+//! Identifiers use `relay` for an intermediary: a member that pings the target on the prober's
+//! behalf in an indirect probe.
 
 use super::{
     DialPurpose, Env, Event, Node, Outbox, RngPurpose, Source, StreamAction, StreamError,
@@ -25,18 +29,18 @@ use crate::{
     view::View,
 };
 
-/// How a probe ended.
+/// The outcome of a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum ProbeEnd {
-    /// A direct ack within the probe time-out.
+    /// A direct ack arrived within the probe timeout.
     Direct,
-    /// A late direct ack or a relayed one.
+    /// A late direct ack or an indirect ack arrived.
     Late,
-    /// Only the fallback ping on a stream was answered.
+    /// Only the TCP fallback ping was answered.
     Stream,
-    /// No ping was answered, so the node accuses the target.
+    /// No ping was answered, so the node suspects the target.
     Failed,
-    /// The ping could not be written, which ends the probe without a result (in release v0.2.2).
+    /// Sending the ping failed, so the probe ended without a result (v0.2.2 only).
     Unsent,
 }
 
@@ -45,11 +49,11 @@ pub(super) enum Phase {
     /// Between probes.
     #[default]
     Idle,
-    /// Sending the ping blocks, because the node is frozen.
+    /// Blocked on sending the ping because the node is paused.
     Sending,
     /// Waiting for the direct ack.
     Direct,
-    /// Sending the indirect pings; that lasts only if the node is frozen.
+    /// Sending the indirect pings. The probe stays in this phase only while the node is paused.
     AskingRelays,
     /// Waiting for any ack until the probe expires.
     Indirect,
@@ -59,26 +63,26 @@ pub(super) enum Phase {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Probe {
     pub(super) phase: Phase,
-    /// A tick came while a probe ran.
+    /// A tick occurred during the current probe.
     pub(super) is_tick_pending: bool,
-    /// The time for acks is over.
+    /// The probe deadline has passed.
     has_expired: bool,
-    /// An ack came while the probe loop was blocked.
+    /// An ack arrived while the probe loop was blocked.
     has_ack: bool,
-    /// The fallback ping was answered.
+    /// The TCP fallback ping was answered.
     has_stream_ack: bool,
-    /// The ping could not be written.
+    /// Sending the ping failed.
     is_unsent: bool,
     seq: u32,
     target: MemberId,
     address: AddressId,
-    /// The belief about the target when the ping was sent.
+    /// The target's state when the ping was sent.
     belief: BeliefId,
-    /// Number of relays, each of which is to send an ack or a nack.
+    /// Number of intermediaries, each of which should send an ack or a nack.
     expected_nacks: u32,
     /// Number of nacks received.
     nacks: u32,
-    /// The token of the fallback ping's stream; 0 for none.
+    /// The token of the TCP fallback ping's connection, or 0 if there is none.
     stream_token: u32,
     /// When the ping was sent.
     sent: Time,
@@ -86,36 +90,37 @@ pub(super) struct Probe {
     direct_deadline: Time,
     /// When the probe expires.
     deadline: Time,
-    /// Relays still to be asked; the last one is next.
+    /// The intermediaries that have not been asked yet, in reverse order.
     unasked: Vec<MemberId>,
 }
 
 impl Probe {
-    /// When its next timer fires.
+    /// Returns the probe's next deadline.
     #[inline]
     pub(super) fn next_timer(&self) -> Time {
         self.direct_timeout().min(self.expiry())
     }
 
-    /// When the wait for a direct ack ends; [`NEVER`] if there is none.
+    /// Returns the direct ack deadline, or [`NEVER`] if the probe is not waiting for one.
     #[inline]
     pub(super) fn direct_timeout(&self) -> Time {
         if self.phase == Phase::Direct { self.direct_deadline } else { NEVER }
     }
 
-    /// When the probe expires; [`NEVER`] if none runs or it has expired.
+    /// Returns the overall probe deadline, or [`NEVER`] if no probe is running or it has already
+    /// expired.
     #[inline]
     pub(super) fn expiry(&self) -> Time {
         if self.phase == Phase::Idle || self.has_expired { NEVER } else { self.deadline }
     }
 
-    /// Whether no probe runs.
+    /// Returns whether no probe is running or pending.
     #[inline]
     pub(super) fn is_idle(&self) -> bool {
         self.phase == Phase::Idle && !self.is_tick_pending
     }
 
-    /// A probe whose ping is sent at the time `sent`, when the node's health score is `score`.
+    /// Creates a probe whose ping was sent at time `sent` with health score `score`.
     pub(super) fn started(
         config: &Config,
         sent: Time,
@@ -139,7 +144,7 @@ impl Probe {
     }
 }
 
-/// A ping that this node sent as a relay, for another node's probe.
+/// A ping that this node sent on behalf of another node's indirect probe.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RelayedPing {
     /// Sequence number of this node's ping.
@@ -155,12 +160,12 @@ pub(super) struct RelayedPing {
 }
 
 impl Node {
-    /// A tick of the probe ticker. Ticks keep their times, however long a probe lasts, and one that
-    /// comes meanwhile is remembered (memberlist 3.2).
+    /// Handles a probe tick. Ticks stay on schedule however long a probe takes, and one tick that
+    /// occurs during a probe is buffered (memberlist 3.2).
     pub(super) fn probe_tick<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         self.next_probe_tick += env.config.probe_interval;
         if env.config.probe_interval == 0 {
-            // A change of settings has turned probing off.
+            // A settings change disabled probing.
             self.next_probe_tick = NEVER;
             return;
         }
@@ -171,9 +176,9 @@ impl Node {
         }
     }
 
-    /// Probes the next member of the list that is alive or suspect (`state.go: probe`). At most as
-    /// many steps are taken as there are members, and the wrap of the cursor counts as one. So a
-    /// tick in a tiny cluster may find nobody (memberlist S5).
+    /// Probes the next alive or suspect member in the list (`state.go: probe`). The search is
+    /// limited to one step per member, and wrapping the cursor counts as a step, so a tick in a
+    /// tiny cluster may find no target (memberlist S5).
     fn probe_next<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         let mut checked = 0;
         loop {
@@ -198,9 +203,9 @@ impl Node {
         }
     }
 
-    /// Starts a probe: pings the target. A suspected target gets the suspect message with the ping.
-    /// The higher this node's health score, the later the probe expires (`state.go: probeNode`;
-    /// memberlist 4.1).
+    /// Starts a probe by pinging the target. A ping to a suspect also carries the suspect message.
+    /// The probe deadline scales with this node's health score (`state.go: probeNode`; memberlist
+    /// 4.1).
     fn probe_node<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -219,7 +224,7 @@ impl Node {
         if status == Status::Alive || !env.config.lifeguard.buddy_system {
             self.send_with_piggyback(env, address, primary);
         } else {
-            // Lifeguard's Buddy System: the suspect learns of it, and can refute at once.
+            // Lifeguard's Buddy System: notify the suspect so that it can refute immediately.
             let incarnation = env.world.interner.belief(id).incarnation;
             let accusation =
                 env.world.interner.intern_accusation(target, Status::Suspect, incarnation);
@@ -236,8 +241,8 @@ impl Node {
         }
     }
 
-    /// The ping could not be written. The probe goes on as if the ping were not answered; in
-    /// release v0.2.2 it ends without a result (memberlist 4.3).
+    /// Handles a failure to send the ping. The probe continues as if the ping had gone unanswered,
+    /// except in v0.2.2, where it ends without a result (memberlist 4.3).
     fn handle_send_error<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         if env.config.compat == Compat::Head {
             self.probe.is_unsent = true;
@@ -249,7 +254,7 @@ impl Node {
         }
     }
 
-    /// A timer of the probe is due: the probe expires, or the wait for a direct ack is over.
+    /// Handles the probe's expiry or its direct ack timeout.
     pub(super) fn on_probe_timer<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         if self.probe.expiry() <= env.now {
             self.probe.has_expired = true;
@@ -264,8 +269,8 @@ impl Node {
         }
     }
 
-    /// No direct ack came in time. Random members, the relays, are asked to ping the target, and
-    /// the target gets a fallback ping on a stream (`state.go: probeNode`; memberlist 4.1).
+    /// Starts an indirect probe after no direct ack arrived. Asks random members to ping the target
+    /// and sends a TCP fallback ping (`state.go: probeNode`; memberlist 4.1).
     fn ask_relays<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         let timed_out = self.probe.direct_deadline <= env.now && !self.probe.is_unsent;
         let target = self.probe.target;
@@ -273,13 +278,13 @@ impl Node {
         let mut relays = std::mem::take(&mut self.probe.unasked);
         self.select(env, env.config.indirect_checks, Candidates::Relays { target }, &mut relays);
         self.probe.expected_nacks = relays.len() as u32;
-        // The last one is asked first.
+        // The list is consumed from the end.
         relays.reverse();
         self.probe.unasked = relays;
         self.ask_remaining(env);
     }
 
-    /// Sends the indirect pings that are still to be sent, then the fallback ping.
+    /// Sends the remaining indirect pings, then the TCP fallback ping.
     fn ask_remaining<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         self.probe.phase = Phase::AskingRelays;
         while let Some(relay) = self.probe.unasked.pop() {
@@ -315,7 +320,8 @@ impl Node {
         }
     }
 
-    /// Handles an event of a stream, if it is the fallback ping's: then returns true.
+    /// Handles a connection event for the TCP fallback ping. Returns `false` if the event belongs
+    /// to another connection.
     pub(super) fn handle_ping_stream<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -343,16 +349,15 @@ impl Node {
         true
     }
 
-    /// The probe expired. Unless the fallback ping was answered, the node suspects the target. Each
-    /// relay that sent no nack worsens the node's own health score (`state.go: probeNode`;
-    /// memberlist 2.4, 4.1).
+    /// Handles an expired probe. Suspects the target unless it answered the TCP fallback ping. Each
+    /// missing nack worsens this node's health score (`state.go: probeNode`; memberlist 2.4, 4.1).
     fn probe_expired<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         let token = self.probe.stream_token;
         if token != 0 {
             env.out.stream_action(StreamAction::Close { token });
         }
         if self.probe.has_stream_ack {
-            // Though answered, the fallback ping takes the probe's whole time (memberlist S4).
+            // A probe answered only over TCP still runs until its deadline (memberlist S4).
             self.probe_succeeded(env, ProbeEnd::Stream);
             return;
         }
@@ -372,19 +377,19 @@ impl Node {
         self.finish_probe(env, delta);
     }
 
-    /// An ack came, or the fallback ping was answered.
+    /// Completes a probe that received an ack over UDP or TCP.
     fn probe_succeeded<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>, end: ProbeEnd) {
         if end == ProbeEnd::Late && self.probe.stream_token != 0 {
             env.out.stream_action(StreamAction::Close { token: self.probe.stream_token });
         }
         let after = env.now - self.probe.sent;
         env.out.emit(Event::Probed { target: self.probe.target, end, after });
-        // If the ping could not be written, a success does not improve the health score.
+        // If sending the ping failed, a success does not improve the health score.
         let delta = if self.probe.is_unsent { 0 } else { -1 };
         self.finish_probe(env, delta);
     }
 
-    /// Ends the probe, changes the health score and starts the next probe if its tick has come.
+    /// Ends the probe, updates the health score and starts the next probe if a tick is pending.
     fn finish_probe<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>, health_delta: i32) {
         self.probe.phase = Phase::Idle;
         self.probe.stream_token = 0;
@@ -395,7 +400,7 @@ impl Node {
         }
     }
 
-    /// A send of the probe no longer blocks: now the ping is sent, or the next relay is asked.
+    /// Resumes a probe that was blocked on sending the ping or an indirect ping.
     pub(super) fn probe_thaw<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         match self.probe.phase {
             Phase::Sending => {
@@ -429,7 +434,7 @@ impl Node {
         }
     }
 
-    /// Pings the target as a relay. The prober gets the target's ack, or else a nack after
+    /// Pings the target on the prober's behalf. Forwards the target's ack, or sends a nack after
     /// `ProbeTimeout` (`net.go: handleIndirectPing`; memberlist 4.6).
     pub(super) fn handle_indirect_ping<V: View, O: Outbox>(
         &mut self,
@@ -443,7 +448,7 @@ impl Node {
         let seq = self.next_sequence();
         let deadline = env.now + env.config.probe_timeout;
         let relayed = RelayedPing { seq, prober_seq, reply_to, nack, deadline };
-        // Usually the latest deadline, but a change of settings may have shortened the time-out.
+        // This is usually the latest deadline, unless a settings change shortened the timeout.
         let index = self.relayed_pings.partition_point(|ping| ping.deadline <= deadline);
         self.relayed_pings.insert(index, relayed);
         self.timers_dirty = true;
@@ -451,7 +456,7 @@ impl Node {
         self.send_with_piggyback(env, address, ping);
     }
 
-    /// Sends a nack for each relayed ping that was not answered in time.
+    /// Sends a nack for each indirect probe whose target did not reply in time.
     pub(super) fn expire_relayed_pings<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         while let Some(&ping) = self.relayed_pings.front().filter(|p| p.deadline <= env.now) {
             self.relayed_pings.pop_front();
@@ -465,8 +470,8 @@ impl Node {
         }
     }
 
-    /// An ack for the node's own probe or for a relayed ping, which its sequence number alone
-    /// decides (memberlist S26).
+    /// Handles an ack. Only its sequence number determines whether it belongs to this node's probe
+    /// or to another node's indirect probe (memberlist S26).
     pub(super) fn handle_ack<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>, seq: u32) {
         if seq == self.probe.seq && self.probe.phase != Phase::Idle && !self.probe.has_expired {
             match self.probe.phase {
@@ -486,7 +491,8 @@ impl Node {
         }
     }
 
-    /// A nack for the node's own probe. Nacks are counted, not their senders (memberlist 4.2).
+    /// Handles a nack for this node's probe. Nacks are counted without checking their senders
+    /// (memberlist 4.2).
     pub(super) fn handle_nack(&mut self, seq: u32) {
         let probe = &mut self.probe;
         if seq == probe.seq && probe.phase != Phase::Idle && !probe.has_expired {
@@ -494,8 +500,8 @@ impl Node {
         }
     }
 
-    /// Appends up to `k` random members to `selected`, the first of them one that the delegate
-    /// prefers (`util.go: kRandomNodes`; memberlist 4.4).
+    /// Appends up to `k` random members to `selected`, starting with one of the delegate's
+    /// preferred members, if any (`util.go: kRandomNodes`; memberlist 4.4).
     pub(super) fn select<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -521,7 +527,7 @@ impl Node {
         }
         let mut k = k;
         if selected.len() > first {
-            // It is drawn among all that the node knows. If it is dead, no other takes its place.
+            // Draw from all known preferred members. If the result is dead, do not draw again.
             selected.retain(|&m| env.view.get(m).is_some());
             let found = (selected.len() - first) as u32;
             let drawn = (found > 0).then(|| selected[first + rng.below(found) as usize]);
@@ -541,7 +547,7 @@ impl Node {
         self.select_draws = rng.drawn() as u32;
     }
 
-    /// Removes members that have been dead or left for long, and shuffles the member list
+    /// Reaps members that died or left long enough ago, and shuffles the member list
     /// (`state.go: resetNodes`; memberlist 3.7).
     fn reset_nodes<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         let (now, config) = (env.now, env.config);
@@ -563,7 +569,7 @@ impl Node {
     }
 }
 
-/// Which members may be selected, besides the node itself.
+/// The members eligible for selection. The node itself is always excluded.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Candidates {
     /// Members that are alive, except the target of the probe.

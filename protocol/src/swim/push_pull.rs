@@ -1,5 +1,5 @@
-//! Push/pull and join (`state.go: pushPull, pushPullNode, mergeState`, `memberlist.go: Join`;
-//! memberlist 9), and the handler of accepted streams (memberlist 11.3).
+//! Push/pull sync and join (`state.go: pushPull, pushPullNode, mergeState`, `memberlist.go: Join`;
+//! memberlist 9), and the handler for incoming TCP connections (memberlist 11.3).
 
 use super::{
     DialPurpose, Env, Event, JoinInitiator, Node, Outbox, RngPurpose, Source, StreamAction,
@@ -15,17 +15,17 @@ use crate::{
     view::{PushPullStateId, View},
 };
 
-/// The push/pull loop: waits for its period, then for the end of its push/pull.
+/// The push/pull loop, which alternates between waiting for one period and running a sync.
 #[derive(Clone, Debug)]
 pub(super) struct PushPull {
     /// When the wait ends.
     next_tick: Time,
-    /// The loop waits for its random stagger, after which the first period begins.
+    /// The loop is waiting out its random initial delay (the stagger) before the first period.
     is_staggered: bool,
     exchange: Exchange,
-    /// The member for a second push/pull in this round, if the delegate wants one; else [`NOBODY`].
+    /// The peer for a second sync in this round if the delegate requests one, or [`NOBODY`].
     second: MemberId,
-    /// The dial blocks, because the node is frozen.
+    /// The connection attempt is blocked because the node is paused.
     is_blocked: bool,
 }
 
@@ -50,7 +50,7 @@ impl PushPull {
     }
 }
 
-/// A push/pull that this node dialled; with token 0 there is none.
+/// A push/pull sync that this node initiated. Token 0 means that no sync is in progress.
 #[derive(Clone, Copy, Debug)]
 struct Exchange {
     token: u32,
@@ -63,13 +63,13 @@ impl Default for Exchange {
     }
 }
 
-/// A join that is not over: it tries one address after another.
+/// A join in progress, which tries each address in turn.
 #[derive(Clone, Debug)]
 pub(super) struct Join {
-    /// Addresses still to be tried; the last one is next.
+    /// The addresses that have not been tried yet, in reverse order.
     untried: Vec<AddressId>,
     exchange: Exchange,
-    /// Number of successful push/pulls.
+    /// Number of successful push/pull syncs.
     successes: u32,
     by: JoinInitiator,
 }
@@ -80,15 +80,15 @@ impl Join {
     }
 }
 
-/// Closes a push/pull whose time-out has passed.
+/// Closes the connection of a sync that timed out.
 fn abandon_exchange<V, O: Outbox>(env: &mut Env<'_, V, O>, token: u32) {
     env.out.stream_action(StreamAction::Close { token });
     env.out.emit(Event::PushPullFailed { token, why: StreamError::TimedOut });
 }
 
 impl Node {
-    /// Starts the push/pull loop: it waits for a random part of the interval, the stagger, then for
-    /// a whole period (`state.go: pushPullTrigger`; memberlist 3.4).
+    /// Starts the push/pull loop. It first waits for a random fraction of the interval (the
+    /// stagger), then for a full period (`state.go: pushPullTrigger`; memberlist 3.4).
     pub(super) fn start_push_pull<V, O: Outbox>(&mut self, env: &Env<'_, V, O>) {
         let interval = env.config.push_pull_interval;
         if interval > 0 {
@@ -98,11 +98,12 @@ impl Node {
         }
     }
 
-    /// Starts the push/pull loop of a node in a converged cluster, in the middle of a period. The
-    /// next push/pull comes at a random time within the period, unless all nodes started together
-    /// `cluster_age` ago. Then each still has the stagger of its start. That is less than an
-    /// interval, while a period lasts several intervals from 33 members on: so all push/pulls come
-    /// in the same part of each period.
+    /// Starts the push/pull loop in the middle of a period, for a node in a converged cluster.
+    ///
+    /// The next sync occurs at a random time within the period. If all nodes started together
+    /// `cluster_age` ago, each keeps its initial stagger instead. The stagger is shorter than one
+    /// interval, but with 33 or more members a period spans several intervals, so all syncs fall in
+    /// the same part of each period.
     pub(super) fn resume_push_pull<V, O: Outbox>(
         &mut self,
         env: &Env<'_, V, O>,
@@ -124,7 +125,7 @@ impl Node {
         interval * formulas::push_pull_scale(self.order.len())
     }
 
-    /// A time-out of the push/pull has passed, or its next tick has come.
+    /// Handles a sync timeout or the loop's next tick.
     pub(super) fn on_push_pull_timer<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         if self.push_pull.exchange.deadline <= env.now {
             abandon_exchange(env, self.push_pull.exchange.token);
@@ -141,8 +142,8 @@ impl Node {
         }
     }
 
-    /// Starts a push/pull with a random member that is alive, or with as many as the delegate wants
-    /// (`state.go: pushPull`; memberlist 9.1).
+    /// Starts a push/pull sync with a random alive member, or with as many members as the delegate
+    /// requests (`state.go: pushPull`; memberlist 9.1).
     fn push_pull_now<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         let mut selected = std::mem::take(&mut env.world.scratch.selected);
         selected.clear();
@@ -154,7 +155,7 @@ impl Node {
         self.exchange_with(env, first);
     }
 
-    /// Dials a member for a push/pull; without one, the next period begins.
+    /// Connects to `member` for a sync, or starts the next period if there is no member.
     fn exchange_with<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -166,7 +167,7 @@ impl Node {
         }
     }
 
-    /// A push/pull of the loop is over: the second one of this round follows, or the next period.
+    /// Ends a periodic sync and starts either the round's second sync or the next period.
     fn exchange_ended<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         let second = std::mem::replace(&mut self.push_pull.second, NOBODY);
         self.exchange_with(env, Some(second).filter(|&second| second != NOBODY));
@@ -182,7 +183,7 @@ impl Node {
     fn rearm_push_pull<V, O: Outbox>(&mut self, env: &Env<'_, V, O>) {
         self.push_pull.exchange = Exchange::default();
         let interval = env.config.push_pull_interval;
-        // A change of settings may have turned the loop off.
+        // A settings change may have disabled the loop.
         self.push_pull.next_tick =
             if interval == 0 { NEVER } else { env.now + self.push_pull_period(interval) };
     }
@@ -199,8 +200,9 @@ impl Node {
         Exchange { token, deadline: env.now + env.config.tcp_timeout }
     }
 
-    /// Joins by a push/pull with each of these addresses, one after another (`memberlist.go: Join`;
-    /// memberlist 9.2). It replaces a join by the same initiator that is not over.
+    /// Joins a cluster by running a push/pull sync with each address in turn
+    /// (`memberlist.go: Join`; memberlist 9.2). Replaces any unfinished join from the same
+    /// initiator.
     pub fn join<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -217,7 +219,7 @@ impl Node {
         self.update_timers(env);
     }
 
-    /// A join tries its next address, or ends.
+    /// Tries a join's next address, or finishes the join if none are left.
     fn join_next<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>, i: usize) {
         if let Some(to) = self.joins[i].untried.pop() {
             self.joins[i].exchange = self.dial(env, to, DialPurpose::Join(self.joins[i].by));
@@ -227,7 +229,7 @@ impl Node {
         }
     }
 
-    /// Joins whose push/pull has timed out try their next address.
+    /// Advances each join whose sync timed out to its next address.
     pub(super) fn expire_joins<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
         while let Some(i) = self.joins.iter().position(|j| j.deadline() <= env.now) {
             abandon_exchange(env, self.joins[i].exchange.token);
@@ -235,17 +237,17 @@ impl Node {
         }
     }
 
-    /// The index of the join whose push/pull has this token.
+    /// Returns the index of the join whose sync uses `token`.
     fn join_of(&self, token: u32) -> Option<usize> {
         self.joins.iter().position(|j| j.exchange.token == token)
     }
 
-    /// Whether a push/pull with this token is under way.
+    /// Returns whether `token` belongs to a sync in progress.
     fn is_exchange(&self, token: u32) -> bool {
         self.push_pull.exchange.token == token || self.join_of(token).is_some()
     }
 
-    /// A push/pull is over, that of a join or of the loop.
+    /// Advances the join or the push/pull loop after a sync ends.
     fn next_exchange<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>, join: Option<usize>) {
         match join {
             Some(i) => self.join_next(env, i),
@@ -253,14 +255,14 @@ impl Node {
         }
     }
 
-    /// Handles an event of a stream: the fallback ping's, a push/pull's, or an accepted one.
+    /// Handles an event for a TCP fallback ping, a push/pull sync or an incoming connection.
     pub(super) fn handle_stream<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
         event: StreamEvent,
     ) {
         match event {
-            // No stream has token 0, which stands for no push/pull in an `Exchange`.
+            // No connection has token 0, which marks an unused `Exchange`.
             StreamEvent::Connected { token: 0 }
             | StreamEvent::Reply { token: 0, .. }
             | StreamEvent::Failed { token: 0, .. } => {}
@@ -277,7 +279,7 @@ impl Node {
             return;
         }
         let join = self.join_of(token);
-        // Each step of a push/pull has the whole time-out.
+        // Each step of a sync gets the full timeout.
         let deadline = env.now + env.config.tcp_timeout;
         match join {
             Some(i) => self.joins[i].exchange.deadline = deadline,
@@ -289,8 +291,8 @@ impl Node {
         env.out.stream_action(StreamAction::Send { token, message, len });
     }
 
-    /// This node's side of a push/pull: its records and the delegate's state. Returns the message
-    /// and its length in bytes.
+    /// Builds this node's push/pull message from its records and the delegate's state. Returns the
+    /// message and its length in bytes.
     fn local_state<V: View, O: Outbox>(
         &self,
         env: &mut Env<'_, V, O>,
@@ -339,7 +341,7 @@ impl Node {
         }
     }
 
-    /// Handles a message on an accepted stream.
+    /// Handles a request on an incoming connection.
     fn handle_request<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -357,7 +359,7 @@ impl Node {
                 env.out.stream_action(StreamAction::Reply { stream, message, len });
             }
             StreamMessage::State { members: theirs, join, user_state } => {
-                // The answer holds the state before the merge (memberlist 9.3).
+                // The reply contains the state from before the merge (memberlist 9.3).
                 let (message, len) = self.local_state(env, join);
                 env.out.stream_action(StreamAction::Reply { stream, message, len });
                 self.merge_state(env, theirs);
@@ -372,9 +374,9 @@ impl Node {
         }
     }
 
-    /// Merges the other side's state, record by record in the order of its member list
-    /// (`state.go: mergeState`). A member that is dead there is only suspected here, with this node
-    /// as the accuser (memberlist S16).
+    /// Merges a peer's state one record at a time, in the order of the peer's member list
+    /// (`state.go: mergeState`). A member that the peer considers dead is only suspected, with this
+    /// node as the reporter (memberlist S16).
     fn merge_state<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -382,8 +384,8 @@ impl Node {
     ) {
         let mut differences = std::mem::take(&mut env.world.scratch.differences);
         differences.clear();
-        // Equal beliefs change nothing, except that of a suspect: its record there is one more
-        // accusation here.
+        // Identical states have no effect, except for suspects: the peer's record counts as another
+        // suspect message.
         let mut suspects = self.non_alive.suspected_members().into_iter();
         env.view.differences(theirs, &mut suspects, &mut differences);
         for &(member, id) in &differences {
@@ -406,7 +408,7 @@ impl Node {
         env.world.scratch.differences = differences;
     }
 
-    /// Sends a user message over a stream (`memberlist.go: SendReliable`).
+    /// Sends a user message over TCP (`memberlist.go: SendReliable`).
     pub fn send_reliable<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -422,7 +424,7 @@ impl Node {
         self.update_timers(env);
     }
 
-    /// Sends a user message in a datagram of its own (`memberlist.go: SendBestEffort`).
+    /// Sends a user message in its own UDP packet (`memberlist.go: SendBestEffort`).
     pub fn send_best_effort<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
@@ -435,8 +437,8 @@ impl Node {
         self.update_timers(env);
     }
 
-    /// Sends a user message in a datagram of its own to an address without a member's name
-    /// (`memberlist.go: SendTo`). Such a datagram has no checksum.
+    /// Sends a user message in its own UDP packet to a bare address with no member name
+    /// (`memberlist.go: SendTo`). The packet has no checksum.
     pub fn send_to<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,

@@ -1,8 +1,8 @@
-//! The time-outs of suspicions, computed once for all nodes.
+//! Suspicion timeouts, computed once for all nodes.
 //!
-//! A suspicion keeps the limits with which it began, whatever becomes of the settings and of the
-//! number of members (memberlist S29). Each confirmation takes it to its next *stage*, which has a
-//! shorter time-out (memberlist 5.2). A node stores only the number of the stage.
+//! A suspicion keeps its initial bounds even if the settings or the member count change (memberlist
+//! S29). Each confirmation advances it to the next *stage*, which has a shorter timeout (memberlist
+//! 5.2). A node stores only the stage index.
 
 use rustc_hash::FxHashMap;
 
@@ -11,35 +11,35 @@ use crate::{
     time::Nanos,
 };
 
-/// The number of a stage.
+/// The index of a stage.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stage(u32);
 
 impl Stage {
-    /// Stands for the stage of a member that is no suspect.
+    /// The placeholder stage for a member that is not suspect.
     pub const NONE: Self = Self(u32::MAX);
 
-    /// The stage after one more confirmation; this one must not be the last.
+    /// Returns the stage after one more confirmation. Must not be called on the last stage.
     pub const fn next(self) -> Self {
         Self(self.0 + 1)
     }
 }
 
-/// What holds for a suspicion in a stage.
+/// The timeout and confirmation counts for a stage.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StageTimeout {
-    /// How long after its start it times out.
+    /// The timeout, measured from the start of the suspicion.
     pub timeout: Nanos,
-    /// The same after all expected confirmations.
+    /// The timeout after all expected confirmations have arrived.
     pub min: Nanos,
-    /// Number of its accusers without the first.
+    /// Number of confirmations received, excluding the initial report.
     pub confirmations: u32,
-    /// Number of confirmations that it expects.
+    /// Number of confirmations expected.
     pub expected: u32,
 }
 
 impl StageTimeout {
-    /// Whether further confirmations change nothing.
+    /// Returns whether this is the last stage, in which further confirmations have no effect.
     pub const fn is_last(self) -> bool {
         self.confirmations == self.expected
     }
@@ -53,7 +53,7 @@ pub(super) struct Timeouts {
 }
 
 impl Timeouts {
-    /// The stage in which a suspicion with these limits begins.
+    /// Returns the initial stage for a suspicion with the given bounds.
     pub fn first_stage(&mut self, limits: SuspicionLimits) -> Stage {
         *self.first_stages.entry(limits).or_insert_with(|| {
             let (first, expected) = (Stage(self.stages.len() as u32), limits.expected);
@@ -68,7 +68,7 @@ impl Timeouts {
         })
     }
 
-    /// What holds in a stage.
+    /// Returns the timeout and confirmation counts for `stage`.
     #[inline]
     pub fn get(&self, stage: Stage) -> StageTimeout {
         self.stages[stage.0 as usize]

@@ -1,15 +1,15 @@
-//! Several messages in one packet: `07 ‖ count:u8 ‖ count x len:u16be ‖ messages`
-//! (memberlist 12.4).
+//! Compound messages, which pack several messages into one packet:
+//! `07 ‖ count:u8 ‖ count x len:u16be ‖ messages` (memberlist 12.4).
 
 use super::{Malformed, MessageType};
 
-/// The most messages a compound can count.
+/// The maximum number of messages in a compound message.
 pub const MAX_PARTS: usize = 255;
 
-/// Appends one compound of the messages, in order.
+/// Appends a compound message that contains `messages`, in order.
 ///
-/// As in the original, count and lengths overflow: a compound of more than [`MAX_PARTS`] messages,
-/// or with one longer than 65535 bytes, cannot be read (memberlist B2).
+/// As in memberlist, the count and lengths can overflow. The result is unreadable if there are more
+/// than [`MAX_PARTS`] messages or one is longer than 65,535 bytes (memberlist B2).
 pub fn write<M: AsRef<[u8]>>(messages: &[M], out: &mut Vec<u8>) {
     out.push(MessageType::Compound as u8);
     out.push(messages.len() as u8);
@@ -21,17 +21,17 @@ pub fn write<M: AsRef<[u8]>>(messages: &[M], out: &mut Vec<u8>) {
     }
 }
 
-/// The messages of a compound, given the bytes after its type byte.
+/// Splits a compound message into its parts. `body` is the data after the type byte.
 ///
-/// Fails if the count or the lengths are cut short. A message that is cut short ends the list, and
-/// [`Parts::truncated`] counts it and those behind it.
+/// Fails if the count or the lengths are truncated. A truncated message ends the iteration, and
+/// [`Parts::truncated`] counts it and all later messages.
 pub fn split(body: &[u8]) -> Result<Parts<'_>, Malformed> {
     let (&count, rest) = body.split_first().ok_or(Malformed::Truncated)?;
     let (lens, rest) = rest.split_at_checked(2 * count as usize).ok_or(Malformed::Truncated)?;
     Ok(Parts { lens, rest })
 }
 
-/// An iterator over the messages of a compound.
+/// An iterator over the parts of a compound message.
 #[derive(Clone, Debug)]
 pub struct Parts<'a> {
     lens: &'a [u8],
@@ -39,8 +39,8 @@ pub struct Parts<'a> {
 }
 
 impl Parts<'_> {
-    /// Number of messages that are still to come. When the iterator has ended, they are those that
-    /// were cut off.
+    /// Returns the number of messages not yet yielded. After the iterator ends, this is the number
+    /// lost to truncation.
     pub const fn truncated(&self) -> usize {
         self.lens.len() / 2
     }

@@ -1,6 +1,7 @@
 //! The compression layer: `09 ‖ {Algo: 0, Buf: lzw}` (memberlist 12.5).
 //!
-//! A packet is compressed only if that makes it shorter, a stream always.
+//! This layer compresses every TCP message, but compresses a UDP packet only if that makes it
+//! smaller.
 
 use std::borrow::Cow;
 
@@ -11,32 +12,33 @@ use super::{
     msgpack::Reader,
 };
 
-/// The most bytes that a message may have after decompression.
+/// The maximum length of a decompressed message in bytes.
 pub const MAX_DECOMPRESSED: u32 = 41_943_040;
 
-/// The greatest length at which compression never makes a message shorter: `k` codes of 9 bits
-/// stand for at most `k (k + 1) / 2` bytes, the codes for clear and end take 18 bits more, the
-/// record around the data 13 bytes.
+/// Compression never shrinks a message of up to this many bytes. `k` 9-bit codes represent at most
+/// `k (k + 1) / 2` bytes, the clear and end codes add 18 bits, and the enclosing record adds 13
+/// bytes.
 pub const MAX_INCOMPRESSIBLE: u32 = 24;
 
-/// The length of a packet's message after this layer, which compresses it only if that is shorter.
+/// Returns the length of a UDP message after compression, or its original length if that is
+/// smaller.
 pub fn compressed_packet_len(raw: &[u8], encoder: &mut Encoder) -> u32 {
     compressed_stream_len(raw, encoder).min(raw.len() as u32)
 }
 
-/// The length of a stream's message after this layer, which compresses it even if that is longer.
+/// Returns the length of a TCP message after compression, which may exceed its original length.
 pub fn compressed_stream_len(raw: &[u8], encoder: &mut Encoder) -> u32 {
     len::compress_len(encoder.encoded_len(raw))
 }
 
-/// Appends the compressed message.
+/// Compresses `message` and appends the result to `out`.
 pub fn wrap(message: &[u8], encoder: &mut Encoder, out: &mut Vec<u8>) {
     let mut buffer = Vec::new();
     encoder.encode(message, &mut buffer);
     Compress { algorithm: 0, buffer: Some(Cow::Owned(buffer)) }.encode(out);
 }
 
-/// Appends the compressed message if that is shorter, else the message.
+/// Appends `message` to `out`, compressed if that makes it smaller.
 pub fn wrap_if_shorter(message: &[u8], encoder: &mut Encoder, out: &mut Vec<u8>) {
     if (compressed_packet_len(message, encoder) as usize) < message.len() {
         wrap(message, encoder, out);
@@ -45,7 +47,7 @@ pub fn wrap_if_shorter(message: &[u8], encoder: &mut Encoder, out: &mut Vec<u8>)
     }
 }
 
-/// Decompresses a message, given the bytes after its type byte.
+/// Decompresses a message. `body` is the data after the type byte.
 pub fn decompress(body: &[u8]) -> Result<Vec<u8>, Malformed> {
     let Compress { algorithm, buffer } = Reader::new(body).record()?;
     if algorithm != 0 {

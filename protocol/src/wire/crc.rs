@@ -5,10 +5,10 @@
 
 use super::{Malformed, MessageType};
 
-/// Bytes that the layer adds.
+/// The checksum overhead in bytes.
 pub const OVERHEAD: u32 = 5;
 
-/// The usual table of CRC-32 for a byte at a time.
+/// The standard byte-wise CRC-32 lookup table.
 static TABLE: [u32; 256] = {
     let mut table = [0; 256];
     let mut byte = 0;
@@ -25,20 +25,21 @@ static TABLE: [u32; 256] = {
     table
 };
 
-/// The CRC-32 (IEEE) of some bytes.
+/// Returns the CRC-32 (IEEE) of `bytes`.
 pub fn crc32(bytes: &[u8]) -> u32 {
     let step = |crc: u32, byte: &u8| (crc >> 8) ^ TABLE[usize::from(crc as u8 ^ byte)];
     !bytes.iter().fold(u32::MAX, step)
 }
 
-/// Appends a message behind its checksum.
+/// Appends a checksum header followed by `message`.
 pub fn wrap(message: &[u8], out: &mut Vec<u8>) {
     out.push(MessageType::Crc as u8);
     out.extend_from_slice(&crc32(message).to_be_bytes());
     out.extend_from_slice(message);
 }
 
-/// Removes the layer, if there is one. Packets of less than five bytes have none.
+/// Verifies and removes the checksum, if present. Packets shorter than five bytes have none. Fails
+/// if the checksum does not match.
 pub fn strip(packet: &[u8]) -> Result<&[u8], Malformed> {
     match packet {
         [first, a, b, c, d, message @ ..] if *first == MessageType::Crc as u8 => {

@@ -1,12 +1,14 @@
-//! The cluster label: `f4 ‖ len ‖ text`, the outermost layer, never encrypted. It is on every
-//! packet and at the start of a dialled stream (memberlist 12.8).
+//! The cluster label header: `f4 ‖ len ‖ text` (memberlist 12.8).
+//!
+//! The label is the outermost layer and is never encrypted. It starts every UDP packet and every
+//! outgoing TCP connection.
 
 use super::Malformed;
 
 /// The first byte of a label header.
 pub const MARK: u8 = 244;
 
-/// Appends a label header; nothing for the empty label.
+/// Appends a label header, unless `label` is empty. Panics if `label` is longer than 255 bytes.
 pub fn write(label: &[u8], out: &mut Vec<u8>) {
     if label.is_empty() {
         return;
@@ -29,10 +31,10 @@ pub fn split(bytes: &[u8]) -> Result<(&[u8], &[u8]), Malformed> {
     behind.split_at_checked(len as usize).ok_or(Malformed::Truncated)
 }
 
-/// The bytes after the label, if it is the expected one.
+/// Verifies the label and returns the bytes after it. Fails if the label does not match `expected`.
 ///
-/// With `skip` (`SkipInboundLabelCheck`), a proxy has already removed the label, so there must be
-/// none.
+/// If `skip` (`SkipInboundLabelCheck`) is set, a proxy has already removed the label, so any label
+/// is an error.
 pub fn check<'a>(bytes: &'a [u8], expected: &[u8], skip: bool) -> Result<&'a [u8], Malformed> {
     let (label, rest) = split(bytes)?;
     let fits = if skip { label.is_empty() } else { label == expected };

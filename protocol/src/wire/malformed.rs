@@ -1,67 +1,68 @@
-//! The error of decoding.
+//! The decoding error type.
 
 use std::fmt;
 
-/// Why bytes could not be read.
+/// An error from decoding a packet or message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Malformed {
-    /// The bytes end before the value does. On a stream, wait for more, unless an encrypted or
-    /// compressed message is complete.
+    /// The input ended in the middle of a value. On a TCP connection, wait for more data, unless
+    /// the error occurred inside a complete encrypted or compressed message.
     Truncated,
-    /// A msgpack value of another type than the field's; holds its first byte.
+    /// A msgpack value does not match its field's type. Contains the value's first byte.
     Type(u8),
-    /// An integer that its field cannot hold, a negative length, or padding longer than the
+    /// An integer does not fit its field, a length is negative, or the padding is longer than the
     /// plaintext.
     Range,
-    /// A first byte that is no message type, or none that is allowed here. Also an unknown type of
-    /// a Serf query filter.
+    /// The message type is unknown or not allowed here, or a Serf query filter has an unknown type.
     Kind(u8),
-    /// More than the limit, in bytes or items.
+    /// A byte length or item count exceeds its limit.
     TooLarge {
-        /// The limit that was passed.
+        /// The limit that was exceeded.
         limit: u32,
     },
-    /// A checksum that does not fit.
+    /// The checksum does not match.
     Checksum,
-    /// A compression algorithm other than LZW.
+    /// The compression algorithm is not LZW.
     Algorithm(u8),
-    /// Compressed data without their end code.
+    /// The compressed data has no end code.
     Unfinished,
-    /// A version of encryption other than 0 and 1, or of a coordinate other than 1.
+    /// The encryption version is not 0 or 1, or the coordinate version is not 1.
     Version(u8),
-    /// An LZW code that is not defined yet.
+    /// An LZW code was used before it was defined.
     Code(u16),
-    /// A label that is wrong, missing or empty, or that a proxy should have removed
+    /// The label is mismatched, missing or empty, or a proxy should have removed it
     /// (`SkipInboundLabelCheck`).
     Label,
-    /// No key decrypts it: it was encrypted with another key or label, or has changed since.
+    /// No key can decrypt the message. It was encrypted with a different key or label, or it was
+    /// modified.
     Key,
-    /// On a stream, plaintext where ciphertext is required, or ciphertext where there are no keys.
+    /// A TCP message is plaintext although encryption is required, or encrypted although no keys
+    /// are configured.
     Encryption,
-    /// Compounds or compressed messages nested too deeply.
+    /// Compound or compressed messages are nested too deeply.
     Depth,
 }
 
 impl fmt::Display for Malformed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Self::Truncated => f.write_str("the bytes end too early"),
-            Self::Type(byte) => write!(f, "a value of the wrong type, starting with {byte:#04x}"),
-            Self::Range => f.write_str("an integer out of its field's range"),
-            Self::Kind(byte) => write!(f, "no message of type {byte} may stand here"),
-            Self::TooLarge { limit } => write!(f, "larger than the limit of {limit}"),
-            Self::Checksum => f.write_str("the checksum does not fit"),
+            Self::Truncated => f.write_str("unexpected end of input"),
+            Self::Type(byte) => write!(f, "unexpected msgpack type {byte:#04x}"),
+            Self::Range => f.write_str("integer out of range"),
+            Self::Kind(byte) => write!(f, "unexpected message type {byte}"),
+            Self::TooLarge { limit } => write!(f, "size exceeds the limit of {limit}"),
+            Self::Checksum => f.write_str("checksum mismatch"),
             Self::Algorithm(byte) => write!(f, "unknown compression algorithm {byte}"),
-            Self::Unfinished => f.write_str("the compressed data have no end"),
+            Self::Unfinished => f.write_str("compressed data has no end code"),
             Self::Version(byte) => write!(f, "unknown version {byte}"),
-            Self::Code(code) => write!(f, "the LZW code {code} stands for nothing"),
-            Self::Label => f.write_str("the label is not the expected one"),
-            Self::Key => f.write_str("no key decrypts it"),
+            Self::Code(code) => write!(f, "undefined LZW code {code}"),
+            Self::Label => f.write_str("label mismatch"),
+            Self::Key => f.write_str("no installed key can decrypt the message"),
             Self::Encryption => {
-                f.write_str("encrypted without keys, or plain where keys are required")
+                f.write_str("message encryption does not match the receiver's settings")
             }
-            Self::Depth => f.write_str("nested too deeply"),
+            Self::Depth => f.write_str("messages are nested too deeply"),
         }
     }
 }

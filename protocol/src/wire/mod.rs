@@ -1,8 +1,8 @@
 //! memberlist's wire format: encoding, decoding, and the lengths of encoded messages.
 //!
-//! A datagram is `label(encrypt(crc(compress(compound(messages)))))`, a stream carries one message
-//! per direction as `label`, then `encrypt(compress(message))`; every layer is optional. Each layer
-//! has a file:
+//! A UDP packet is `label(encrypt(crc(compress(compound(messages)))))`. A TCP connection carries a
+//! `label`, then one `encrypt(compress(message))` in each direction. Every layer is optional and
+//! has its own module:
 //!
 //! ```text
 //!   label ‖ version ‖ nonce ‖ [ 0c ‖ crc ‖ [ 09 ‖ {Algo, Buf: lzw} ] ] ‖ tag
@@ -13,8 +13,8 @@
 //! decoding are for tests, and for real agents in the future. Property tests check that the lengths
 //! agree with what is encoded.
 //!
-//! Decoding never panics: any bytes give a value or a [`Malformed`]. The memory that it takes is in
-//! proportion to the input, or has a documented limit.
+//! Decoding never panics: any input yields a value or a [`Malformed`] error. Memory use is
+//! proportional to the input or has a documented limit.
 
 pub mod compound;
 pub mod compress;
@@ -50,7 +50,7 @@ macro_rules! message_types {
         }
 
         impl $name {
-            /// The type that a first byte stands for, if any.
+            /// Returns the message type for a type byte, or `None` if it is unknown.
             pub const fn from_byte(byte: u8) -> Option<Self> {
                 Some(match byte {
                     $($byte => Self::$kind,)*
@@ -67,9 +67,9 @@ message_types! {
     pub enum MessageType {
         /// A ping.
         Ping = 0,
-        /// A request to a relay to ping another member.
+        /// A request to ping another member on the sender's behalf.
         IndirectPing = 1,
-        /// The answer to a ping.
+        /// The reply to a ping.
         Ack = 2,
         /// A member is suspected.
         Suspect = 3,
@@ -77,21 +77,21 @@ message_types! {
         Alive = 4,
         /// A member is dead or has left.
         Dead = 5,
-        /// One side's state in a push/pull; on streams only.
+        /// One side's state in a push/pull sync (TCP only).
         PushPull = 6,
         /// Several messages in one packet.
         Compound = 7,
-        /// The application's own bytes.
+        /// An application payload.
         User = 8,
         /// A compressed message.
         Compress = 9,
-        /// An encrypted message; on streams only.
+        /// An encrypted message (TCP only).
         Encrypt = 10,
-        /// A relay's message that the target did not answer in time.
+        /// An intermediary's notice that the target of an indirect probe did not reply in time.
         Nack = 11,
-        /// A message after its checksum.
+        /// A message prefixed with its checksum.
         Crc = 12,
-        /// An error, as the answer on a stream.
+        /// An error reply on a TCP connection.
         Err = 13,
     }
 }

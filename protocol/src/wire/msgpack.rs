@@ -1,21 +1,21 @@
-//! The msgpack dialect of go-msgpack with its default handle: the old specification, in which
-//! strings and bytes share one "raw" form (no `bin`, no `str8`).
+//! The msgpack dialect that go-msgpack uses with its default handle. It follows the old
+//! specification, in which strings and bytes share one "raw" format (no `bin`, no `str8`).
 //!
-//! What is written equals the original's output byte for byte. Reading accepts what the original
-//! accepts: newer forms, any integer width, keys in any order, and structs as arrays.
+//! The writer matches upstream output byte for byte. The reader accepts everything that upstream
+//! does: newer formats, any integer width, keys in any order, and structs encoded as arrays.
 
 use std::borrow::Cow;
 
 use super::{Malformed, len};
 use crate::config::Compat;
 
-/// Bytes of a message, borrowed from it unless they were encoded as an array of integers.
+/// A byte string, borrowed from the message unless it was encoded as an array of integers.
 ///
-/// Names are bytes too: the original does not check that they are UTF-8.
+/// Names are also byte strings, because memberlist does not validate them as UTF-8.
 pub type Text<'a> = Cow<'a, [u8]>;
 
-/// Bytes that may be absent. Nil and empty mean the same, but are encoded as `c0` and `a0`, so they
-/// are kept apart.
+/// An optional byte string. Nil and empty are equivalent but have different encodings (`c0` and
+/// `a0`), so this type distinguishes them.
 pub type Bytes<'a> = Option<Cow<'a, [u8]>>;
 
 /// Appends values to a buffer.
@@ -26,28 +26,28 @@ pub struct Writer<'o> {
 }
 
 impl<'o> Writer<'o> {
-    /// A writer that appends to `out`, and encodes integers as the release `compat`.
+    /// Creates a writer that appends to `out` and encodes integers like the release `compat`.
     pub fn new(out: &'o mut Vec<u8>, compat: Compat) -> Self {
         Self { out, compat }
     }
 
-    /// One byte as it is: a message's type.
+    /// Writes a single raw byte, such as a message type.
     pub fn byte(&mut self, byte: u8) {
         self.out.push(byte);
     }
 
-    /// Bytes as they are, without a header.
+    /// Writes raw bytes without a header.
     pub fn verbatim(&mut self, bytes: &[u8]) {
         self.out.extend_from_slice(bytes);
     }
 
-    /// A message: its type byte, and a record.
+    /// Writes a type byte followed by a record.
     pub fn message<'a>(&mut self, kind: u8, record: &impl Record<'a>) {
         self.byte(kind);
         self.record(record);
     }
 
-    /// A record as a map, with the keys sorted.
+    /// Writes a record as a map with sorted keys.
     pub fn record<'a, R: Record<'a>>(&mut self, record: &R) {
         let mut keys: [&[u8]; 15] = [&[]; 15];
         let keys = &mut keys[..R::DECLARED.len()];
@@ -71,13 +71,13 @@ impl<'o> Writer<'o> {
         }
     }
 
-    /// A key, or a string.
+    /// Writes a key or string.
     pub fn text(&mut self, text: &[u8]) {
         self.raw_header(text.len());
         self.out.extend_from_slice(text);
     }
 
-    /// An unsigned field: the shortest unsigned form.
+    /// Writes an unsigned integer in its shortest format.
     pub fn uint(&mut self, value: u64) {
         match len::uint_width(value) {
             0 => self.out.push(value as u8),
@@ -88,7 +88,8 @@ impl<'o> Writer<'o> {
         }
     }
 
-    /// A Go `int`: from 128 on, its form is unsigned in v0.2.2 and signed in the newest source.
+    /// Writes a Go `int`. Values of 128 and above use an unsigned format in v0.2.2 and a signed
+    /// format in the latest upstream source.
     pub fn int(&mut self, value: i64) {
         if value >= 0 && self.compat == Compat::V0_2 {
             return self.uint(value as u64);
@@ -102,12 +103,12 @@ impl<'o> Writer<'o> {
         }
     }
 
-    /// The header of an array.
+    /// Writes an array header.
     pub fn array(&mut self, items: usize) {
         self.container(0x90, 0xdc, items);
     }
 
-    /// The header of a map with any number of entries.
+    /// Writes a map header.
     pub fn map_header(&mut self, entries: usize) {
         self.container(0x80, 0xde, entries);
     }
@@ -136,7 +137,7 @@ impl<'o> Writer<'o> {
 
 /// A type that is encoded as one msgpack value.
 pub trait Value<'a>: Sized {
-    /// Reads one value; nil gives the zero of the type.
+    /// Reads one value. Nil decodes as the type's zero value.
     fn read(reader: &mut Reader<'a>) -> Result<Self, Malformed>;
 
     /// Appends the encoded value.
@@ -148,14 +149,15 @@ pub trait Value<'a>: Sized {
     }
 }
 
-/// A struct of the original: a map from field names, or an array in the order of declaration.
+/// An upstream Go struct, encoded as a map keyed by field name or as an array in declaration order.
 pub trait Record<'a>: Default {
-    /// The field names in the order in which the original declares them.
+    /// The field names, in upstream declaration order.
     const DECLARED: &'static [&'static [u8]];
-    /// Those that are not written when they are empty.
+    /// The fields that are omitted when empty.
     const OMITTED_WHEN_EMPTY: &'static [&'static [u8]];
 
-    /// Reads the value of a field; false, with nothing read, if there is no such field.
+    /// Reads the value of the field `key`. Returns `false` without reading if there is no such
+    /// field.
     fn set(&mut self, key: &[u8], reader: &mut Reader<'a>) -> Result<bool, Malformed>;
 
     /// Writes the value of a field.
@@ -172,7 +174,7 @@ impl<'a, R: Record<'a>> Value<'a> for R {
     }
 }
 
-/// A value that may be absent: nil.
+/// An optional value, where nil decodes as `None`.
 impl<'a, V: Value<'a>> Value<'a> for Option<V> {
     fn read(reader: &mut Reader<'a>) -> Result<Self, Malformed> {
         if reader.take_nil() { Ok(None) } else { V::read(reader).map(Some) }
@@ -194,24 +196,24 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// Reads from the start of `bytes`.
+    /// Creates a reader at the start of `bytes`.
     pub const fn new(bytes: &'a [u8]) -> Self {
         Self { bytes, position: 0 }
     }
 
-    /// What was not read yet.
+    /// Returns the unread bytes.
     pub fn rest(&self) -> &'a [u8] {
         &self.bytes[self.position..]
     }
 
-    /// The next `len` bytes as they are.
+    /// Reads `len` raw bytes. Fails if fewer remain.
     pub fn take(&mut self, len: usize) -> Result<&'a [u8], Malformed> {
         let bytes = self.rest().get(..len).ok_or(Malformed::Truncated)?;
         self.position += len;
         Ok(bytes)
     }
 
-    /// A record, its missing fields zero; a field given twice keeps its last value.
+    /// Reads a record. Missing fields are zero, and a repeated field keeps its last value.
     pub fn record<R: Record<'a>>(&mut self) -> Result<R, Malformed> {
         let mut record = R::default();
         let is_map = !self.is_at_array();
@@ -233,7 +235,7 @@ impl<'a> Reader<'a> {
         Ok(record)
     }
 
-    /// Whether the next value is nil; if so, it is skipped.
+    /// Consumes the next value if it is nil, and returns whether it was.
     pub fn take_nil(&mut self) -> bool {
         let nil = self.rest().first() == Some(&0xc0);
         self.position += usize::from(nil);
@@ -245,14 +247,14 @@ impl<'a> Reader<'a> {
         matches!(self.rest().first(), Some(0x90..=0x9f | 0xdc | 0xdd))
     }
 
-    /// An array of values of one type; nil is empty. Grown as it is read: its length comes from an
-    /// untrusted sender.
+    /// Reads an array of values of one type. Nil decodes as empty. The vector is not preallocated,
+    /// because the length is untrusted.
     pub fn array<V: Value<'a>>(&mut self) -> Result<Vec<V>, Malformed> {
         let items = self.items(0x90, 0xdc)?;
         (0..items).map(|_| V::read(self)).collect()
     }
 
-    /// A map with any keys, in its order; nil is empty.
+    /// Reads a map with arbitrary keys, preserving their order. Nil decodes as empty.
     pub fn map_entries<V: Value<'a>>(&mut self) -> Result<Vec<(Text<'a>, V)>, Malformed> {
         let entries = self.items(0x80, 0xde)?;
         (0..entries).map(|_| Ok((Text::read(self)?, V::read(self)?))).collect()
@@ -302,7 +304,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// An integer of any width and sign; nil is 0.
+    /// Reads an integer of any width and sign. Nil decodes as 0.
     fn integer(&mut self) -> Result<i128, Malformed> {
         let tag = self.byte()?;
         Ok(match tag {
@@ -319,7 +321,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Raw, `str` and `bin` of any width, and arrays of integers below 256.
+    /// Reads a raw, `str` or `bin` value of any width, or an array of integers below 256.
     fn bytes(&mut self) -> Result<Bytes<'a>, Malformed> {
         if self.is_at_array() {
             return self.array::<u8>().map(|bytes| Some(Cow::Owned(bytes)));
@@ -381,14 +383,14 @@ impl<'a, V: Value<'a>> Value<'a> for Vec<(Text<'a>, V)> {
         }
     }
 
-    /// An empty map in v0.2.2.
+    /// Writes nil, or an empty map for v0.2.2.
     fn write_absent(writer: &mut Writer<'_>) {
         writer.out.push(if writer.compat == Compat::V0_2 { 0x80 } else { 0xc0 });
     }
 }
 
 impl<'a> Value<'a> for f64 {
-    /// Floats of both widths, and integers.
+    /// Reads a 32-bit float, a 64-bit float or an integer.
     fn read(reader: &mut Reader<'a>) -> Result<Self, Malformed> {
         match reader.rest().first() {
             Some(0xca) => {
@@ -409,7 +411,7 @@ impl<'a> Value<'a> for f64 {
 }
 
 impl<'a> Value<'a> for bool {
-    /// The original also takes the integers 0 and 1, in their shortest form only.
+    /// Reads a boolean. Like upstream, also accepts the integers 0 and 1 in their shortest format.
     fn read(reader: &mut Reader<'a>) -> Result<Self, Malformed> {
         match reader.byte()? {
             0xc0 | 0xc2 | 0x00 => Ok(false),

@@ -1,7 +1,7 @@
-//! Datagrams, layer by layer, as real bytes (memberlist 7.3, 11.1).
+//! Encoding and decoding of complete UDP packets (memberlist 7.3, 11.1).
 //!
-//! For tests and real sockets: it allocates memory for each packet. [`crate::swim`] handles the
-//! messages.
+//! This module allocates for each packet and is intended for tests and real sockets.
+//! [`crate::swim`] handles the messages.
 
 use std::borrow::Cow;
 
@@ -11,37 +11,37 @@ use super::{
     seal::{self, Cipher},
 };
 
-/// Greatest depth of compounds and compressed messages within each other. The original has no
-/// limit, and sends two at most.
+/// The maximum nesting depth of compound and compressed messages. memberlist has no limit but sends
+/// at most two levels.
 const MAX_DEPTH: u32 = 16;
 
 /// The layers that a sender puts around a message.
 #[derive(Default)]
 pub struct SendOptions<'a> {
-    /// `EnableCompression`: the compressor, if it is on.
+    /// The compressor, if `EnableCompression` is set.
     pub compress: Option<&'a mut Encoder>,
-    /// Whether a packet gets a checksum.
+    /// Whether to add a checksum to UDP packets.
     pub crc: bool,
-    /// Version of the encryption and the keys, if it is on.
+    /// The encryption version and keys, or `None` if encryption is disabled.
     pub seal: Option<(u8, &'a mut dyn Cipher)>,
-    /// The label; empty for none.
+    /// The sender's label, which may be empty.
     pub label: &'a [u8],
 }
 
 /// The layers that a receiver expects around a message.
 #[derive(Clone, Copy, Default)]
 pub struct ReceiveOptions<'a> {
-    /// The keys; none if encryption is off.
+    /// The keys, or `None` if encryption is disabled.
     pub cipher: Option<&'a dyn Cipher>,
-    /// `GossipVerifyIncoming`: with keys, refuse plaintext.
+    /// `GossipVerifyIncoming`: rejects plaintext if keys are configured.
     pub verify_incoming: bool,
-    /// The receiver's own label; empty for none.
+    /// The receiver's label, which may be empty.
     pub label: &'a [u8],
-    /// `SkipInboundLabelCheck`.
+    /// `SkipInboundLabelCheck`: expects incoming traffic to have its label already removed.
     pub skip_label_check: bool,
 }
 
-/// Appends the datagram with a message, which may be a compound.
+/// Appends a UDP packet that contains `message`, which may be a compound message.
 pub fn write(message: &[u8], sending: SendOptions<'_>, out: &mut Vec<u8>) {
     let mut inner = Vec::with_capacity(message.len());
     match sending.compress {
@@ -60,8 +60,8 @@ pub fn write(message: &[u8], sending: SendOptions<'_>, out: &mut Vec<u8>) {
     }
 }
 
-/// The message of a datagram, without label, encryption and checksum. It may be compressed: see
-/// [`messages`].
+/// Removes a packet's label, encryption and checksum, and returns its message. The message may
+/// still be compressed; see [`messages`].
 pub fn read<'a>(
     datagram: &'a [u8],
     receiving: &ReceiveOptions<'_>,
@@ -85,11 +85,11 @@ pub fn read<'a>(
     })
 }
 
-/// Calls `visit` with each message of a packet, in order, or with an error for one that cannot be
-/// read.
+/// Calls `visit` with each message in a packet, in order, or with an error for each message that
+/// cannot be decoded.
 ///
-/// The other messages of a compound are not affected by such an error. If a compound is cut short,
-/// there is one error for all missing messages.
+/// An error does not affect the other parts of a compound message. A truncated compound message
+/// produces one error for all missing parts.
 pub fn messages(packet: &[u8], visit: &mut dyn FnMut(Result<Message<'_>, Malformed>)) {
     dispatch(packet, MAX_DEPTH, visit);
 }
@@ -118,7 +118,7 @@ fn dispatch(packet: &[u8], depth: u32, visit: &mut dyn FnMut(Result<Message<'_>,
             Err(malformed) => visit(Err(malformed)),
             Ok(inner) => dispatch(&inner, depth - 1, visit),
         },
-        // Errors are accepted on streams only.
+        // Error messages are valid only over TCP.
         Some(MessageType::Err) => visit(Err(Malformed::Kind(first))),
         _ => visit(Message::decode(packet)),
     }

@@ -1,42 +1,43 @@
-//! The encryption layer's layout: `version ‖ nonce[12] ‖ ciphertext ‖ tag[16]` (memberlist 12.6).
+//! The encryption layer: `version ‖ nonce[12] ‖ ciphertext ‖ tag[16]` (memberlist 12.6).
 //!
-//! The simulator only needs [`sealed_len`]. [`Cipher`] is the interface of the cipher; with the
-//! feature `encryption`, `aes` implements it.
+//! The simulator only needs [`sealed_len`]. The `aes` module implements the [`Cipher`] trait if the
+//! `encryption` feature is enabled.
 
 #[cfg(feature = "encryption")]
 pub mod aes;
 
 use super::Malformed;
 
-/// Bytes of a nonce.
+/// The nonce length in bytes.
 pub const NONCE: usize = 12;
-/// Bytes of an authentication tag.
+/// The authentication tag length in bytes.
 pub const TAG: usize = 16;
-/// Bytes around the ciphertext.
+/// The combined length of the version, nonce and tag in bytes.
 const OVERHEAD: u32 = (1 + NONCE + TAG) as u32;
 /// Version 0 pads the plaintext to a multiple of this, by at least one byte.
 const BLOCK: u32 = 16;
 
-/// Authenticated encryption with a ring of keys.
+/// Authenticated encryption with a keyring.
 pub trait Cipher {
-    /// A nonce that was never used.
+    /// Returns a nonce that has never been used.
     fn nonce(&mut self) -> [u8; NONCE];
 
-    /// Turns the plaintext into ciphertext and tag, with the primary key. The tag authenticates
-    /// `associated` too, which is not encrypted.
+    /// Encrypts `text` in place with the primary key and appends the tag. The tag also
+    /// authenticates `associated`, which is not encrypted.
     fn encrypt(&self, nonce: [u8; NONCE], associated: &[u8], text: &mut Vec<u8>);
 
-    /// The plaintext of ciphertext and tag, with the first key that fits, the primary first.
+    /// Decrypts `sealed` (ciphertext and tag) by trying each key, starting with the primary.
+    /// Returns `None` if no key works.
     fn decrypt(&self, nonce: [u8; NONCE], associated: &[u8], sealed: &[u8]) -> Option<Vec<u8>>;
 }
 
-/// Length of encrypted plaintext: 29 bytes more in version 1, 30 to 45 in version 0.
+/// Returns the encrypted length in bytes. Version 1 adds 29 bytes, and version 0 adds 30 to 45.
 #[inline]
 pub const fn sealed_len(version: u8, plain_len: u32) -> u32 {
     OVERHEAD + if version == 0 { (plain_len / BLOCK + 1) * BLOCK } else { plain_len }
 }
 
-/// Appends the encrypted plaintext.
+/// Encrypts `plain` and appends the result to `out`.
 pub fn seal(
     version: u8,
     plain: &[u8],
@@ -56,7 +57,7 @@ pub fn seal(
     out.extend_from_slice(&text);
 }
 
-/// The plaintext of what [`seal`] wrote.
+/// Decrypts the output of [`seal`]. Fails if the payload is malformed or no key can decrypt it.
 pub fn open(payload: &[u8], associated: &[u8], cipher: &dyn Cipher) -> Result<Vec<u8>, Malformed> {
     let (&version, rest) = payload.split_first().ok_or(Malformed::Truncated)?;
     let least = match version {

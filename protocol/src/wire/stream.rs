@@ -1,7 +1,8 @@
-//! Streams: one message per direction (memberlist 9.3, 11.3, 12.7).
+//! Encoding and decoding for TCP connections, which carry one message in each direction (memberlist
+//! 9.3, 11.3, 12.7).
 //!
-//! A message that is neither compressed nor encrypted does not begin with its length: it is read
-//! until it is complete, and [`Malformed::Truncated`] means to wait for more bytes.
+//! A message that is neither compressed nor encrypted has no length prefix. Read until it decodes;
+//! [`Malformed::Truncated`] means that more bytes are needed.
 
 use std::borrow::Cow;
 
@@ -14,17 +15,17 @@ use super::{
 };
 use crate::config::Compat;
 
-/// Greatest number of members in a push/pull message.
+/// The maximum number of members in a push/pull message.
 pub const MAX_NODES: u32 = 1_048_576;
-/// Greatest length in bytes of a delegate's state, a user message, and an encrypted message.
+/// The maximum length in bytes of a delegate state, user message or encrypted message.
 pub const MAX_BYTES: u32 = 20_971_520;
 
-/// One side's message in a push/pull.
+/// One side's message in a push/pull sync.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PushPull<'a> {
-    /// Whether it is for a join.
+    /// Whether the sync is part of a join.
     pub join: bool,
-    /// The sender's members in the order of its list.
+    /// The sender's members, in member list order.
     pub nodes: Vec<PushNodeState<'a>>,
     /// The delegate's state.
     pub user_state: Cow<'a, [u8]>,
@@ -40,13 +41,13 @@ impl<'a> PushPull<'a> {
         out.extend_from_slice(&self.user_state);
     }
 
-    /// Reads the message, given the bytes after its type byte.
+    /// Decodes a push/pull message. `body` is the data after the type byte.
     pub fn decode(body: &'a [u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(body);
         let header: PushPullHeader = reader.record()?;
         let count = checked_len(header.nodes, MAX_NODES)?;
         let user_state_len = checked_len(header.user_state_len, MAX_BYTES)?;
-        // Grown as it is read: the count comes from an untrusted sender.
+        // Do not preallocate, because the count is untrusted.
         let mut nodes = Vec::new();
         for _ in 0..count {
             nodes.push(reader.record()?);
@@ -64,12 +65,12 @@ impl<'a> PushPull<'a> {
     }
 }
 
-/// A message on a stream, decrypted and decompressed.
+/// A decrypted and decompressed TCP message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StreamMessage<'a> {
-    /// One side's message in a push/pull.
+    /// One side's message in a push/pull sync.
     PushPull(PushPull<'a>),
-    /// The application's bytes.
+    /// An application payload.
     User(Cow<'a, [u8]>),
     /// A ping, an ack or an error, encoded as in a packet.
     Plain(Message<'a>),
@@ -88,7 +89,7 @@ impl<'a> StreamMessage<'a> {
         }
     }
 
-    /// Reads a message with its type byte, once [`read`] took the layers off.
+    /// Decodes a message, including its type byte, from the output of [`read`].
     pub fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
         let (&first, body) = bytes.split_first().ok_or(Malformed::Truncated)?;
         match MessageType::from_byte(first) {
@@ -107,11 +108,11 @@ impl<'a> StreamMessage<'a> {
     }
 }
 
-/// Appends a message as it is sent on a stream. The dialler's label goes before it: see
-/// [`label::write`](super::label::write).
+/// Compresses and encrypts a TCP message as configured, and appends it to `out`. The initiator must
+/// write its label first; see [`label::write`](super::label::write).
 ///
-/// Encryption authenticates the label in both directions, so the answer needs the dialler's label
-/// in `sending`, though it is not sent.
+/// Encryption authenticates the label in both directions, so a reply needs the initiator's label in
+/// `sending` even though the label is not sent.
 pub fn write(message: &[u8], sending: SendOptions<'_>, out: &mut Vec<u8>) {
     let mut inner = Vec::new();
     let inner = match sending.compress {
@@ -131,8 +132,8 @@ pub fn write(message: &[u8], sending: SendOptions<'_>, out: &mut Vec<u8>) {
     }
 }
 
-/// The message on a stream, without encryption and compression. On the accepting side,
-/// [`label::check`](super::label::check) has to remove the label before.
+/// Decrypts and decompresses a TCP message. On an incoming connection, first remove the label with
+/// [`label::check`](super::label::check).
 pub fn read<'a>(
     bytes: &'a [u8],
     receiving: &ReceiveOptions<'_>,
@@ -171,7 +172,7 @@ fn associated(frame: [u8; 5], label: &[u8]) -> Vec<u8> {
     [&frame, label].concat()
 }
 
-/// A length or count that was read, if it is within its limit.
+/// Validates a decoded length or count against `limit`.
 fn checked_len(len: i64, limit: u32) -> Result<usize, Malformed> {
     match u32::try_from(len) {
         Ok(len) if len <= limit => Ok(len as usize),

@@ -1,19 +1,21 @@
-//! Decompression.
+//! LZW decompression.
 //!
-//! Each code stands for the string of the code before it and one more byte, which are in the output
-//! already. So the table holds positions in the output. A code may be used right after it is
-//! defined, before its last byte is written: then the copy reads a byte that it has just written
-//! itself.
+//! Each new code represents the previous code's string plus one byte. Both are already in the
+//! output, so the table stores output positions. A code can be used immediately after it is
+//! defined, before its last byte is written. In that case, the copy reads a byte that it just
+//! wrote.
 
 use super::{CLEAR, END, LAST_CODE, MIN_WIDTH};
 use crate::wire::Malformed;
 
-/// Appends the decompressed input. More than `limit` bytes of it are an error.
+/// Decompresses `input` and appends the result to `out`. Fails if the input is invalid or the
+/// result exceeds `limit` bytes.
 ///
-/// Input after the end code is ignored. After an error, `out` holds what was decompressed before.
+/// Input after the end code is ignored. After an error, `out` contains the data decompressed so
+/// far.
 pub fn decode(input: &[u8], limit: u32, out: &mut Vec<u8>) -> Result<(), Malformed> {
     let base = out.len();
-    // Where in `out` the string of each code is: its start and length.
+    // The start and length of each code's string in `out`.
     let mut strings = vec![(0, 0); LAST_CODE as usize + 1];
     let mut highest = END;
     let mut width = MIN_WIDTH;
@@ -48,8 +50,7 @@ pub fn decode(input: &[u8], limit: u32, out: &mut Vec<u8>) -> Result<(), Malform
     }
 }
 
-/// Appends a copy of `len` bytes of `out` at `from`. The last of them may be the first that is
-/// appended.
+/// Appends a copy of `out[from..from + len]`. The last source byte may be the first byte appended.
 fn append(out: &mut Vec<u8>, from: usize, len: usize) {
     if from + len <= out.len() {
         out.extend_from_within(from..from + len);

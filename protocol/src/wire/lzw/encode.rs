@@ -1,15 +1,15 @@
-//! Compression, and the compressed length alone.
+//! LZW compression and compressed length measurement.
 
 use super::walk::{Sink, Strings, Walk};
 
-/// A compressor, which is reused to allocate its table only once.
+/// An LZW compressor. Reuse it to avoid reallocating its table.
 #[derive(Clone, Debug, Default)]
 pub struct Encoder {
     strings: Strings,
 }
 
 impl Encoder {
-    /// Appends the compressed input.
+    /// Compresses `input` and appends the result to `out`.
     pub fn encode(&mut self, input: &[u8], out: &mut Vec<u8>) {
         let mut bits = BitWriter { out, pending: 0, count: 0 };
         let mut walk = Walk::start(&mut self.strings, &mut bits);
@@ -20,7 +20,7 @@ impl Encoder {
         bits.flush();
     }
 
-    /// How many bytes [`Self::encode`] would append.
+    /// Returns the number of bytes that [`Self::encode`] would append.
     pub fn encoded_len(&mut self, input: &[u8]) -> u32 {
         let mut count = BitCounter(0);
         let mut walk = Walk::start(&mut self.strings, &mut count);
@@ -31,7 +31,7 @@ impl Encoder {
     }
 }
 
-/// Measures the compressed length of a growing input, after each part that is added.
+/// Incrementally measures the compressed length of a growing input.
 #[derive(Clone, Debug)]
 pub struct Meter {
     strings: Strings,
@@ -40,7 +40,7 @@ pub struct Meter {
 }
 
 impl Default for Meter {
-    /// Before the first byte.
+    /// Creates a meter with no input.
     fn default() -> Self {
         let (mut strings, mut count) = (Strings::default(), BitCounter(0));
         Self { walk: Walk::start(&mut strings, &mut count), strings, count }
@@ -48,13 +48,13 @@ impl Default for Meter {
 }
 
 impl Meter {
-    /// Back to before the first byte, keeping the table's memory.
+    /// Resets the meter but keeps the table's allocation.
     pub fn clear(&mut self) {
         self.count = BitCounter(0);
         self.walk = Walk::start(&mut self.strings, &mut self.count);
     }
 
-    /// Takes more input.
+    /// Adds more input.
     pub fn feed(&mut self, input: &[u8]) {
         let (mut walk, mut count) = (self.walk, self.count);
         for &byte in input {
@@ -63,7 +63,7 @@ impl Meter {
         (self.walk, self.count) = (walk, count);
     }
 
-    /// The length in bytes if the input ended here.
+    /// Returns the compressed length in bytes of the input so far.
     pub fn len_if_finished(&self) -> u32 {
         self.count.bytes_with(self.walk.bits_to_finish())
     }

@@ -1,18 +1,19 @@
-//! LZW as Go's `compress/lzw` writes it: least significant bit first, literals of 8 bits, codes of
-//! at most 12 (memberlist 12.5).
+//! LZW compatible with Go's `compress/lzw`: least significant bit first, 8-bit literals, and codes
+//! of up to 12 bits (memberlist 12.5).
 //!
-//! The simulation needs the exact length of Go's output, and so the same codes. `Walk::step` turns
-//! the input into codes; an [`Encoder`] writes them, and a [`Meter`] only adds up their widths.
+//! The simulation needs the exact length of Go's output, so it must produce the same codes.
+//! `Walk::step` converts input to codes. An [`Encoder`] writes the codes, and a [`Meter`] only sums
+//! their widths.
 //!
 //! ```text
 //! codes 0 to 255   one byte
-//!       256        clear: the table is empty, and codes are 9 bits wide again
-//!       257        end of the data
-//!       258 ...    strings, in the order in which they first occur
+//!       256        clear: empty the table and reset the code width to 9 bits
+//!       257        end of data
+//!       258 ...    strings, in order of first occurrence
 //! ```
 //!
-//! A code has as many bits as the greatest one assigned so far needs, at least 9. When 4095 would
-//! be assigned, the encoder writes 256 instead.
+//! Codes are just wide enough for the highest code assigned so far, and at least 9 bits. Instead of
+//! assigning 4095, the encoder writes 256.
 
 mod decode;
 mod encode;
@@ -27,5 +28,5 @@ const CLEAR: u32 = 256;
 const END: u32 = 257;
 /// Width of the first codes in bits.
 const MIN_WIDTH: u32 = 9;
-/// The greatest code of 12 bits. It is never used: the table is cleared instead.
+/// The highest 12-bit code. It is never used, because the table is cleared instead.
 const LAST_CODE: u32 = 4095;

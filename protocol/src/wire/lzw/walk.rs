@@ -1,7 +1,7 @@
-//! The table of strings since the last clear, and the walk that turns bytes into codes.
+//! The LZW string table and the loop that converts bytes to codes.
 //!
-//! A string is the code of its prefix and one more byte: 20 bits. The table is a hash table with
-//! open addressing.
+//! A string is represented in 20 bits as its prefix's code plus one byte. The table is a hash table
+//! with open addressing.
 
 use super::{CLEAR, END, LAST_CODE, MIN_WIDTH};
 
@@ -10,12 +10,12 @@ const SLOTS: usize = 1 << SLOT_BITS;
 const SLOT_BITS: u32 = 13;
 /// Marks a vacant slot.
 const FREE: u32 = u32::MAX;
-/// Stands for the code of the empty string, which has none.
+/// A placeholder for the empty string, which has no code.
 const EMPTY: u32 = LAST_CODE + 1;
 
-/// Takes the codes.
+/// A consumer of LZW codes.
 pub(super) trait Sink {
-    /// Takes a code of `width` bits.
+    /// Consumes a code of `width` bits.
     fn put(&mut self, code: u32, width: u32);
 }
 
@@ -24,7 +24,7 @@ pub(super) trait Sink {
 pub(super) struct Strings {
     /// `prefix:12 ‖ byte:8 ‖ code:12`, or [`FREE`].
     slots: Box<[u32; SLOTS]>,
-    /// The slots that are not free. Most inputs are short, and leave nearly all of them free.
+    /// The occupied slots. Most inputs are short and use very few.
     used: Vec<u16>,
 }
 
@@ -47,7 +47,7 @@ impl Strings {
 /// The state of a walk through the input.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Walk {
-    /// The code of the string that was read and not written yet.
+    /// The code for the string that has been read but not yet written.
     current: u32,
     /// The last code that was assigned; the next is one more.
     last: u32,
@@ -97,7 +97,7 @@ impl Walk {
         sink.put(END, self.width);
     }
 
-    /// How many bits [`Self::finish`] would write.
+    /// Returns the number of bits that [`Self::finish`] would write.
     pub(super) fn bits_to_finish(self) -> u32 {
         if self.current == EMPTY {
             return self.width;

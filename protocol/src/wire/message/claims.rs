@@ -1,4 +1,4 @@
-//! The messages that are gossiped: claims about a member.
+//! Gossip messages about a member's state: alive, suspect and dead.
 
 use super::{Bytes, Text, record};
 use crate::{
@@ -6,21 +6,22 @@ use crate::{
     wire::{MessageType, msgpack::Writer},
 };
 
-/// The body of a suspect and of a dead message.
+/// The body of a suspect or dead message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Accusation<'a> {
-    /// The incarnation of the member that is accused.
+    /// The incarnation of the suspect or dead member.
     pub incarnation: u32,
-    /// The member that is accused.
+    /// The name of the suspect or dead member.
     pub node: Text<'a>,
-    /// The accuser; the member itself when it leaves.
+    /// The name of the reporting member. Equals `node` when a member leaves.
     pub from: Text<'a>,
 }
 
 record!(Accusation<'a> { b"Incarnation" => incarnation, b"Node" => node, b"From" => from });
 
 impl Accusation<'_> {
-    /// Appends the message, as a [`MessageType::Suspect`] or a [`MessageType::Dead`].
+    /// Appends the message as a [`MessageType::Suspect`] or [`MessageType::Dead`]. Panics for any
+    /// other `kind`.
     pub fn encode(&self, kind: MessageType, out: &mut Vec<u8>) {
         assert!(
             matches!(kind, MessageType::Suspect | MessageType::Dead),
@@ -30,18 +31,18 @@ impl Accusation<'_> {
     }
 }
 
-/// A member is alive, with this address and metadata.
+/// An alive message, which announces a member's address and metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Alive<'a> {
     /// The member's incarnation.
     pub incarnation: u32,
-    /// Its name.
+    /// The member's name.
     pub node: Text<'a>,
-    /// Its address, 4 or 16 bytes; the two forms of one IPv4 address differ.
+    /// The member's address, 4 or 16 bytes. The two encodings of an IPv4 address are not equal.
     pub address: Bytes<'a>,
-    /// Its port.
+    /// The member's port.
     pub port: u16,
-    /// The application's bytes about it.
+    /// The member's application metadata.
     pub meta: Bytes<'a>,
     /// `PMin, PMax, PCur, DMin, DMax, DCur`; receivers accept fewer.
     pub versions: Bytes<'a>,

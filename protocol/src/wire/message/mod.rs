@@ -1,8 +1,8 @@
-//! The messages as values: fields of the original's structs, encoded with sorted keys
-//! (memberlist 12.3).
+//! Message types that mirror memberlist's structs and are encoded with sorted keys (memberlist
+//! 12.3).
 //!
-//! Each has `encode`, which appends the message with its type byte; reading goes through
-//! [`Message::decode`], or [`Reader::record`] where the values follow one another on a stream.
+//! Each type has an `encode` method that appends the message with its type byte. To decode, use
+//! [`Message::decode`], or [`Reader::record`] for consecutive values on a TCP connection.
 
 mod claims;
 mod probe;
@@ -18,8 +18,8 @@ use super::{
     msgpack::{Reader, Record},
 };
 
-/// Implements [`Record`] from the fields in the original's order of declaration; those behind a
-/// semicolon are not written when they are empty. If a type byte is given, also defines `encode`.
+/// Implements [`Record`] for fields listed in upstream declaration order. Fields after a semicolon
+/// are omitted when empty. If a type byte is given, also defines `encode`.
 macro_rules! record {
     ($type:ty $(as $kind:path)? {
         $($key:literal => $field:ident),* $(,)?
@@ -64,33 +64,34 @@ macro_rules! record {
 }
 pub(crate) use record;
 
-/// A message of a packet, or of a stream that carries just one.
+/// A message in a UDP packet, or a standalone message on a TCP connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message<'a> {
     /// A ping.
     Ping(Ping<'a>),
-    /// A request to a relay to ping another member.
+    /// A request to ping another member on the sender's behalf.
     IndirectPing(IndirectPing<'a>),
-    /// The answer to a ping.
+    /// The reply to a ping.
     Ack(Ack<'a>),
-    /// A relay's message that the target did not answer in time.
+    /// An intermediary's notice that the target of an indirect probe did not reply in time.
     Nack(Nack),
     /// A member is suspected.
     Suspect(Accusation<'a>),
     /// A member is alive.
     Alive(Alive<'a>),
-    /// A member is dead; it has left if the message is its own.
+    /// A member is dead, or has left if the message comes from the member itself.
     Dead(Accusation<'a>),
-    /// The application's bytes, on a packet.
+    /// An application payload in a UDP packet.
     User(&'a [u8]),
-    /// An error, as the answer on a stream.
+    /// An error reply on a TCP connection.
     Err(ErrResponse<'a>),
 }
 
 impl<'a> Message<'a> {
-    /// Reads a message with its type byte; bytes after it are ignored, as in the original.
+    /// Decodes a message that starts with its type byte. Trailing bytes are ignored, as in
+    /// memberlist.
     ///
-    /// Compounds, compressed and push/pull messages have their own files, and are an error here.
+    /// Fails on compound, compressed and push/pull messages, which other modules decode.
     pub fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
         let (&first, body) = bytes.split_first().ok_or(Malformed::Truncated)?;
         Ok(match MessageType::from_byte(first) {

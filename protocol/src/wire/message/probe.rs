@@ -1,20 +1,20 @@
-//! The messages of a probe: ping, the request to a relay, ack and nack.
+//! Probe messages: ping, indirect ping, ack and nack.
 
 use super::{Bytes, Text, record};
 use crate::wire::MessageType;
 
-/// A ping, to be answered by an ack with its sequence number.
+/// A ping. The target replies with an ack that has the same sequence number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ping<'a> {
     /// The sequence number.
     pub seq: u32,
-    /// The member that is to answer; others ignore the ping.
+    /// The name of the target. Other members ignore the ping.
     pub node: Text<'a>,
-    /// Where the answer goes; left out when empty.
+    /// The reply address. Omitted when empty.
     pub source_address: Bytes<'a>,
-    /// The port of the answer; left out when 0.
+    /// The reply port. Omitted when 0.
     pub source_port: u16,
-    /// The sender; left out when empty.
+    /// The sender's name. Omitted when empty.
     pub source_node: Text<'a>,
 }
 
@@ -26,7 +26,7 @@ record!(Ping<'a> as MessageType::Ping {
     b"SourceNode" => source_node,
 });
 
-/// A request to a relay to ping a target, and to pass its ack on.
+/// A request to ping a target on the sender's behalf and forward the ack.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IndirectPing<'a> {
     /// Sequence number of the prober's ping.
@@ -37,13 +37,13 @@ pub struct IndirectPing<'a> {
     pub port: u16,
     /// The target's name.
     pub node: Text<'a>,
-    /// Whether a nack is wanted when the target does not answer.
+    /// Whether to send a nack if the target does not reply.
     pub nack: bool,
-    /// Where the answer goes; left out when empty.
+    /// The reply address. Omitted when empty.
     pub source_address: Bytes<'a>,
-    /// The port of the answer; left out when 0.
+    /// The reply port. Omitted when 0.
     pub source_port: u16,
-    /// The sender; left out when empty.
+    /// The sender's name. Omitted when empty.
     pub source_node: Text<'a>,
 }
 
@@ -58,7 +58,7 @@ record!(IndirectPing<'a> as MessageType::IndirectPing {
     b"SourceNode" => source_node,
 });
 
-/// The answer to a ping, direct or relayed.
+/// The direct or forwarded reply to a ping.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ack<'a> {
     /// Sequence number of the ping.
@@ -69,8 +69,8 @@ pub struct Ack<'a> {
 
 record!(Ack<'a> as MessageType::Ack { b"SeqNo" => seq, b"Payload" => payload });
 
-/// A relay's message that the target did not answer in time. It shows the prober that the relay is
-/// alive.
+/// An intermediary's notice that the target of an indirect probe did not reply in time. It shows
+/// the prober that the intermediary is alive.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Nack {
     /// Sequence number of the prober's ping.

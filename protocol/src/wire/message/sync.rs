@@ -1,5 +1,5 @@
-//! Records on streams: the parts of a push/pull message, the header of a user message, an error.
-//! And the record that holds a compressed message.
+//! Records sent over TCP (push/pull messages, user message headers and errors), and the wrapper for
+//! compressed messages.
 
 use super::{Bytes, Text, record};
 use crate::{
@@ -12,9 +12,9 @@ use crate::{
 pub struct PushPullHeader {
     /// Number of members that follow.
     pub nodes: i64,
-    /// Length of the delegate's state after them in bytes.
+    /// Length in bytes of the delegate state that follows the members.
     pub user_state_len: i64,
-    /// Whether the exchange is a join.
+    /// Whether the sync is part of a join.
     pub join: bool,
 }
 
@@ -36,15 +36,15 @@ impl PushPullHeader {
 pub struct PushNodeState<'a> {
     /// The member's name.
     pub name: Text<'a>,
-    /// Its address, 4 or 16 bytes.
+    /// The member's address, 4 or 16 bytes.
     pub address: Bytes<'a>,
-    /// Its port.
+    /// The member's port.
     pub port: u16,
-    /// The application's bytes about it.
+    /// The member's application metadata.
     pub meta: Bytes<'a>,
-    /// The incarnation that the sender knows.
+    /// The member's incarnation in the sender's view.
     pub incarnation: u32,
-    /// Alive 0, suspect 1, dead 2, left 3; others are ignored.
+    /// The member's state: 0 (alive), 1 (suspect), 2 (dead) or 3 (left). Other values are ignored.
     pub state: i64,
     /// `PMin, PMax, PCur, DMin, DMax, DCur`; receivers accept fewer.
     pub versions: Bytes<'a>,
@@ -67,10 +67,10 @@ impl PushNodeState<'_> {
     }
 }
 
-/// The header of a user message on a stream.
+/// The header of a TCP user message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UserHeader {
-    /// Length of the message after it in bytes.
+    /// Length in bytes of the message that follows.
     pub user_message_len: i64,
 }
 
@@ -83,19 +83,19 @@ impl UserHeader {
     }
 }
 
-/// An error, sent before a stream is closed.
+/// An error sent before closing a TCP connection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ErrResponse<'a> {
-    /// The text, for a log.
+    /// The error message, for logging.
     pub text: Text<'a>,
 }
 
 record!(ErrResponse<'a> as MessageType::Err { b"Error" => text });
 
-/// A compressed message, with the number of its algorithm.
+/// A compressed message and its algorithm ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Compress<'a> {
-    /// 0: LZW, the only one there is.
+    /// The compression algorithm. The only supported value is 0 (LZW).
     pub algorithm: u8,
     /// The compressed message.
     pub buffer: Bytes<'a>,

@@ -1,4 +1,4 @@
-//! AES-GCM and the ring of keys (`keyring.go`).
+//! AES-GCM encryption and the keyring (`keyring.go`).
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use aes_gcm::{
 
 use super::{Cipher, NONCE, TAG};
 
-/// A key of a length other than 16, 24 or 32 bytes.
+/// The error for a key that is not 16, 24 or 32 bytes long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InvalidKeyLength(pub usize);
 
@@ -28,7 +28,7 @@ enum Aes {
     Key256(Box<Aes256Gcm>),
 }
 
-/// Keys that decrypt, the first of which encrypts.
+/// A list of keys. Any key can decrypt, and the first (primary) key encrypts.
 pub struct Keyring {
     keys: Vec<(Vec<u8>, Aes)>,
     nonces: Box<dyn FnMut() -> [u8; NONCE]>,
@@ -41,7 +41,8 @@ impl fmt::Debug for Keyring {
 }
 
 impl Keyring {
-    /// A ring with one key. `nonces` must never return a value twice.
+    /// Creates a keyring with one key. `nonces` must never return the same value twice. Fails if
+    /// the key length is invalid.
     pub fn new(
         primary: &[u8],
         nonces: impl FnMut() -> [u8; NONCE] + 'static,
@@ -51,7 +52,7 @@ impl Keyring {
         Ok(ring)
     }
 
-    /// Appends a key, unless it is there already.
+    /// Adds a key unless it is already installed. Fails if the key length is invalid.
     pub fn add(&mut self, key: &[u8]) -> Result<(), InvalidKeyLength> {
         let wrong = |_| InvalidKeyLength(key.len());
         let aes = match key.len() {
@@ -65,7 +66,7 @@ impl Keyring {
         Ok(())
     }
 
-    /// Makes a key of the ring the primary; false if it is not there.
+    /// Makes an installed key the primary key. Returns `false` if the key is not installed.
     pub fn use_key(&mut self, key: &[u8]) -> bool {
         let Some(i) = self.keys.iter().position(|(known, _)| known == key) else {
             return false;
@@ -75,7 +76,7 @@ impl Keyring {
         true
     }
 
-    /// Removes a key; false if it is the primary, which stays.
+    /// Removes a key. Returns `false` if it is the primary key, which cannot be removed.
     pub fn remove(&mut self, key: &[u8]) -> bool {
         if self.keys[0].0 == key {
             return false;

@@ -1,25 +1,24 @@
-//! An arena for packets in flight: blocks of words in power-of-two size classes, reused last in,
-//! first out.
+//! An arena allocator for in-flight packets, with power-of-two size classes and LIFO free lists.
 //!
-//! A packet is a slice of 64-bit words, whose meaning does not matter here (`cluster/packet.rs` has
-//! it). The block that was freed last, and so is still in the processor's cache, is handed out
-//! next. Once there are enough blocks, nothing is allocated any more.
+//! A packet is an opaque slice of 64-bit words; `cluster/packet.rs` defines the encoding. The most
+//! recently freed block is reused first, because it is likely still in the CPU cache. The arena
+//! stops allocating once it has enough blocks.
 
 /// Smallest block, in words.
 const MIN_BLOCK_WORDS: usize = 4;
 /// Number of size classes: the largest block holds 2^15 words.
 const SIZE_CLASSES: usize = 14;
-/// Bit beside a packet's length: the packet is a duplicate that the network made.
+/// Flag in the length word that marks a packet as a duplicate created by the network.
 const DUPLICATE_BIT: u64 = 1 << 32;
 
-/// A block of words.
+/// A handle to a block of words in the arena.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Block {
-    /// Index of its first word, in units of the smallest block.
+    /// Index of the block's first word, in units of the smallest block size.
     pub offset: u32,
 }
 
-/// All blocks, used and free.
+/// Storage for all blocks, used and free.
 #[derive(Debug, Default)]
 pub struct Arena {
     words: Vec<u64>,
@@ -37,7 +36,7 @@ const fn size_class(words: usize) -> usize {
 }
 
 impl Arena {
-    /// Copies a packet into a free block, behind a first word that holds its length.
+    /// Copies a packet into a free block, prefixed with a length word.
     #[expect(clippy::inline_always, reason = "a call takes as long as copying a ping")]
     #[inline(always)]
     pub fn alloc(&mut self, words: &[u64]) -> Block {
@@ -53,7 +52,7 @@ impl Arena {
         let first = offset as usize * MIN_BLOCK_WORDS;
         let block = &mut self.words[first..first + needed];
         if let &[a, b, c] = words {
-            // A bare ping or ack, by far the most frequent packet, is copied without a call.
+            // Copy a bare ping or ack, by far the most common packet, without a function call.
             block.copy_from_slice(&[3, a, b, c]);
         } else {
             block[0] = words.len() as u64;
@@ -63,7 +62,7 @@ impl Arena {
         Block { offset }
     }
 
-    /// The packet in a block.
+    /// Returns the packet stored in a block.
     #[inline]
     pub fn get(&self, block: Block) -> &[u64] {
         let first = block.offset as usize * MIN_BLOCK_WORDS;
@@ -71,12 +70,12 @@ impl Arena {
         &self.words[first + 1..=first + len]
     }
 
-    /// Marks the packet in a block as a duplicate that the network made.
+    /// Marks the packet in a block as a duplicate created by the network.
     pub fn mark_duplicate(&mut self, block: Block) {
         self.words[block.offset as usize * MIN_BLOCK_WORDS] |= DUPLICATE_BIT;
     }
 
-    /// Whether the packet in a block is marked as a duplicate.
+    /// Returns whether the packet in a block is marked as a duplicate.
     pub fn is_duplicate(&self, block: Block) -> bool {
         self.words[block.offset as usize * MIN_BLOCK_WORDS] & DUPLICATE_BIT != 0
     }
@@ -99,12 +98,12 @@ impl Arena {
         self.used_blocks -= 1;
     }
 
-    /// All words of the arena, those of free blocks too.
+    /// Returns all words in the arena, including those in free blocks.
     pub fn words(&self) -> &[u64] {
         &self.words
     }
 
-    /// Blocks in use.
+    /// Returns the number of blocks in use.
     pub fn used_blocks(&self) -> usize {
         self.used_blocks
     }

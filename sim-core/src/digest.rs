@@ -1,30 +1,31 @@
-//! The digest of a history: one number for all effects of a run.
+//! The run digest: a single hash of all effects in a run.
 //!
-//! An *effect* is a step that others can observe: a datagram sent, lost or delivered, a changed
-//! record, a callback. Each is mixed to 128 bits with its key (time, slot, the slot's count of
-//! effects), and the mixes are added. Keys are unique, so the sum fixes the order of each slot's
-//! effects. The order in which the kernel handles simultaneous events of different slots does not
-//! change it, nor do threads or skipped events without effect. BLAKE3 hashes the sum.
+//! An *effect* is an externally observable step, such as a packet that is sent, lost or delivered,
+//! a record change, or a callback. Each effect is mixed with its key (time, slot and the slot's
+//! effect count) into 128 bits, and the results are summed. Keys are unique, so the sum captures
+//! the order of each slot's effects. The sum does not depend on threading, on skipped events that
+//! have no effect, or on the order in which the kernel handles simultaneous events on different
+//! slots. The final digest is the BLAKE3 hash of the sum.
 
 use wavetank_protocol::Time;
 
 use crate::Slot;
 
-/// The sum of all effects so far.
+/// The running sum of all effects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Digest {
     sum: u128,
     effects: u64,
 }
 
-/// The low half of a 128-bit product xor its high half.
+/// Returns the XOR of the low and high halves of the 128-bit product.
 #[inline]
 const fn folded_multiply(a: u64, b: u64) -> u64 {
     let wide = (a as u128).wrapping_mul(b as u128);
     (wide as u64) ^ ((wide >> 64) as u64)
 }
 
-/// Hashes words, in their order, to one.
+/// Hashes a sequence of words into a single word. The hash is order-dependent.
 pub fn hash_words(words: &[u64]) -> u64 {
     let add =
         |sum: u64, word: &u64| (sum.rotate_left(7) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
@@ -32,8 +33,8 @@ pub fn hash_words(words: &[u64]) -> u64 {
 }
 
 impl Digest {
-    /// Adds an effect. The slot's count `seq` makes its key unique; `kind`, `a` and `b` say what it
-    /// was.
+    /// Adds an effect. `seq` is the slot's effect count, which makes the key unique. `kind`, `a`
+    /// and `b` describe the effect.
     #[inline]
     pub fn add(&mut self, time: Time, slot: Slot, seq: u32, kind: u8, a: u64, b: u64) {
         let key = u64::from(slot) << 32 | seq as u64;
@@ -45,12 +46,12 @@ impl Digest {
         self.effects += 1;
     }
 
-    /// How many effects were added.
+    /// Returns the number of effects added.
     pub const fn effects(&self) -> u64 {
         self.effects
     }
 
-    /// The digest as 64 hexadecimal digits.
+    /// Returns the digest as 64 hexadecimal digits.
     pub fn finalize(&self) -> String {
         let mut hasher = blake3::Hasher::new();
         for word in [self.sum as u64, (self.sum >> 64) as u64, self.effects] {

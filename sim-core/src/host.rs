@@ -1,4 +1,4 @@
-//! What the kernel knows of each slot: the process on it, its counters, its faults.
+//! The kernel's per-slot state: the process, its counters and its faults.
 
 use std::collections::VecDeque;
 
@@ -10,17 +10,17 @@ use wavetank_protocol::{
 
 use crate::arena::Block;
 
-/// What is on a slot, and so how it answers.
+/// The state of a slot's host and process, which determines how the slot responds to traffic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Presence {
-    /// No process was started yet; the slot is silent.
+    /// No process has started yet. The slot does not respond.
     #[default]
     Absent,
-    /// A running process.
+    /// A process is running.
     Running,
-    /// The process is gone and its host is up: it refuses streams.
+    /// The process is gone but the host is up. The slot refuses TCP connections.
     Stopped,
-    /// The host is down: it is silent.
+    /// The host is down. The slot does not respond.
     Silent,
 }
 
@@ -30,137 +30,136 @@ pub type Port = u8;
 /// The port of the gossip member.
 pub const GOSSIP_PORT: Port = 0;
 
-/// Kinds of traffic, in the order of reports.
+/// Traffic categories, in the order they appear in reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Traffic {
-    /// Pings, acks, indirect pings, nacks.
+    /// Pings, acks, indirect pings and nacks.
     Probe = 0,
-    /// Gossip and user messages, by stream too.
+    /// Gossip and user messages, including those sent over TCP.
     Gossip = 1,
-    /// Streams of push/pulls.
+    /// Push/pull syncs.
     PushPull = 2,
-    /// Stream pings and their acks.
+    /// TCP fallback pings and their acks.
     StreamPing = 3,
 }
 
-/// The part of a slot that nearly every event reads, in one cache line: some counters, and the
-/// probe loop of an idle node while the simulation runs it (`cluster::idle`).
+/// The slot state that nearly every event reads, packed into one cache line. It holds a few
+/// counters and, while the node is idle, its probe loop (`cluster::idle`).
 #[derive(Clone, Copy, Debug, Default)]
 #[repr(C, align(64))]
 pub struct HotState {
-    /// The node is idle and the simulation runs its probe loop: the fields here are current, those
-    /// of the node are not.
+    /// Whether the node is idle. If so, the simulation runs its probe loop, and these fields are
+    /// current while the node's own are stale.
     pub idle: bool,
-    /// The process runs and no [`SlowPathReason`] holds.
+    /// Whether the process is running and no [`SlowPathReason`] applies.
     pub fast_path: bool,
-    /// A direct ack is awaited.
+    /// Whether the node is waiting for a direct ack.
     pub awaiting_ack: bool,
-    /// The next wake is in the FIFO of probe time-outs. Not kept up to date while the node is idle.
+    /// Whether the next wakeup is in the probe timeout FIFO. Not maintained while the node is idle.
     pub in_timeout_fifo: bool,
-    /// Index of the settings of the process in the simulation's list of settings.
+    /// Index of the process's settings in the simulation's settings list.
     pub config: u16,
-    /// Length of the name of the process, in bytes.
+    /// Length of the node name, in bytes.
     pub name_len: u16,
     /// State of the probe loop.
     pub probe: IdleProbe,
-    /// The key of the permutation that orders the member list; 0 where the list is written out and
-    /// the node has to be asked.
+    /// Key of the permutation that orders the member list, or 0 if the node stores the order
+    /// explicitly.
     pub order_key: u64,
     /// Length of the member list.
     pub members: u32,
-    /// The member that was pinged or that will be pinged next; [`NO_MEMBER`]: the node has to
-    /// choose.
+    /// The current or next probe target, or [`NO_MEMBER`] if the node must choose one.
     pub probe_target: MemberId,
-    /// The member that the process is.
+    /// The process's own member ID.
     pub member: MemberId,
-    /// Datagrams sent; also the sequence number for their random draws.
+    /// Number of UDP packets sent. Also the sequence number for their random draws.
     pub datagrams_sent: u32,
-    /// Effects of this slot in the digest.
+    /// Number of effects that this slot has added to the digest.
     pub effects: u32,
-    /// Bytes sent by probes that are not yet added to the 64-bit sum in [`Host`].
+    /// Probe bytes sent but not yet added to the 64-bit total in [`Host`].
     pub unflushed_probe_bytes: u32,
 }
 
-/// No member.
+/// Sentinel value for "no member".
 pub const NO_MEMBER: MemberId = MemberId(u32::MAX);
 
 /// Why a process cannot take the fast path (`cluster::fast_path`).
 #[derive(Clone, Copy, Debug)]
 pub enum SlowPathReason {
-    /// It is frozen.
+    /// The process is paused.
     Frozen = 1,
-    /// Its host refuses to send datagrams.
+    /// The host refuses to send UDP packets.
     RefusesSends = 2,
-    /// It is slow or its clock drifts: see [`HostFaults`].
+    /// The process is slow or its clock drifts. See [`HostFaults`].
     SlowOrDrifting = 4,
-    /// Its delegate is blocked and takes no messages.
+    /// The delegate is blocked and accepts no messages.
     DelegateBlocked = 8,
 }
 
-/// A slot: a host with one process at most. It takes two cache lines.
+/// The state of one slot: a host with at most one process. Occupies two cache lines.
 #[derive(Clone, Debug, Default)]
 #[repr(C)]
 pub struct Host {
-    /// What nearly every event reads.
+    /// The state that nearly every event reads.
     pub hot: HotState,
     presence: Presence,
-    /// A bit for each [`SlowPathReason`] that holds.
+    /// One bit for each active [`SlowPathReason`].
     slow_path_reasons: u8,
-    /// The present address.
+    /// The current address.
     pub address: AddressId,
-    /// Time of the wake that is scheduled for the node and its delegate, in the queue or the FIFO
-    /// of probe time-outs. Not kept up to date while the node is idle.
+    /// Time of the scheduled wakeup for the node and its delegate, in either the queue or the probe
+    /// timeout FIFO. Not maintained while the node is idle.
     pub scheduled_wake: Time,
-    /// Length of the broadcast queue when last looked at.
+    /// The last observed length of the broadcast queue.
     pub queue_depth: u32,
-    /// Number of stream legs sent (`net::Leg`: a dial, its answer, a request or a reply); also the
+    /// Number of TCP legs sent (`net::Leg`: a dial, its answer, a request or a reply). Also the
     /// sequence number for their random draws.
     pub stream_legs: u32,
-    /// How many processes were started here; the members with which a converged cluster begins do
-    /// not count. It tells the processes of a slot apart.
+    /// Number of processes started on this slot, excluding the initial process in a converged
+    /// cluster. Distinguishes successive processes on the same slot.
     pub generation: u32,
     stream_ping_bytes: u32,
     gossip_bytes: u64,
     push_pull_bytes: u64,
     probe_bytes: u64,
-    /// Bytes sent to other zones, of all traffic.
+    /// Bytes sent to other zones, across all traffic categories.
     pub cross_zone_bytes: u64,
 }
 
 impl Host {
-    /// An empty slot.
+    /// Creates a host with no process.
     pub fn new(address: AddressId, member: MemberId, config: u16) -> Self {
         let hot = HotState { config, member, ..HotState::default() };
         Self { hot, address, scheduled_wake: NEVER, ..Self::default() }
     }
 
-    /// What is on the slot.
+    /// Returns the state of the host and its process.
     pub fn presence(&self) -> Presence {
         self.presence
     }
 
-    /// Whether the process is frozen.
+    /// Returns whether the process is paused.
     pub fn is_frozen(&self) -> bool {
         self.has(SlowPathReason::Frozen)
     }
 
-    /// Index of the settings of the process.
+    /// Returns the index of the process's settings.
     pub fn config(&self) -> u16 {
         self.hot.config
     }
 
-    /// Whether the host refuses to send datagrams.
+    /// Returns whether the host refuses to send UDP packets.
     pub fn refuses_sends(&self) -> bool {
         self.has(SlowPathReason::RefusesSends)
     }
 
-    /// Whether the process is slow or its clock drifts: see `HostFaults`.
+    /// Returns whether the process is slow or its clock drifts. See `HostFaults`.
     pub fn is_slow_or_drifting(&self) -> bool {
         self.has(SlowPathReason::SlowOrDrifting)
     }
 
-    /// Sets what is on the slot.
+    /// Sets the state of the host and its process.
     pub fn set_presence(&mut self, presence: Presence) {
         self.presence = presence;
         self.update_fast_path();
@@ -171,7 +170,7 @@ impl Host {
         self.slow_path_reasons & reason as u8 != 0
     }
 
-    /// Sets or clears a reason that keeps the process from the fast path.
+    /// Sets or clears a reason that keeps the process off the fast path.
     pub fn set_slow_path(&mut self, reason: SlowPathReason, on: bool) {
         if self.has(reason) != on {
             self.slow_path_reasons ^= reason as u8;
@@ -183,13 +182,13 @@ impl Host {
         self.hot.fast_path = self.is_running() && self.slow_path_reasons == 0;
     }
 
-    /// The member that the process is.
+    /// Returns the process's own member ID.
     #[inline]
     pub fn member(&self) -> MemberId {
         self.hot.member
     }
 
-    /// Counts bytes that were sent.
+    /// Adds sent bytes to a traffic category's total.
     #[inline]
     pub fn count_sent(&mut self, traffic: Traffic, bytes: u64) {
         match traffic {
@@ -210,7 +209,7 @@ impl Host {
         }
     }
 
-    /// Bytes sent of a kind of traffic.
+    /// Returns the bytes sent in a traffic category.
     pub fn bytes_sent(&self, traffic: Traffic) -> u64 {
         match traffic {
             Traffic::Probe => self.probe_bytes + u64::from(self.hot.unflushed_probe_bytes),
@@ -220,73 +219,74 @@ impl Host {
         }
     }
 
-    /// Bytes sent in all.
+    /// Returns the bytes sent across all traffic categories.
     pub fn total_bytes_sent(&self) -> u64 {
         let kinds = [Traffic::Probe, Traffic::Gossip, Traffic::PushPull, Traffic::StreamPing];
         kinds.iter().map(|&traffic| self.bytes_sent(traffic)).sum()
     }
 
-    /// Whether a process runs here.
+    /// Returns whether a process is running on this host.
     pub fn is_running(&self) -> bool {
         self.presence == Presence::Running
     }
 }
 
-/// The faults of a process: what waits while it is frozen or slow, and how its clock runs. Kept
-/// apart from [`Host`], because few slots have any.
+/// A process's fault state: its backlog while paused or slow, and its clock. Stored separately from
+/// [`Host`] because few slots have faults.
 #[derive(Clone, Debug, Default)]
 pub struct HostFaults {
-    /// Datagrams that the process sends when it thaws: destination and content. While it is frozen
-    /// its timers go on, but each send blocks (`docs/model.md`).
+    /// The destination and contents of each packet that the process sends when it resumes. Timers
+    /// keep running during a pause, but every send blocks (`docs/model.md`).
     pub blocked: Vec<(AddressId, Block)>,
-    /// What arrived while it was frozen, in order.
+    /// Input that arrived while the process was paused, in arrival order.
     pub inbox: Vec<InboxItem>,
-    /// Time that it takes over each message, in nanoseconds; 0: it is not slow.
+    /// Processing time per message, in nanoseconds. 0 means the process is not slow.
     pub service_time: u64,
-    /// The datagrams in its socket buffer while it is slow, in order. It is busy with the first.
+    /// The packets in a slow process's socket buffer, in arrival order. The first is being
+    /// processed.
     pub socket: VecDeque<Block>,
-    /// Bytes of these datagrams.
+    /// Total size of the packets in `socket`, in bytes.
     pub waiting_bytes: u64,
-    /// Until when it is busy with the first of them.
+    /// When the process finishes the first packet in `socket`.
     pub busy_until: Time,
-    /// When it takes the next message from its handoff queues, if that is scheduled.
+    /// When the process takes the next message from its handoff queues, if scheduled.
     pub next_drain: Option<Time>,
-    /// Its clock, if that is or was wrong.
+    /// The process's clock, if it has ever drifted.
     pub clock: Option<Clock>,
-    /// By how much the wall clock of its host has jumped, in nanoseconds.
+    /// Total step applied to the host's wall clock, in nanoseconds.
     pub wall_clock_offset: i64,
 }
 
 impl HostFaults {
-    /// Whether the process is slow or has a clock of its own.
+    /// Returns whether the process is slow or has its own clock.
     pub fn is_slow_or_drifting(&self) -> bool {
         self.service_time > 0 || self.clock.is_some()
     }
 
-    /// Takes all that waits for the process, in order.
+    /// Removes and returns all queued input, in order.
     pub fn take_waiting(&mut self) -> Vec<InboxItem> {
         self.waiting_bytes = 0;
         self.socket.drain(..).map(InboxItem::Packet).chain(self.inbox.drain(..)).collect()
     }
 }
 
-/// Something that arrived at a frozen process.
+/// Input that arrived at a paused process.
 #[derive(Clone, Copy, Debug)]
 pub enum InboxItem {
-    /// A datagram.
+    /// A UDP packet.
     Packet(Block),
-    /// The next step of the connection with this id.
+    /// The next step of the TCP connection with this ID.
     Connection(u32),
 }
 
-/// A clock that runs at a constant wrong rate.
+/// A clock that drifts at a constant rate.
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
-    /// True time from which this rate holds.
+    /// The true time at which this drift rate took effect.
     pub began: Time,
-    /// What the clock showed then.
+    /// The clock's reading at `began`.
     pub local: Time,
-    /// Rate error in parts per billion.
+    /// Drift rate, in parts per billion.
     pub drift: i64,
 }
 
@@ -295,13 +295,13 @@ const _: () = assert!(size_of::<Host>() == 128, "a slot takes two cache lines");
 const BILLION: i128 = 1_000_000_000;
 
 impl Clock {
-    /// What the clock shows at a true time.
+    /// Converts a true time to the clock's reading.
     pub fn to_local_time(self, now: Time) -> Time {
         let elapsed = i128::from(now - self.began);
         self.local + (elapsed * (BILLION + i128::from(self.drift)) / BILLION) as u64
     }
 
-    /// The first true time at which the clock shows at least `local`.
+    /// Returns the earliest true time at which the clock reads at least `local`.
     pub fn to_true_time(self, local: Time) -> Time {
         if local == NEVER {
             return NEVER;

@@ -1,4 +1,8 @@
-//! A deterministic discrete-event kernel, and the simulated cluster on it.
+//! Wavetank's simulation core: a deterministic discrete-event kernel and the simulated cluster that
+//! runs on it.
+//!
+//! The `cluster` module runs a `plan` with a seed and produces an `outcome`. The `net` module
+//! models the network, and the `observe` module collects metrics.
 
 pub mod arena;
 pub mod cluster;

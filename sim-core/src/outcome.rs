@@ -1,7 +1,7 @@
-//! The outcome of one run: samples, counts, gauges and curves, in a fixed order.
+//! The outcome of one run: samples, counters, gauges and curves, in a fixed order.
 //!
-//! It does not depend on wall time, host, path or thread. Reports are made from outcomes and
-//! nothing else.
+//! An outcome does not depend on wall-clock time, the host, file paths or threading. Reports are
+//! generated from outcomes alone.
 
 use wavetank_protocol::Nanos;
 
@@ -18,31 +18,32 @@ pub enum Unit {
     Bytes,
     /// A plain number.
     Count,
-    /// A share between 0 and 1.
+    /// A fraction between 0 and 1.
     Share,
 }
 
-/// What the values of a metric are, and how runs are pooled.
+/// The type of a metric's values, which determines how runs are combined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum MetricKind {
-    /// Samples, some of them missing (infinite); runs are pooled as one set.
+    /// A set of samples, where missing values count as infinite. Samples from all runs are pooled.
     Trend,
-    /// A number of events over an exposure, the time that nodes ran; runs are added.
+    /// An event count over an exposure (total node uptime). Runs are summed.
     Counter,
-    /// A level per node: mean, least and greatest; runs are weighted by exposure.
+    /// A per-node value, summarized by mean, minimum and maximum. Runs are weighted by exposure.
     Gauge,
 }
 
-/// A metric by name. The catalogue is `crate::metrics::METRICS`; `docs/metrics.md` defines each.
+/// A metric definition. `crate::metrics::METRICS` lists all metrics, and `docs/metrics.md`
+/// documents them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Metric {
     /// Name, as used in thresholds and reports, for example `detection.first`.
     pub name: &'static str,
-    /// Kind.
+    /// The metric's type.
     pub kind: MetricKind,
-    /// Unit.
+    /// The unit of the metric's values.
     pub unit: Unit,
-    /// One sentence of meaning, for help texts and `# HELP` lines.
+    /// A one-sentence description for help text and `# HELP` lines.
     pub help: &'static str,
 }
 
@@ -51,60 +52,62 @@ pub struct Metric {
 pub struct Sample {
     /// Metric name.
     pub metric: &'static str,
-    /// The occurrence of a timeline entry that it belongs to, by name: the entry's id, followed by
-    /// `#1` for the second occurrence, `#2` for the third and so on. Or empty.
+    /// The name of the timeline occurrence that the sample belongs to, or empty. The name is the
+    /// event's ID, followed by `#1` for the second occurrence, `#2` for the third, and so on.
     pub occurrence: String,
-    /// Name of the node that it is about; or empty.
+    /// Name of the node that the sample describes, or empty.
     pub subject: String,
-    /// Name of the node that observed it; or empty.
+    /// Name of the observing node, or empty.
     pub observer: String,
-    /// When it began, in simulated time.
+    /// Start of the measured interval, in simulated time.
     pub time: Nanos,
-    /// The value in the metric's unit; absent: it never happened (infinite).
+    /// The value in the metric's unit, or `None` (infinite) if the measured event never happened.
     pub value: Option<u64>,
 }
 
-/// The samples of a trend, if there are too many to keep each with its origin. No value is off by
-/// more than 1 in 256; the least and the greatest are exact, and so is the mean but for rounding.
+/// A trend's samples in compressed form, used when there are too many to store individually. Values
+/// are accurate to 1 part in 256. The minimum and maximum are exact, as is the mean apart from
+/// rounding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Histogram {
     /// Metric name.
     pub metric: &'static str,
-    /// Number of samples without a value, because it never happened.
+    /// Number of samples with no value because the measured event never happened.
     pub missing: u64,
-    /// Ascending values, each with its number of samples.
+    /// Values in ascending order, each with its sample count.
     pub values: Vec<(u64, u64)>,
 }
 
-/// Counts of what a run does not list.
+/// A summary of the items omitted from a run's outcome.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Unlisted {
-    /// Number of occurrences of timeline entries that are not in [`Outcome::happened`].
+    /// Number of timeline occurrences omitted from [`Outcome::happened`].
     pub happened: u64,
-    /// Number of incidents that are not in [`Outcome::troubles`].
+    /// Number of incidents omitted from [`Outcome::troubles`].
     pub troubles: u64,
-    /// Entries with changes that have no curve in the outcome, and the number of these changes.
+    /// Timeline events with omitted curves, each with the number of changes that have no curve.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub curves: Vec<(String, u64)>,
-    /// Entries that never came: what they wait for did not happen, or not all knew it in time.
+    /// Timeline events that never ran, because the event they wait for did not occur or did not
+    /// reach all nodes in time.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub absent: Vec<String>,
 }
 
 impl Unlisted {
-    /// Whether everything is listed.
+    /// Returns `true` if nothing was omitted.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 }
 
-/// A counter of one run. Its exposure is [`Outcome::exposure`].
+/// A counter's value in one run. Its exposure is [`Outcome::exposure`].
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Counter {
     /// Metric name.
     pub metric: &'static str,
-    /// How many.
+    /// The count.
     pub count: u64,
 }
 
@@ -114,29 +117,29 @@ impl From<(&'static str, u64)> for Counter {
     }
 }
 
-/// The levels of a metric in one run: one for each node, or for each periodic sample where the
-/// metric is defined by samples.
+/// A summary of a gauge's values in one run. There is one value per node, or one per periodic
+/// sample for sampled metrics.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Gauge {
     /// Metric name.
     pub metric: &'static str,
-    /// Number of levels.
+    /// Number of values.
     pub count: u64,
-    /// Their mean times their number. The mean is weighted by the time that each node ran.
+    /// The mean times `count`. The mean is weighted by each node's uptime.
     pub sum: f64,
-    /// The lowest level.
+    /// The minimum value.
     pub min: f64,
-    /// The highest level.
+    /// The maximum value.
     pub max: f64,
 }
 
 impl Gauge {
-    /// A gauge without levels.
+    /// Creates an empty gauge.
     pub const fn new(metric: &'static str) -> Self {
         Self { metric, count: 0, sum: 0.0, min: 0.0, max: 0.0 }
     }
 
-    /// Adds a level.
+    /// Adds a value.
     pub fn add(&mut self, level: f64) {
         self.min = if self.count == 0 { level } else { self.min.min(level) };
         self.max = self.max.max(level);
@@ -148,30 +151,30 @@ impl Gauge {
 /// A curve over simulated time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Curve {
-    /// Which curve: `dissemination`, `detection`, `alive`, `suspect`, `dead`, `bandwidth.gossip`,
-    /// ...
+    /// The curve's name, such as `dissemination`, `detection`, `alive`, `suspect`, `dead` or
+    /// `bandwidth.gossip`.
     pub curve: &'static str,
-    /// The occurrence that it belongs to (as in [`Sample::occurrence`]); empty for curves of the
-    /// whole run.
+    /// The occurrence that the curve belongs to (see [`Sample::occurrence`]). Empty for whole-run
+    /// curves.
     pub occurrence: String,
-    /// The member that crashed, changed or sent the message, as an occurrence may have several;
-    /// empty for curves of the whole run.
+    /// The node that crashed, changed or sent the message, since an occurrence may affect several.
+    /// Empty for whole-run curves.
     pub subject: String,
-    /// When that happened; 0 for curves of the whole run.
+    /// When the crash, change or send happened. 0 for whole-run curves.
     pub at: Nanos,
-    /// For curves of an occurrence: the number of live, reachable members, which is the full height
-    /// of the curve; else 0.
+    /// The number of live, reachable nodes, which is the curve's full height. 0 for whole-run
+    /// curves.
     pub members: u64,
-    /// The points by ascending time since [`Self::at`].
+    /// The points in ascending time order, with times relative to [`Self::at`].
     pub points: Vec<(Nanos, f64)>,
 }
 
-/// The status that an observer believes a member to have, in a timeline of beliefs.
+/// A member's status in an observer's view, as shown in a status timeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(rename_all = "lowercase"))]
 pub enum BelievedStatus {
-    /// Not known (never heard of, or dropped).
+    /// The observer never knew the member or has reaped it.
     Unknown,
     /// Alive.
     Alive,
@@ -183,68 +186,71 @@ pub enum BelievedStatus {
     Left,
 }
 
-/// The timeline of beliefs about one victim: a member that has crashed or left.
+/// The status timeline of a member that crashed or left, as seen by other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct BeliefTimeline {
-    /// The occurrence that stopped the victim (as in [`Sample::occurrence`]).
+    /// The occurrence that stopped the member (see [`Sample::occurrence`]).
     #[cfg_attr(feature = "serde", serde(rename = "event"))]
     pub occurrence: String,
-    /// The victim's name.
+    /// The member's name.
     pub subject: String,
-    /// When it stopped.
+    /// When the member stopped.
     #[cfg_attr(feature = "serde", serde(rename = "at_ns"))]
     pub at: Nanos,
-    /// A sample of at most 64 observers, in slot order: name and changes of belief, each with its
-    /// time since the start of the run. The first one is the belief at `at`. Observers that stop
-    /// before all know are left out.
+    /// A sample of at most 64 observers, in slot order. Each has a name and a list of status
+    /// changes, timed from the start of the run. The first item is the status at `at`. Observers
+    /// that stop before the change reaches all nodes are omitted.
     pub observers: Vec<(String, Vec<(Nanos, BelievedStatus)>)>,
 }
 
-/// An incident that a counter counts, such as a false death: which observers held something wrong
-/// about a member, and for how long.
+/// An incident behind a counter, such as a false positive. It records which observers had an
+/// incorrect view of a member, and for how long.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Incident {
     /// The counter, such as `false_positives.episodes` or `missed`.
     pub metric: String,
-    /// The occurrence that it belongs to (as in [`Sample::occurrence`]); or empty.
+    /// The occurrence that the incident belongs to (see [`Sample::occurrence`]), or empty.
     #[cfg_attr(feature = "serde", serde(rename = "event"))]
     pub occurrence: String,
-    /// Name of the member that it is about.
+    /// Name of the affected member.
     pub subject: String,
-    /// When it began.
+    /// When the incident started.
     #[cfg_attr(feature = "serde", serde(rename = "from_ns"))]
     pub from: Nanos,
-    /// When it ended at the last observer; absent: not before the run did.
+    /// When the incident ended on the last observer, or `None` if it lasted until the end of the
+    /// run.
     #[cfg_attr(feature = "serde", serde(rename = "until_ns"))]
     pub until: Option<Nanos>,
-    /// How long the observers held it, added up.
+    /// Duration summed over all observers.
     #[cfg_attr(feature = "serde", serde(rename = "held_ns"))]
     pub held: Nanos,
     /// Number of observers.
     pub count: u64,
-    /// The names that they had when it began, at most 32, in slot order.
+    /// Up to 32 observer names as of the start of the incident, in slot order.
     pub observers: Vec<String>,
 }
 
-/// An occurrence of an entry of the timeline. If the run ended early, the last one has the verb
-/// `end`, and the reason in the place of a name. One with the verb `quit` stands for the agents
-/// that ended by themselves after they had lost the vote about their names.
+/// An occurrence of a timeline event.
+///
+/// There are two special actions. If the run ended early, the last item has the action `end`, with
+/// the reason in place of the name. An item with the action `quit` represents the agents that shut
+/// down after losing a name conflict vote.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct PerformedEntry {
-    /// Its name (as in [`Sample::occurrence`]).
+    /// The occurrence's name (see [`Sample::occurrence`]).
     #[cfg_attr(feature = "serde", serde(rename = "event"))]
     pub occurrence: String,
-    /// Its verb, as in the scenario file.
+    /// The action, as written in the scenario file.
     pub verb: String,
-    /// When it happened.
+    /// When the action ran.
     #[cfg_attr(feature = "serde", serde(rename = "at_ns"))]
     pub at: Nanos,
-    /// Number of nodes that it acted on.
+    /// Number of affected nodes.
     pub count: u64,
-    /// Names of these nodes, at most 32, in slot order.
+    /// Names of up to 32 affected nodes, in slot order.
     pub nodes: Vec<String>,
 }
 
@@ -253,36 +259,36 @@ pub struct PerformedEntry {
 pub struct Outcome {
     /// Seed of the run.
     pub seed: u64,
-    /// Digest of the history, hexadecimal.
+    /// The run's digest, in hexadecimal.
     pub digest: String,
-    /// Number of effects in the digest: steps that others can observe, such as packets sent and
-    /// beliefs changed ([`crate::digest`]).
+    /// Number of effects in the digest. An effect is an externally observable step, such as sending
+    /// a packet or changing a member's state ([`crate::digest`]).
     pub effects: u64,
     /// Simulated time, in nanoseconds.
     pub simulated: Nanos,
-    /// Sum of the times that the nodes ran, in nanoseconds: the exposure of counters.
+    /// Total uptime of all nodes, in nanoseconds. This is the exposure for counters.
     pub exposure: u128,
-    /// What the timeline did: occurrences of its entries.
+    /// The timeline occurrences that ran.
     pub happened: Vec<PerformedEntry>,
-    /// Samples of trends, ordered by metric (catalogue order), then time, then subject.
+    /// Trend samples, ordered by metric (in catalog order), then time, then subject.
     pub samples: Vec<Sample>,
-    /// Trends with too many samples to list, in catalogue order.
+    /// Trends with too many samples to list, in catalog order.
     pub histograms: Vec<Histogram>,
-    /// Greatest error of the ranks of `dissemination.t50` to `.t999`, as a share of the live,
-    /// reachable members. It comes from nodes that stopped while a change spread to more than 1024
-    /// others; 0: all are exact.
+    /// Maximum rank error of `dissemination.t50` through `.t999`, as a fraction of the live,
+    /// reachable nodes. It is nonzero only if nodes stopped while a change was spreading to more
+    /// than 1,024 nodes.
     pub rank_error: f64,
-    /// Counters in catalogue order: all that apply, also those that are 0.
+    /// All applicable counters in catalog order, including those that are 0.
     pub counters: Vec<Counter>,
-    /// Gauges in catalogue order.
+    /// Gauges in catalog order.
     pub gauges: Vec<Gauge>,
-    /// Curves.
+    /// Curves over simulated time.
     pub curves: Vec<Curve>,
-    /// Timelines of beliefs, for at most 8 victims.
+    /// Status timelines for up to 8 members that crashed or left.
     pub beliefs: Vec<BeliefTimeline>,
-    /// The incidents behind the counters, by metric in catalogue order, then by time. `report.json`
-    /// calls them `troubles`.
+    /// The incidents behind the counters, ordered by metric (in catalog order), then time. The
+    /// `report.json` key is `troubles`.
     pub troubles: Vec<Incident>,
-    /// Counts of what is not listed here.
+    /// A summary of the items omitted from this outcome.
     pub unlisted: Unlisted,
 }

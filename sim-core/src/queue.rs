@@ -1,20 +1,21 @@
-//! The event queue: a calendar queue of windows of a millisecond or less, each sorted once.
+//! The event queue: a calendar queue with windows of about a millisecond or less, each sorted once.
 //!
-//! Events are handled in the order of their keys (time, class, source, seq): simultaneous ones by
-//! what they are, never by when they were pushed. The events of the next seconds lie unsorted in a
-//! ring of windows. When time reaches a window, the window is sorted and handled in order. What is
-//! pushed into the window being handled goes into a FIFO while it comes in order, as arrivals over
-//! links of equal latency do, else into a small heap. Later events wait in lists by era, a thousand
-//! windows each, and move into the ring before their time.
+//! Events are handled in key order (time, class, source, seq), so the order of simultaneous events
+//! never depends on when they were pushed. Events in the next few seconds are stored unsorted in a
+//! ring of windows. When time reaches a window, it is sorted and handled in order.
+//!
+//! Events pushed into the current window go into a FIFO if they are in order, as arrivals over
+//! equal-latency links are, and into a small heap otherwise. More distant events wait in one list
+//! per *era* of 1,024 windows, and move into the ring before they are due.
 //!
 //! ```text
-//! window being handled     ring: 4096 windows, unsorted     far eras: 1024 windows each
+//! current window           ring: 4096 windows, unsorted     far eras: 1024 windows each
 //! [sorted | FIFO | heap]   [....][....][....] ... [....]    [........][........] ...
 //! ```
 //!
-//! An event in a window takes 16 bytes. Lists are reused, so a warm queue allocates nothing. In a
-//! window no longer than the least latency between nodes nothing arrives that was sent in it, so
-//! only timers are pushed into it once it is being handled. Windows that would hold next to nothing
+//! An event in a window takes 16 bytes. Lists are reused, so a warm queue does not allocate. If a
+//! window is no longer than the minimum latency between nodes, no packet can be sent and received
+//! within it, so only timers are pushed into the current window. Windows that would be nearly empty
 //! are made longer ([`Queue::for_cluster`]).
 
 use std::{
@@ -24,28 +25,28 @@ use std::{
 
 use wavetank_protocol::{Nanos, Time, time::SECOND};
 
-/// Greatest length of a window, as a power of two of nanoseconds: an offset within it must fit a
-/// key.
+/// Base-2 logarithm of the maximum window length in nanoseconds. An offset within a window must fit
+/// in a key.
 const MAX_WINDOW_BITS: u32 = 20;
-/// Least length of a window, likewise.
+/// Base-2 logarithm of the minimum window length in nanoseconds.
 const MIN_WINDOW_BITS: u32 = 14;
 /// Windows are made longer until they hold this many events on average.
 const MIN_EVENTS_PER_WINDOW: u64 = 8;
-/// Number of windows in the ring, as a power of two.
+/// Base-2 logarithm of the number of windows in the ring.
 const RING_BITS: u32 = 12;
 const RING: usize = 1 << RING_BITS;
-/// Least capacity of a window's list.
+/// Minimum capacity of a window's list.
 const MIN_CAPACITY: usize = 16;
-/// Number of windows in an era, as a power of two.
+/// Base-2 logarithm of the number of windows in an era.
 const ERA_BITS: u32 = 10;
-/// Greatest number of lists for far eras, which is enough for minutes at least. A timer may be
-/// years away, too far for a list for each era until then.
+/// Maximum number of far-era lists, which covers at least several minutes. A timer may be years
+/// away, too far to keep a list for every era.
 const FAR_ERAS: u64 = 1 << 14;
-/// Number of eras that always lie wholly within the ring, wherever in its era the current window
-/// is.
+/// Number of eras that always fit entirely in the ring, regardless of the current window's position
+/// in its era.
 const NEAR_ERAS: u64 = (1 << (RING_BITS - ERA_BITS)) - 1;
-/// A window with at least this many events is sorted by buckets. If an event then still has to move
-/// by as many places, the whole window is sorted again.
+/// Windows with at least this many events use bucket sort. If an event then has to move this many
+/// positions, the whole window is re-sorted.
 const MIN_BUCKET_SORT: usize = 48;
 
 const SEQ_BITS: u32 = 21;
@@ -53,33 +54,33 @@ const SOURCE_BITS: u32 = 21;
 const CLASS_BITS: u32 = 2;
 const TIE_BREAKER_BITS: u32 = SEQ_BITS + SOURCE_BITS + CLASS_BITS;
 
-/// The most sources (slots) that a queue can tell apart.
+/// Maximum number of sources (slots) that a queue can distinguish.
 pub const MAX_SOURCES: u32 = 1 << SOURCE_BITS;
 
-/// Class of an event: its place among simultaneous ones.
+/// An event's class, which orders simultaneous events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Class {
-    /// A task of the timeline.
+    /// A timeline task.
     Script = 0,
-    /// A ticker or timer of a node.
+    /// A node's ticker or timer.
     Timer = 1,
-    /// Something that arrives.
+    /// A network arrival.
     Arrival = 2,
 }
 
-/// When an event happens and where it stands among simultaneous ones.
+/// An event's sort key: its time, plus tiebreakers for simultaneous events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Key {
-    /// Time.
+    /// When the event occurs.
     pub time: Time,
-    /// Class.
+    /// The event's class.
     pub class: Class,
-    /// The slot that made the event. Tasks of the timeline have one of the four greatest numbers
-    /// instead, by their rank. Below [`MAX_SOURCES`].
+    /// The slot that created the event. Timeline tasks use one of the four highest values instead,
+    /// according to their rank. Must be below [`MAX_SOURCES`].
     pub source: u32,
-    /// Sequence number of the event at its source. Only its low 21 bits count, which is enough for
-    /// events of one instant.
+    /// The event's sequence number at its source. Only the low 21 bits are used, which is enough to
+    /// order events at one instant.
     pub seq: u32,
 }
 
@@ -91,7 +92,7 @@ impl Key {
     }
 }
 
-/// An event in a window; `key` holds its offset in the window, class, source and sequence number.
+/// An event in a window. `key` packs its offset in the window, class, source and sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct NearEvent {
     key: u64,
@@ -128,44 +129,44 @@ enum WindowPart {
 /// A popped event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// When it happens.
+    /// When the event occurs.
     pub time: Time,
-    /// Its class.
+    /// The event's class.
     pub class: Class,
-    /// What it carries.
+    /// The event's opaque payload.
     pub payload: u64,
 }
 
-/// All events that are still to happen.
+/// The queue of pending events.
 #[derive(Debug)]
 pub struct Queue {
-    /// Length of a window, as a power of two of nanoseconds.
+    /// Base-2 logarithm of the window length in nanoseconds.
     window_bits: u32,
     ring: Vec<Vec<NearEvent>>,
-    /// A bit for each window of the ring that holds events.
+    /// One bit per ring window, set if the window holds events.
     occupied: Vec<u64>,
-    /// The number of the window being handled.
+    /// The number of the current window.
     window: u64,
-    /// Its events, and the index of the next one.
+    /// The current window's sorted events, and the index of the next one.
     sorted: Vec<NearEvent>,
     next: usize,
-    /// Events pushed into it since, as long as they came in order.
+    /// Events pushed into the current window in order.
     fifo: VecDeque<NearEvent>,
-    /// Events pushed into it out of order.
+    /// Events pushed into the current window out of order.
     heap: BinaryHeap<Reverse<NearEvent>>,
-    /// Reused buffer: where each bucket of [`Self::bucket_sort`] begins.
+    /// Reusable buffer for the bucket offsets in [`Self::bucket_sort`].
     bucket_starts: Vec<u32>,
-    /// Events of the eras from `far_era` on, a list for each.
+    /// One list of events per era, starting at `far_era`.
     far: VecDeque<Vec<FarEvent>>,
     far_era: u64,
-    /// Empty lists for reuse, by the power of two of their capacity.
+    /// Empty lists for reuse, indexed by the base-2 logarithm of their capacity.
     spare_lists: Vec<Vec<Vec<NearEvent>>>,
     len: usize,
 }
 
 impl Queue {
-    /// An empty queue for a cluster of `nodes` nodes, each with a few events a second, and the
-    /// least latency between them.
+    /// Creates an empty queue tuned for `nodes` nodes, each with a few events per second, and the
+    /// given minimum latency between them.
     pub fn for_cluster(nodes: u32, least_latency: Nanos) -> Self {
         let mut window_bits = least_latency.max(1).ilog2().clamp(MIN_WINDOW_BITS, MAX_WINDOW_BITS);
         while window_bits < MAX_WINDOW_BITS
@@ -194,7 +195,7 @@ impl Queue {
         }
     }
 
-    /// Adds an event; its time must not lie before the window being handled.
+    /// Adds an event. Its time must not be earlier than the current window.
     #[inline]
     pub fn push(&mut self, key: Key, payload: u64) {
         self.len += 1;
@@ -215,7 +216,7 @@ impl Queue {
         }
     }
 
-    /// Converts an event to the form in which windows keep it.
+    /// Converts an event to the compact form stored in windows.
     #[inline]
     fn to_near_event(&self, FarEvent { time, tie_breaker, payload }: FarEvent) -> NearEvent {
         let offset = time.0 & ((1 << self.window_bits) - 1);
@@ -229,14 +230,14 @@ impl Queue {
         if events.is_empty() {
             self.occupied[i / 64] |= 1 << (i % 64);
             if events.capacity() == 0 {
-                // Enough for a window of a small cluster, so that the ring allocates nothing after
-                // its first turn.
+                // This is enough for a small cluster's window, so the ring stops allocating after
+                // its first revolution.
                 *events = take_spare(&mut self.spare_lists, MIN_CAPACITY);
             }
         } else if events.len() == events.capacity() {
-            // A list of twice the capacity takes its place. If windows handed their grown lists on
-            // to the next ones instead, each list of the ring would grow to the size of the fullest
-            // window: half a gigabyte at a million nodes.
+            // Swap in a list with twice the capacity. If windows passed their grown lists on
+            // instead, every list in the ring would grow to the size of the fullest window, which
+            // is half a gigabyte at a million nodes.
             let mut larger = take_spare(&mut self.spare_lists, 2 * events.len());
             larger.extend_from_slice(events);
             recycle(&mut self.spare_lists, std::mem::replace(events, larger));
@@ -244,8 +245,8 @@ impl Queue {
         events.push(near);
     }
 
-    /// Adds an event to the list of its era. Events beyond the last era wait in the last list and
-    /// are pushed again when that comes.
+    /// Adds an event to its era's list. Events beyond the last era wait in the last list and are
+    /// pushed again when that list is reached.
     fn push_far(&mut self, far: FarEvent) {
         let era = (far.time.0 >> (self.window_bits + ERA_BITS)) - self.far_era;
         let era = era.min(FAR_ERAS - 1) as usize;
@@ -255,8 +256,8 @@ impl Queue {
         self.far[era].push(far);
     }
 
-    /// Takes the next event that comes before time `end` and class `class`. If there is none, time
-    /// has come to `end`, and nothing may be pushed before it any more.
+    /// Pops the next event that sorts before time `end` and class `class`. If there is none, time
+    /// has advanced to `end`, and no earlier events may be pushed.
     #[expect(
         clippy::inline_always,
         reason = "a call is a twentieth of an idle cluster's instructions"
@@ -297,7 +298,7 @@ impl Queue {
         }
     }
 
-    /// The class and payload of the sorted event `ahead` places after the next one, for
+    /// Returns the class and payload of the sorted event `ahead` positions after the next one, for
     /// prefetching.
     #[inline]
     pub fn upcoming(&self, ahead: usize) -> Option<(Class, u64)> {
@@ -305,21 +306,21 @@ impl Queue {
         Some((near.class(), near.payload))
     }
 
-    /// The payloads of events that come soon after `ahead` others, for prefetching: of a sorted one,
-    /// and of one that was pushed into the present window.
+    /// Returns the payloads of up to two events about `ahead` positions away, for prefetching: one
+    /// from the sorted list and one from the current window's FIFO.
     #[inline]
     pub fn coming_soon(&self, ahead: usize) -> impl Iterator<Item = u64> {
         let events = [self.sorted.get(self.next + ahead + 1), self.fifo.get(ahead)];
         events.into_iter().flatten().map(|near| near.payload)
     }
 
-    /// Whether the last popped event was the first of its window.
+    /// Returns whether the last popped event was the first in its window.
     #[inline]
     pub fn has_just_opened_window(&self) -> bool {
         self.next == 1
     }
 
-    /// Opens the next window that holds events, if it begins before `end`.
+    /// Opens the next non-empty window if it starts before `end`.
     fn advance(&mut self, end: Time) -> bool {
         loop {
             let era_end = (self.far_era - NEAR_ERAS + 1) << ERA_BITS;
@@ -331,15 +332,15 @@ impl Queue {
                 self.open(window);
                 return true;
             }
-            // This era has no more events, so those of the first far era move into the ring.
+            // This era has no more events, so move the first far era's events into the ring.
             if Time(era_end << self.window_bits) >= end {
                 return false;
             }
             if self.len == 0 {
                 return false;
             }
-            // Each index of the ring stands for one window only while all its windows lie within
-            // one turn of the current one. So the current window moves on over empty ones.
+            // A ring index identifies a unique window only while all windows are within one
+            // revolution of the current one, so advance the current window past the empty ones.
             self.window = self.window.max(era_end - 1);
             if let Some(era) = self.far.pop_front() {
                 self.far_era += 1;
@@ -356,7 +357,7 @@ impl Queue {
         }
     }
 
-    /// The first occupied window after the current one and before `until`.
+    /// Returns the first non-empty window after the current one and before `until`.
     fn next_occupied(&self, until: u64) -> Option<u64> {
         let mut window = self.window + 1;
         while window < until {
@@ -387,9 +388,9 @@ impl Queue {
         self.next = 0;
     }
 
-    /// Sorts a full window: distributes its events by time over as many buckets as there are
-    /// events, then sorts by insertion, which moves each by few places. `buffer` is an empty list:
-    /// the events are swapped into it and distributed from there.
+    /// Sorts a large window by distributing its events by time into about one bucket per event,
+    /// then running an insertion sort, which moves each event only a few positions. `buffer` is an
+    /// empty list used as scratch space.
     fn bucket_sort(&mut self, buffer: &mut Vec<NearEvent>) {
         std::mem::swap(&mut self.sorted, buffer);
         let bucket_bits = buffer.len().ilog2().min(self.window_bits);
@@ -412,8 +413,8 @@ impl Queue {
         let sorted = &mut self.sorted[..];
         let mut i = 1;
         while i < sorted.len() {
-            // Insertion is slow where many events have one time, as those of nodes that were
-            // started together.
+            // Insertion sort is slow when many events share a time, as happens when nodes start
+            // together.
             let near = sorted[i];
             let mut at = i;
             while at > 0 && sorted[at - 1] > near && i - at < MIN_BUCKET_SORT {
@@ -430,7 +431,8 @@ impl Queue {
     }
 }
 
-/// Takes an empty list with a capacity of at least `capacity`, a power of two.
+/// Returns an empty list with room for at least `capacity` events. `capacity` must be a power of
+/// two.
 fn take_spare(spare_lists: &mut [Vec<Vec<NearEvent>>], capacity: usize) -> Vec<NearEvent> {
     let spare = spare_lists.get_mut(capacity.ilog2() as usize).and_then(Vec::pop);
     spare.unwrap_or_else(|| Vec::with_capacity(capacity.next_power_of_two()))

@@ -1,15 +1,15 @@
-//! Escapes untrusted text before it is printed or written: names, descriptions, tags, paths,
-//! excerpts.
+//! Escapes untrusted text, such as names, descriptions, tags, paths and excerpts, before it is
+//! printed or written.
 //!
-//! A terminal obeys control characters, and a CI runner obeys lines such as `::error ...` in the
-//! output of a program. So everything that is printed or written goes through [`sanitize`] last,
-//! and JSON through [`sanitize_json`], which changes no value. Control characters and commands
-//! become visible text: `␛[2J`, `: :error`.
+//! Terminals interpret control characters, and CI runners interpret output lines such as
+//! `::error ...`. All output therefore goes through [`sanitize`] as the last step. JSON goes
+//! through [`sanitize_json`], which preserves values. Control characters and commands become
+//! visible text, such as `␛[2J` and `: :error`.
 
 use std::{borrow::Cow, fmt::Write};
 
-/// Makes control characters visible, except line feeds, tabs and, with `colors`, the colours of
-/// this program, and breaks up commands to CI runners.
+/// Makes control characters visible and neutralizes CI runner commands. Line feeds and tabs are
+/// preserved, as are Wavetank's own color codes if `colors` is set.
 pub fn sanitize(text: &str, colors: bool) -> Cow<'_, str> {
     if text
         .split('\n')
@@ -21,12 +21,12 @@ pub fn sanitize(text: &str, colors: bool) -> Cow<'_, str> {
     Cow::Owned(lines.join("\n"))
 }
 
-/// [`sanitize`] for text without colours.
+/// Applies [`sanitize`] to text without color codes.
 pub fn sanitize_plain(text: &str) -> Cow<'_, str> {
     sanitize(text, false)
 }
 
-/// [`sanitize_plain`] on one line: line breaks and tabs become spaces.
+/// Applies [`sanitize_plain`] and replaces line breaks and tabs with spaces.
 pub fn sanitize_line(text: &str) -> Cow<'_, str> {
     if text.contains(['\n', '\r', '\t']) {
         Cow::Owned(sanitize_plain(&text.replace(['\n', '\r', '\t'], " ")).into_owned())
@@ -35,7 +35,7 @@ pub fn sanitize_line(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// JSON of the same value, with control characters and CI commands escaped.
+/// Escapes control characters and CI commands in JSON text without changing its value.
 pub fn sanitize_json(text: &str) -> Cow<'_, str> {
     let commands = find_ci_commands(text);
     if commands.is_empty() && !text.contains(is_terminal_control) {
@@ -43,7 +43,7 @@ pub fn sanitize_json(text: &str) -> Cow<'_, str> {
     }
     let mut out = String::with_capacity(text.len() + 64);
     for (at, c) in text.char_indices() {
-        // JSON has these characters only within strings, where an escape means the same.
+        // These characters occur only inside JSON strings, where an escape is equivalent.
         if is_terminal_control(c) || commands.contains(&at) {
             for unit in c.encode_utf16(&mut [0; 2]) {
                 let _ = write!(out, "\\u{unit:04x}");
@@ -55,14 +55,14 @@ pub fn sanitize_json(text: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// Whether a terminal does something other than show a character: control characters, and those
-/// that change the direction of text or hide it.
+/// Returns whether a terminal would interpret a character instead of displaying it. This covers
+/// control characters and characters that reorder or hide text.
 pub fn is_terminal_control(c: char) -> bool {
     c.is_control() && !matches!(c, '\n' | '\t')
         || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{e0000}'..='\u{e007f}')
 }
 
-/// The visible symbol for a control character.
+/// Returns the visible symbol for a control character.
 fn control_picture(c: char) -> char {
     match u32::from(c) {
         code @ 0..0x20 => char::from_u32(0x2400 + code).unwrap_or('\u{fffd}'),
@@ -91,7 +91,7 @@ fn escape_line(line: &str, colors: bool) -> String {
     shown
 }
 
-/// Length of the colour sequence at the start of a text; 0: there is none.
+/// Returns the length of the color escape sequence at the start of `text`, or 0 if there is none.
 fn color_len(text: &str) -> usize {
     let Some(codes) = text.strip_prefix("\u{1b}[") else { return 0 };
     let Some(end) = codes.find('m') else { return 0 };
@@ -101,8 +101,8 @@ fn color_len(text: &str) -> usize {
     if codes[..end].split(';').all(known) { end + 3 } else { 0 }
 }
 
-/// The position of the second character of each command that a CI runner would obey: `::name` after
-/// blanks at the start of a line, and `##[name]`, `##vso[...]` and the like anywhere.
+/// Returns the position of the second character of each CI runner command: `::name` at the start of
+/// a line (after optional whitespace), and `##[name]`, `##vso[...]` and similar forms anywhere.
 fn find_ci_commands(text: &str) -> Vec<usize> {
     let mut found = Vec::new();
     for (at, _) in text.match_indices('[') {

@@ -1,33 +1,33 @@
-//! The number of a slot.
+//! Slot numbers, which identify nodes in the simulated cluster.
 
 use std::fmt;
 
-/// The place of a node in the simulated cluster. Slots are numbered from 0, group after group.
+/// A node's position in the simulated cluster. Slots are numbered from 0, group by group.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot(pub u32);
 
 #[expect(clippy::inline_always, reason = "tests run unoptimised")]
 impl Slot {
-    /// The slot at this index of a table of all slots.
+    /// Returns the slot at an index in a per-slot table.
     #[inline(always)]
     pub const fn at(index: usize) -> Self {
         Self(index as u32)
     }
 
-    /// Its index in a table of all slots.
+    /// Returns the slot's index in a per-slot table.
     #[inline(always)]
     pub const fn index(self) -> usize {
         self.0 as usize
     }
 
-    /// All slots of a table of this length, ascending.
+    /// Iterates over the first `len` slots in ascending order.
     #[inline(always)]
     pub fn all(len: usize) -> impl DoubleEndedIterator<Item = Self> + Clone {
         (0..len as u32).map(Self)
     }
 }
 
-/// For packed words and the numbers of random streams.
+/// Widens a slot for use in packed words and RNG stream numbers.
 impl From<Slot> for u64 {
     #[expect(clippy::inline_always, reason = "tests run unoptimised")]
     #[inline(always)]
@@ -36,14 +36,14 @@ impl From<Slot> for u64 {
     }
 }
 
-/// The bare number.
+/// Formats the slot as a plain number.
 impl fmt::Display for Slot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(&self.0, f)
     }
 }
 
-/// The bare number, so that lists of slots in messages stay short.
+/// Formats the slot as a plain number, to keep slot lists in messages short.
 impl fmt::Debug for Slot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(&self.0, f)

@@ -1,6 +1,6 @@
-//! Watchers are told of every effect of a run as it happens, for traces and tests.
+//! Watchers, which receive every effect of a run as it happens. They are used for traces and tests.
 //!
-//! A run without a watcher pays nothing for them.
+//! A run without a watcher has no overhead from this mechanism.
 
 use wavetank_protocol::{
     Config, Nanos, Time, app,
@@ -22,125 +22,126 @@ use crate::{
 /// When and where an event happened.
 #[derive(Clone, Copy, Debug)]
 pub struct EventContext<'a> {
-    /// When.
+    /// The event's time.
     pub now: Time,
-    /// At which slot.
+    /// The event's slot.
     pub slot: Slot,
-    /// Names and beliefs.
+    /// Interned names and member states.
     pub interner: &'a Interner,
     /// The content of Serf's messages and metadata.
     pub payloads: &'a PayloadTable,
 }
 
-/// A step of a stream between two slots, reported at the one that makes it.
+/// A step on a TCP connection between two slots, reported at the acting slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamStep {
     /// `dial`, `accepted`, `refused`, `broken off`, `connected`, `request` or `reply`.
     pub what: &'static str,
-    /// What the stream counts as.
+    /// The connection's traffic category.
     pub kind: StreamKind,
-    /// Payload sent with it.
+    /// Payload size, in bytes.
     pub bytes: u64,
 }
 
-/// An event of a machine that is no gossip member; it is part of the history.
+/// An event from a non-gossip machine. It is included in the digest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MachineEvent {
-    /// Kind of event, as the machine numbers them.
+    /// The event kind, as defined by the machine.
     pub kind: u8,
-    /// What it is about.
+    /// The event's value, as defined by the machine.
     pub value: u64,
 }
 
-/// What happens to a machine that is no gossip member.
+/// Activity on a non-gossip machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MachineStep<'a> {
-    /// It sent a datagram to a slot.
+    /// The machine sent a UDP packet.
     Sent {
-        /// The slot that it is for.
+        /// The destination slot.
         to: Slot,
-        /// Its content.
+        /// The packet contents.
         message: &'a [u64],
     },
-    /// A datagram reached it.
+    /// The machine received a UDP packet.
     Delivered {
-        /// The slot that it comes from.
+        /// The source slot.
         from: Slot,
-        /// Its content.
+        /// The packet contents.
         message: &'a [u64],
     },
-    /// It emitted an event.
+    /// The machine emitted an event.
     Event(MachineEvent),
 }
 
-/// What Serf does at a node.
+/// Serf activity on a node.
 #[derive(Clone, Copy, Debug)]
 pub enum SerfStep<'a> {
-    /// It emitted an event.
+    /// Serf emitted an event.
     Event(&'a serf::Event),
-    /// The length of one of its broadcast queues, after a call that may have changed it.
+    /// The length of a Serf broadcast queue, after a call that may have changed it.
     Queue(QueueName, u32),
-    /// Its Lamport clocks for members, events and queries, after a call that may have changed them.
+    /// The member, event and query Lamport clocks, after a call that may have changed them.
     Clocks([LTime; 3]),
-    /// Its present coordinate.
+    /// The node's current coordinate.
     Coordinate(&'a Coordinate),
 }
 
-/// What an application above memberlist other than Serf does, or the timeline lets it do.
+/// Activity in a non-Serf application, including activity that the timeline triggers.
 #[derive(Clone, Copy, Debug)]
 pub enum AppStep<'a> {
-    /// It emitted an event.
+    /// The application emitted an event.
     Event(&'a app::Event),
-    /// The number of its queued broadcasts, after a call that may have changed it.
+    /// The number of queued broadcasts, after a call that may have changed it.
     Queue(u32),
-    /// It begins to spread an entry.
+    /// The application started to disseminate an entry.
     Spreads {
-        /// The occurrence of the timeline that makes it do so, as reports name it.
+        /// The name of the triggering timeline occurrence, as it appears in reports.
         occurrence: &'a str,
-        /// The curve that shows how such entries spread.
+        /// The name of the dissemination curve for this kind of entry.
         what: &'static str,
         /// The entry.
         entry: app::Entry,
-        /// The only slot that it is for; absent: all.
+        /// The only recipient, or `None` for all nodes.
         to: Option<Slot>,
-        /// The Docker network that it is for; absent: all.
+        /// The target Docker network, or `None` for all nodes.
         network: Option<u16>,
-        /// How long it is gossiped. A node that learns of it later by push/pull has it late.
+        /// How long the entry is gossiped. A node that receives it by push/pull after this time
+        /// counts as late.
         gossip_duration: Nanos,
     },
-    /// A group of alerts fires or is resolved, and somebody is to be notified.
+    /// An alert group fired or resolved, and a notification is expected.
     Alerts {
-        /// The occurrence of the timeline, as reports name it.
+        /// The name of the timeline occurrence, as it appears in reports.
         occurrence: &'a str,
-        /// Number of the group.
+        /// The alert group's number.
         group: u32,
-        /// Whether it fires.
+        /// `true` if the group is firing, `false` if it is resolved.
         firing: bool,
-        /// Whether a silence mutes it.
+        /// Whether a silence mutes the group.
         silenced: bool,
-        /// When it began to fire, or was resolved.
+        /// When the group started firing or resolved.
         since: Time,
-        /// How long after `since` the notification may still come; absent: none has to.
+        /// The time allowed for the notification after `since`, or `None` if it is optional.
         notify_within: Option<Nanos>,
     },
 }
 
-/// A fault of a node, not of the network.
+/// A fault in a node rather than in the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum NodeFault {
-    /// The process is frozen.
+    /// The process is paused.
     Pause,
-    /// Each message takes it some time.
+    /// The process is slow to handle each message.
     Slow,
-    /// Its clock runs at another rate.
+    /// The process's clock drifts.
     Clock,
-    /// Its host refuses to send datagrams. Watchers are told of each datagram ([`Watch::refused`]),
-    /// not of the fault.
+    /// The host refuses to send UDP packets. Watchers see each refused packet ([`Watch::refused`])
+    /// rather than the fault itself.
     Block,
 }
 
 impl NodeFault {
-    /// The verb of the timeline for it.
+    /// Returns the name of the timeline action that causes this fault.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Pause => "pause",
@@ -151,24 +152,24 @@ impl NodeFault {
     }
 }
 
-/// A watcher. Each method does nothing by default.
+/// Receives the effects of a run as they happen. Each method does nothing by default.
 pub trait Watch {
-    /// Whether the watcher wants packets, streams and attributes, which are decoded only for it.
+    /// Whether the watcher receives packets, TCP connection steps and attributes. They are decoded
+    /// only if this is set.
     const DETAILED: bool = false;
-    /// Whether it wants to know what applications spread, and of which alerts somebody is to be
-    /// notified.
+    /// Whether the watcher receives application dissemination and expected alert notifications.
     const SPREADS: bool = Self::DETAILED;
 
-    /// A datagram was sent to a slot.
+    /// Called when a UDP packet is sent to a slot.
     fn sent(&mut self, _context: EventContext<'_>, _to: Slot, _packet: &Packet<'_>) {}
-    /// A datagram from a slot reached the process.
+    /// Called when a UDP packet from a slot reaches the process.
     fn delivered(&mut self, _context: EventContext<'_>, _from: Slot, _packet: &Packet<'_>) {}
-    /// A datagram to a slot was lost; without a reason: no process was there.
+    /// Called when a UDP packet to a slot is lost. `_why` is `None` if no process was listening.
     fn lost(&mut self, _context: EventContext<'_>, _to: Slot, _why: Option<DropReason>) {}
-    /// A datagram was not sent, because the process's own host refused to.
+    /// Called when a process's own host refuses to send a UDP packet.
     fn refused(&mut self, _context: EventContext<'_>, _to: AddressId, _packet: &Packet<'_>) {}
-    /// A process accepted a stream. `_stream` is the stream's number at this process, `_token` its
-    /// number at the dialler.
+    /// Called when a process accepts a TCP connection. `_stream` identifies the connection at this
+    /// process, and `_token` identifies it at the dialer.
     fn accepted(
         &mut self,
         _context: EventContext<'_>,
@@ -177,49 +178,48 @@ pub trait Watch {
         _token: u32,
     ) {
     }
-    /// A process cannot read what reached it.
+    /// Called when a process cannot read a message it received.
     fn unreadable(&mut self, _context: EventContext<'_>, _from: Source, _why: RejectReason) {}
-    /// The application of a process calls join with these addresses.
+    /// Called when a process's application calls join with these addresses.
     fn join_called(&mut self, _context: EventContext<'_>, _through: &[AddressId]) {}
-    /// A node emitted an event.
+    /// Called when a node emits an event.
     fn event(&mut self, _context: EventContext<'_>, _event: &Event) {}
-    /// A node's Serf delegate did something.
+    /// Called on activity in a node's Serf delegate.
     fn serf(&mut self, _context: EventContext<'_>, _step: SerfStep<'_>) {}
-    /// The application of a node, other than Serf, did something. Alerts are reported at the first
-    /// node.
+    /// Called on activity in a node's non-Serf application. Alerts are reported at the first node.
     fn app(&mut self, _context: EventContext<'_>, _step: AppStep<'_>) {}
-    /// The machine behind a port, which is no gossip member, did something or got a message.
+    /// Called when a non-gossip machine acts or receives a message.
     fn machine(&mut self, _context: EventContext<'_>, _port: Port, _step: MachineStep<'_>) {}
-    /// A deadline of a node has come.
+    /// Called when a node's deadline expires.
     fn woke(&mut self, _context: EventContext<'_>, _node: &Node) {}
-    /// A step of a stream to another slot.
+    /// Called for each step on a TCP connection to another slot.
     fn stream(&mut self, _context: EventContext<'_>, _to: Slot, _step: StreamStep) {}
-    /// A process started or stopped: `_what` is `started` or `stopped`. `_name` is the member that
-    /// it is.
+    /// Called when a process starts or stops. `_what` is `started` or `stopped`, and `_name` is the
+    /// process's member ID.
     fn process(&mut self, _context: EventContext<'_>, _name: MemberId, _what: &'static str) {}
-    /// The attributes that a process announces, and its settings; called when it starts and when
-    /// the timeline changes either.
+    /// Reports a process's announced attributes and its settings. Called when the process starts
+    /// and whenever the timeline changes either one.
     fn process_info(&mut self, _context: EventContext<'_>, _: AttributesId, _config: &Config) {}
-    /// The run starts with a converged cluster of these slots: all know each other, alive at
-    /// incarnation 1.
+    /// Called when the run starts with a converged cluster of these slots, which all see each other
+    /// as alive at incarnation 1.
     fn converged(&mut self, _now: Time, _slots: &[Slot]) {}
-    /// The application of a process calls for its leave.
+    /// Called when a process's application calls leave.
     fn leave_called(&mut self, _context: EventContext<'_>) {}
-    /// A fault of a process, or of the host it is on, begins or ends.
+    /// Called when a fault in a process or its host starts or ends.
     fn node_fault(&mut self, _context: EventContext<'_>, _fault: NodeFault, _begins: bool) {}
-    /// The length of memberlist's broadcast queue, after a call that may have changed it.
+    /// Reports the length of memberlist's broadcast queue, after a call that may have changed it.
     fn queue(&mut self, _context: EventContext<'_>, _depth: u32) {}
-    /// An entry of the timeline acted, or one of its conditions ended (verb `end`).
+    /// Called when a timeline event acts, or when one of its conditions ends (action `end`).
     fn script(&mut self, _now: Time, _entry: &str, _verb: &'static str, _slots: &[Slot]) {}
-    /// An occurrence of an entry goes on, with its next batch or with the start after its delay;
-    /// occurrences count from 0.
+    /// Called when an occurrence continues with its next batch or a delayed start. Occurrences are
+    /// numbered from 0.
     fn script_continued(&mut self, _now: Time, _occurrence: (&str, u32), _slots: &[Slot]) {}
-    /// The network, at the start and whenever a condition on it begins or ends.
+    /// Reports the network at the start of the run and whenever a condition starts or ends.
     fn network(&mut self, _now: Time, _net: &Net) {}
-    /// Between which slots datagrams pass, at the start if they do not pass everywhere, and
-    /// whenever that changes. `_sides` are groups of slots that reach the same others; `_apart` are
-    /// the pairs of groups (a group can be paired with itself) that cannot exchange datagrams
-    /// directly in both directions.
+    /// Reports UDP reachability whenever it changes, and at the start of the run if it is
+    /// incomplete. `_sides` are groups of slots with the same reachability. `_apart` lists the
+    /// pairs of groups that cannot exchange packets directly in both directions. A group can be
+    /// paired with itself.
     fn reachability(&mut self, _now: Time, _sides: &[Vec<Slot>], _apart: &[(u32, u32)]) {}
 }
 

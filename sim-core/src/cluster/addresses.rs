@@ -1,66 +1,66 @@
-//! Which slot is at which address. A slot has one address at a time; at one that it has given up
-//! nobody listens.
+//! Maps addresses to slots. A slot has one address at a time, and no process listens on an address
+//! that its slot has abandoned.
 //!
-//! A datagram carries the [`Endpoint`] that it was sent to, and is received only if the slot still
-//! has that address when it arrives. A dial to an abandoned address is refused if the host is still
-//! there without its process; otherwise it is never answered.
+//! A UDP packet carries its destination [`Endpoint`] and is delivered only if the slot still has
+//! that address on arrival. A TCP connection to an abandoned address is refused if the host is
+//! still up without its process. Otherwise, the attempt gets no response.
 
 use wavetank_protocol::belief::AddressId;
 
 use crate::{Slot, host::Presence, queue::MAX_SOURCES};
 
-/// The low bits of an endpoint are its slot; the bits above count the addresses that the slot has
-/// had.
+/// The low bits of an endpoint hold the slot. The high bits count the slot's address changes.
 const SLOT_MASK: u32 = MAX_SOURCES - 1;
-/// Added to an endpoint to get the slot at its next address.
+/// The increment that advances an endpoint to the slot's next address.
 const NEXT_ADDRESS: u32 = MAX_SOURCES;
-/// The last two counts stand for an address that the slot has given up: at a silent host, or at one
-/// that refuses streams.
+/// The two highest counter values mark an abandoned address, whose host either is silent or refuses
+/// TCP connections.
 const SILENT: u32 = !SLOT_MASK;
 const REFUSING: u32 = SILENT - NEXT_ADDRESS;
 
-/// A slot at one of its addresses.
+/// A slot combined with one of its addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Endpoint(u32);
 
 impl Endpoint {
-    /// A slot at its first address.
+    /// Returns the endpoint for a slot's initial address.
     #[inline]
     pub const fn of_slot(slot: Slot) -> Self {
         Self(slot.0)
     }
 
-    /// The slot.
+    /// Returns the endpoint's slot.
     #[inline]
     pub const fn slot(self) -> Slot {
         Slot(self.0 & SLOT_MASK)
     }
 
-    /// The endpoint as the upper half of an event's payload.
+    /// Encodes the endpoint in the upper half of an event payload.
     #[inline]
     pub const fn to_payload(self) -> u64 {
         (self.0 as u64) << 32
     }
 
-    /// The endpoint in an event's payload.
+    /// Decodes the endpoint from an event payload.
     #[inline]
     pub const fn from_payload(payload: u64) -> Self {
         Self((payload >> 32) as u32)
     }
 
-    /// The slot at its next address.
+    /// Returns the endpoint for the slot's next address.
     const fn next(self) -> Self {
         let next = Self(self.0 + NEXT_ADDRESS);
         if next.0 >= REFUSING { Self::of_slot(self.slot()) } else { next }
     }
 
-    /// The endpoint of an address that the slot gives up while its host has this presence.
+    /// Returns the endpoint for an address that the slot abandons while its host has the given
+    /// presence.
     const fn abandoned(self, presence: Presence) -> Self {
         Self(self.slot().0 | if matches!(presence, Presence::Stopped) { REFUSING } else { SILENT })
     }
 }
 
-/// All addresses. At the start each slot has the address of its own number.
+/// The address table. Initially, each slot's address equals its slot number.
 #[derive(Debug)]
 pub struct Addresses {
     endpoints: Vec<Endpoint>,
@@ -68,30 +68,31 @@ pub struct Addresses {
 }
 
 impl Addresses {
-    /// The addresses of `slots` slots.
+    /// Creates the address table for `slots` slots.
     pub fn new(slots: u32) -> Self {
         Self { endpoints: (0..slots).map(Slot).map(Endpoint::of_slot).collect(), any_moved: false }
     }
 
-    /// Whether any slot has another address than its first.
+    /// Returns whether any slot has changed its address.
     #[inline]
     pub const fn any_moved(&self) -> bool {
         self.any_moved
     }
 
-    /// The endpoint for what is sent to an address now.
+    /// Returns the endpoint that an address currently resolves to.
     #[inline]
     pub fn endpoint(&self, address: AddressId) -> Endpoint {
         if self.any_moved { self.endpoints[address.index()] } else { Endpoint(address.0) }
     }
 
-    /// Whether an address was given up by a slot whose host still refuses streams.
+    /// Returns whether an address was abandoned by a slot whose host still refuses TCP connections.
     pub fn refuses_connections(&self, address: AddressId) -> bool {
         self.endpoint(address).0 & !SLOT_MASK == REFUSING
     }
 
-    /// Replaces the address `old` of a slot by one that nobody ever had. The old one refuses
-    /// streams if the host's `presence` is [`Presence::Stopped`], else it is silent.
+    /// Replaces a slot's address `old` with a new, never-used address and returns it. The old
+    /// address refuses TCP connections if `presence` is [`Presence::Stopped`], and is silent
+    /// otherwise.
     pub fn change_address(&mut self, old: AddressId, presence: Presence) -> AddressId {
         let endpoint = self.endpoints[old.index()];
         self.endpoints[old.index()] = endpoint.abandoned(presence);
@@ -100,8 +101,8 @@ impl Addresses {
         AddressId(self.endpoints.len() as u32 - 1)
     }
 
-    /// Moves the slot at the address `own` to the address `given_up`, which another slot had
-    /// before.
+    /// Moves the slot at address `own` to address `given_up`, which previously belonged to another
+    /// slot.
     pub fn hand_over(&mut self, given_up: AddressId, own: AddressId) {
         let endpoint = self.endpoints[own.index()];
         self.endpoints[own.index()] = endpoint.abandoned(Presence::Silent);

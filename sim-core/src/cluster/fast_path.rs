@@ -1,14 +1,15 @@
-//! Optimisations of the event loop. The history is the same without them: `ReferenceModes` switches
-//! off the FIFO and the probe loops, and a watcher of packets all that is handled without the node.
+//! Event loop optimizations. None of them changes the digest. `ReferenceModes` disables the timeout
+//! FIFO and the idle probe loops, and a packet watcher disables every shortcut that bypasses the
+//! node.
 //!
-//! The event loop takes the next event from here ([`Simulation::next_event`]), offers each datagram
-//! to be handled without its node ([`Simulation::try_shortcut`]), and has each node's next wake
-//! scheduled ([`Simulation::schedule_wake`]). Behind these are:
+//! The event loop uses this module to get the next event ([`Simulation::next_event`]), to handle a
+//! UDP packet without calling its node ([`Simulation::try_shortcut`]), and to schedule each node's
+//! next wakeup ([`Simulation::schedule_wake`]). The optimizations are:
 //!
-//! - a FIFO of probe time-outs beside the queue, since nearly all pings are answered before;
-//! - prefetching of the memory that the next events will read;
-//! - the probe loops of idle nodes, and gossip that is known already, both handled without the node
-//!   (`idle`).
+//! - A FIFO that keeps probe timeouts out of the main queue, since nearly all pings are acked
+//!   before they time out.
+//! - Prefetching the memory that upcoming events will read.
+//! - Handling idle nodes' probe loops and redundant gossip without calling the node (`idle`).
 
 use wavetank_protocol::{
     NEVER, Time,
@@ -30,19 +31,19 @@ use crate::{
     watch::Watch,
 };
 
-/// How many events ahead the memory that an event will read is prefetched.
+/// How many events ahead to prefetch the memory that an event will read.
 const PREFETCH_DISTANCE: usize = 12;
-/// How many events ahead the host of its slot is prefetched.
+/// How many events ahead to prefetch an event's host.
 const SLOT_PREFETCH_DISTANCE: usize = 28;
-/// How many events ahead a node's record of an accused member is prefetched.
+/// How many events ahead to prefetch a node's record of a suspected member.
 const RECORD_PREFETCH_DISTANCE: usize = 5;
-/// So many hosts stay in the processor's cache.
+/// Number of hosts that fit in the CPU cache.
 const MAX_CACHED_HOSTS: usize = 2000;
-/// Queues are long if they hold more broadcasts than this on average.
+/// Average number of queued broadcasts per node above which queues count as long.
 const LONG_QUEUE: u64 = 8;
 
 impl<W: Watch> Simulation<'_, W> {
-    /// Takes the next event before a time from the queue or the FIFO of probe time-outs.
+    /// Pops the next event before `until` from the queue or the probe timeout FIFO.
     #[inline]
     pub(super) fn next_event(&mut self, until: Time) -> Option<Event> {
         loop {
@@ -74,14 +75,16 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Handles a datagram without its node, if that is possible; its block is freed then.
+    /// Tries to handle a UDP packet without calling its node. On success, frees the packet's block
+    /// and returns `true`.
     #[inline]
     pub(super) fn try_shortcut(&mut self, slot: Slot, block: Block) -> bool {
         self.kernel.hosts[slot.index()].hot.idle && self.handle_idle_packet(slot, block)
             || self.consume_redundant_gossip(slot, block)
     }
 
-    /// Schedules the next wake of a node and its delegate, unless an earlier one is scheduled.
+    /// Schedules the next wakeup for a node and its delegate, unless an earlier one is already
+    /// scheduled.
     #[inline]
     pub(super) fn schedule_wake(&mut self, slot: Slot) {
         let i = slot.index();
@@ -94,8 +97,7 @@ impl<W: Watch> Simulation<'_, W> {
         let host = &self.kernel.hosts[i];
         let at = if host.is_slow_or_drifting() { self.kernel.true_time(slot, wake) } else { wake };
         let host = &mut self.kernel.hosts[i];
-        // The wake in the FIFO is for a missing ack. If the next wake is later, the probe has been
-        // answered.
+        // A wakeup in the FIFO is an ack timeout. If the next wakeup is later, the probe was acked.
         if at < host.scheduled_wake || host.hot.in_timeout_fifo && at > host.scheduled_wake {
             host.scheduled_wake = at;
             let in_fifo = wake == own
@@ -108,8 +110,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Prefetches what later events will read: first their hosts, and once these are there what
-    /// they point to.
+    /// Prefetches the data that upcoming events will read: first their hosts, then the data that
+    /// the hosts point to.
     #[inline]
     fn prefetch_upcoming(&self) {
         let queue = &self.kernel.queue;
@@ -134,15 +136,14 @@ impl<W: Watch> Simulation<'_, W> {
         if host.hot.idle && class == Class::Timer {
             self.views.prefetch_member(host.hot.probe_target);
         } else if class == Class::Arrival && payload & CONNECTION == 0 {
-            // Nearly all datagrams are pings, acks or gossip that is known already, and these do
-            // not need the node.
+            // Nearly all packets are pings, acks or redundant gossip, which do not need the node.
             let words = self.kernel.arena.get(block_of(payload));
             if self.needs_node(slot, words) {
                 self.prefetch_node(slot);
                 self.kernel.metrics.levels.prefetch(slot);
             }
             if packet::first_accusation(words).is_some() {
-                // Most accusations are repeated ones, which only the node's record tells.
+                // Most suspect messages are repeats, but only the node's record can confirm that.
                 Node::prefetch_for_accusation(&self.nodes, slot.index());
             }
         } else {
@@ -150,8 +151,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Where queues are long, each event reads much of its node and takes longer than memory does
-    /// to answer. So the whole node is prefetched two events ahead, and what it points to one.
+    /// Prefetches the whole node two events ahead, and the data it points to one event ahead. With
+    /// long queues, each event reads much of its node and takes longer than a memory fetch.
     #[inline(never)]
     fn prefetch_for_long_queues(&self) {
         let queue = &self.kernel.queue;
@@ -171,7 +172,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Prefetches the record of the member that an upcoming packet accuses.
+    /// Prefetches the record of the member suspected in an upcoming packet.
     #[inline]
     fn prefetch_accused(&self) {
         if let Some((Class::Arrival, payload)) =
@@ -184,7 +185,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Prefetches what is needed to tell whether an event needs its node.
+    /// Prefetches the data needed to decide whether an event needs its node.
     #[inline]
     fn prefetch_host(&self, (class, payload): (Class, u64)) {
         let slot = Endpoint::from_payload(payload).slot();
@@ -195,7 +196,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Prefetches the host, the node and the delegate of a slot.
+    /// Prefetches a slot's host, node and delegate.
     fn prefetch_node(&self, slot: Slot) {
         prefetch(&self.kernel.hosts[slot.index()..], 0, 2);
         Node::prefetch(&self.nodes, slot.index());
@@ -204,8 +205,8 @@ impl<W: Watch> Simulation<'_, W> {
 }
 
 impl Kernel {
-    /// Adds the time-out of a probe to the FIFO. Returns false if there is no FIFO
-    /// (`ReferenceModes::plain_queue`), or if a later time-out is in it already.
+    /// Appends a probe timeout to the FIFO. Returns `false` if the FIFO is disabled
+    /// (`ReferenceModes::plain_queue`) or already contains a later timeout.
     #[inline]
     pub(super) fn push_timeout(&mut self, slot: Slot, at: Time) -> bool {
         let fits =

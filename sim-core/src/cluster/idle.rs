@@ -1,18 +1,18 @@
-//! The probe loops of idle nodes, run by the simulation itself.
+//! Runs the probe loops of idle nodes without calling the nodes.
 //!
-//! In a quiet cluster each node pings another one every second and gets an ack, and nothing else
-//! happens. The simulation keeps the probe loop of such an idle node in the slot's first cache line
-//! ([`HotState`]) and does what the node would do, effect by effect: tick, ping, ack. Before
-//! anything else reaches the node, it gets its probe loop back in the state that it would have
-//! reached itself ([`Node::idle_probe`], [`Node::resume_probing`]).
+//! In a quiet cluster, each node pings another node every second and gets an ack, and nothing else
+//! happens. The simulation keeps an idle node's probe loop in the slot's first cache line
+//! ([`HotState`]) and reproduces the node's effects exactly: tick, ping, ack. Before any other
+//! input reaches the node, the simulation restores the probe loop to the state that the node would
+//! have reached on its own ([`Node::idle_probe`], [`Node::resume_probing`]).
 //!
 //! ```text
 //! node -- enter_idle --> HotState: tick, ping, ack, tick, ping, ack, ... -- exit_idle --> node
 //! ```
 //!
-//! Only members about whom all nodes believe the same are pinged from here, because the shared
-//! baseline then has their address ([`crate::views`]). No node is made idle where views are not
-//! shared or while packets are watched; the history is the same.
+//! This path only pings members whose state all nodes agree on, because the shared baseline then
+//! has their address ([`crate::views`]). Nodes never become idle when views are not shared or
+//! packets are being watched. The digest is the same either way.
 
 use wavetank_protocol::{
     Config, Time,
@@ -40,7 +40,7 @@ use crate::{arena::Block, watch::Watch};
 const MAX_MESSAGES: usize = 8;
 
 impl<W: Watch> Simulation<'_, W> {
-    /// Takes over the probe loop of the node on a slot, if the node does nothing else.
+    /// Takes over the probe loop of the node on a slot if the node is otherwise idle.
     #[inline]
     pub(super) fn enter_idle(&mut self, slot: Slot) {
         let i = slot.index();
@@ -77,8 +77,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// The member that a node pings next. It is found early, so that its baseline can be
-    /// prefetched.
+    /// Returns the member that a node pings next. The target is computed early so that its baseline
+    /// can be prefetched.
     #[inline]
     fn next_probe_target(&mut self, slot: Slot, hot: &HotState) -> MemberId {
         let cursor = hot.probe.cursor;
@@ -94,7 +94,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Gives the node on a slot its probe loop back, if the simulation runs it.
+    /// Hands the probe loop back to the node on a slot, if the node is idle.
     #[inline]
     pub(super) fn exit_idle(&mut self, slot: Slot) {
         if self.kernel.hosts[slot.index()].hot.idle {
@@ -108,7 +108,7 @@ impl<W: Watch> Simulation<'_, W> {
         hot.idle = false;
         let HotState { probe, probe_target, awaiting_ack, .. } = *hot;
         let Some(node) = &mut self.nodes[i] else { return };
-        // The node has heard of no change since its ping, so its view says what it said then.
+        // The node has received no updates since its ping, so its view is unchanged.
         let belief = if awaiting_ack { self.views.get(slot, probe_target) } else { None };
         let config = &self.configs[self.kernel.hosts[i].hot.config as usize];
         node.resume_probing(config, &self.world.interner, probe, belief);
@@ -119,7 +119,7 @@ impl<W: Watch> Simulation<'_, W> {
         host.hot.in_timeout_fifo = is_ack_timeout && wake == own;
     }
 
-    /// Guesses whether a packet will have to be handled by the node, so that it is prefetched.
+    /// Predicts whether a packet will need its node, to decide whether to prefetch the node.
     #[inline]
     pub(super) fn needs_node(&self, slot: Slot, words: &[u64]) -> bool {
         let Some(mut messages) = packet::gossip_messages(words) else {
@@ -133,8 +133,9 @@ impl<W: Watch> Simulation<'_, W> {
         })
     }
 
-    /// Handles gossip that changes nothing at a node, idle or not; false if it might. Most copies
-    /// of a broadcast reach nodes that know it already; these nodes are not called for it.
+    /// Consumes gossip that cannot change a node's state, whether or not the node is idle. Returns
+    /// `false` if the gossip might change something. Most copies of a broadcast reach nodes that
+    /// already have it, so this avoids most node calls.
     #[inline]
     pub(super) fn consume_redundant_gossip(&mut self, slot: Slot, block: Block) -> bool {
         let host = &self.kernel.hosts[slot.index()];
@@ -145,13 +146,14 @@ impl<W: Watch> Simulation<'_, W> {
         let (first, second, me) = (words[0], words[1], host.member());
         let Some(messages) = packet::gossip_messages(words) else { return false };
         let config = &self.configs[host.hot.config as usize];
-        // The node drops what its handoff queue cannot hold, known or not.
+        // The node drops messages that overflow its handoff queue, even redundant ones.
         let max = MAX_MESSAGES.min(config.handoff_queue_depth as usize);
         if !config.accepts(packet::envelope(second)) || messages.len() > max {
             return false;
         }
         let interner = &self.world.interner;
-        // Most messages are judged by the view alone; the node may not be in the cache.
+        // Most messages can be checked against the view alone. The node may not be in the CPU
+        // cache.
         let node = &self.nodes[slot.index()];
         let is_redundant = |message: &Message| {
             let member = match message.kind() {
@@ -173,8 +175,8 @@ impl<W: Watch> Simulation<'_, W> {
         true
     }
 
-    /// Handles a wake of an idle node. Returns false if the node itself has to handle it, which
-    /// then is no longer idle.
+    /// Handles an idle node's wakeup. If the node must handle the wakeup itself, takes it out of
+    /// the idle state and returns `false`.
     #[inline]
     pub(super) fn handle_idle_timer(&mut self, slot: Slot) -> bool {
         let i = slot.index();
@@ -218,8 +220,8 @@ impl<W: Watch> Simulation<'_, W> {
         true
     }
 
-    /// Handles a datagram for an idle node if it is a bare ping or the awaited ack; else returns
-    /// false.
+    /// Handles a bare ping or the expected ack for an idle node. Returns `false` for any other
+    /// packet.
     #[inline]
     pub(super) fn handle_idle_packet(&mut self, slot: Slot, block: Block) -> bool {
         let hot = self.kernel.hosts[slot.index()].hot;
@@ -266,8 +268,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 }
 
-/// Composes a packet of a primary message and nothing else; `raw` is the length of that message,
-/// encoded.
+/// Builds a packet that contains only a primary message. `raw` is the message's encoded length.
 #[expect(clippy::inline_always, reason = "each caller knows the kind of message")]
 #[inline(always)]
 fn bare_packet(
@@ -290,7 +291,7 @@ fn bare_packet(
     packet::header(from, &Packet { primary, messages: &[], payload, envelope, len, purpose }).0
 }
 
-/// The next wake of an idle node.
+/// Returns an idle node's next wakeup time.
 #[inline]
 fn idle_wake(hot: &HotState, config: &Config) -> Time {
     let next = hot.probe.next_tick.min(hot.probe.next_other_timer);
@@ -302,7 +303,7 @@ fn idle_wake(hot: &HotState, config: &Config) -> Time {
 }
 
 impl Kernel {
-    /// The present address of a slot.
+    /// Returns a slot's current address.
     #[inline]
     fn address_of(&self, slot: Slot) -> AddressId {
         let moved = self.addresses.any_moved();

@@ -1,19 +1,19 @@
-//! A fault that is in force. Several of one kind may overlap; then the latest one holds.
+//! Tracks active faults. When several faults of the same kind overlap, the most recent one applies.
 
 use crate::observe::Occurrence;
 
-/// The occurrences that impose a fault, the latest last, each with the fault's value.
+/// The occurrences that currently impose a fault, oldest first, each with its fault value.
 #[derive(Debug, Default)]
 pub struct InForce<V>(Vec<(Occurrence, V)>);
 
 impl<V: Copy + Default> InForce<V> {
-    /// An occurrence imposes the fault.
+    /// Records that an occurrence imposes the fault.
     pub fn begin(&mut self, occurrence: Occurrence, value: V) {
         self.0.push((occurrence, value));
     }
 
-    /// An occurrence ends its fault. Returns the value of the latest one that is left, or the
-    /// default.
+    /// Ends an occurrence's fault. Returns the value of the most recent remaining fault, or the
+    /// default if there is none.
     pub fn end(&mut self, occurrence: Occurrence) -> V {
         self.0.retain(|one| one.0 != occurrence);
         self.0.last().map(|one| one.1).unwrap_or_default()

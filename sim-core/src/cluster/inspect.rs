@@ -1,40 +1,41 @@
-//! Read access to the state of a simulation, for tests and for `run --view`, and its audit.
+//! Read access to simulation state for tests and `run --view`, and consistency audits.
 
 use wavetank_protocol::belief::{Belief, Interner, MemberId};
 
 use super::{Host, Simulation};
 use crate::{Slot, watch::Watch};
 
-/// An audit reads every record of a node, so there is one only when the number of effects (steps
-/// that others can observe, see `digest.rs`) is a multiple of this.
+/// Audits run only when the effect count (see `digest.rs`) is a multiple of this value, because an
+/// audit reads every record in a node.
 const AUDIT_INTERVAL: u64 = 1 << 14;
 
-/// Resources in use that have to be released in the end.
+/// Counts of resources that are in use and must eventually be released.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ResourceUse {
-    /// Datagrams in flight, waiting at a process, or blocked in a frozen one; and messages on
-    /// streams between machines that are no gossip members.
+    /// UDP packets that are in flight, queued at a process or blocked in a paused process, plus TCP
+    /// messages between non-gossip machines.
     pub packets: usize,
-    /// Of these, those that a frozen process sends when it thaws.
+    /// The subset of `packets` that paused processes will send when they resume.
     pub blocked: usize,
-    /// Connections.
+    /// Open TCP connections.
     pub connections: usize,
-    /// States of push/pulls in flight.
+    /// Push/pull states in flight.
     pub push_pull_states: usize,
 }
 
 impl<W: Watch> Simulation<'_, W> {
-    /// Names, attributes, beliefs.
+    /// Returns the interner for names, attributes and member states.
     pub fn interner(&self) -> &Interner {
         &self.world.interner
     }
 
-    /// What the kernel knows of a slot.
+    /// Returns the kernel's state for a slot.
     pub fn host(&self, slot: Slot) -> &Host {
         &self.kernel.hosts[slot.index()]
     }
 
-    /// What the process on a slot believes about a member, if it runs and knows it.
+    /// Returns a member's state in the view of the process on a slot, or `None` if the process is
+    /// not running or does not know the member.
     pub fn belief(&self, slot: Slot, member: MemberId) -> Option<Belief> {
         self.node(slot)?;
         let id = self.views.get(slot, member)?;
@@ -53,8 +54,11 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Compares what each running node keeps with its view (`Node::audit`).
-    /// Errors: the first disagreement, in words.
+    /// Checks each running node's internal state against its view (`Node::audit`).
+    ///
+    /// # Errors
+    ///
+    /// Returns a description of the first inconsistency.
     pub fn audit(&mut self) -> Result<(), String> {
         for slot in Slot::all(self.nodes.len()) {
             self.exit_idle(slot);
@@ -73,7 +77,7 @@ impl<W: Watch> Simulation<'_, W> {
         audit.map_err(|why| format!("at {} ns on slot {slot}: {why}", self.kernel.now))
     }
 
-    /// Audits the node that was just called, if its turn has come ([`AUDIT_INTERVAL`]).
+    /// Audits the node that was just called, if an audit is due ([`AUDIT_INTERVAL`]).
     #[inline]
     pub(super) fn audit_sometimes(&mut self, slot: Slot) {
         if self.audits && self.kernel.digest.effects().is_multiple_of(AUDIT_INTERVAL) {

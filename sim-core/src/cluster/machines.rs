@@ -1,18 +1,18 @@
-//! Machines that are no gossip members, such as a Raft peer beside a gossip member, or a process
-//! that does not gossip at all.
+//! Non-gossip machines: state machines other than the gossip member, such as a Raft peer that runs
+//! alongside memberlist, or a process that does not gossip at all.
 //!
-//! A slot is a host with one process at most, and a process has a machine behind each of its ports.
-//! Behind port 0 is the gossip member, which the rest of this folder is about. The machines behind
-//! the other ports come from the run's [`MachineFactory`].
+//! A slot is a host with at most one process, and a process has one machine per port. Port 0 is the
+//! gossip member, which the rest of this directory implements. The run's [`MachineFactory`] creates
+//! the machines on the other ports.
 //!
 //! ```text
 //! network ─► port 0 ─► delegate, swim::Node
 //!        └─► port n ─► Machine::handle ─► MachineOutbox ─► network, digest, trace, measures
 //! ```
 //!
-//! All machines of a process share its address, its clock, its faults and its end. Messages are
-//! words that only machines behind the same port understand; events are numbers that only their
-//! [`Measures`] understand.
+//! All machines in a process share its address, clock, faults and lifetime. Messages are opaque
+//! words that only machines on the same port interpret. Events are opaque numbers that only the
+//! machines' [`Measures`] interpret.
 
 use std::fmt::Debug;
 
@@ -36,75 +36,76 @@ use crate::{
     watch::{MachineEvent, MachineStep, Watch},
 };
 
-/// The greatest port number.
+/// The highest port number.
 const MAX_PORT: usize = 15;
 
-/// A state machine without I/O, as [`wavetank_protocol::swim::Node`] is one.
+/// A state machine that performs no I/O, like [`wavetank_protocol::swim::Node`].
 pub trait Machine: Debug {
-    /// When it wants to be woken, on the clock of its host.
+    /// Returns the machine's next deadline, on its host's clock.
     fn next_wake(&self) -> Time;
-    /// Handles an input; everything that happens to the machine is one.
+    /// Handles an input. Inputs are the only way to drive the machine.
     fn handle(&mut self, out: &mut MachineOutbox<'_>, input: MachineInput<'_>);
 }
 
-/// What happens to a machine.
+/// An input to a machine.
 #[derive(Clone, Copy, Debug)]
 pub enum MachineInput<'a> {
-    /// A deadline has come.
+    /// A deadline has expired.
     Wake,
-    /// A datagram.
+    /// A UDP packet arrived.
     Datagram {
-        /// The address it came from.
+        /// The source address.
         from: AddressId,
-        /// Its content.
+        /// The packet contents.
         message: &'a [u64],
     },
-    /// A step of a stream.
+    /// An event on a TCP connection.
     Stream(StreamEvent<&'a [u64]>),
 }
 
-/// Creates the machines of each process that are no gossip members.
+/// Creates the non-gossip machines for each process.
 pub trait MachineFactory: Debug {
-    /// Whether a process on a slot has a gossip member too.
+    /// Returns whether processes on a slot also run a gossip member.
     fn is_gossip_member(&self, _slot: Slot) -> bool {
         true
     }
 
-    /// Creates the machines of a process that starts on a slot now, from port 1 on; at most 15.
+    /// Creates the machines for a process that is starting on a slot. They are assigned to ports
+    /// from 1 upward, up to a limit of 15 machines.
     fn start(&self, slot: Slot, now: Time) -> Vec<Box<dyn Machine>>;
 
-    /// The metrics of these machines.
+    /// Returns the metric state for these machines, if any.
     fn measures(&self) -> Option<Box<dyn Measures>> {
         None
     }
 }
 
-/// A machine of a running process.
+/// A machine in a running process.
 #[derive(Debug)]
 struct RunningMachine {
     machine: Box<dyn Machine>,
-    /// Time of the wake that is scheduled for it.
+    /// Time of the machine's scheduled wakeup.
     scheduled_wake: Time,
 }
 
-/// All machines of a run but the gossip members.
+/// All non-gossip machines in a run.
 #[derive(Debug, Default)]
 pub struct Machines {
     factory: Option<Box<dyn MachineFactory>>,
-    /// By slot, then by port - 1; empty without a factory.
+    /// Indexed by slot, then by `port - 1`. Empty if there is no factory.
     running: Vec<Vec<RunningMachine>>,
     /// Reused buffer for the message being handled.
     message: Vec<u64>,
 }
 
 impl Machines {
-    /// No machine runs yet.
+    /// Creates the collection with no running machines.
     pub fn new(factory: Option<Box<dyn MachineFactory>>, slots: u32) -> Self {
         let slots = if factory.is_some() { slots } else { 0 };
         Self { factory, running: (0..slots).map(|_| Vec::new()).collect(), message: Vec::new() }
     }
 
-    /// Whether processes on a slot are gossip members.
+    /// Returns whether processes on a slot are gossip members.
     pub fn is_gossip_member(&self, slot: Slot) -> bool {
         self.factory.as_ref().is_none_or(|factory| factory.is_gossip_member(slot))
     }
@@ -114,7 +115,7 @@ impl Machines {
     }
 }
 
-/// The outbox of a machine during a call.
+/// A machine's outbox for the duration of one call.
 #[derive(Debug)]
 pub struct MachineOutbox<'a> {
     slot: Slot,
@@ -124,12 +125,12 @@ pub struct MachineOutbox<'a> {
 }
 
 impl MachineOutbox<'_> {
-    /// The present time on the clock of its host.
+    /// Returns the current time on the host's clock.
     pub fn now(&self) -> Time {
         self.now
     }
 
-    /// Sends a datagram of `len` bytes to the machine behind the same port at an address.
+    /// Sends a UDP packet of `len` bytes to the machine on the same port at another address.
     pub fn send(&mut self, to: AddressId, message: &[u64], len: u32) {
         let from = self.kernel.hosts[self.slot.index()].address;
         let mut words = std::mem::take(&mut self.kernel.packet_buffer);
@@ -141,7 +142,7 @@ impl MachineOutbox<'_> {
         self.kernel.packet_buffer = words;
     }
 
-    /// Dials, uses or closes a stream to the machine behind the same port at an address.
+    /// Opens, uses or closes a TCP connection to the machine on the same port at another address.
     pub fn stream_action(&mut self, action: StreamAction<&[u64]>) {
         let arena = &mut self.kernel.arena;
         let action = action.map(|message| Content::Words(arena.alloc(message)));
@@ -192,7 +193,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Whether the process on a slot has a machine behind a port.
+    /// Returns whether the process on a slot has a machine on a port.
     pub(super) fn listens_on(&mut self, slot: Slot, port: Port) -> bool {
         match port {
             GOSSIP_PORT => self.nodes[slot.index()].is_some(),
@@ -200,7 +201,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Delivers a datagram to the machine that it is for.
+    /// Delivers a UDP packet to its destination machine.
     pub(super) fn deliver_to_machine(&mut self, slot: Slot, port: Port, block: Block) {
         let mut words = std::mem::take(&mut self.machines.message);
         words.clear();
@@ -221,7 +222,7 @@ impl<W: Watch> Simulation<'_, W> {
         self.machines.message = words;
     }
 
-    /// Passes a stream event to the machine that it is for.
+    /// Passes a TCP connection event to its destination machine.
     pub(super) fn machine_stream(&mut self, slot: Slot, port: Port, event: StreamEvent<Content>) {
         let mut words = std::mem::take(&mut self.machines.message);
         words.clear();
@@ -236,7 +237,7 @@ impl<W: Watch> Simulation<'_, W> {
         self.machines.message = words;
     }
 
-    /// Handles the scheduled wake of a machine.
+    /// Handles a machine's scheduled wakeup.
     pub(super) fn machine_timer(&mut self, slot: Slot, port: Port) {
         let now = self.kernel.now;
         let Some(running) = self.machines.get(slot, port) else { return };
@@ -251,7 +252,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Calls a machine and carries out what it does.
+    /// Calls a machine and applies the resulting effects.
     fn call_machine(&mut self, slot: Slot, port: Port, input: MachineInput<'_>) {
         let now = local_time(&self.kernel, slot);
         let Some(running) = self.machines.get(slot, port) else { return };
@@ -264,8 +265,8 @@ impl<W: Watch> Simulation<'_, W> {
         self.free_closed_connections();
     }
 
-    /// Schedules the next wakes of a process's machines; while it is frozen, they wait until it
-    /// thaws.
+    /// Schedules the next wakeups for a process's machines. If the process is paused, the wakeups
+    /// are deferred until it resumes.
     pub(super) fn schedule_machines(&mut self, slot: Slot) {
         if self.machines.running.is_empty() || self.kernel.hosts[slot.index()].is_frozen() {
             return;

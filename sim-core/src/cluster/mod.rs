@@ -1,12 +1,12 @@
-//! The simulated cluster: SWIM nodes on the kernel, driven by a plan.
+//! The simulated cluster: SWIM nodes that run on the kernel, driven by a plan.
 //!
-//! [`Simulation`] owns the nodes and their views, `outbox::Kernel` everything beneath them: time,
-//! event queue, network, hosts. The event loop takes the next event, calls the node that it
-//! concerns, and carries out what the node did. Each node has at most one current wake in the
-//! queue; an earlier one that is still there does nothing.
+//! [`Simulation`] owns the nodes and their views. `outbox::Kernel` owns the layers below them:
+//! time, the event queue, the network and the hosts. The event loop pops the next event, calls the
+//! affected node and applies the node's effects. Each node has at most one valid wakeup in the
+//! queue; superseded wakeups are ignored.
 
-/// Borrows what the metrics collector may read. It is a macro because the collector is a field of
-/// the simulation too, and is borrowed mutably at the same time.
+/// Borrows the state that the metrics collector may read. This is a macro because the collector is
+/// also a field of the simulation and is borrowed mutably at the same time.
 macro_rules! cluster_ref {
     ($sim:expr) => {
         crate::observe::ClusterRef {
@@ -22,7 +22,7 @@ macro_rules! cluster_ref {
     };
 }
 
-/// The time and the slot of what a watcher is told.
+/// Builds the context (time and slot) for a watcher callback.
 macro_rules! event_context {
     ($sim:expr, $slot:expr) => {
         crate::watch::EventContext {
@@ -86,35 +86,34 @@ use outbox::{
 };
 use script::Script;
 
-/// Simulated time between two compactions of the views.
+/// Simulated time between view compactions.
 const COMPACTION_INTERVAL: Nanos = 100 * MILLISECOND;
-/// Low half of a timer's payload: the next wake of the node and its delegate.
+/// Timer payload (low half) for the next wakeup of a node and its delegate.
 const WAKE: u64 = 0;
-/// The same for the next message in the handoff queues of a slow node. `DRAIN + port` is the wake
-/// of the machine behind that port.
+/// Timer payload for the next message in a slow node's handoff queues. `DRAIN + port` is the wakeup
+/// for the machine on that port.
 const DRAIN: u64 = 1;
-/// The same for the first datagram in the socket of a slow process; greater than that of any port.
+/// Timer payload for the first packet in a slow process's socket. Greater than any `DRAIN + port`.
 const READ: u64 = 32;
-/// Receive buffer of a process's socket, in bytes (`net_transport.go: udpRecvBufSize`).
+/// Size of a process's socket receive buffer, in bytes (`net_transport.go: udpRecvBufSize`).
 const SOCKET_BUFFER: u64 = 2 << 20;
 
-/// Plain reference implementations that a simulation can use in the place of the fast ones. The
-/// history is the same: tests compare the two.
+/// Selects simple reference implementations instead of the optimized ones. Both produce the same
+/// digest, which tests verify.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReferenceModes {
-    /// Each node has a table of its own for what it believes, and the simulation runs no probe loop
-    /// for it.
+    /// Gives each node its own member table and disables the idle probe loop optimization.
     pub plain_views: bool,
-    /// All events are in one queue, time-outs of probes too.
+    /// Keeps all events, including probe timeouts, in a single queue.
     pub plain_queue: bool,
 }
 
-/// A limit on the memory of a run.
+/// A memory limit for a run.
 #[derive(Clone, Copy, Debug)]
 pub struct MemoryLimit {
-    /// Returns how many bytes the run uses now.
+    /// Returns the run's current memory use, in bytes.
     pub in_use: fn() -> i64,
-    /// How many bytes it may use.
+    /// Maximum memory use, in bytes.
     pub max: i64,
 }
 
@@ -127,44 +126,44 @@ pub struct Simulation<'p, W> {
     world: World<DelegateData>,
     configs: Vec<Config>,
     nodes: Vec<Option<Node>>,
-    /// The delegate of each node; empty if the plan has none.
+    /// Each node's delegate. Empty if the plan has no delegates.
     delegates: Vec<Delegate>,
-    /// The machines that are no gossip members.
+    /// The non-gossip machines.
     machines: Machines,
-    /// When all delegates are sampled next.
+    /// Time of the next delegate sample.
     next_sample: Time,
-    /// When the views are compacted next.
+    /// Time of the next view compaction.
     next_compaction: Time,
     views: Views,
     /// The slot of each member.
     slot_of: Vec<Slot>,
-    /// A permutation over as many members as most nodes know, reused for each member list.
+    /// A permutation sized for the typical member list, reused across nodes.
     permutation_cache: Permutation,
-    /// Reused buffer for the messages of a packet; taken out while the packet is handled.
+    /// Reusable buffer for a packet's messages. It is moved out while the packet is handled.
     message_buffer: Vec<Message>,
     script: Script,
-    /// Absent: no limit.
+    /// `None` means no limit.
     memory_limit: Option<MemoryLimit>,
-    /// Nodes are audited now and then.
+    /// Whether nodes are audited periodically.
     audits: bool,
     watch: W,
 }
 
 impl<'p, W: Watch> Simulation<'p, W> {
-    /// Runs a plan with a seed to its end.
+    /// Runs a plan to completion with the given seed.
     pub fn run(plan: &'p Plan, seed: u64, watch: W) -> (Outcome, W) {
         let mut sim = Self::new(plan, seed, watch);
         sim.advance(Time(plan.duration));
         sim.finish()
     }
 
-    /// A simulation at time 0.
+    /// Creates a simulation at time 0.
     pub fn new(plan: &'p Plan, seed: u64, watch: W) -> Self {
         Self::with(ReferenceModes::default(), None, plan, seed, watch)
     }
 
-    /// The same with reference implementations, and with a factory for machines that are no gossip
-    /// members.
+    /// Creates a simulation at time 0 with the given reference modes and an optional factory for
+    /// non-gossip machines.
     pub fn with(
         modes: ReferenceModes,
         factory: Option<Box<dyn MachineFactory>>,
@@ -180,22 +179,23 @@ impl<'p, W: Watch> Simulation<'p, W> {
         sim
     }
 
-    /// Sets whether nodes are audited now and then. By default they are where assertions are on.
+    /// Enables or disables periodic node audits. They are on by default when debug assertions are
+    /// enabled.
     pub fn set_audits(&mut self, audits: bool) {
         self.audits = audits;
     }
 
-    /// Sets a limit on memory: [`Self::advance`] returns early once the run uses more.
+    /// Sets a memory limit. [`Self::advance`] returns early once the run exceeds it.
     pub fn limit_memory(&mut self, limit: MemoryLimit) {
         self.memory_limit = Some(limit);
     }
 
-    /// Whether the run uses more memory than it may.
+    /// Returns whether the run exceeds its memory limit.
     pub fn exceeds_memory(&self) -> bool {
         self.memory_limit.is_some_and(|limit| (limit.in_use)() > limit.max)
     }
 
-    /// Handles all events before a time, unless the run exceeds its limit on memory.
+    /// Handles all events before `until`. Stops early if the run exceeds its memory limit.
     pub fn advance(&mut self, until: Time) {
         while let Some(event) = self.next_event(until) {
             if event.time >= self.next_sample {
@@ -236,42 +236,42 @@ impl<'p, W: Watch> Simulation<'p, W> {
         (outcome, self.watch)
     }
 
-    /// Current time.
+    /// Returns the current simulated time.
     pub fn now(&self) -> Time {
         self.kernel.now
     }
 
-    /// The node on a slot, if a process runs there.
+    /// Returns the node on a slot, if a process is running there.
     pub fn node(&self, slot: Slot) -> Option<&Node> {
         self.nodes[slot.index()].as_ref()
     }
 
-    /// The number of messages queued at all nodes now, and the number of running nodes that have
-    /// not left.
+    /// Returns the total number of queued messages across all nodes, and the number of running
+    /// nodes that have not left.
     pub fn queued(&self) -> (u64, u64) {
         self.kernel.metrics.queued()
     }
 
-    /// Records in the outcome that the run ends now, before its time, and why.
+    /// Records in the outcome that the run is ending early, and why.
     pub fn record_early_end(&mut self, why: String) {
         self.kernel.metrics.record_early_end(why, self.kernel.now);
     }
 
-    /// The counters so far.
+    /// Returns the current counter values.
     pub fn counts(&self) -> &crate::observe::Counts {
         &self.kernel.metrics.counts
     }
 
-    /// Number of effects so far.
+    /// Returns the number of effects so far.
     pub fn effects(&self) -> u64 {
         self.kernel.digest.effects()
     }
 
-    /// Recomputes which slots are cut from each other, after a change of the network or of a host.
-    /// `ended` is the occurrence whose condition has just ended, or that has changed settings.
+    /// Recomputes reachability between slots after a network or host change. `ended` is the
+    /// occurrence whose condition just ended, or that changed settings.
     fn update_reachability(&mut self, ended: Option<Occurrence>) {
         self.watch.network(self.kernel.now, &self.kernel.net);
-        // Another condition may have begun since, at the same time.
+        // Another condition may have started at the same instant.
         let ended = ended.or(self.script.ended_condition);
         let cluster = cluster_ref!(self);
         let map = self.kernel.metrics.update_reachability(ended, &cluster);
@@ -281,7 +281,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
         }
     }
 
-    /// Calls the node on a slot, which has no delegate, and carries out what it does.
+    /// Calls a node that has no delegate and applies the resulting effects.
     fn with_node(
         &mut self,
         slot: Slot,
@@ -299,7 +299,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
         self.after_call(slot);
     }
 
-    /// What follows each call of a node: schedules its next wake and handles the events that it
+    /// Runs after every node call: schedules the node's next wakeup and handles the events it
     /// emitted.
     #[inline]
     fn after_call(&mut self, slot: Slot) {
@@ -338,7 +338,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
             self.watch.event(event_context!(self, slot), &event);
             self.handle_event(slot, event);
         }
-        // Handling an event may have called another node, whose own events were handled then.
+        // Handling an event may have called another node, whose events were handled at that point.
         if self.kernel.pending_events.is_empty() {
             self.kernel.pending_events = events;
         }
@@ -388,8 +388,8 @@ impl<'p, W: Watch> Simulation<'p, W> {
         let Some(node) = &self.nodes[i] else { return };
         let wake = node.next_wake().min(self.delegate_wake(slot));
         if wake > local_time(&self.kernel, slot) {
-            // The deadline has moved since this wake was scheduled; `after_call` schedules the
-            // present one.
+            // The deadline has moved since this wakeup was scheduled. `after_call` schedules the
+            // new one.
             self.after_call(slot);
             return;
         }
@@ -425,8 +425,8 @@ impl<'p, W: Watch> Simulation<'p, W> {
         }
     }
 
-    /// A slow process reads the first datagram in its socket, if it is not frozen and has had the
-    /// time, and begins with the next one.
+    /// Delivers the first packet in a slow process's socket and starts on the next one. Does
+    /// nothing if the process is paused or still busy.
     fn read_from_socket(&mut self, slot: Slot) {
         let Some(faults) = &mut self.kernel.host_faults[slot.index()] else { return };
         if self.kernel.hosts[slot.index()].is_frozen() || self.kernel.now < faults.busy_until {
@@ -438,7 +438,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
         self.deliver(slot, block);
     }
 
-    /// A slow process begins with the first datagram in its socket, if there is one.
+    /// Starts a slow process on the first packet in its socket, if any.
     fn begin_reading(&mut self, slot: Slot) {
         let Some(faults) = &mut self.kernel.host_faults[slot.index()] else { return };
         if !faults.socket.is_empty() {
@@ -448,7 +448,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
         }
     }
 
-    /// Drops a datagram that no process receives.
+    /// Drops a UDP packet that has no process to receive it.
     fn discard_undeliverable(&mut self, slot: Slot, block: Block) {
         let word = self.kernel.arena.get(block)[1];
         self.kernel.record_effect(slot, EffectKind::Lost, word, LOST_WITHOUT_PROCESS);
@@ -456,8 +456,8 @@ impl<'p, W: Watch> Simulation<'p, W> {
         self.kernel.arena.free(block);
     }
 
-    /// Counts a datagram that was lost at the slot that it was sent to, and tells the watcher.
-    /// Without a reason no process was there. A copy that the network made does not count.
+    /// Counts a UDP packet that was lost at its destination and notifies the watcher. `why` is
+    /// `None` if no process was listening. Duplicates created by the network are not counted.
     fn count_lost(&mut self, slot: Slot, block: Block, why: Option<DropReason>) {
         if self.kernel.arena.is_duplicate(block) {
             return;
@@ -496,7 +496,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
         self.message_buffer = buffer;
     }
 
-    /// Puts a datagram into the socket of a slow process; false if the process is not slow.
+    /// Queues a UDP packet in a slow process's socket. Returns `false` if the process is not slow.
     fn queue_for_service(&mut self, slot: Slot, block: Block) -> bool {
         let len = u64::from(packet::len(self.kernel.arena.get(block)));
         let Some(faults) = &mut self.kernel.host_faults[slot.index()] else { return false };
@@ -517,8 +517,8 @@ impl<'p, W: Watch> Simulation<'p, W> {
         true
     }
 
-    /// Whether a node has messages in its handoff queues that it can handle; those that a blocked
-    /// delegate holds back have to wait.
+    /// Returns whether a node can handle a message from its handoff queues. Messages must wait
+    /// while the delegate is blocked.
     fn can_drain(&self, slot: Slot) -> bool {
         let can_drain = |node: &Node| node.handoff_depth() > 0 && !node.is_delegate_blocked();
         self.nodes[slot.index()].as_ref().is_some_and(can_drain)
@@ -534,12 +534,12 @@ impl<'p, W: Watch> Simulation<'p, W> {
         }
     }
 
-    /// The present settings of a slot.
+    /// Returns a slot's current settings.
     pub fn config(&self, slot: Slot) -> &Config {
         &self.configs[self.kernel.hosts[slot.index()].hot.config as usize]
     }
 
-    /// Label and encryption key of all that a slot sends.
+    /// Returns the label and encryption key for a slot's outgoing traffic.
     fn envelope(&self, slot: Slot) -> Envelope {
         self.config(slot).envelope()
     }
@@ -578,13 +578,13 @@ impl<'p, W: Watch> Simulation<'p, W> {
     }
 }
 
-/// The block that holds the datagram of an arrival.
+/// Returns the arena block that holds an arrival's packet.
 #[inline]
 const fn block_of(payload: u64) -> Block {
     Block { offset: payload as u32 }
 }
 
-/// The present time on the clock of a slot's process.
+/// Returns the current time on the clock of a slot's process.
 #[inline]
 fn local_time(kernel: &Kernel, slot: Slot) -> Time {
     if kernel.hosts[slot.index()].is_slow_or_drifting()
@@ -596,18 +596,18 @@ fn local_time(kernel: &Kernel, slot: Slot) -> Time {
 }
 
 impl Kernel {
-    /// The clock of a slot's process, if it is or was wrong.
+    /// Returns the clock of a slot's process, if it has ever drifted.
     fn clock(&self, slot: Slot) -> Option<Clock> {
         self.host_faults[slot.index()].as_ref().and_then(|faults| faults.clock)
     }
 
-    /// What the wall clock of a slot shows when the clock of its process shows `now`.
+    /// Returns a slot's wall-clock time when its process clock reads `now`.
     fn wall_time(&self, slot: Slot, now: Time) -> Time {
         let faults = self.host_faults[slot.index()].as_ref();
         now.saturating_add_signed(faults.map_or(0, |faults| faults.wall_clock_offset))
     }
 
-    /// The true time at which the clock of a slot's process shows `at`.
+    /// Returns the true time at which a slot's process clock reads `at`.
     fn true_time(&self, slot: Slot, at: Time) -> Time {
         match self.clock(slot) {
             Some(clock) => clock.to_true_time(at).max(self.now),
@@ -621,8 +621,8 @@ impl Kernel {
         self.queue.push(key, u64::from(slot) << 32 | timer);
     }
 
-    /// Schedules a task of the timeline. Of several at one time those of a lower rank (0 to 3) come
-    /// first, of these those with a lower place in the timeline, and then lower numbers.
+    /// Schedules a timeline task. Simultaneous tasks are ordered by rank (0 to 3), then by position
+    /// in the timeline, then by task number.
     fn push_task(&mut self, at: Time, task: u32, (rank, place): (u32, u32)) {
         let source = queue::MAX_SOURCES - 4 + rank;
         let key = Key { time: at, class: Class::Script, source, seq: place };
@@ -630,7 +630,7 @@ impl Kernel {
     }
 }
 
-/// The address that a slot has at the start of the run.
+/// Returns a slot's address at the start of the run.
 const fn initial_address(slot: Slot) -> AddressId {
     AddressId(slot.0)
 }

@@ -1,5 +1,5 @@
-//! Carries out what a node does: sends datagrams over the network and streams over connections, and
-//! passes events on to the digest and the metrics.
+//! Applies a node's effects: sends UDP packets and TCP messages over the network, and forwards
+//! events to the digest and the metrics.
 
 use std::collections::VecDeque;
 
@@ -26,36 +26,36 @@ use crate::{
     watch::{MachineEvent, StreamStep},
 };
 
-/// The longest message that fits into a datagram of UDP over IPv4. The system refuses to send more.
+/// Maximum UDP payload over IPv4, in bytes. The OS refuses to send anything larger.
 pub const LONGEST_DATAGRAM: u32 = 65_507;
 
-/// Bit in the payload of an arrival: it is a step of a connection, not a datagram.
+/// Flag in an arrival payload that marks a TCP connection step rather than a UDP packet.
 pub const CONNECTION: u64 = 1 << 31;
 
-/// Reason of a loss in the digest, beside the numbers of [`DropReason`]: no process was there.
+/// Digest loss reason for a packet with no receiving process. Extends the [`DropReason`] codes.
 pub const LOST_WITHOUT_PROCESS: u64 = 100;
-/// The same: the socket buffer of a slow process was full.
+/// Digest loss reason for a packet that overflowed a slow process's socket buffer.
 pub const LOST_AT_SOCKET: u64 = 101;
 
 /// Kinds of effects in the digest (`crate::digest`).
 #[derive(Clone, Copy)]
 #[repr(u8)]
 pub enum EffectKind {
-    /// A datagram was sent.
+    /// A UDP packet was sent.
     Sent = 1,
-    /// A datagram was lost.
+    /// A UDP packet was lost.
     Lost = 2,
-    /// A datagram reached a process.
+    /// A UDP packet reached a process.
     Delivered = 3,
-    /// A step of a stream: a dial (0), a request (1) or a reply (2) was sent, a reply (3) or a
-    /// request (4) has arrived.
+    /// A TCP connection step: dial sent (0), request sent (1), reply sent (2), reply received (3)
+    /// or request received (4).
     Stream = 4,
-    /// A record changed.
+    /// A member record changed.
     Believed = 5,
-    /// A record was dropped.
+    /// A member record was reaped.
     Reaped = 6,
-    /// A probe ended, its direct ack did not come in time (16), or the suspicion timer about a
-    /// member expired (32 plus the member's number).
+    /// A probe ended, its direct ack timed out (16), or a suspicion timer expired (32 plus the
+    /// member ID).
     Timer = 7,
     /// The health score changed.
     Health = 8,
@@ -63,83 +63,85 @@ pub enum EffectKind {
     Callback = 9,
     /// A process started (1) or stopped (0).
     Process = 10,
-    /// The last coordinate of a node.
+    /// A node's final coordinate.
     Coordinate = 11,
-    /// An event of Serf.
+    /// A Serf event.
     Serf = 12,
-    /// An event of another application.
+    /// An event from a non-Serf application.
     App = 13,
-    /// An event of a machine that is no gossip member; the machine numbers the kinds.
+    /// An event from a non-gossip machine, which defines its own event kinds.
     Machine = 14,
 }
 
-/// Everything beneath the nodes: time, event queue, network, hosts, metrics.
+/// The layers below the nodes: time, event queue, network, hosts and metrics.
 #[derive(Debug)]
 pub struct Kernel {
     /// Current time.
     pub now: Time,
     /// Pending events.
     pub queue: Queue,
-    /// Time and slot of each probe time-out, in the order of time. Nearly all pings are answered
-    /// before. So these are kept out of the queue, and a time-out whose probe has ended is dropped
-    /// when its turn comes.
+    /// The time and slot of each probe timeout, in time order. Nearly all pings are acked before
+    /// they time out, so timeouts are kept out of the main queue. A timeout whose probe has ended
+    /// is discarded when it reaches the front.
     pub timeout_fifo: VecDeque<(Time, Slot)>,
-    /// Whether probe time-outs are kept there.
+    /// Whether probe timeouts use `timeout_fifo`.
     pub has_timeout_fifo: bool,
-    /// Packets in flight. Copies that the network made are marked.
+    /// Packets in flight. Duplicates created by the network are marked.
     pub arena: Arena,
     /// The network.
     pub net: Net,
-    /// The history so far.
+    /// The digest of all effects so far.
     pub digest: Digest,
-    /// All slots.
+    /// The host of each slot.
     pub hosts: Vec<Host>,
     /// The faults of each slot's process, if it has any.
     pub host_faults: Vec<Option<Box<HostFaults>>>,
-    /// Which slot is at which address.
+    /// The mapping from addresses to slots.
     pub addresses: Addresses,
-    /// The `zone` label of each slot as a number, 0 for none; empty unless there are at least two
-    /// zones.
+    /// Each slot's `zone` label as a number, or 0 if it has none. Empty unless there are at least
+    /// two zones.
     pub zone_labels: Vec<u16>,
-    /// The same for the `service` label; empty if no slot has one. Slots with the same number find
-    /// each other in DNS.
+    /// Each slot's `service` label as a number, or 0 if it has none. Empty if no slot has the
+    /// label. Slots with the same number find each other through DNS.
     pub service_labels: Vec<u16>,
-    /// The system refuses to send longer packets of gossip members.
+    /// Maximum size of a gossip member's packet, in bytes. The OS refuses to send larger ones.
     pub longest_packet: u32,
-    /// Set while a packet is sent over a new connection of its own: how long the handshake takes.
+    /// The handshake duration. Set only while a packet is being sent over its own new TCP
+    /// connection.
     pub handshake_delay: Option<Nanos>,
-    /// Streams.
+    /// TCP connections.
     pub connections: Connections,
-    /// Connections that their dialler closed while nothing was in flight; they are removed after
-    /// the call.
+    /// Connections that the dialer closed with nothing in flight. They are removed after the
+    /// current call.
     pub closed_connections: Vec<u32>,
-    /// The metrics of the run.
+    /// The run's metrics collector.
     pub metrics: MetricsCollector,
-    /// Events to be handled when the node's call has returned.
+    /// Events to handle after the node's call returns.
     pub pending_events: Vec<Event>,
-    /// What is kept for delegates.
+    /// Storage for delegates.
     pub delegates: DelegateStores,
-    /// Reused buffer for a packet as words.
+    /// Reusable buffer for an encoded packet.
     pub packet_buffer: Vec<u64>,
-    /// What was sent or lost during a call; absent without a watcher of packets.
+    /// Traffic sent or lost during the current call. `None` unless a watcher observes packets.
     pub log: Option<Vec<LogEntry>>,
 }
 
-/// What a watcher is told of after the call in which it happened.
+/// An event that is reported to the watcher after the call that caused it.
 #[derive(Clone, Debug)]
 pub enum LogEntry {
-    /// A datagram: source and destination, its words, and why it was lost, if it was.
+    /// A sent UDP packet: its source and destination, its words, and the drop reason if it was
+    /// lost.
     Sent((Slot, Slot), Vec<u64>, Option<DropReason>),
-    /// A datagram that the host refused to send: its source, the address it was for, and its words.
+    /// A UDP packet that the host refused to send: its source, destination address and words.
     Refused((Slot, AddressId), Vec<u64>),
-    /// An event of a machine that is no gossip member: its slot and port.
+    /// An event from a non-gossip machine, with the machine's slot and port.
     Machine(Slot, Port, MachineEvent),
-    /// A step of a stream: the slot that makes it, and the other one.
+    /// A TCP connection step, with the acting slot and its peer.
     Stream((Slot, Slot), StreamStep),
 }
 
 impl Kernel {
-    /// Adds an effect of a slot to the digest.
+    /// Adds a slot's effect to the digest.
     #[inline]
     pub fn record_effect(&mut self, slot: Slot, effect: EffectKind, a: u64, b: u64) {
         let hot = &mut self.hosts[slot.index()].hot;
@@ -147,13 +149,13 @@ impl Kernel {
         hot.effects = hot.effects.wrapping_add(1);
     }
 
-    /// The slot that is or was last at an address.
+    /// Returns the slot that has, or most recently had, an address.
     #[inline]
     pub fn slot_at(&self, address: AddressId) -> Slot {
         self.addresses.endpoint(address).slot()
     }
 
-    /// What is at an address that a slot has or had.
+    /// Returns the presence at one of a slot's current or former addresses.
     pub fn presence_at(&self, slot: Slot, address: AddressId) -> Presence {
         let host = &self.hosts[slot.index()];
         if host.address == address {
@@ -165,14 +167,14 @@ impl Kernel {
         }
     }
 
-    /// Whether a slot still has the address that something was sent to.
+    /// Returns whether an endpoint is still its slot's current address.
     #[inline]
     pub fn is_current(&self, endpoint: Endpoint) -> bool {
         let present = || self.addresses.endpoint(self.hosts[endpoint.slot().index()].address);
         !self.addresses.any_moved() || endpoint == present()
     }
 
-    /// Sends a packet, unless the host of the slot refuses to, or the packet is too long.
+    /// Sends a packet unless it is too large or the slot's host refuses to send.
     #[inline]
     pub fn send_unless_refused(&mut self, slot: Slot, to: AddressId, words: &[u64]) {
         let is_too_long = packet::len(words) > self.longest_packet;
@@ -185,7 +187,7 @@ impl Kernel {
         self.send_packet(slot, self.addresses.endpoint(to), words);
     }
 
-    /// Sends a packet of the gossip member on a slot, and counts its bytes.
+    /// Sends a packet from the gossip member on a slot and counts its bytes.
     #[inline]
     pub fn send_packet(&mut self, slot: Slot, to: Endpoint, words: &[u64]) {
         let len = packet::len(words);
@@ -197,7 +199,7 @@ impl Kernel {
         self.send_datagram(slot, to, words);
     }
 
-    /// Sends a datagram of any machine on a slot.
+    /// Sends a UDP packet from any machine on a slot.
     #[inline]
     pub fn send_datagram(&mut self, slot: Slot, to: Endpoint, words: &[u64]) {
         let target = to.slot();
@@ -250,7 +252,7 @@ impl Kernel {
         self.log_sent(slot, target, words, Some(why));
     }
 
-    /// Logs for the watcher a datagram and why it was lost, if it was.
+    /// Logs a UDP packet for the watcher, with the drop reason if it was lost.
     #[inline]
     fn log_sent(&mut self, from: Slot, to: Slot, words: &[u64], why: Option<DropReason>) {
         if let Some(log) = &mut self.log {
@@ -273,13 +275,13 @@ impl Kernel {
         block
     }
 
-    /// Keeps a packet of a frozen process, whose sends block until it thaws.
+    /// Holds a packet from a paused process, whose sends block until it resumes.
     fn push_blocked(&mut self, slot: Slot, to: AddressId, words: &[u64]) {
         let block = self.arena.alloc(words);
         self.host_faults[slot.index()].get_or_insert_default().blocked.push((to, block));
     }
 
-    /// Sends the packets that a process could not send while it was frozen.
+    /// Sends the packets that were blocked while a process was paused.
     pub fn release_blocked(&mut self, slot: Slot) {
         let Some(faults) = &mut self.host_faults[slot.index()] else { return };
         for (to, block) in std::mem::take(&mut faults.blocked) {
@@ -289,12 +291,12 @@ impl Kernel {
         }
     }
 
-    /// Sends the next message of a connection, with `len` bytes of payload.
+    /// Sends the next message on a connection, with `len` bytes of payload.
     pub fn send_leg(&mut self, id: u32, flight: Flight, len: u64) {
         let Some(&mut c) = self.connections.get(id) else { return };
         let (leg, what) = match flight {
             Flight::Attempt => (Leg::Dial, "dial"),
-            // It is logged when it has reached the dialler.
+            // Logged when it reaches the dialer.
             Flight::Accepted => (Leg::Answer, ""),
             Flight::Refused(StreamError::Refused) => (Leg::Answer, "refused"),
             Flight::Refused(_) => (Leg::Answer, "broken off"),
@@ -316,7 +318,7 @@ impl Kernel {
         }
         let seq = self.next_leg_seq(from);
         let arrives = self.net.send_leg(self.now, from, to, seq, leg);
-        // An attempt into a cut comes back to the dialler's machine, which sends it again.
+        // If a partition drops the attempt, the dialer's host retransmits it.
         let timeout = match flight {
             Flight::Attempt if arrives.is_none() => {
                 self.net.syn_retry_delay(from, to, c.cut_attempts)
@@ -330,7 +332,7 @@ impl Kernel {
             self.queue.push(key, u64::from(slot) << 32 | CONNECTION | u64::from(id));
         }
         if let Some(connection) = self.connections.get(id) {
-            // If it never arrives, the deadline of the dialler ends the connection.
+            // If the message never arrives, the dialer's deadline ends the connection.
             connection.flight = next.map(|_| flight);
             connection.cut_attempts += u32::from(timeout.is_some());
         }
@@ -339,8 +341,8 @@ impl Kernel {
         }
     }
 
-    /// The sequence number of a slot's next leg, on which its random draws depend: each leg has its
-    /// own, lost ones too.
+    /// Returns the sequence number for a slot's next leg, which determines the leg's random draws.
+    /// Every leg gets its own number, even if it is lost.
     pub fn next_leg_seq(&mut self, slot: Slot) -> u64 {
         let legs = &mut self.hosts[slot.index()].stream_legs;
         let seq = *legs;
@@ -380,7 +382,7 @@ impl Kernel {
         self.metrics.counts.stream_bytes_sent += len;
     }
 
-    /// Carries out what the machine behind a port does with a stream.
+    /// Applies a TCP connection action from the machine on a port.
     pub fn stream_action(&mut self, slot: Slot, port: Port, action: StreamAction<Content>) {
         let generation = self.hosts[slot.index()].generation;
         let key = |token| (slot, generation, port, token);
@@ -391,7 +393,7 @@ impl Kernel {
                     return self.free_message(message);
                 };
                 c.message = Some((message, len));
-                // A message that came with the dial is sent once the connection is accepted.
+                // A message supplied with the dial is sent once the connection is accepted.
                 if c.flight.is_none() {
                     self.send_leg(id, Flight::Request, len);
                 }
@@ -406,8 +408,8 @@ impl Kernel {
             StreamAction::Close { token } => {
                 if let Some((id, c)) = self.connections.dialled(key(token)) {
                     c.closed = true;
-                    // The connection ends when what is in flight arrives. With nothing in flight it
-                    // has to be removed by other means.
+                    // The connection is normally removed when its in-flight message arrives. With
+                    // nothing in flight, it must be removed explicitly.
                     if c.flight.is_none() {
                         self.closed_connections.push(id);
                     }
@@ -416,14 +418,14 @@ impl Kernel {
         }
     }
 
-    /// Frees the words of a message whose stream has ended.
+    /// Frees the words of a message whose connection has closed.
     fn free_message(&mut self, message: Content) {
         if let Content::Words(block) = message {
             self.arena.free(block);
         }
     }
 
-    /// Logs a step of a stream for the watcher: the slot that makes it, and the other one.
+    /// Logs a TCP connection step by `slot` for the watcher. `other` is the peer.
     pub fn log_stream(
         &mut self,
         slot: Slot,
@@ -438,7 +440,7 @@ impl Kernel {
     }
 }
 
-/// Whether two slots have different `zone` labels.
+/// Returns whether two slots have different `zone` labels.
 #[inline]
 fn is_other_zone(zones: &[u16], one: Slot, other: Slot) -> bool {
     if zones.is_empty() {
@@ -448,12 +450,12 @@ fn is_other_zone(zones: &[u16], one: Slot, other: Slot) -> bool {
     one != other && one != 0 && other != 0
 }
 
-/// The outbox of one node during a call.
+/// A node's outbox for the duration of one call.
 #[derive(Debug)]
 pub struct NodeOutbox<'a> {
-    /// The slot of the node.
+    /// The node's slot.
     pub slot: Slot,
-    /// The kernel that carries out what the node does.
+    /// The kernel that applies the node's effects.
     pub kernel: &'a mut Kernel,
 }
 
@@ -525,19 +527,19 @@ impl Outbox for NodeOutbox<'_> {
             | Event::Reclaimed { .. } => {}
             _ => return self.kernel.pending_events.push(event),
         }
-        // The collector only counts these events. A watcher is told of each.
+        // The collector only counts these events, but a watcher receives each one.
         if self.kernel.log.is_some() {
             self.kernel.pending_events.push(event);
         }
     }
 }
 
-/// The effect of an event for the digest: its kind and two words. Absent if other effects cover it.
+/// Encodes an event for the digest as an effect kind and two words. Returns `None` if other effects
+/// already cover the event.
 pub fn digest_words(interner: &Interner, event: Event) -> Option<(EffectKind, u64, u64)> {
     Some(match event {
         Event::BeliefChanged { new, from, .. } => {
-            // The digest takes what the belief says, since its id depends on the order of
-            // interning.
+            // Hash the member state's contents, because its ID depends on the interning order.
             let belief = interner.belief(new);
             let attributes = interner.attributes(belief.attributes);
             let a = u64::from(belief.member.0) << 32 | u64::from(belief.incarnation);

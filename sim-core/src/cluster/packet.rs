@@ -1,7 +1,7 @@
-//! Packets encoded as words for the arena, and decoded.
+//! Encodes packets as words for the arena, and decodes them.
 //!
-//! A packet's *primary* message is the ping, indirect ping, ack or nack that it begins with, if
-//! any; the others are gossip and user messages.
+//! A packet's *primary* message is its leading ping, indirect ping, ack or nack, if any. The
+//! remaining messages are gossip and user messages.
 
 use wavetank_protocol::{
     belief::{AddressId, BeliefId, MemberId},
@@ -13,15 +13,15 @@ use crate::{
     host::{GOSSIP_PORT, Port},
 };
 
-/// Number of words before the messages; in a packet with an indirect ping there is one more.
+/// Number of header words before the messages. An indirect ping has one extra word.
 pub const HEADER: usize = 3;
 
-/// The greatest length that the first word has room for. A longer packet, which only a connection
-/// can carry, counts as this long.
+/// The maximum length that fits in the first word. Longer packets, which only TCP can carry, are
+/// counted as this length.
 const MAX_LEN: u32 = 0xff_ffff;
 
-/// Encodes the first words of a packet from an address. The address of an indirect ping's target
-/// does not fit and is returned beside them.
+/// Encodes the header of a packet sent from `from`. The target address of an indirect ping does not
+/// fit in the header and is returned separately.
 ///
 /// ```text
 /// 0  source address 32 | length 24 | kind 4 | -- 2 | purpose 1 | nack 1
@@ -72,11 +72,11 @@ pub fn primary(words: &[u64]) -> Primary {
     }
 }
 
-/// The kind of a datagram between machines that are no gossip members.
+/// The kind code for UDP packets between non-gossip machines.
 const MACHINE_DATAGRAM: u64 = 15;
 
-/// Encodes a datagram between machines that are no gossip members. It has the port in the place of
-/// a packet's flags, and a hash of the message as its second word.
+/// Encodes a UDP packet between non-gossip machines. The port replaces the flag bits, and the
+/// second word is a hash of the message.
 pub fn encode_machine_datagram(
     from: AddressId,
     port: Port,
@@ -91,38 +91,39 @@ pub fn encode_machine_datagram(
     out.extend_from_slice(message);
 }
 
-/// The port that a datagram is sent to.
+/// Returns a packet's destination port.
 #[inline]
 pub const fn port(words: &[u64]) -> Port {
     if kind(words[0]) == MACHINE_DATAGRAM { words[0] as Port & 15 } else { GOSSIP_PORT }
 }
 
-/// The source address of a datagram.
+/// Returns a packet's source address.
 pub const fn source(words: &[u64]) -> AddressId {
     AddressId((words[0] >> 32) as u32)
 }
 
-/// The kind of a packet's primary message, from its first word; 0: it has none.
+/// Extracts the primary message kind from a packet's first word. 0 means no primary message.
 #[inline]
 const fn kind(first: u64) -> u64 {
     first >> 4 & 15
 }
 
-/// The messages of a packet without a primary message; none for any other packet.
+/// Returns a packet's messages, or `None` if the packet has a primary message.
 #[inline]
 pub fn gossip_messages(words: &[u64]) -> Option<impl ExactSizeIterator<Item = Message> + Clone> {
     let messages = words[HEADER..].iter().map(|word| Message::from_word(*word));
     (kind(words[0]) == 0).then_some(messages)
 }
 
-/// The accusation with which the messages of a packet without a primary message begin, if they do.
+/// Returns the member state in a packet's first message, if that is a suspect message and the
+/// packet has no primary message.
 #[inline]
 pub fn first_accusation(words: &[u64]) -> Option<BeliefId> {
     let first = gossip_messages(words)?.next()?;
     (first.kind() == MessageKind::Suspect).then(|| first.belief())
 }
 
-/// Label and encryption key of a packet, from its second word.
+/// Extracts the label and encryption key from a packet's second word.
 #[inline]
 pub const fn envelope(second: u64) -> Envelope {
     Envelope { label: (second >> 48) as u16, key: (second >> 40) as u8 }
@@ -139,7 +140,7 @@ pub fn encode(from: AddressId, packet: &Packet<'_>, out: &mut Vec<u64>) {
     out.extend(packet.messages.iter().map(|m| m.to_word()));
 }
 
-/// Decodes a packet, with its messages in the buffer, and its source address.
+/// Decodes a packet and its source address, using `messages` as the message buffer.
 #[inline]
 pub fn decode<'m>(words: &[u64], messages: &'m mut Vec<Message>) -> (AddressId, Packet<'m>) {
     let primary = primary(words);
@@ -159,7 +160,7 @@ pub fn decode<'m>(words: &[u64], messages: &'m mut Vec<Message>) -> (AddressId, 
     (source(words), packet)
 }
 
-/// The length of a datagram in bytes, without headers of UDP and IP.
+/// Returns a packet's length in bytes, excluding UDP and IP headers.
 #[inline]
 pub fn len(words: &[u64]) -> u32 {
     (words[0] >> 8) as u32 & MAX_LEN

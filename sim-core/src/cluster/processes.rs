@@ -1,4 +1,4 @@
-//! What the timeline does to processes: crash, start, join, leave, freeze, slow down, clock drift.
+//! Timeline actions on processes: crash, start, join, leave, pause, slowdown and clock drift.
 
 use wavetank_protocol::{
     Config, NEVER, Nanos, Time,
@@ -20,57 +20,57 @@ use crate::{
     watch::{NodeFault, Watch},
 };
 
-/// How many datagrams a thawed process reads on average before the goroutine that handles their
-/// gossip wakes up on another processor. In measurements, processes were stopped, sent 22 to 60
-/// pings among 1 to 5 times as many gossip packets, and continued; the means were 14 to 39
-/// (`docs/accuracy.md`).
+/// Mean number of packets that a resumed process reads before its gossip handler goroutine wakes up
+/// on another CPU. In measurements, processes were stopped, sent 22 to 60 pings mixed with 1 to 5
+/// times as many gossip packets, and resumed. The means ranged from 14 to 39 (`docs/accuracy.md`).
 const READS_BEFORE_WAKE_UP: u32 = 20;
-/// Number of the random stream for these wake-ups; a node's own streams have lower numbers.
+/// RNG stream number for goroutine wakeups. A node's own streams have lower numbers.
 const WAKE_UP_STREAM: u64 = 50;
 
-/// An occurrence for changes that tests and benches make: no entry has its index, and each slot has
-/// its own.
+/// Returns a synthetic occurrence for changes made by tests and benchmarks. It is unique per slot
+/// and matches no timeline event.
 const fn unplanned_occurrence(slot: Slot) -> Occurrence {
     Occurrence { entry: EntryIndex::MAX, nth: slot.0 }
 }
 
 impl<W: Watch> Simulation<'_, W> {
-    /// Whether a process runs on a slot.
+    /// Returns whether a process is running on a slot.
     pub(super) fn is_running(&self, slot: Slot) -> bool {
         self.kernel.hosts[slot.index()].is_running()
     }
 
-    /// Whether a process runs on a slot that has not called leave.
+    /// Returns whether a slot has a running process that has not called leave.
     pub(super) fn is_active(&self, slot: Slot) -> bool {
         self.is_running(slot)
             && !self.delegate_is_leaving(slot)
             && !self.node(slot).is_some_and(Node::has_left)
     }
 
-    /// Whether a process has ever run on a slot.
+    /// Returns whether a process has ever run on a slot.
     pub(super) fn was_started(&self, slot: Slot) -> bool {
         self.kernel.hosts[slot.index()].presence() != Presence::Absent
     }
 
-    /// Whether the first process on a slot starts later without an entry of the timeline.
+    /// Returns whether a slot's first process is still due to start without a timeline event.
     pub(super) fn is_yet_to_start(&self, slot: Slot) -> bool {
         !self.was_started(slot) && !self.plan.cluster.locate(slot).0.stopped
     }
 
-    /// Kills the process on a slot now, as an entry of the timeline would, for tests and benches.
+    /// Immediately kills the process on a slot, as a timeline event would. For tests and
+    /// benchmarks.
     pub fn crash(&mut self, slot: Slot) {
         self.stop(slot, CrashKind::Process);
         self.begin_change(unplanned_occurrence(slot), slot, ChangeKind::Crashed);
     }
 
-    /// Gives the node on a slot other metadata now, as an entry of the timeline would, for tests
-    /// and benches.
+    /// Immediately changes the metadata of the node on a slot, as a timeline event would. For tests
+    /// and benchmarks.
     pub fn update_metadata(&mut self, slot: Slot, meta_bytes: u16) {
         self.measure_update(unplanned_occurrence(slot), slot);
         self.update(slot, meta_bytes);
     }
 
-    /// Stops the process on a slot, which does not leave.
+    /// Stops the process on a slot without a graceful leave.
     pub(super) fn stop(&mut self, slot: Slot, kind: CrashKind) {
         let i = slot.index();
         let presence = match kind {
@@ -127,8 +127,8 @@ impl<W: Watch> Simulation<'_, W> {
         self.release_waiting_entries();
     }
 
-    /// Drops what waited for a frozen or slow process that has stopped. Its host resets the
-    /// connections with requests that the process had not read, unless it is down itself.
+    /// Drops the input queued for a paused or slow process that has stopped. If the host is still
+    /// up, it resets connections with unread requests.
     fn discard_waiting(&mut self, slot: Slot, kind: CrashKind) {
         let Some(faults) = &mut self.kernel.host_faults[slot.index()] else { return };
         faults.next_drain = None;
@@ -155,8 +155,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Restarts the process on a slot and lets it join through the slots `via`, or through others
-    /// that run.
+    /// Restarts the process on a slot and joins it through the slots in `via`, or through other
+    /// running nodes if `via` is empty.
     pub(super) fn restart_process(&mut self, slot: Slot, options: RestartOptions, via: &[Slot]) {
         if self.is_running(slot) {
             self.stop(slot, CrashKind::Process);
@@ -179,13 +179,13 @@ impl<W: Watch> Simulation<'_, W> {
             self.forget_snapshot(slot);
         }
         self.start_process(slot, incarnation);
-        // A process with a snapshot rejoins the members in it, unless it is told whom to join.
+        // A process with a snapshot rejoins the members listed in it, unless `via` is given.
         if options.from_snapshot && via.is_empty() && self.delegate_rejoins(slot) {
             return;
         }
         if options.new_address {
-            // It joins after all other tasks of this time: the nodes that it joins through may get
-            // new addresses now, too.
+            // Join after all other tasks at this instant, because the seed nodes may also be
+            // getting new addresses.
             let generation = self.kernel.hosts[i].generation;
             self.schedule(
                 self.kernel.now,
@@ -196,8 +196,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Gives the next process on a slot the address of `from`, if no process runs there. The next
-    /// process on `from` gets a new address.
+    /// Gives the next process on a slot the address of `from`, unless a process is running there.
+    /// The next process on `from` gets a new address.
     pub(super) fn take_address(&mut self, slot: Slot, from: Slot) {
         if slot == from || self.is_running(from) {
             return;
@@ -210,8 +210,8 @@ impl<W: Watch> Simulation<'_, W> {
         self.views.set_addresses_match_members(false);
     }
 
-    /// Gives the next process on a slot the slot's own name again, if the last one had borrowed
-    /// that of another.
+    /// Restores a slot's own name for its next process, if the previous process used another slot's
+    /// name.
     pub(super) fn return_borrowed_name(&mut self, slot: Slot) {
         let present = self.kernel.hosts[slot.index()].member();
         if self.slot_of[present.index()] != slot
@@ -240,7 +240,7 @@ impl<W: Watch> Simulation<'_, W> {
         self.views.set_addresses_match_members(false);
     }
 
-    /// The index of these settings, which are added if they are new.
+    /// Returns the index of the given settings, adding them if they are new.
     pub(super) fn config_index(&mut self, config: Config) -> u16 {
         let known = self.configs.iter().position(|c| *c == config);
         let index = known.unwrap_or_else(|| {
@@ -250,10 +250,12 @@ impl<W: Watch> Simulation<'_, W> {
         index as u16
     }
 
-    /// The index of a node's settings after a `set-config` entry, whose `new_configs` has the new
-    /// index for each of the plan's settings. A key rotation changes the keyring in a node's
-    /// settings, which then are none of the plan's. Such a node gets what replaces the settings
-    /// that it had before the rotation, and keeps its keyring unless the entry changes that.
+    /// Returns the index of a node's settings after a `set-config` event. `new_configs` maps each
+    /// of the plan's settings indexes to its replacement.
+    ///
+    /// A key rotation changes a node's keyring, so its settings no longer match any in the plan.
+    /// Such a node gets the replacement for its pre-rotation settings, and keeps its keyring unless
+    /// the event changes it.
     pub(super) fn changed_config(&mut self, config: u16, new_configs: &[u16]) -> u16 {
         if let Some(&next) = new_configs.get(config as usize) {
             return next;
@@ -272,10 +274,9 @@ impl<W: Watch> Simulation<'_, W> {
         self.config_index(next)
     }
 
-    /// Changes the settings of a slot. The running process takes them over only if `live`.
+    /// Changes a slot's settings. The running process applies them only if `live` is set.
     pub(super) fn configure(&mut self, slot: Slot, config: u16, live: bool) {
-        // This has to come first: what the simulation keeps of an idle node depends on the old
-        // settings.
+        // This must come first, because an idle node's cached state depends on the old settings.
         self.exit_idle(slot);
         let old = std::mem::replace(&mut self.kernel.hosts[slot.index()].hot.config, config);
         if !live || old == config {
@@ -285,8 +286,8 @@ impl<W: Watch> Simulation<'_, W> {
         self.call_application(slot, ApplicationCall::Reconfigured(&old));
     }
 
-    /// Lets the process on a slot join through the slots `via`; if there are none, as its delegate
-    /// wants or through others that run.
+    /// Joins the process on a slot through the slots in `via`. If `via` is empty, uses the
+    /// delegate's choice or other running nodes.
     pub(super) fn join_through(&mut self, slot: Slot, via: &[Slot]) {
         let join_addresses = if via.is_empty() { self.delegate_join_addresses(slot) } else { None };
         let addresses = join_addresses.unwrap_or_else(|| {
@@ -306,10 +307,10 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// The slots through which a process joins that is told none: the first three others that run,
-    /// of those that can tell it of more members, if there are any. Others start or join together
-    /// with it, are frozen, cannot be reached, have another label or key, or are members to it
-    /// already.
+    /// Returns the default seed nodes for a join: the first three other running slots, preferring
+    /// those that can introduce new members. A slot cannot do that if it starts or joins at the
+    /// same time, is paused or unreachable, uses a different label or key, or is already in the
+    /// member list.
     fn default_peers(&mut self, slot: Slot) -> Vec<Slot> {
         let slots = self.kernel.hosts.len() as u32;
         let first = self.script.first_not_starting_with(slot, slots);
@@ -333,7 +334,7 @@ impl<W: Watch> Simulation<'_, W> {
         if peers.is_empty() { others(0).take(3).collect() } else { peers }
     }
 
-    /// Lets a running node leave; its process stops `stop_after` after the call has returned.
+    /// Makes a running node leave. Its process stops `stop_after` after the leave call returns.
     pub(super) fn leave(
         &mut self,
         occurrence: Occurrence,
@@ -345,7 +346,7 @@ impl<W: Watch> Simulation<'_, W> {
             self.stop_later(slot, stop_after);
             return;
         }
-        // A second call is refused, and the first one goes on.
+        // A second leave call is rejected, and the first one continues.
         if !self.is_active(slot) {
             return;
         }
@@ -360,7 +361,7 @@ impl<W: Watch> Simulation<'_, W> {
         self.call_application(slot, ApplicationCall::Leave(timeout));
     }
 
-    /// The call of leave has returned at a node.
+    /// Handles the return of a node's leave call.
     pub(super) fn leave_returned(&mut self, slot: Slot) {
         if let Some((since, stop_after)) = self.script.leaving.remove(&slot) {
             let member = self.kernel.hosts[slot.index()].member();
@@ -369,7 +370,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Stops the present process on a slot after a time.
+    /// Stops the current process on a slot after a delay.
     pub(super) fn stop_later(&mut self, slot: Slot, after: Nanos) {
         let generation = self.kernel.hosts[slot.index()].generation;
         self.schedule(self.kernel.now + after, Task::Stop { slot, generation });
@@ -390,7 +391,7 @@ impl<W: Watch> Simulation<'_, W> {
         self.announce(slot, Attributes { meta, meta_len: meta_bytes, ..old });
     }
 
-    /// Lets a node announce other attributes.
+    /// Makes a node announce new attributes.
     pub(super) fn announce(&mut self, slot: Slot, attributes: Attributes) {
         self.script.attributes.insert(slot, attributes);
         let id = self.world.interner.intern_attributes(attributes);
@@ -398,22 +399,22 @@ impl<W: Watch> Simulation<'_, W> {
         self.report_attributes(slot, id);
     }
 
-    /// Tells watchers that the attributes of the process on a slot have changed.
+    /// Notifies watchers that the attributes of the process on a slot have changed.
     pub(super) fn report_attributes(&mut self, slot: Slot, attributes: AttributesId) {
         let context = event_context!(self, slot);
         let config = &self.configs[usize::from(self.kernel.hosts[slot.index()].config())];
         self.watch.process_info(context, attributes, config);
     }
 
-    /// Records that a fault of a node begins or ends.
+    /// Records the start or end of a node fault.
     fn record_fault(&mut self, slot: Slot, fault: NodeFault, begins: bool) {
         let now = self.kernel.now;
         self.kernel.metrics.faults.set(slot, now, begins);
         self.watch.node_fault(event_context!(self, slot), fault, begins);
     }
 
-    /// Begins to measure how new attributes of a node spread, before it announces them. A node that
-    /// has left announces nothing.
+    /// Starts measuring the dissemination of a node's new attributes, before the node announces
+    /// them. Does nothing if the node has left.
     pub(super) fn measure_update(&mut self, occurrence: Occurrence, slot: Slot) {
         if let Some(node) = self.node(slot).filter(|node| !node.has_left()) {
             let incarnation = node.incarnation() + 1;
@@ -422,14 +423,14 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Begins to measure how the start of a node spreads: others have it when they hold the node
-    /// alive at its present address.
+    /// Starts measuring the dissemination of a node's start. The update has reached another node
+    /// once that node sees this one as alive at its current address.
     pub(super) fn measure_start(&mut self, occurrence: Occurrence, slot: Slot) {
         let address = Some(self.kernel.hosts[slot.index()].address);
         self.begin_change(occurrence, slot, ChangeKind::Alive { incarnation: 1, address });
     }
 
-    /// Freezes the process on a slot.
+    /// Pauses the process on a slot.
     pub(super) fn freeze(&mut self, slot: Slot) {
         if self.is_running(slot) && !self.kernel.hosts[slot.index()].is_frozen() {
             self.kernel.hosts[slot.index()].set_slow_path(SlowPathReason::Frozen, true);
@@ -438,10 +439,12 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Thaws the process on a slot. At once it sends the packets that were blocked, continues its
-    /// loops, and reads what has arrived meanwhile. The loops and the listener wake up together,
-    /// and either may run first. So gossip about members whose probes failed during the freeze is
-    /// sent with the acks to waiting pings, or after them.
+    /// Resumes the paused process on a slot. The process immediately sends its blocked packets,
+    /// continues its loops and reads its queued input.
+    ///
+    /// The loops and the listener wake up together and may run in either order. Gossip about
+    /// members whose probes failed during the pause is therefore sent either with the acks to
+    /// queued pings or after them.
     pub(super) fn thaw(&mut self, slot: Slot) {
         let i = slot.index();
         if !self.is_running(slot) || !self.kernel.hosts[i].is_frozen() {
@@ -463,11 +466,13 @@ impl<W: Watch> Simulation<'_, W> {
         self.schedule_machines(slot);
     }
 
-    /// Reads what has arrived at a process while it was frozen or slow, in order. In memberlist one
-    /// goroutine reads datagrams from the socket and answers pings, and another one handles the
-    /// gossip in them (`net.go: packetListen, packetHandler`). The first gossip wakes the second
-    /// goroutine. On a single processor it runs when the socket is empty, else after a number of
-    /// datagrams. Until then acks are sent without the refutation that the gossip calls for.
+    /// Reads, in order, the input that arrived while a process was paused or slow.
+    ///
+    /// In memberlist, one goroutine reads packets from the socket and answers pings, and another
+    /// handles their gossip (`net.go: packetListen, packetHandler`). The first gossip message wakes
+    /// the second goroutine. With a single CPU, it runs once the socket is empty; otherwise it runs
+    /// after a random number of packets. Until then, acks go out without any refutation that the
+    /// gossip would trigger.
     fn read_inbox(&mut self, slot: Slot, rng: &mut CounterRng) {
         let i = slot.index();
         let Some(faults) = &mut self.kernel.host_faults[i] else { return };
@@ -500,13 +505,14 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Random draws for which goroutine of a slot wakes up first at this time.
+    /// Returns the RNG that decides which of a slot's goroutines wakes up first at the current
+    /// time.
     fn wake_up_rng(&self, slot: Slot) -> CounterRng {
         let stream = self.world.rng_keys.stream(u64::from(slot) << 8 | WAKE_UP_STREAM);
         stream.with_counter(self.kernel.now.0)
     }
 
-    /// The goroutine that handles gossip wakes up: it empties its queues, and from now on keeps up.
+    /// Wakes the gossip handler goroutine, which drains its queues and keeps up from then on.
     fn wake_handler(&mut self, slot: Slot) {
         if let Some(node) = &mut self.nodes[slot.index()] {
             node.set_handler_busy(false);
@@ -516,9 +522,11 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Sets how long the process on a slot takes over each message; 0: it is not slow. The messages
-    /// that it is busy with begin anew. If it is no longer slow it reads at once what waits in its
-    /// socket, or when it thaws.
+    /// Sets the per-message processing time of the process on a slot. 0 means the process is not
+    /// slow.
+    ///
+    /// Messages in progress start over. A process that is no longer slow reads its socket backlog
+    /// immediately, or when it resumes if it is paused.
     pub(super) fn set_service_time(&mut self, slot: Slot, service_time: Nanos) {
         self.exit_idle(slot);
         let i = slot.index();
@@ -550,9 +558,9 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Lets the wall clock of a slot jump. Memberlist does not notice: it measures all its time
-    /// spans on the monotonic clock. But instances of a ring that the node held unhealthy can be
-    /// healthy by the new time.
+    /// Steps a slot's wall clock by `by` nanoseconds. memberlist is unaffected because it measures
+    /// durations on the monotonic clock, but ring instances that the node considered unhealthy may
+    /// become healthy.
     pub(super) fn jump_wall_clock(&mut self, slot: Slot, by: i64) {
         let mut unhealthy = self.unhealthy_instances(slot);
         let faults = self.kernel.host_faults[slot.index()].get_or_insert_default();
@@ -562,7 +570,7 @@ impl<W: Watch> Simulation<'_, W> {
         self.report_unhealthy(slot, unhealthy);
     }
 
-    /// Sets the rate error of a slot's clock, in parts per billion.
+    /// Sets the drift rate of a slot's clock, in parts per billion.
     pub(super) fn set_clock_drift(&mut self, slot: Slot, drift: i64) {
         self.exit_idle(slot);
         let i = slot.index();
@@ -570,7 +578,7 @@ impl<W: Watch> Simulation<'_, W> {
         let local: Time = super::local_time(&self.kernel, slot);
         let faults = self.kernel.host_faults[i].get_or_insert_default();
         let drifted = faults.clock.is_some_and(|clock| clock.drift != 0);
-        // A clock that was ever wrong keeps its offset, or its deadlines would jump.
+        // A clock that has ever drifted keeps its offset. Otherwise its deadlines would jump.
         faults.clock =
             (drift != 0 || faults.clock.is_some()).then_some(Clock { began: now, local, drift });
         let on = faults.is_slow_or_drifting();

@@ -1,7 +1,7 @@
-//! Runs the timeline: its entries have occurrences, and these schedule tasks.
+//! Runs the timeline. Each timeline event has one or more occurrences, which schedule tasks.
 //!
-//! The random times of each entry, and the nodes that it selects, come from a ChaCha stream of its
-//! own, so that adding an entry changes no draw of another.
+//! Each event draws its random times and node selections from its own ChaCha stream, so adding an
+//! event does not affect the draws of any other.
 
 use std::collections::BTreeMap;
 
@@ -27,72 +27,72 @@ use crate::{
     watch::{NodeFault, Watch},
 };
 
-/// Number of a task. Each has another one than all before it.
+/// A unique task number.
 type TaskId = u32;
 
-/// Something that the timeline does at one time.
+/// A unit of timeline work scheduled for one instant.
 #[derive(Clone, Debug)]
 pub enum Task {
-    /// An occurrence of an entry.
+    /// An occurrence of a timeline event.
     Occur {
-        /// The entry.
+        /// The timeline event.
         entry: EntryIndex,
-        /// How many occurrences came before.
+        /// Number of earlier occurrences.
         nth: u32,
     },
-    /// The end of a fault or condition. It comes after all that begins at the same time, so that
-    /// there is no gap if another one follows at once.
+    /// The end of a fault or condition. It runs after everything that starts at the same instant,
+    /// so back-to-back faults have no gap.
     EndFault {
         /// The occurrence that imposed it.
         occurrence: Occurrence,
         /// The fault.
         what: TemporaryFault,
     },
-    /// Recomputes who is cut from whom, after conditions of the network have ended.
+    /// Recomputes reachability after network conditions have ended.
     UpdateReachability(Occurrence),
-    /// A process of a joining cluster starts and joins.
+    /// Starts a process in a joining cluster and joins it.
     Join {
         /// The slot.
         slot: Slot,
-        /// How long ago its tickers are taken to have started: see [`ProcessStart`].
+        /// How long ago the process's tickers are assumed to have started. See [`ProcessStart`].
         ticker_age: Nanos,
     },
-    /// The process on a slot restarts.
+    /// Restarts the process on a slot.
     Restart {
         /// The slot.
         slot: Slot,
-        /// The occurrence that this belongs to.
+        /// The occurrence that scheduled this task.
         occurrence: Occurrence,
     },
-    /// A process that has started at a new address joins, after all other tasks of that time.
+    /// Joins a process that started at a new address, after all other tasks at that instant.
     JoinAtNewAddress {
         /// The slot.
         slot: Slot,
-        /// Generation of the process; a later one is left alone.
+        /// The process generation. The task does not affect later generations.
         generation: u32,
-        /// The slots that it joins through.
+        /// The slots to join through.
         via: Vec<Slot>,
     },
-    /// A rolling restart takes its next batch.
+    /// Runs the next batch of a rolling restart.
     RestartBatch {
-        /// The occurrence that this belongs to.
+        /// The occurrence that scheduled this task.
         occurrence: Occurrence,
-        /// The slots that are still to restart.
+        /// The slots that have yet to restart.
         rest: Vec<Slot>,
     },
-    /// The Alertmanagers are told of alerts of an entry.
+    /// Sends a timeline event's alerts to the Alertmanagers.
     Alert(EntryIndex, AlertTask),
-    /// A process stops that has left, or whose node has decided to shut down.
+    /// Stops a process that has left or whose node has decided to shut down.
     Stop {
         /// The slot.
         slot: Slot,
-        /// Generation of the process; a later one is left alone.
+        /// The process generation. The task does not affect later generations.
         generation: u32,
     },
 }
 
 impl Task {
-    /// The entry that it belongs to, if any.
+    /// Returns the timeline event that the task belongs to, if any.
     const fn entry(&self) -> Option<EntryIndex> {
         match self {
             Self::Occur { entry, .. } | Self::Alert(entry, _) => Some(*entry),
@@ -105,57 +105,59 @@ impl Task {
     }
 }
 
-/// A fault or condition that ends by itself.
+/// A fault or condition that ends automatically.
 #[derive(Clone, Debug)]
 pub enum TemporaryFault {
-    /// A condition of the network, and the slots whose hosts refuse to send datagrams meanwhile.
+    /// A network condition, and the slots whose hosts refuse to send UDP packets while it is
+    /// active.
     Condition(ConditionId, Vec<Slot>),
-    /// A fault of the nodes on these slots.
+    /// A node fault on these slots.
     Nodes(NodeFault, Vec<Slot>),
-    /// A fault of the receiver of notifications.
+    /// A fault in the notification receiver.
     Receiver,
 }
 
-/// The script: the timeline as it runs, with its scheduled tasks and what later ones need to know
-/// of earlier ones.
+/// The timeline's runtime state: scheduled tasks, and the state that earlier tasks leave for later
+/// ones.
 #[derive(Debug, Default)]
 pub struct Script {
     tasks: FxHashMap<TaskId, Task>,
     next_task: TaskId,
-    /// By entry and number of its selector: the slots that it has picked.
+    /// The selected slots, by timeline event and selector number.
     pub(super) picks: FxHashMap<(EntryIndex, u8), Vec<Slot>>,
-    /// Entries with `after` whose first occurrence has been scheduled.
+    /// Timeline events with `after` whose first occurrence has been scheduled.
     scheduled_dependents: FxHashSet<EntryIndex>,
-    /// By slot and kind: the faults of nodes. Their values are service times, clock drifts, or 1
+    /// Active node faults, by slot and kind. Each value is a service time, a clock drift or 1
     /// (`Simulation::set_fault`).
     pub(super) node_faults: FxHashMap<(Slot, NodeFault), InForce<i64>>,
-    /// The faults of the receiver of notifications.
+    /// Active faults in the notification receiver.
     pub(super) receivers: InForce<Receiver>,
-    /// By slot: its last broadcast that replaces those before.
+    /// Each slot's latest broadcast of the kind that replaces earlier ones.
     pub(super) last_states: FxHashMap<Slot, wavetank_protocol::app::Entry>,
     /// The key of the latest silence.
     pub(super) last_silence: Option<u32>,
-    /// The groups of alerts that fire, by key, and since when the Alertmanagers are told so.
+    /// The firing alert groups by key, each with the time it was first sent to the Alertmanagers.
     pub(super) firing: BTreeMap<u32, (Alerts, Time)>,
-    /// While [`Task::UpdateReachability`] is scheduled for the present time: its occurrence, whose
-    /// condition has ended.
+    /// The occurrence whose condition just ended. Set while a [`Task::UpdateReachability`] is
+    /// pending for the current instant.
     pub(super) ended_condition: Option<Occurrence>,
-    /// By slot: the attributes that a process on it announced last, if it was started, updated or
-    /// stopped during the run. The next process announces them again.
+    /// The last attributes announced on each slot whose process was started, updated or stopped
+    /// during the run. The next process announces them again.
     pub(super) attributes: FxHashMap<Slot, Attributes>,
     /// Last incarnations of stopped processes, by slot.
     pub(super) incarnations: FxHashMap<Slot, u32>,
-    /// By slot of a leaving process: when leave was called, and how long the process stays up after
-    /// the call returns.
+    /// For each slot with a leaving process: when leave was called, and how long the process stays
+    /// up after the call returns.
     pub(super) leaving: FxHashMap<Slot, (Time, Nanos)>,
-    /// By slot: the occurrences that are to start a process there, after a delay or once the
-    /// present one has left and stopped. They lapse when a process starts there or crashes.
+    /// For each slot: the occurrences waiting to start a process there, either after a delay or
+    /// once the current process has left and stopped. They are canceled when a process starts or
+    /// crashes on the slot.
     pub(super) pending_starts: FxHashMap<Slot, Vec<Occurrence>>,
-    /// By slot: when an entry last called for its node to start or join. It may do so later, after
-    /// a delay or a leave.
+    /// For each slot: when a timeline event last asked its node to start or join. The node may do
+    /// so later, after a delay or a leave.
     pub(super) start_requested_at: FxHashMap<Slot, Time>,
-    /// A time of such calls, and the first slot that had none then: a mass restart need not search
-    /// for it again for each node.
+    /// A start request time, and the first slot with no request at that time. Cached so that a mass
+    /// restart does not repeat the search for every node.
     first_not_starting: (Option<Time>, u32),
 }
 
@@ -167,7 +169,8 @@ impl Script {
         id
     }
 
-    /// The first of `slots` slots whose node is not to start or join together with that on `slot`.
+    /// Returns the first of `slots` slots whose node is not starting or joining together with the
+    /// node on `slot`.
     pub(super) fn first_not_starting_with(&mut self, slot: Slot, slots: u32) -> u32 {
         let call = self.start_requested_at.get(&slot);
         let (known, first) = self.first_not_starting;
@@ -178,7 +181,7 @@ impl Script {
         first
     }
 
-    /// Whether an occurrence is still to start a process on a slot.
+    /// Returns whether an occurrence is still waiting to start a process on a slot.
     fn is_start_due(&self, slot: Slot, occurrence: Occurrence) -> bool {
         self.pending_starts.get(&slot).is_some_and(|starts| starts.contains(&occurrence))
     }
@@ -198,7 +201,7 @@ impl<W: Watch> Simulation<'_, W> {
         self.kernel.push_task(at, id, (rank, place));
     }
 
-    /// Schedules the first occurrence of each entry that does not wait for another one.
+    /// Schedules the first occurrence of each timeline event that does not depend on another event.
     pub(super) fn schedule_timeline(&mut self) {
         for entry in 0..self.plan.timeline.len() as EntryIndex {
             let at = match self.plan.timeline[entry as usize].when {
@@ -210,7 +213,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Schedules an occurrence, unless its entry ends before.
+    /// Schedules an occurrence, unless its timeline event stops repeating before then.
     fn schedule_occurrence(&mut self, at: Time, Occurrence { entry, nth }: Occurrence) {
         let limit = self.plan.timeline[entry as usize].repeat.map(|repeat| repeat.limit);
         if !matches!(limit, Some(RepeatLimit::Until(until)) if Time(until) < at) {
@@ -218,20 +221,20 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Random draws of an entry; `part` separates those for different purposes. A part may have
-    /// bits 0 to 24, and from 40 on: the number of the entry has those between. They are enough for
-    /// 32,768 entries, and a scenario has 10,000 at most.
+    /// Returns the RNG for a timeline event. `part` separates draws for different purposes and may
+    /// use bits 0 to 24 and bits 40 and up. The event index uses the bits in between, which allows
+    /// 32,768 events; a scenario has at most 10,000.
     pub(super) fn entry_rng(&self, entry: EntryIndex, part: u64) -> impl Rng + use<W> {
         let entry = u64::from(entry);
         let entry = (entry & 0xff) << 32 | entry >> 8 << 25;
         chacha(self.seed, purpose::ENTRIES + entry + part)
     }
 
-    /// Runs a task whose time has come.
+    /// Runs a task that is due.
     pub(super) fn run_task(&mut self, id: TaskId) {
         let Some(task) = self.script.tasks.remove(&id) else { return };
-        // Convergence is measured from the latest change of the cluster on. A process stops here
-        // after a leave, which was that change, or because its node has decided to shut down.
+        // Convergence time is measured from the last cluster change. `Task::Stop` is not one: it
+        // follows either a leave, which was the change, or the node's own decision to shut down.
         let changes_cluster = match task {
             Task::Occur { entry, .. }
             | Task::EndFault { occurrence: Occurrence { entry, .. }, .. } => {
@@ -280,8 +283,8 @@ impl<W: Watch> Simulation<'_, W> {
         self.release_waiting_entries();
     }
 
-    /// Lets a node of a joining cluster join through the nodes that the scenario names and that
-    /// run. The first node has none.
+    /// Joins a node in a joining cluster through the scenario's seed nodes that are running. The
+    /// first node has no running seeds.
     fn join_cluster(&mut self, slot: Slot) {
         let Start::Joining { via, .. } = &self.plan.cluster.start else { return };
         let running: Vec<Slot> = via.iter().filter(|&s| s != slot && self.is_running(s)).collect();
@@ -290,7 +293,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Starts a process on a slot as its entry says, unless that has lapsed.
+    /// Starts a process on a slot as its timeline event specifies, unless the start was canceled.
     fn restart(&mut self, slot: Slot, occurrence: Occurrence) {
         if !self.script.is_start_due(slot, occurrence) {
             return;
@@ -306,8 +309,8 @@ impl<W: Watch> Simulation<'_, W> {
         self.measure_start(occurrence, slot);
     }
 
-    /// Lets the node on a slot join as its entry says, and start before that if it does not run. If
-    /// it is leaving, it does so once its process has stopped.
+    /// Joins the node on a slot as its timeline event specifies, starting it first if necessary. If
+    /// the node is leaving, this is deferred until its process has stopped.
     fn start_and_join(&mut self, occurrence: Occurrence, slot: Slot) {
         if self.is_running(slot) && !self.is_active(slot) {
             return self.await_start(occurrence, slot);
@@ -321,7 +324,7 @@ impl<W: Watch> Simulation<'_, W> {
         };
         if !self.is_running(slot) {
             if let Some(other) = name_of {
-                // Both nodes now have this name, and what others hold about it is about both.
+                // Both nodes now share this name, so other nodes' records for it refer to both.
                 let member = self.kernel.hosts[other.index()].member();
                 self.set_member(slot, member);
                 self.views.set_addresses_match_members(false);
@@ -331,7 +334,8 @@ impl<W: Watch> Simulation<'_, W> {
             if let Some(other) = address_of {
                 self.take_address(slot, other);
             }
-            // Only an entry that says so starts a process from the snapshot of the last one.
+            // A process starts from its predecessor's snapshot only if the timeline event asks for
+            // it.
             self.forget_snapshot(slot);
             self.start_process(slot, 1);
         }
@@ -339,26 +343,26 @@ impl<W: Watch> Simulation<'_, W> {
         self.join_through(slot, &via);
     }
 
-    /// Notes that the nodes on these slots are to start or join together.
+    /// Records that the nodes on these slots start or join together.
     fn record_start_request(&mut self, slots: &[Slot]) {
         let now = self.kernel.now;
         self.script.start_requested_at.extend(slots.iter().map(|&slot| (slot, now)));
         self.script.first_not_starting = (None, 0);
     }
 
-    /// Lets an occurrence start a process on a slot after a time.
+    /// Schedules an occurrence to start a process on a slot after a delay.
     fn start_later(&mut self, occurrence: Occurrence, slot: Slot, after: Nanos) {
         self.await_start(occurrence, slot);
         self.schedule(self.kernel.now + after, Task::Restart { slot, occurrence });
     }
 
-    /// Records that an occurrence is to start a process on a slot.
+    /// Records that an occurrence is waiting to start a process on a slot.
     fn await_start(&mut self, occurrence: Occurrence, slot: Slot) {
         self.script.pending_starts.entry(slot).or_default().push(occurrence);
         self.kernel.metrics.open_changes.expect(occurrence.entry);
     }
 
-    /// Takes the occurrences that were to start a process on a slot: their starts lapse.
+    /// Cancels a slot's pending starts and returns their occurrences.
     pub(super) fn take_pending_starts(&mut self, slot: Slot) -> Vec<Occurrence> {
         let starts = self.script.pending_starts.remove(&slot).unwrap_or_default();
         for start in &starts {
@@ -367,8 +371,8 @@ impl<W: Watch> Simulation<'_, W> {
         starts
     }
 
-    /// Stops a process that has left, and schedules the start of the next one if an occurrence has
-    /// waited for that.
+    /// Stops a process that has left, and schedules the next process if an occurrence is waiting to
+    /// start one.
     fn stop_after_leave(&mut self, slot: Slot) {
         let starts = self.take_pending_starts(slot);
         self.stop(slot, CrashKind::Process);
@@ -381,7 +385,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Runs an occurrence of an entry and schedules the next one.
+    /// Runs an occurrence of a timeline event and schedules the next one.
     fn run_occurrence(&mut self, index: EntryIndex, nth: u32) {
         let plan = self.plan;
         let entry = &plan.timeline[index as usize];
@@ -409,8 +413,9 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Schedules the entries that wait for the entry `awaited`: for its change to be known to all
-    /// if `known_to_all`, else for it to happen.
+    /// Schedules the timeline events that depend on `awaited`. If `known_to_all` is set, these are
+    /// the events that wait for its change to reach all nodes. Otherwise, they are the events that
+    /// wait for it to occur.
     fn schedule_dependents(&mut self, awaited: EntryIndex, known_to_all: bool) {
         for dependent in 0..self.plan.timeline.len() as EntryIndex {
             let When::After { entry: other, known: waits_until_known, delay: (least, most) } =
@@ -428,7 +433,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Schedules the entries that wait for a change that has just become known to all.
+    /// Schedules the timeline events that wait for a change that has just reached all nodes.
     pub(super) fn release_waiting_entries(&mut self) {
         let known_to_all = true;
         while let Some(entry) = self.kernel.metrics.pop_known_entry() {
@@ -436,7 +441,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Begins to measure how a change of a member spreads.
+    /// Starts measuring the dissemination of a member change.
     pub(super) fn begin_change(&mut self, occurrence: Occurrence, slot: Slot, kind: ChangeKind) {
         if !self.machines.is_gossip_member(slot) {
             return;
@@ -445,7 +450,7 @@ impl<W: Watch> Simulation<'_, W> {
         self.kernel.metrics.begin_change(occurrence, slot, kind, &cluster);
     }
 
-    /// Tells the watcher and the metrics that an entry acts on these slots.
+    /// Notifies the watcher and the metrics that a timeline event acts on these slots.
     pub(super) fn record_action(
         &mut self,
         occurrence: Occurrence,
@@ -458,7 +463,7 @@ impl<W: Watch> Simulation<'_, W> {
         self.kernel.metrics.record_action(occurrence, verb, slots, &cluster);
     }
 
-    /// Tells the watcher that an occurrence goes on.
+    /// Notifies the watcher that an occurrence is continuing.
     fn report_continuation(&mut self, Occurrence { entry, nth }: Occurrence, slots: &[Slot]) {
         self.watch.script_continued(
             self.kernel.now,
@@ -467,7 +472,7 @@ impl<W: Watch> Simulation<'_, W> {
         );
     }
 
-    /// Schedules the end of a fault, if its entry has one.
+    /// Schedules the end of a fault, if its timeline event has a duration.
     pub(super) fn schedule_end(&mut self, occurrence: Occurrence, what: TemporaryFault) {
         if let Some(duration) = self.plan.timeline[occurrence.entry as usize].duration {
             self.schedule(self.kernel.now + duration, Task::EndFault { occurrence, what });
@@ -486,7 +491,7 @@ impl<W: Watch> Simulation<'_, W> {
         slots
     }
 
-    /// The same for running nodes only.
+    /// Selects the running slots that an occurrence acts on, and records the action.
     pub(super) fn record_running_targets(
         &mut self,
         occurrence: Occurrence,
@@ -498,7 +503,7 @@ impl<W: Watch> Simulation<'_, W> {
         slots
     }
 
-    /// Carries out what an occurrence does.
+    /// Performs an occurrence's action.
     fn perform_action(&mut self, occurrence: Occurrence) {
         let plan = self.plan;
         match &plan.timeline[occurrence.entry as usize].action {
@@ -511,7 +516,7 @@ impl<W: Watch> Simulation<'_, W> {
                     self.stop(slot, *kind);
                     self.begin_change(occurrence, slot, ChangeKind::Crashed);
                 }
-                // A host can go down after its process.
+                // A host can go down after its process has already stopped.
                 for slot in others {
                     self.stop(slot, *kind);
                 }
@@ -528,7 +533,7 @@ impl<W: Watch> Simulation<'_, W> {
             }
             Action::RollingRestart { who, .. } => {
                 let slots = self.record_targets(occurrence, who, "rolling-restart");
-                // Until the last batch has begun.
+                // The event stays pending until the last batch has started.
                 self.kernel.metrics.open_changes.expect(occurrence.entry);
                 self.restart_batch(occurrence, slots);
             }
@@ -620,7 +625,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Gives nodes other settings. Unless the entry is `live`, their processes restart with them.
+    /// Changes the selected nodes' settings. Unless `live` is set, their processes restart to apply
+    /// them.
     fn set_config(
         &mut self,
         occurrence: Occurrence,
@@ -632,12 +638,12 @@ impl<W: Watch> Simulation<'_, W> {
         if !live {
             self.record_start_request(&slots);
         }
-        // Who restarts with a label or a key that the process before did not read.
+        // Nodes that restart with a label or key that is incompatible with their previous one.
         let mut moved = Vec::new();
         for slot in slots {
             let old = self.kernel.hosts[slot.index()].hot.config;
             let config = self.changed_config(old, new_configs);
-            // A process that is leaving is not started again.
+            // A leaving process is not restarted.
             let live = live || !self.is_active(slot);
             self.configure(slot, config, live);
             if live && let Some(node) = self.node(slot) {
@@ -653,16 +659,16 @@ impl<W: Watch> Simulation<'_, W> {
                 }
             }
         }
-        // Members that read each other again had been cut apart, as by a partition.
+        // Nodes whose labels and keys now match again were effectively partitioned until now.
         self.update_reachability(Some(occurrence));
-        // Those who are cut off from them now are not expected to learn of their start.
+        // Nodes that can no longer communicate with these nodes are not expected to see them start.
         for slot in moved {
             self.measure_start(occurrence, slot);
         }
     }
 
-    /// Puts a condition of the network into force for as long as its entry says. Meanwhile the
-    /// hosts of the slots `refusing` refuse to send datagrams.
+    /// Applies a network condition for the duration of its timeline event. While it is active, the
+    /// hosts in `refusing` refuse to send UDP packets.
     fn impose_condition(
         &mut self,
         occurrence: Occurrence,
@@ -675,7 +681,7 @@ impl<W: Watch> Simulation<'_, W> {
         self.schedule_end(occurrence, TemporaryFault::Condition(id, refusing));
     }
 
-    /// Imposes a fault on nodes for as long as its entry says.
+    /// Applies a node fault for the duration of its timeline event.
     fn impose_node_fault(
         &mut self,
         occurrence: Occurrence,
@@ -709,7 +715,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Sets a fault of a node. `value` is a service time, a drift, or 1; 0 ends the fault.
+    /// Sets a node fault. `value` is a service time, a drift or 1. A value of 0 ends the fault.
     fn set_fault(&mut self, slot: Slot, fault: NodeFault, value: i64) {
         match fault {
             NodeFault::Pause if value == 0 => self.thaw(slot),
@@ -748,8 +754,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Recomputes who is cut from whom once all conditions that end now have ended, so that cuts
-    /// which end together heal together.
+    /// Recomputes reachability after all conditions that end at this instant have ended, so that
+    /// partitions that end together heal together.
     fn update_reachability_later(&mut self, occurrence: Occurrence) {
         if self.script.ended_condition.is_none() {
             self.script.ended_condition = Some(occurrence);
@@ -757,7 +763,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Starts or stops nodes of a group until its first `to` ones run.
+    /// Starts or stops nodes in a group so that exactly its first `to` nodes are running.
     fn scale(&mut self, occurrence: Occurrence, group: u16, to: u32) {
         let groups = &self.plan.cluster.groups;
         let first: u32 = groups[..group as usize].iter().map(|g| g.nodes).sum();
@@ -780,8 +786,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Stops the next batch of a rolling restart, and schedules its start and the batch after it.
-    /// Nodes that do not run now, or are leaving, are left out.
+    /// Stops the next batch of a rolling restart, and schedules its restart and the following
+    /// batch. Skips nodes that are stopped or leaving.
     fn restart_batch(&mut self, occurrence: Occurrence, rest: Vec<Slot>) {
         let plan = self.plan;
         let Action::RollingRestart { parallel, every, down, leave, .. } =
@@ -815,20 +821,20 @@ impl<W: Watch> Simulation<'_, W> {
     }
 }
 
-/// An exponentially distributed time span, from a uniform random word.
+/// Converts a uniform random word to an exponentially distributed duration.
 fn exponential(mean: Nanos, word: u64) -> Nanos {
     let share = ((word >> 11) + 1) as f64 / (1u64 << 53) as f64;
     (-libm::log(share) * mean as f64) as Nanos
 }
 
-/// Time that a slow process takes over a message: `service`, or its processor time at a share of
-/// `cpu` parts per million, if that is longer.
+/// Returns a slow process's time per message: the greater of `service` and the time the message
+/// takes with a CPU quota of `cpu` parts per million.
 fn service_time(service: Nanos, cpu: u32) -> Nanos {
     let stretched = if cpu == 0 { 0 } else { CPU_TIME_PER_MESSAGE * 1_000_000 / u64::from(cpu) };
     service.max(stretched)
 }
 
-/// The verb of a fault on a path.
+/// Returns the action name for a path fault.
 const fn fault_verb(fault: &crate::plan::PathFault) -> &'static str {
     use crate::plan::PathFault::{Bandwidth, Corrupt, Delay, Duplicate, Loss, Reorder};
     match fault {

@@ -1,5 +1,5 @@
-//! Which slots an entry of the timeline acts on. What it picks by chance comes from a stream of its
-//! own, so that it does not depend on other entries.
+//! Selects the slots that a timeline event acts on. Each event makes its random picks from its own
+//! RNG stream, so they are independent of other events.
 
 use wavetank_protocol::rng::Rng;
 
@@ -12,7 +12,7 @@ use crate::{
 };
 
 impl<W: Watch> Simulation<'_, W> {
-    /// The slots that selector number `part` of an occurrence selects, ascending.
+    /// Returns the slots chosen by an occurrence's selector number `part`, in ascending order.
     pub(super) fn select(
         &mut self,
         occurrence: Occurrence,
@@ -59,7 +59,7 @@ impl<W: Watch> Simulation<'_, W> {
         pool
     }
 
-    /// Leaves in `pool` the slots of which selector number `part` of an entry may pick some.
+    /// Filters `pool` down to the slots that a timeline event's selector number `part` may pick.
     fn retain_eligible(&self, entry: EntryIndex, part: u8, repick: bool, pool: &mut Vec<Slot>) {
         let selected = |part| self.script.picks.get(&(entry, part)).map_or(&[][..], Vec::as_slice);
         let action = &self.plan.timeline[entry as usize].action;
@@ -71,11 +71,11 @@ impl<W: Watch> Simulation<'_, W> {
         }
         match action {
             Action::Join { .. } => pool.retain(|&slot| !self.is_running(slot)),
-            // The operator is at a member that runs and is not one of those made to leave.
+            // The operator uses a running node that is not itself being forced to leave.
             Action::Serf { what: SerfAction::ForceLeave { .. }, .. } if part == 1 => {
                 pool.retain(|slot| self.is_running(*slot) && !selected(0).contains(slot));
             }
-            // Nobody sends to itself.
+            // A node does not send to itself.
             Action::App { .. } if part == 1 => {
                 pool.retain(|slot| self.is_running(*slot) && *selected(0) != [*slot]);
             }
@@ -83,7 +83,7 @@ impl<W: Watch> Simulation<'_, W> {
             | Action::Scale { .. }
             | Action::Serf { what: SerfAction::ForceLeave { .. }, .. }
                 if !repick => {}
-            // These may begin before their nodes have started.
+            // These faults may start before their nodes do.
             Action::Slow { .. }
             | Action::Clock { .. }
             | Action::Fault { .. }
@@ -100,7 +100,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// The running slots that an occurrence selects.
+    /// Returns the running slots that an occurrence selects.
     pub(super) fn select_running(&mut self, occurrence: Occurrence, who: &Selector) -> Vec<Slot> {
         let mut slots = self.select(occurrence, 0, who);
         slots.retain(|&s| self.is_running(s));

@@ -1,5 +1,5 @@
-//! How a run begins: its slots, names and settings, and a cluster that is converged, empty or
-//! joining.
+//! Run initialization: creates the slots, names and settings, and starts a converged, empty or
+//! joining cluster.
 
 use std::{
     collections::VecDeque,
@@ -40,35 +40,36 @@ use crate::{
     watch::Watch,
 };
 
-/// Numbers of the random streams of a whole run, by what is drawn from them. They are ChaCha
-/// streams, except `EVALUATIONS`, which is counter-based.
+/// Numbers of the run-wide RNG streams, by purpose. All are ChaCha streams except `EVALUATIONS`,
+/// which is counter-based.
 pub mod purpose {
-    /// When the processes of a converged cluster were created.
+    /// Creation times of the processes in a converged cluster.
     pub const PHASES: u64 = 1;
-    /// Start times of the nodes of a joining cluster.
+    /// Start times of the nodes in a joining cluster.
     pub const JOINS: u64 = 2;
-    /// When the tickers of Serf in a converged cluster were started; their intervals are longer.
+    /// Start times of Serf's tickers in a converged cluster, which have longer intervals than
+    /// memberlist's.
     pub const SERF_PHASES: u64 = 3;
-    /// How long ago a converged cluster was started as a whole.
+    /// Age of a converged cluster whose nodes all started together.
     pub const CLUSTER_AGE: u64 = 4;
-    /// When Prometheus servers evaluate their rules.
+    /// Rule evaluation times of Prometheus servers.
     pub const EVALUATIONS: u64 = 5;
-    /// Random times of the timeline's entries, and the nodes that they select: the stream of the
-    /// first entry, which those of the others follow.
+    /// Random times and node selections for timeline events. This is the first event's stream; the
+    /// other events' streams are offset from it.
     pub const ENTRIES: u64 = 1 << 16;
 }
 
-/// Number of the random stream for the creation times of processes that start during a run; a
-/// node's own streams have lower numbers.
+/// RNG stream number for the creation times of processes that start during a run. A node's own
+/// streams have lower numbers.
 const CREATION_STREAM: u64 = 49;
 
-/// Longer than the usual periods of push/pulls.
+/// One day, which is longer than any typical push/pull interval.
 const DAY: Nanos = 86_400 * SECOND;
 
-/// Compressed lengths, which all runs share because many have the same members.
+/// Cache of compressed lengths. All runs share it because many have the same members.
 static LENGTHS: LazyLock<Arc<MeasuredLengths>> = LazyLock::new(Arc::default);
 
-/// A simulation with its slots and no process on them.
+/// Creates a simulation with all of its slots but no processes.
 pub fn empty_simulation<W: Watch>(
     plan: &Plan,
     seed: u64,
@@ -82,8 +83,8 @@ pub fn empty_simulation<W: Watch>(
     let machines = Machines::new(factory, slots);
     let mut interner = Interner::new(plan.cluster.address_bytes);
     let mut hosts = vec_on_huge_pages(slots);
-    // Members that start without the timeline come first, so that those of a converged cluster are
-    // `0 .. n`.
+    // Members that start without a timeline event come first, so that a converged cluster's members
+    // are `0 .. n`.
     let mut members = vec![MemberId(0); slots as usize];
     let mut slot_of = Vec::with_capacity(slots as usize);
     for absent in [false, true] {
@@ -98,7 +99,7 @@ pub fn empty_simulation<W: Watch>(
         hosts.push(Host::new(initial_address(slot), members[slot.index()], group.config));
     }
     let has_delegates = plan.cluster.configs.iter().any(|c| c.serf.is_some() || c.app.is_some());
-    // dskit sends packets over connections.
+    // dskit sends packets over TCP connections.
     let is_ring = |config: &Config| config.app.is_some_and(|app| app.kind == Kind::Ring);
     let uses_connections = plan.cluster.configs.iter().any(is_ring);
     let metrics = MetricsCollector::new(plan, slots, DelegateMeasures::new(plan, measures));
@@ -158,7 +159,7 @@ pub fn empty_simulation<W: Watch>(
 }
 
 impl<W: Watch> Simulation<'_, W> {
-    /// The attributes that the process on a slot announces at its first start.
+    /// Returns the attributes that the process on a slot announces on first start.
     pub(super) fn initial_attributes(&mut self, slot: Slot) -> Attributes {
         if let Some(attributes) = self.delegate_attributes(slot) {
             return attributes;
@@ -173,7 +174,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Starts the processes of a plan, or schedules their starts.
+    /// Starts the plan's initial processes or schedules their starts.
     pub(super) fn populate(&mut self) {
         match self.plan.cluster.start.clone() {
             Start::Converged { together } => self.converge(together),
@@ -183,15 +184,15 @@ impl<W: Watch> Simulation<'_, W> {
                 }
             }
             Start::Joining { via, every } => {
-                // Each node starts at a random time within its turn, or their tickers would be in
-                // step.
+                // Each node starts at a random time within its turn, so that tickers are not
+                // synchronized.
                 let mut rng = chacha(self.seed, purpose::JOINS);
                 for (turn, slot) in self.initially_running().into_iter().enumerate() {
                     let first = via.contains(slot);
                     let within = rng.below_u64(every.max(1));
                     let at = if first { 0 } else { turn as u64 * every + within };
-                    // Its tickers start at that random time. Those of a node that starts at 0 would
-                    // be in step with others, so they are taken to have started earlier.
+                    // The node's tickers start at that random time. Nodes that start at time 0
+                    // would be synchronized, so their tickers are backdated.
                     let ticker_age =
                         if first || every == 0 { self.random_ticker_age(slot) } else { 0 };
                     self.schedule(Time(at), Task::Join { slot, ticker_age });
@@ -200,15 +201,15 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// The slots whose processes start without the timeline: at once or, in a joining cluster, in
-    /// turn.
+    /// Returns the slots whose processes start without a timeline event, either immediately or, in
+    /// a joining cluster, one after another.
     fn initially_running(&self) -> Vec<Slot> {
         let all = self.plan.cluster.each_slot();
         all.filter(|(_, group, _)| !group.stopped).map(|(slot, ..)| slot).collect()
     }
 
-    /// Starts a converged cluster: all know each other at incarnation 1, and the tickers of each
-    /// node are at a random point of their cycle.
+    /// Starts a converged cluster. All nodes know each other at incarnation 1, and each node's
+    /// tickers are at a random point in their cycle.
     fn converge(&mut self, together: bool) {
         let running = self.initially_running();
         let (slots, without_gossip): (Vec<Slot>, Vec<Slot>) =
@@ -255,16 +256,16 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// The identity of the next process on a slot.
+    /// Returns the identity of the next process on a slot.
     pub(super) fn identity(&self, slot: Slot, attributes: AttributesId) -> Identity {
         let host = &self.kernel.hosts[slot.index()];
-        // The number of the random stream also depends on the generation, so that a restarted
-        // process draws anew.
+        // The RNG stream depends on the generation, so that a restarted process gets fresh random
+        // numbers.
         let rng_stream = slot.0 ^ host.generation.wrapping_mul(0x9e37_79b1);
         Identity { me: host.member(), attributes, rng_stream }
     }
 
-    /// Tells watchers that a process has started.
+    /// Notifies watchers that a process has started.
     fn report_start(&mut self, slot: Slot, identity: Identity) {
         let context = event_context!(self, slot);
         self.watch.process(context, identity.me, "started");
@@ -273,7 +274,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Creates the node and the delegate of a new process by `make`, and starts them.
+    /// Creates a new process's node and delegate with `make`, and starts them.
     pub(super) fn create_node(
         &mut self,
         slot: Slot,
@@ -292,7 +293,7 @@ impl<W: Watch> Simulation<'_, W> {
         let mut view = self.views.view(slot);
         let env = Env { now, config, world: &mut self.world, view: &mut view, out: &mut out };
         let (mut node, delegate) = make(env);
-        // The slot may be under a fault already.
+        // The slot may already have an active fault.
         node.set_handler_busy(
             self.kernel.host_faults[i].as_ref().is_some_and(|faults| faults.service_time > 0),
         );
@@ -302,9 +303,9 @@ impl<W: Watch> Simulation<'_, W> {
         self.after_call(slot);
     }
 
-    /// How long ago the tickers of a slot's next process are taken to have started: a random part
-    /// of a [`ticker_cycle`]. Start times in scenarios are round numbers, which would keep the
-    /// tickers of all processes in step with each other and with the timeline.
+    /// Returns the assumed age of the tickers for a slot's next process: a random fraction of a
+    /// [`ticker_cycle`]. Scenario start times are round numbers, which would otherwise synchronize
+    /// all tickers with each other and with the timeline.
     fn random_ticker_age(&self, slot: Slot) -> Nanos {
         let generation = self.kernel.hosts[slot.index()].generation;
         let stream = u64::from(slot) << 8 | CREATION_STREAM;
@@ -315,13 +316,14 @@ impl<W: Watch> Simulation<'_, W> {
             .below_u64(ticker_cycle(self.config(slot)))
     }
 
-    /// Starts a new process, which knows only itself, at a time of the scenario.
+    /// Starts a new process that knows only itself, at a time set by the scenario. Its tickers get
+    /// a random phase.
     pub(super) fn start_process(&mut self, slot: Slot, incarnation: u32) {
         let ticker_age = self.random_ticker_age(slot);
         self.start_process_as(slot, ProcessStart { incarnation, ticker_age });
     }
 
-    /// Starts a new process, which knows only itself.
+    /// Starts a new process that knows only itself, with the given start parameters.
     pub(super) fn start_process_as(&mut self, slot: Slot, process_start: ProcessStart) {
         self.take_pending_starts(slot);
         if !self.machines.is_gossip_member(slot) {
@@ -353,8 +355,8 @@ impl<W: Watch> Simulation<'_, W> {
     }
 }
 
-/// The values of a label as numbers, by slot (see [`Kernel::zone_labels`]); empty if there are
-/// fewer than `least` values.
+/// Returns each slot's value for a label as a number (see [`Kernel::zone_labels`]). The result is
+/// empty if the label has fewer than `least` distinct values.
 fn label_numbers(cluster: &Cluster, key: &str, least: usize) -> Vec<u16> {
     let label = |group: &Group| group.labels.iter().find(|(other, _)| other == key).cloned();
     let mut names: Vec<_> = cluster.groups.iter().filter_map(label).collect();
@@ -371,15 +373,15 @@ fn label_numbers(cluster: &Cluster, key: &str, least: usize) -> Vec<u16> {
     cluster.groups.iter().flat_map(of_group).collect()
 }
 
-/// An empty list for `slots` elements, on huge pages where there are any.
+/// Creates an empty vector with capacity for `slots` elements, backed by huge pages if available.
 fn vec_on_huge_pages<T>(slots: u32) -> Vec<T> {
     let list = Vec::with_capacity(slots as usize);
     advise_huge_pages(&list);
     list
 }
 
-/// After how many nanoseconds the probe and gossip ticks of a node repeat: the least common
-/// multiple of their intervals, at most a day.
+/// Returns the period of a node's combined probe and gossip ticks, in nanoseconds: the LCM of
+/// their intervals, capped at one day.
 pub(super) fn ticker_cycle(config: &Config) -> u64 {
     let (a, b) = (config.probe_interval.max(1), config.gossip_interval.max(1));
     let (mut x, mut y) = (a, b);

@@ -1,11 +1,11 @@
-//! Streams: connections between processes, with one request and one reply each.
+//! TCP connections between processes, each carrying one request and one reply.
 //!
-//! At most one thing of a connection is in flight: the attempt, the answer to it, a request or a
-//! reply. Otherwise it waits for the dialler.
+//! A connection has at most one message in flight: the connection attempt, its answer, a request or
+//! a reply. With nothing in flight, the connection is waiting for the dialer.
 //!
 //! ```text
-//! dial --> Attempt --> Accepted --> (dialler sends) --> Request --> Reply --> done
-//!               \----> Refused                             \----> Refused (reset)
+//! dial --> Attempt --> Accepted --> (dialer sends) --> Request --> Reply --> done
+//!               \----> Refused                            \----> Refused (reset)
 //! ```
 
 use rustc_hash::FxHashMap;
@@ -26,65 +26,66 @@ use crate::{
 /// A message on a connection.
 #[derive(Clone, Copy, Debug)]
 pub enum Content {
-    /// A message of memberlist.
+    /// A memberlist message.
     Gossip(StreamMessage),
-    /// The words of a machine that is no gossip member.
+    /// A message from a non-gossip machine.
     Words(Block),
 }
 
 impl Content {
-    /// The message, if it is one of memberlist.
+    /// Returns the memberlist message, or `None` for a non-gossip message.
     pub fn gossip(self) -> Option<StreamMessage> {
         if let Self::Gossip(message) = self { Some(message) } else { None }
     }
 
-    /// The words, if it is a message of another machine.
+    /// Returns the block of a non-gossip message, or `None` for a memberlist message.
     pub fn words(self) -> Option<Block> {
         if let Self::Words(block) = self { Some(block) } else { None }
     }
 }
 
-/// The part of a connection that is in flight.
+/// The message that is in flight on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flight {
-    /// The attempt, towards the dialled side.
+    /// The connection attempt, sent to the listener.
     Attempt,
-    /// The acceptance, towards the dialler.
+    /// The acceptance, sent to the dialer.
     Accepted,
-    /// A refusal or reset, towards the dialler, which gets this error.
+    /// A refusal or reset, which the dialer receives as this error.
     Refused(StreamError),
-    /// The dialler's message.
+    /// The dialer's request.
     Request,
-    /// The reply to it.
+    /// The reply to the request.
     Reply,
 }
 
-/// A connection, from the attempt until both sides are done with it.
+/// A TCP connection, from the first attempt until both sides are done with it.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Connection {
     /// The port of the machines at both ends.
     pub port: Port,
-    /// Slot of the dialler.
+    /// The dialer's slot.
     pub from: Slot,
-    /// Its generation. An answer to an earlier process on the slot is dropped.
+    /// The dialer's process generation. Answers to an earlier process on the slot are dropped.
     pub from_generation: u32,
-    /// Slot of the other side.
+    /// The listener's slot.
     pub to: Slot,
-    /// The address that was dialled.
+    /// The dialed address.
     pub address: AddressId,
-    /// Generation of the process that accepted; no later one knows the connection.
+    /// Generation of the accepting process. Later processes do not know about the connection.
     pub to_generation: u32,
-    /// The dialler's number for the connection.
+    /// The dialer's identifier for the connection.
     pub token: u32,
-    /// What it counts as.
+    /// The connection's traffic category.
     pub kind: StreamKind,
-    /// What is in flight, if anything.
+    /// The message in flight, if any.
     pub flight: Option<Flight>,
-    /// How many attempts a cut has swallowed.
+    /// Number of connection attempts dropped by a partition.
     pub cut_attempts: u32,
-    /// The message in flight or waiting for the acceptance, and its length in bytes.
+    /// The message that is in flight or waiting for the connection to be accepted, and its length
+    /// in bytes.
     pub message: Option<(Content, u64)>,
-    /// The dialler has closed it.
+    /// Whether the dialer has closed the connection.
     pub closed: bool,
 }
 
@@ -94,10 +95,10 @@ impl Connection {
     }
 }
 
-/// A dialler, its generation and port, and its token.
+/// A dialer's slot, generation, port and token.
 type DialKey = (Slot, u32, Port, u32);
 
-/// All connections, by an id that is used again.
+/// All open connections, indexed by reusable IDs.
 #[derive(Debug, Default)]
 pub struct Connections {
     entries: Vec<Option<Connection>>,
@@ -106,7 +107,7 @@ pub struct Connections {
 }
 
 impl Connections {
-    /// Adds a connection.
+    /// Adds a connection and returns its ID.
     pub fn add(&mut self, connection: Connection) -> u32 {
         let id = self.free.pop().unwrap_or_else(|| {
             self.entries.push(None);
@@ -117,12 +118,12 @@ impl Connections {
         id
     }
 
-    /// A connection.
+    /// Returns the connection with the given ID.
     pub fn get(&mut self, id: u32) -> Option<&mut Connection> {
         self.entries.get_mut(id as usize).and_then(Option::as_mut)
     }
 
-    /// The connection that a process dialled under a token.
+    /// Returns the open connection that a process dialed with a token, along with its ID.
     pub fn dialled(&mut self, key: DialKey) -> Option<(u32, &mut Connection)> {
         let id = *self.dialled.get(&key)?;
         let connection = self.get(id).filter(|c| !c.closed)?;
@@ -142,7 +143,8 @@ impl Connections {
         connection
     }
 
-    /// Ids of the user messages in flight or waiting for an acceptance.
+    /// Returns the IDs of user messages that are in flight or waiting for a connection to be
+    /// accepted.
     pub fn user_messages(&self) -> impl Iterator<Item = u32> + '_ {
         self.entries.iter().flatten().filter_map(|connection| match connection.message {
             Some((Content::Gossip(StreamMessage::User { message_id }), _)) => Some(message_id),
@@ -150,12 +152,12 @@ impl Connections {
         })
     }
 
-    /// Number of connections.
+    /// Returns the number of open connections.
     pub fn open_count(&self) -> usize {
         self.entries.len() - self.free.len()
     }
 
-    /// Ids of all connections dialled from a slot.
+    /// Returns the IDs of all connections dialed from a slot.
     pub fn dialled_by(&self, from: Slot) -> Vec<u32> {
         let dialled = |(i, c): (usize, &Option<Connection>)| {
             c.as_ref().is_some_and(|c| c.from == from).then_some(i as u32)
@@ -165,8 +167,8 @@ impl Connections {
 }
 
 impl<W: Watch> Simulation<'_, W> {
-    /// Handles the arrival of what is in flight on a connection. `waited`: it waited at a process
-    /// that was frozen.
+    /// Handles the arrival of a connection's in-flight message. `waited` is set if the message was
+    /// queued at a paused process.
     pub(super) fn connection_step(&mut self, slot: Slot, id: u32, waited: bool) {
         let Some(&mut c) = self.kernel.connections.get(id) else { return };
         let Some(flight) = c.flight else { return };
@@ -174,8 +176,8 @@ impl<W: Watch> Simulation<'_, W> {
             self.handshake_completed(id, &c);
         }
         let host = &self.kernel.hosts[slot.index()];
-        // A frozen process reads nothing. A gossip member still gets refusals, because its node
-        // takes account of the freeze itself.
+        // A paused process reads nothing. A gossip member still receives refusals, because its node
+        // models the pause itself.
         let has_to_read = c.port != GOSSIP_PORT && flight != Flight::Attempt
             || matches!(flight, Flight::Request | Flight::Accepted | Flight::Reply);
         if host.is_frozen() && host.is_running() && has_to_read && !waited {
@@ -187,7 +189,7 @@ impl<W: Watch> Simulation<'_, W> {
             connection.flight = None;
         }
         match flight {
-            // A cut has swallowed the attempt, and the dialler's machine sends it again.
+            // A partition dropped the attempt, so the dialer's host retransmits it.
             Flight::Attempt if slot != c.to => {
                 if self.dialler_waits(id) {
                     self.kernel.send_leg(id, Flight::Attempt, 0);
@@ -204,7 +206,7 @@ impl<W: Watch> Simulation<'_, W> {
                 Presence::Running | Presence::Stopped => {
                     self.kernel.send_leg(id, Flight::Refused(StreamError::Refused), 0);
                 }
-                // The dialler's own deadline ends it.
+                // The dialer's deadline ends the connection.
                 Presence::Absent | Presence::Silent => {}
             },
             Flight::Accepted if self.dialler_waits(id) => {
@@ -244,7 +246,7 @@ impl<W: Watch> Simulation<'_, W> {
         self.free_if_closed(id);
     }
 
-    /// Passes a stream event to the machine that it is for.
+    /// Passes a connection event to its destination machine.
     fn stream_event(&mut self, slot: Slot, c: &Connection, event: StreamEvent<Content>) {
         if c.port != GOSSIP_PORT {
             self.machine_stream(slot, c.port, event);
@@ -253,8 +255,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// The answer has reached a dialler that still waits for it: only now the other side has
-    /// accepted the stream.
+    /// Completes the handshake when the answer reaches a dialer that is still waiting. The listener
+    /// counts as having accepted the connection only at this point.
     fn handshake_completed(&mut self, id: u32, c: &Connection) {
         self.kernel.metrics.counts.tcp_accept += 1;
         self.kernel.log_stream(c.to, c.from, "accepted", c.kind, 0);
@@ -263,8 +265,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Tells the watcher that a process accepts a stream. A frozen process does so when it reads
-    /// the request.
+    /// Notifies the watcher that a process accepted a connection. A paused process accepts it when
+    /// it reads the request.
     fn report_accepted(&mut self, slot: Slot, id: u32, c: &Connection) {
         if W::DETAILED {
             let from = self.kernel.hosts[c.from.index()].address;
@@ -273,7 +275,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Whether the process that dialled still waits for the connection.
+    /// Returns whether the dialing process is still waiting on the connection.
     fn dialler_waits(&mut self, id: u32) -> bool {
         let Some(&mut c) = self.kernel.connections.get(id) else { return false };
         let host = &self.kernel.hosts[c.from.index()];
@@ -289,7 +291,7 @@ impl<W: Watch> Simulation<'_, W> {
             Presence::Running if same_process && port != GOSSIP_PORT => None,
             Presence::Running if same_process => self.read_error(slot, from, id),
             Presence::Running | Presence::Stopped => Some(StreamError::Reset),
-            // The dialler's own deadline ends it.
+            // The dialer's deadline ends the connection.
             Presence::Absent | Presence::Silent => return,
         };
         if let Some(why) = failure {
@@ -303,7 +305,8 @@ impl<W: Watch> Simulation<'_, W> {
         self.release_message(message);
         match self.kernel.connections.get(id) {
             Some(c) if c.flight.is_some() => {}
-            // A ping for another name gets no ack: its sender sees the end of the stream.
+            // A ping for a different node name gets no ack, so the sender sees the connection
+            // close.
             Some(c) if c.kind == StreamKind::Ping && c.message.is_none() => {
                 self.kernel.send_leg(id, Flight::Refused(StreamError::Closed), 0);
             }
@@ -311,9 +314,9 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// If a process cannot read a request, the error that the dialler gets. A request with a
-    /// foreign label gets no answer. An error message is encrypted with the key of the process that
-    /// sends it, so the dialler may not be able to read it either.
+    /// Returns the error that the dialer receives if a process cannot read its request. A request
+    /// with the wrong label gets no reply. Error replies are encrypted with the sender's key, so
+    /// the dialer may be unable to read them too.
     fn read_error(&mut self, slot: Slot, from: Slot, stream: u32) -> Option<StreamError> {
         let why = self.config(slot).reject_reason(self.envelope(from))?;
         if W::DETAILED {
@@ -327,7 +330,7 @@ impl<W: Watch> Simulation<'_, W> {
         })
     }
 
-    /// Frees what a message holds.
+    /// Frees the resources held by a message.
     fn release_message(&mut self, message: Content) {
         match message {
             Content::Gossip(StreamMessage::State { members, user_state, .. }) => {
@@ -339,7 +342,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Removes a connection with the message on it.
+    /// Removes a connection and frees its message.
     pub(super) fn drop_connection(&mut self, id: u32) {
         if let Some(connection) = self.kernel.connections.remove(id)
             && let Some((message, _)) = connection.message
@@ -348,7 +351,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Removes a connection that the dialler has closed, if nothing of it is in flight.
+    /// Removes a connection if the dialer has closed it and nothing is in flight.
     pub(super) fn free_if_closed(&mut self, id: u32) {
         let is_over = |c: &mut Connection| c.closed && c.flight.is_none();
         if self.kernel.connections.get(id).is_some_and(is_over) {

@@ -1,23 +1,25 @@
-//! Correlated random events: netem's correlated draws and Markov losses.
+//! Correlated random events: netem's correlated draws and Markov loss models.
 //!
-//! *Correlated draws* are netem's: `next = c * previous + (1 - c) * new`, and the event happens if
-//! `next` is below its probability. Such draws crowd around the middle, so that a small probability
-//! becomes smaller and a great one greater; netem's manual calls the option deprecated for that.
-//! The formula is kept because scenarios are compared with netem.
+//! *Correlated draws* follow netem: `next = c * previous + (1 - c) * new`, and the event occurs if
+//! `next` is below its probability. These draws cluster around the middle of the range, which makes
+//! small probabilities smaller and large ones larger. The netem manual deprecates the option for
+//! this reason. Wavetank keeps the formula because scenarios are validated against netem.
 //!
-//! *Gilbert and Elliott*, netem's `loss gemodel p r 1-h 1-k`: the datagram is lost with `1 - k` in
-//! the good state, `1 - h` in the bad one; then good turns bad with `p`, bad turns good with `r`.
-//! The share of datagrams in the bad state is p / (p + r), a stay there has 1 / r datagrams on
+//! The *Gilbert-Elliott model* is netem's `loss gemodel p r 1-h 1-k`. A datagram is lost with
+//! probability `1 - k` in the good state and `1 - h` in the bad state. The state then changes from
+//! good to bad with probability `p`, or from bad to good with probability `r`. The fraction of
+//! datagrams in the bad state is `p / (p + r)`, and a bad period lasts `1 / r` datagrams on
 //! average.
 //!
-//! *Four states*, netem's `loss state p13 p31 p32 p23 p14`: each datagram first changes the state,
-//! then states 3 and 4 lose it. 1 is reception in a gap, 4 an isolated loss (always followed by 1),
-//! 3 loss in a burst, 2 reception in a burst. With x1 = 1: x4 = p14, x3 = p13 / p31, x2 = x3 * p32
-//! / p23; the share lost is (x3 + x4) / (x1 + x2 + x3 + x4).
+//! The *four-state model* is netem's `loss state p13 p31 p32 p23 p14`. Each datagram first advances
+//! the state, and is lost if the new state is 3 or 4. State 1 is reception in a gap, 2 is reception
+//! in a burst, 3 is loss in a burst, and 4 is an isolated loss (always followed by 1). With
+//! `x1 = 1`, `x4 = p14`, `x3 = p13 / p31` and `x2 = x3 * p32 / p23`, the loss rate is
+//! `(x3 + x4) / (x1 + x2 + x3 + x4)`.
 //!
-//! Unlike netem's, a chain belongs to one source on one link or fault, so that no node's traffic
-//! moves the draws of another, and it starts in a state drawn from its stationary distribution: a
-//! thousand chains of ten datagrams each lose what one chain of ten thousand does.
+//! Unlike in netem, each source has its own chain per link or fault, so one node's traffic never
+//! affects another's draws. Each chain starts in a state drawn from its stationary distribution, so
+//! 1,000 chains of 10 datagrams have the same expected loss as one chain of 10,000.
 
 use wavetank_protocol::rng::{Probability, RngKeys};
 
@@ -28,9 +30,8 @@ use crate::{
 
 use super::packet_rng::{PacketRng, RngPurpose};
 
-/// The last correlated draws of one source on one link or fault, and the number of its datagrams
-/// since one was reordered. They are kept only where something is correlated or reordering has a
-/// gap.
+/// The latest correlated draws for one source on one link or fault, and the source's datagram count
+/// since the last reordering. Stored only if a draw is correlated or reordering has a gap.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct CorrelatedDraws {
     pub(super) loss: u64,
@@ -43,7 +44,7 @@ pub(super) struct CorrelatedDraws {
 }
 
 impl CorrelatedDraws {
-    /// The draws of a source before datagram number `seq`, the first that needs them.
+    /// Creates a source's initial draws. `seq` is the number of the first datagram that needs them.
     pub(super) fn new(rng: PacketRng, source: Slot, seq: u64) -> Self {
         let start = |purpose| rng.initial_draw(source, purpose, seq);
         Self {
@@ -57,16 +58,17 @@ impl CorrelatedDraws {
     }
 }
 
-/// The state of a Markov loss, in the words of the four-state model; good and bad are 1 and 3.
+/// The state of a Markov loss model, named after the four-state model. The Gilbert-Elliott good and
+/// bad states are 1 and 3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LossState {
-    /// 1: received in a gap; good.
+    /// State 1: received in a gap (the good state).
     Gap,
-    /// 2: received in a burst.
+    /// State 2: received in a burst.
     BurstReceived,
-    /// 3: lost in a burst; bad.
+    /// State 3: lost in a burst (the bad state).
     Burst,
-    /// 4: lost in a gap.
+    /// State 4: lost in a gap.
     GapLost,
 }
 
@@ -79,12 +81,12 @@ pub(super) fn correlated(previous: &mut u64, correlation: Probability, new: u64)
     *previous
 }
 
-/// Whether an event happens, by a correlated draw.
+/// Returns whether an event occurs, using a correlated draw.
 pub(super) fn happens(event: CorrelatedProbability, previous: &mut u64, new: u64) -> bool {
     event.probability.hit(correlated(previous, event.correlation, new))
 }
 
-/// Whether a datagram, or one fragment of it, is lost; a Markov loss takes one step.
+/// Returns whether a datagram or fragment is lost. Advances a Markov loss model by one step.
 pub(super) fn is_lost(
     loss: &Loss,
     previous: &mut u64,
@@ -109,8 +111,8 @@ pub(super) fn is_lost(
         }
         Loss::FourState { p13, p31, p32, p23, p14 } => {
             let change = draw(RngPurpose::StateChange);
-            // Where a state can change to two others, the smallest random words lead to the first
-            // and the next greater ones to the second.
+            // When a state has two possible successors, the lowest range of random words selects
+            // the first and the next range selects the second.
             let either = |a: Probability, b: Probability| {
                 Probability::from_bits(a.bits().saturating_add(b.bits())).hit(change)
             };
@@ -128,7 +130,7 @@ pub(super) fn is_lost(
     }
 }
 
-/// The share of datagrams that a model of loss loses in the long run.
+/// Returns a loss model's long-run loss rate, from 0 to 1.
 pub fn mean_loss(loss: &Loss) -> f64 {
     match *loss {
         Loss::Correlated { probability, correlation } => {
@@ -138,13 +140,12 @@ pub fn mean_loss(loss: &Loss) -> f64 {
     }
 }
 
-/// The share of datagrams to which an event happens in the long run. No formula gives it for
-/// correlated draws: it is the mean, over many of them, of the chance that the next one is low
-/// enough.
+/// Returns the long-run fraction of datagrams that an event affects. Correlated draws have no
+/// closed-form rate, so this averages the probability of a hit over many draws.
 pub fn mean_share(event: CorrelatedProbability) -> f64 {
     const DRAWS: u64 = 1 << 16;
     let (probability, weight) = (event.probability.share(), event.correlation.share());
-    // With the full weight each source keeps its first draw.
+    // With 100% correlation, each source keeps its first draw.
     if [probability, weight].iter().any(|share| [0.0, 1.0].contains(share)) {
         return probability;
     }
@@ -157,8 +158,8 @@ pub fn mean_share(event: CorrelatedProbability) -> f64 {
     (0..DRAWS).map(chance).sum::<f64>() / DRAWS as f64
 }
 
-/// The loss of segments of streams: the share of datagrams lost in the long run; for correlated
-/// draws, their probability without correlation.
+/// Returns the loss probability for TCP segments, which is the long-run datagram loss rate. For
+/// correlated draws, the correlation is ignored.
 pub(super) fn long_run_loss(loss: &Loss) -> Probability {
     match *loss {
         Loss::None => Probability::ZERO,
@@ -174,7 +175,7 @@ pub(super) fn long_run_loss(loss: &Loss) -> Probability {
     }
 }
 
-/// Draws the first state of a chain from its stationary distribution.
+/// Draws a chain's initial state from its stationary distribution.
 pub(super) fn stationary_state(loss: &Loss, word: u64) -> LossState {
     let states = [LossState::Gap, LossState::BurstReceived, LossState::Burst, LossState::GapLost];
     let mut below = 0.0;
@@ -187,14 +188,14 @@ pub(super) fn stationary_state(loss: &Loss, word: u64) -> LossState {
     LossState::Gap
 }
 
-/// The stationary distribution over the states 1 to 4. A chain that can enter a state and not leave
-/// it ends there; one that cannot leave the first state stays in it.
+/// Returns the stationary distribution over states 1 to 4. A chain with a reachable absorbing state
+/// ends up there, and a chain that cannot leave state 1 stays in it.
 fn stationary_shares(loss: &Loss) -> [f64; 4] {
     let (p13, p31, p32, p23, p14) = match *loss {
         Loss::GilbertElliott { p, r, .. } => (p.share(), r.share(), 0.0, 0.0, 0.0),
         Loss::FourState { p13, p31, p32, p23, p14 } => {
             let (p32, p14) = (p32.share(), p14.share());
-            // What the first way out of a state takes, the second cannot have.
+            // A state's second transition gets at most the probability left over by the first.
             let (p13, p31) = (p13.share().min(1.0 - p14), p31.share().min(1.0 - p32));
             (p13, p31, p32, p23.share(), p14)
         }

@@ -1,14 +1,16 @@
-//! Sorts slots into classes: two slots have the same class if they lie in the same sets.
+//! Groups slots into equivalence classes. Two slots are in the same class if they belong to the
+//! same sets.
 //!
-//! The zones of links and the sides of a condition are such classes. Groups hold contiguous slots,
-//! so a few ranges usually describe all classes and stay in the first-level cache, where an array
-//! over a million slots would cost a cache miss per look-up. Sets in many pieces get that array.
+//! Link zones and the sides of a network condition are both represented as classes. Node groups
+//! occupy contiguous slots, so a few ranges usually describe all classes and fit in the L1 cache,
+//! whereas an array over a million slots would cost a cache miss per lookup. Highly fragmented sets
+//! fall back to the array.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{Slot, plan::SlotSet};
 
-/// Up to this many ranges are searched; more become an array.
+/// Maximum number of ranges to search linearly. Beyond this, a dense array is used.
 const MAX_RANGES: usize = 12;
 
 /// The class of each slot.
@@ -20,12 +22,12 @@ pub(super) struct Classes {
     slots: u32,
 }
 
-/// The sets that the slots of a class lie in, by index.
+/// The indexes of the sets that a class's slots belong to.
 pub(super) type Membership = BTreeSet<usize>;
 
 impl Classes {
-    /// The classes of `slots` slots, numbered in the order of their first slots, and the sets that
-    /// each class lies in. There is at least one class.
+    /// Computes the classes of `slots` slots, numbered in order of their first slot, and the sets
+    /// that each class belongs to. There is always at least one class.
     pub(super) fn new(slots: u32, sets: &[&SlotSet]) -> (Self, Vec<Membership>) {
         let mut borders: Vec<(u32, usize)> = Vec::new();
         for (i, set) in sets.iter().enumerate() {
@@ -41,7 +43,7 @@ impl Classes {
         let mut borders = borders.into_iter().peekable();
         let mut start = 0;
         loop {
-            // At a border the slots enter or leave a set. Two borders of one set at the same slot
+            // Each border toggles membership in a set. Two borders of the same set at one slot
             // cancel out.
             while let Some((_, set)) = borders.next_if(|&(border, _)| border == start) {
                 if !membership.remove(&set) {
@@ -75,7 +77,7 @@ impl Classes {
         (Self { ranges, dense, slots }, memberships)
     }
 
-    /// The class of a slot.
+    /// Returns a slot's class.
     #[inline]
     pub(super) fn class_of(&self, slot: Slot) -> u16 {
         debug_assert!(slot.0 < self.slots, "slot {slot} of {}", self.slots);
@@ -90,7 +92,7 @@ impl Classes {
         0
     }
 
-    /// How many slots each of `classes` classes has.
+    /// Returns the number of slots in each of the `classes` classes.
     pub(super) fn sizes(&self, classes: usize) -> Vec<u32> {
         let mut sizes = vec![0; classes];
         (0..self.slots).map(Slot).for_each(|slot| sizes[self.class_of(slot) as usize] += 1);

@@ -1,8 +1,8 @@
-//! Conditions in force: faults of paths, partitions and blocks.
+//! Active network conditions: path faults, partitions and blocks.
 //!
-//! A condition sorts the slots into classes by its sets of slots, and compiles its rules into a
-//! small matrix over ordered pairs of classes. So overlapping groups, directions and transports
-//! cost one look-up on the hot path.
+//! A condition groups slots into classes based on its slot sets, and compiles its rules into a
+//! small matrix over ordered pairs of classes. Overlapping groups, directions and transports
+//! therefore cost a single lookup on the hot path.
 
 use wavetank_protocol::rng::{Probability, RngKeys};
 
@@ -18,82 +18,84 @@ use super::{
     rate_limit::RateLimiter,
 };
 
-/// Something that changes the network while it is in force.
+/// A change to the network that applies while the condition is active.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Condition {
     /// A fault on a path.
     Fault {
-        /// One end.
+        /// The source end of the path.
         from: SlotSet,
-        /// The other end.
+        /// The destination end of the path.
         to: SlotSet,
-        /// Both directions.
+        /// Whether the fault applies in both directions.
         both: bool,
-        /// What it does.
+        /// The fault to apply.
         fault: PathFault,
     },
-    /// Groups cannot reach each other. A slot in two groups reaches both, a slot in none everybody.
+    /// A partition between groups. A slot in two groups can reach both, and a slot in no group can
+    /// reach all nodes.
     Partition {
         /// The groups.
         groups: Vec<SlotSet>,
-        /// Seen from the first group; `Both` separates all groups, the others only the first from
-        /// the rest of them.
+        /// The blocked direction, relative to the first group. `Both` separates all groups from
+        /// each other. `To` and `From` only separate the first group from the rest.
         direction: Direction,
-        /// Streams still pass.
+        /// Whether TCP traffic still gets through.
         streams_open: bool,
     },
-    /// A transport is blocked at nodes.
+    /// A firewall block on a set of nodes.
     Block {
-        /// The nodes.
+        /// The blocked nodes.
         who: SlotSet,
-        /// What; absent: both transports.
+        /// The blocked transport, or `None` for both.
         transport: Option<Transport>,
-        /// Seen from the nodes. `To` stops the streams that others dial, `From` those that the
-        /// nodes dial.
+        /// The blocked direction, relative to the nodes. For TCP, `To` blocks inbound connections
+        /// and `From` blocks outbound connections.
         direction: Direction,
     },
 }
 
-/// The number of a condition in force.
+/// Identifies an active condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ConditionId(pub(super) u32);
 
-/// Rules of a condition for an ordered pair of slots, as bits.
+/// A condition's rules for an ordered pair of slots, as bit flags.
 pub(super) type Rules = u8;
-/// Datagrams are cut.
+/// UDP traffic is blocked.
 pub(super) const CUT_UDP: Rules = 1;
-/// Streams are cut.
+/// TCP traffic is blocked.
 pub(super) const CUT_TCP: Rules = 2;
-/// The fault applies, from its first end to its second.
+/// The fault applies in the forward direction (`from` to `to`).
 const FORWARD: Rules = 4;
-/// The fault applies, from its second end to its first.
+/// The fault applies in the reverse direction (`to` to `from`).
 const BACKWARD: Rules = 8;
-/// The fault applies.
+/// The fault applies in either direction.
 pub(super) const FAULTY: Rules = FORWARD | BACKWARD;
-/// Streams cannot be dialled; those that the other side dials pass.
+/// New TCP connections are blocked in this direction. Connections opened by the other side still
+/// work.
 pub(super) const CUT_DIALS: Rules = 16;
 
 /// A compiled condition.
 #[derive(Clone, Debug)]
 pub(super) struct ActiveCondition {
     pub(super) id: ConditionId,
-    /// The entry of the timeline that it comes from.
+    /// The timeline event that created the condition.
     entry: EntryIndex,
-    /// Tells it from other occurrences of the entry that are in force at once; each has its own
+    /// Distinguishes simultaneously active occurrences of the same event, so that each has its own
     /// random draws.
     overlap_index: u8,
     classes: Classes,
     class_count: usize,
-    /// For each ordered pair of classes.
+    /// The rules for each ordered pair of classes.
     rules: Box<[Rules]>,
     pub(super) fault: Option<Fault>,
 }
 
-/// The fault of a condition.
+/// A condition's path fault.
 #[derive(Clone, Debug)]
 pub(super) struct Fault {
     pub(super) impairment: Impairment,
-    /// The rate limits of the backward and the forward direction.
+    /// The rate limiters for the reverse and forward directions.
     rate_limiters: Option<[RateLimiter; 2]>,
 }
 
@@ -106,7 +108,7 @@ impl Fault {
         Self { impairment: Impairment::of_fault(rng, fault), rate_limiters }
     }
 
-    /// The rate limit of a direction.
+    /// Returns the rate limiter for a direction.
     pub(super) fn rate_limiter(&mut self, rules: Rules) -> Option<&mut RateLimiter> {
         self.rate_limiters.as_mut().map(|limiters| &mut limiters[usize::from(rules & FORWARD != 0)])
     }
@@ -140,42 +142,42 @@ impl ActiveCondition {
         Self { id, entry, overlap_index, classes, class_count: memberships.len(), rules, fault }
     }
 
-    /// The rules for what goes from one slot to another.
+    /// Returns the rules for traffic from one slot to another.
     #[inline]
     pub(super) fn rules(&self, from: Slot, to: Slot) -> Rules {
         let (a, b) = (self.classes.class_of(from) as usize, self.classes.class_of(to) as usize);
         self.rules[a * self.class_count + b]
     }
 
-    /// Whether it stops all datagrams from one slot to another.
+    /// Returns whether the condition drops all datagrams from one slot to another.
     pub(super) fn stops(&self, from: Slot, to: Slot) -> bool {
         self.stops_by(self.rules(from, to))
     }
 
-    /// The same for a pair of slots with these rules.
+    /// Returns whether the condition drops all datagrams for a pair of slots with the given rules.
     fn stops_by(&self, rules: Rules) -> bool {
         let loses_all = |fault: &Fault| fault.impairment.segment_loss == Probability::ONE;
         rules & CUT_UDP != 0 || rules & FAULTY != 0 && self.fault.as_ref().is_some_and(loses_all)
     }
 
-    /// Whether there are slots between which it stops all datagrams.
+    /// Returns whether the condition drops all datagrams for any pair of slots.
     pub(super) fn can_stop(&self) -> bool {
         self.rules.iter().any(|&rules| self.stops_by(rules))
     }
 
-    /// The class of a slot, by the sets of this condition.
+    /// Returns a slot's class under this condition.
     pub(super) fn class_of(&self, slot: Slot) -> u16 {
         self.classes.class_of(slot)
     }
 
-    /// The overlap index of this condition, if it belongs to that entry.
+    /// Returns the condition's overlap index, if it belongs to the given timeline event.
     pub(super) fn overlap_index_of(&self, entry: EntryIndex) -> Option<u8> {
         (self.entry == entry).then_some(self.overlap_index)
     }
 }
 
-/// The rules for what goes from one class to another, by the numbers of the sets that each lies in:
-/// 0 is a fault's `from`, a partition's first group or the blocked nodes, 1 a fault's `to`.
+/// Returns the rules for traffic between two classes, given the sets that each belongs to. Set 0 is
+/// a fault's `from`, a partition's first group or the blocked nodes. Set 1 is a fault's `to`.
 fn rules(condition: &Condition, from: &Membership, to: &Membership) -> Rules {
     match condition {
         Condition::Fault { both, .. } => {
@@ -206,7 +208,8 @@ fn rules(condition: &Condition, from: &Membership, to: &Membership) -> Rules {
         Condition::Block { transport, direction, .. } => {
             let into = to.contains(&0) && *direction != Direction::From;
             let out = from.contains(&0) && *direction != Direction::To;
-            // A firewall closes ports, and only the dialled end of a stream has a known one.
+            // A firewall blocks ports, and only the listening end of a TCP connection has a known
+            // port.
             let tcp = if *direction == Direction::Both { CUT_TCP } else { CUT_DIALS };
             match transport {
                 _ if !into && !out => 0,

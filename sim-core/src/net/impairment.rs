@@ -1,5 +1,5 @@
-//! The impairments of one link or one fault (netem's word): loss, corruption, duplication,
-//! reordering, extra delay. All draws for a datagram are made before anything is decided.
+//! Impairments (netem's term) on one link or fault: loss, corruption, duplication, reordering and
+//! extra delay. All random draws for a datagram are made before its fate is decided.
 
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{Nanos, rng::Probability};
@@ -15,53 +15,54 @@ use super::{
     packet_rng::{PacketRng, RngPurpose},
 };
 
-/// What has been decided about a datagram by its link and the faults on its path so far.
+/// The accumulated effects of a datagram's link and the faults on its path.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct DatagramFate {
-    /// A link or fault loses it.
+    /// Whether a link or fault drops the datagram.
     pub(super) lost: bool,
-    /// A link or fault corrupts it.
+    /// Whether a link or fault corrupts the datagram.
     pub(super) corrupt: bool,
-    /// It arrives twice.
+    /// Whether the datagram arrives twice.
     pub(super) duplicated: bool,
-    /// It is reordered: it overtakes earlier datagrams.
+    /// Whether the datagram is reordered ahead of earlier ones.
     pub(super) reordered: bool,
-    /// Its link or a fault adds an extra delay, which may be 0.
+    /// Whether a link or fault adds an extra delay, even one of 0.
     pub(super) has_extra_delay: bool,
     /// The sum of extra delays.
     pub(super) extra_delay: Nanos,
-    /// The same for the duplicate.
+    /// The sum of extra delays for the duplicate.
     pub(super) duplicate_extra_delay: Nanos,
 }
 
-/// The loss, corruption, duplication, reordering and extra delay of a link or a fault. Rate limits
-/// are kept apart (`rate_limit`).
+/// The loss, corruption, duplication, reordering and extra delay of a link or fault. Rate limits
+/// are handled separately in `rate_limit`.
 #[derive(Clone, Debug)]
 pub(super) struct Impairment {
     rng: PacketRng,
-    /// Probability that one segment of a stream is lost or corrupted here. If it is 1, no datagram
-    /// passes either.
+    /// Probability that a TCP segment is lost or corrupted here. If it is 1, no datagrams get
+    /// through either.
     pub(super) segment_loss: Probability,
     loss: Loss,
     corrupt: CorrelatedProbability,
     duplicate: CorrelatedProbability,
     pub(super) reorder: Option<Reorder>,
     pub(super) delay: Option<DelaySampler>,
-    /// State of a Markov loss by source, in a byte each, since there may be a million sources.
+    /// The Markov loss state for each source. Each state is one byte, since there may be a million
+    /// sources.
     loss_states: Vec<Option<LossState>>,
-    /// Last correlated draws by source.
+    /// The latest correlated draws for each source.
     correlated_draws: FxHashMap<Slot, CorrelatedDraws>,
-    /// Whether `correlated_draws` is kept: something is correlated, or reordering has a gap.
+    /// Whether `correlated_draws` is in use, because a draw is correlated or reordering has a gap.
     correlated: bool,
 }
 
-/// Draws an extra delay.
+/// Samples extra delays.
 #[derive(Clone, Debug)]
 pub(super) struct DelaySampler {
-    /// The part that is always added.
+    /// The fixed part of the delay.
     constant: Nanos,
     correlation: Probability,
-    /// The part that varies, in either direction.
+    /// The variable part of the delay, which may be negative.
     jitter: Option<InverseCdf>,
 }
 
@@ -72,7 +73,7 @@ impl DelaySampler {
         Self { constant: delay.latency, correlation: delay.correlation, jitter }
     }
 
-    /// The extra delay for a random word; never below 0.
+    /// Returns the extra delay for a random word, clamped to be non-negative.
     fn sample(&self, word: u64) -> Nanos {
         let jitter = self.jitter.as_ref().map_or(0, |jitter| jitter.quantile(word));
         self.constant.saturating_add_signed(jitter)
@@ -95,7 +96,7 @@ impl Impairment {
         }
     }
 
-    /// The impairment of a link.
+    /// Creates the impairment for a link.
     pub(super) fn of_link(rng: PacketRng, spec: &LinkSpec) -> Self {
         let impairment = Self {
             loss: spec.loss,
@@ -108,7 +109,7 @@ impl Impairment {
         impairment.with_derived_fields()
     }
 
-    /// The impairment of a fault; for a rate limit it does nothing.
+    /// Creates the impairment for a fault. A rate limit fault produces a no-op impairment.
     pub(super) fn of_fault(rng: PacketRng, fault: &PathFault) -> Self {
         let mut impairment = Self::empty(rng);
         match fault {
@@ -122,7 +123,7 @@ impl Impairment {
         impairment.with_derived_fields()
     }
 
-    /// Sets the fields that follow from the others.
+    /// Computes the derived fields.
     fn with_derived_fields(self) -> Self {
         let segment_loss = chain::long_run_loss(&self.loss).or(self.corrupt.probability);
         Self { segment_loss, correlated: self.has_correlation(), ..self }
@@ -138,8 +139,7 @@ impl Impairment {
             || self.delay.as_ref().is_some_and(|d| !d.correlation.is_zero())
     }
 
-    /// Makes all draws for datagram number `seq` of a source, and adds what they decide to its
-    /// fate.
+    /// Makes all draws for a source's datagram number `seq`, and adds the results to `fate`.
     pub(super) fn apply(
         &mut self,
         source: Slot,
@@ -172,7 +172,7 @@ impl Impairment {
                     )
                 });
                 (0..fragments).fold(false, |lost, i| {
-                    // Datagrams are fewer than 2^44, fragments of one fewer than 2^16.
+                    // There are fewer than 2^44 datagrams, each with fewer than 2^16 fragments.
                     let seq = seq ^ u64::from(i) << 44;
                     let draw = |purpose| rng.draw(source, purpose, seq);
                     lost | chain::is_lost(&loss, &mut previous.loss, state, draw)
@@ -209,20 +209,20 @@ impl Impairment {
         }
     }
 
-    /// The extra delay of a leg of a stream. It is not correlated, so that streams do not change
-    /// the draws of datagrams.
+    /// Returns the extra delay for a stream leg. The draw is uncorrelated, so streams do not affect
+    /// the draws for datagrams.
     pub(super) fn stream_delay(&self, source: Slot, seq: u64) -> Nanos {
         let draw = || self.rng.draw(source, RngPurpose::StreamJitter, seq);
         self.delay.as_ref().map_or(0, |delay| delay.sample(draw()))
     }
 
-    /// The extra delay without jitter.
+    /// Returns the extra delay without jitter.
     pub(super) fn mean_delay(&self) -> Nanos {
         self.delay.as_ref().map_or(0, |delay| delay.constant)
     }
 }
 
-/// Probability that at least one of `n` independent events happens.
+/// Returns the probability that at least one of `n` independent events occurs.
 pub(super) fn at_least_one(probability: Probability, mut n: u32) -> Probability {
     if n == 1 {
         return probability;

@@ -1,13 +1,15 @@
-//! Tables of inverse distribution functions, from which latencies and jitter are drawn.
+//! Inverse CDF tables for sampling latency and jitter.
 //!
-//! A uniform 64-bit word is looked up on a grid that is logarithmic towards both ends: from the
-//! middle outwards each halving of the remaining share, an *octave*, has 64 cells, interpolated
-//! linearly. So the grid is fine in the tails, where a uniform grid would cut them off, and almost
-//! all draws read the same few kilobytes. Beyond the last share of 2^-19 on either side quantiles
-//! are computed by formula, so the tails have no end. Quantiles between 0.01 % and 99.99 % are
-//! within 0.1 % of the true ones (Pareto exponents from 0.4), beyond that as exact as the formulas.
-//! All floating-point operations are those of `libm` or defined exactly by IEEE 754, so every
-//! platform draws the same latencies.
+//! A uniform 64-bit word is looked up on a grid that is logarithmic toward both tails. Moving
+//! outward from the median, each halving of the remaining probability (an *octave*) has 64 linearly
+//! interpolated cells. This keeps the resolution high in the tails, which a uniform grid would
+//! truncate, while almost all draws read the same few kilobytes. Beyond a tail probability of 2^-19
+//! on either side, quantiles are computed directly, so the tails are unbounded.
+//!
+//! Quantiles between 0.01% and 99.99% are within 0.1% of the true values (for Pareto exponents of
+//! 0.4 and up). Further out, they are as accurate as the formulas. All floating-point operations
+//! either come from `libm` or are exactly specified by IEEE 754, so every platform draws the same
+//! latencies.
 
 use std::sync::Arc;
 
@@ -15,23 +17,23 @@ use wavetank_protocol::Nanos;
 
 use crate::plan::{JitterShape, Latency, LatencyShape};
 
-/// Binary digits of a cell's number within its octave.
+/// Number of bits in a cell's index within its octave.
 const CELL_BITS: u32 = 6;
-/// Octaves in the table on either side.
+/// Number of tabulated octaves on each side.
 const OCTAVES: u32 = 18;
-/// The first octave in the table, as a binary logarithm. A *tail word* is a random word counted
-/// from the nearer end of the distribution, so it is below 2^63, the middle. The quantiles of tail
-/// words below 2^`MIN_OCTAVE` are computed.
+/// The base-2 logarithm of the first tabulated octave. A *tail word* is a random word measured from
+/// the nearer end of the distribution, so it is below the midpoint, 2^63. Quantiles for tail words
+/// below 2^`MIN_OCTAVE` are computed directly.
 const MIN_OCTAVE: u32 = 63 - OCTAVES;
-/// Grid points of one side, both ends included.
+/// Number of grid points per side, including both ends.
 const SIDE_POINTS: usize = ((OCTAVES << CELL_BITS) + 1) as usize;
-/// No latency is beyond this (36 years), so that sums stay far from overflow.
+/// Upper bound on latency (36 years), which keeps sums from overflowing.
 const MAX_LATENCY: f64 = (1u64 << 60) as f64;
 /// The 99th percentile of the standard normal distribution.
 const Z99: f64 = 2.326_347_874_040_841;
 
-/// A distribution by its quantiles; values in nanoseconds. `Jitter` is netem's tables: `size` times
-/// the sum of a normal and a Pareto quantile with these weights.
+/// A distribution defined by its quantiles, in nanoseconds. `Jitter` matches netem's tables: `size`
+/// times the weighted sum of a normal and a Pareto quantile.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Distribution {
     Uniform { low: f64, width: f64 },
@@ -43,7 +45,8 @@ enum Distribution {
 }
 
 impl Distribution {
-    /// The quantile whose share is `tail` from below, or from above; `tail` is in (0, 1/2].
+    /// Returns the quantile with tail probability `tail` in the lower or upper tail. `tail` must be
+    /// in (0, 1/2].
     fn quantile(self, upper: bool, tail: f64) -> f64 {
         let side = if upper { 1.0 } else { -1.0 };
         match self {
@@ -60,20 +63,21 @@ impl Distribution {
             }
             Self::Jitter { size, normal, pareto } => {
                 let above = if upper { tail } else { 1.0 - tail };
-                // netem's tables: a Pareto distribution with exponent 3, less its mean, times 4/3.
+                // netem's tables use a Pareto distribution with exponent 3, minus its mean, times
+                // 4/3.
                 let heavy = (1.0 / libm::cbrt(above) - 1.5) * (4.0 / 3.0);
                 let sum = normal * side * normal_tail(tail) + pareto * heavy;
-                // They hold 16-bit numbers with a scale of 8192, which cuts all of them at four.
+                // The tables hold 16-bit values scaled by 8192, which clamps them to ±4.
                 size * sum.clamp(-4.0, 4.0)
             }
         }
     }
 }
 
-/// How far above the mean, in standard deviations, a share of `tail` of a normal distribution
-/// begins.
+/// Returns the z-score above which a normal distribution has probability `tail`.
 fn normal_tail(tail: f64) -> f64 {
-    // Abramowitz and Stegun 26.2.23, good to 4.5e-4; Halley's rule triples the digits each time.
+    // Abramowitz and Stegun 26.2.23, accurate to 4.5e-4. Each Halley iteration triples the number
+    // of correct digits.
     let r = libm::sqrt(-2.0 * libm::log(tail));
     let numerator = 2.515_517 + r * (0.802_853 + r * 0.010_328);
     let denominator = 1.0 + r * (1.432_788 + r * (0.189_269 + r * 0.001_308));
@@ -86,11 +90,11 @@ fn normal_tail(tail: f64) -> f64 {
     -x
 }
 
-/// A tabulated inverse distribution function.
+/// A tabulated inverse CDF.
 #[derive(Clone, Debug)]
 pub(super) struct InverseCdf {
     distribution: Distribution,
-    /// The lower side from the end to the middle, then the upper side from the end to the middle.
+    /// The lower half followed by the upper half, each ordered from the tail to the median.
     grid: Arc<[i64]>,
 }
 
@@ -108,8 +112,8 @@ impl InverseCdf {
         Self { distribution, grid }
     }
 
-    /// The variation of a delay: `size` is the half-width if uniform, else about the standard
-    /// deviation.
+    /// Creates a jitter distribution. `size` is the half-width for uniform jitter, and
+    /// approximately the standard deviation for other shapes.
     pub(super) fn jitter(shape: JitterShape, size: Nanos) -> Self {
         let size = size as f64;
         Self::new(match shape {
@@ -120,7 +124,7 @@ impl InverseCdf {
         })
     }
 
-    /// The quantile whose share is `word` of 2^64.
+    /// Returns the quantile at probability `word / 2^64`.
     #[inline]
     pub(super) fn quantile(&self, word: u64) -> i64 {
         let upper = word >> 63;
@@ -144,7 +148,7 @@ impl InverseCdf {
     }
 }
 
-/// The share that a tail word stands for; never 0.
+/// Converts a tail word to a probability, which is never 0.
 fn share(tail: u64) -> f64 {
     (tail as f64 + 0.5) / 18_446_744_073_709_551_616.0
 }
@@ -153,17 +157,17 @@ fn clip(value: f64) -> i64 {
     value.round().clamp(-MAX_LATENCY, MAX_LATENCY) as i64
 }
 
-/// Draws the latency of a link.
+/// Samples a link's latency.
 #[derive(Clone, Debug)]
 pub(super) struct LatencySampler {
-    /// What every draw is clamped to from below; at least 1.
+    /// Lower bound for every draw. At least 1.
     pub(super) min: Nanos,
     kind: SamplerKind,
 }
 
-/// `Uniform`: one of `values` whole nanoseconds from `min` on. `Table`: the points of a measured
-/// distribution, ascending, each a share of 2^64 and the latency that this share of the draws does
-/// not exceed.
+/// The sampling method. `Uniform` picks one of `values` whole nanoseconds starting at `min`.
+/// `Table` holds an empirical CDF as ascending pairs of cumulative probability (scaled by 2^64) and
+/// latency.
 #[derive(Clone, Debug)]
 enum SamplerKind {
     Fixed(Nanos),
@@ -173,7 +177,7 @@ enum SamplerKind {
 }
 
 impl LatencySampler {
-    /// Compiles a latency.
+    /// Compiles a latency distribution into a sampler.
     pub(super) fn new(latency: &Latency) -> Self {
         let capped = |span: Nanos| span.min(MAX_LATENCY as Nanos);
         let min = capped(latency.min).max(1);
@@ -206,7 +210,7 @@ impl LatencySampler {
         Self { min, kind }
     }
 
-    /// A latency. `draw` gives a random word; it is not called where it would make no difference.
+    /// Samples a latency. `draw` supplies a random word and is called only when needed.
     #[inline]
     pub(super) fn sample(&self, draw: impl FnOnce() -> u64) -> Nanos {
         match &self.kind {
@@ -219,19 +223,19 @@ impl LatencySampler {
         }
     }
 
-    /// The latency that half of all draws do not exceed.
+    /// Returns the median latency.
     pub(super) fn median(&self) -> Nanos {
         self.sample(|| 1 << 63)
     }
 
-    /// The least latency that can be drawn.
+    /// Returns the minimum latency that can be drawn.
     pub(super) fn least(&self) -> Nanos {
         self.sample(|| 0)
     }
 }
 
-/// The quantile of a measured table whose share is `word`: all shares up to the first point's have
-/// its value, between two points it is linear.
+/// Returns the quantile of an empirical CDF at probability `word / 2^64`. The result is constant up
+/// to the first point and linearly interpolated between points.
 fn interpolate(points: &[(u64, Nanos)], word: u64) -> Nanos {
     let i = points.partition_point(|&(share, _)| share < word);
     match (points.get(i.wrapping_sub(1)), points.get(i)) {

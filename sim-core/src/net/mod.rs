@@ -1,22 +1,23 @@
-//! The network: whether and when a datagram or a leg of a stream arrives. A leg is one transfer in
-//! one direction: a connection attempt, the answer to it, or the bytes of one write ([`Leg`]).
+//! The network model, which decides whether and when a datagram (UDP) or a stream leg (TCP)
+//! arrives. A leg is a single one-way transfer: a connection attempt, its answer or the bytes of
+//! one write ([`Leg`]).
 //!
-//! It knows slots, lengths and times, but no messages. A datagram passes
+//! The model deals only in slots, lengths and times, not message contents. A datagram goes through
+//! these stages on its link and on every active fault along its path:
 //!
 //! ```text
-//! cut? -> lost? -> corrupted? -> rate limits in series -> latency + extra delay (-> duplicate)
+//! blocked? -> lost? -> corrupted? -> rate limits in series -> latency + extra delay (-> duplicate)
 //! ```
 //!
-//! through its link and every fault in force on its path. Losses are independent, delays add up.
-//! The random draws for a datagram are functions of its source and its sequence number there
-//! (`packet_rng`), so no feature, fault or other node changes another's draws. Only correlated
-//! draws and Markov losses (`chain`), which advance with every datagram, lost or not, and rate
-//! limits (`rate_limit`) keep state. Each source has its own chains; all who send over a rate limit
-//! share its queue.
+//! Losses are independent and delays add up. A datagram's random draws depend only on its source
+//! and sequence number (`packet_rng`), so features, faults and nodes do not affect each other's
+//! draws. The only stateful parts are rate limits (`rate_limit`) and the correlated draws and
+//! Markov loss models (`chain`), which advance on every datagram, lost or not. Each source has its
+//! own chains, but all senders on a rate-limited path share its queue.
 //!
-//! In the common case, latency and independent loss with no fault in force, a datagram costs a few
-//! branches, one or two draws and a look-up in a table, and allocates nothing.
-//! `docs/network-model.md` says what is modelled and what is not.
+//! In the common case (latency and independent loss, with no active faults), a datagram costs a few
+//! branches, one or two draws and a table lookup, with no allocation. See `docs/network-model.md`
+//! for what is and is not modeled.
 
 mod chain;
 mod classes;
@@ -51,45 +52,45 @@ use impairment::DatagramFate;
 use packet_rng::{PacketRng, RngPurpose};
 use topology::{Link, Route, Topology};
 
-/// Bytes of IP and UDP headers that a datagram adds on a rate-limited line.
+/// IP and UDP header bytes that each datagram adds on a rate-limited link.
 const HEADERS: u64 = 28;
-/// Bytes of the IP header that each further fragment adds.
+/// IP header bytes for each additional fragment.
 const FRAGMENT_HEADER: u64 = 20;
-/// How long it takes what a slot sends to itself: its host hands that over, and no link carries it.
+/// Latency of traffic that a slot sends to itself, which uses no link.
 const LOOPBACK: Nanos = 20_000;
 
 /// Why a datagram did not arrive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum DropReason {
-    /// Lost on a link or by a fault.
+    /// Lost on a link or to a fault.
     Loss,
-    /// Corrupted, and dropped because of its checksum.
+    /// Corrupted, then dropped by the checksum check.
     Corrupt,
-    /// Dropped by the full queue of a rate limit, or by the full socket buffer of a slow process.
+    /// Dropped because a rate limiter's queue or a slow process's socket buffer was full.
     QueueFull,
-    /// Stopped by a partition or a block.
+    /// Dropped by a partition or a block.
     Cut,
 }
 
-/// What becomes of a datagram.
+/// The result of sending a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivery {
-    /// It arrives.
+    /// The datagram arrives.
     Arrives {
-        /// When; always later than it was sent.
+        /// The arrival time, which is always later than the send time.
         at: Time,
-        /// When its duplicate arrives, which may be earlier.
+        /// The arrival time of the duplicate, if any. It may be earlier than `at`.
         duplicate: Option<Time>,
     },
-    /// It does not.
+    /// The datagram is lost.
     Lost(DropReason),
 }
 
-/// The mean latency, where each draw counts as at most `max`.
+/// Returns the mean latency, with each draw capped at `max`.
 pub fn mean_latency(latency: &Latency, max: Nanos) -> Nanos {
     const DRAWS: u64 = 64;
     let sampler = inverse_cdf::LatencySampler::new(latency);
-    // The middles of 64 equal shares of all random words, so this is the mean of 64 quantiles.
+    // Sample the midpoints of 64 equal probability ranges, giving the mean of 64 quantiles.
     let each = |i: u64| sampler.sample(|| (2 * i + 1) << 57).min(max) / DRAWS;
     (0..DRAWS).map(each).sum()
 }
@@ -100,15 +101,15 @@ pub struct Net {
     keys: RngKeys,
     topology: Topology,
     streams: StreamSettings,
-    /// In the order in which they came into force.
+    /// Active conditions, in activation order.
     conditions: Vec<ActiveCondition>,
     slots: u32,
-    /// The number of the next condition.
+    /// The ID of the next condition.
     next_id: u32,
 }
 
 impl Net {
-    /// The network of a plan between `slots` slots, with no condition in force.
+    /// Creates a plan's network for `slots` slots, with no active conditions.
     pub fn new(network: &Network, slots: u32, keys: RngKeys) -> Self {
         Self {
             keys,
@@ -120,8 +121,8 @@ impl Net {
         }
     }
 
-    /// Puts a condition into force. Its random draws belong to the entry of the timeline; up to 16
-    /// occurrences of an entry that are in force at once have draws of their own.
+    /// Activates a condition. Its random draws are keyed by the timeline event, and up to 16
+    /// simultaneously active occurrences of an event get independent draws.
     pub fn apply(&mut self, entry: EntryIndex, condition: &Condition) -> ConditionId {
         let id = ConditionId(self.next_id);
         self.next_id += 1;
@@ -139,12 +140,12 @@ impl Net {
         id
     }
 
-    /// Ends a condition; does nothing if it has ended already.
+    /// Ends a condition. Does nothing if it has already ended.
     pub fn remove(&mut self, id: ConditionId) {
         self.conditions.retain(|condition| condition.id != id);
     }
 
-    /// Sends datagram number `seq` of a source, with `bytes` bytes of payload.
+    /// Sends a source's datagram number `seq`, with `bytes` bytes of payload.
     #[inline]
     pub fn send_datagram(
         &mut self,
@@ -170,8 +171,8 @@ impl Net {
         Delivery::Arrives { at: now + latency, duplicate: None }
     }
 
-    /// The same for links that do more than delay and lose datagrams, and while conditions are in
-    /// force.
+    /// Sends a datagram on the slow path, which handles active conditions and links with
+    /// impairments beyond latency and loss.
     #[inline(never)]
     fn send_impaired_datagram(
         &mut self,
@@ -210,8 +211,8 @@ impl Net {
         let link = &self.topology.links[route.link()];
         let rng = PacketRng::of_links(self.keys);
         let drawn = |purpose| link.latency.sample(|| rng.draw(from, purpose, seq));
-        // A reordered datagram overtakes others: it skips the extra delays, as in netem, or takes
-        // the `min` of the link's latency if there are none.
+        // A reordered datagram overtakes others by skipping the extra delays, as in netem. If there
+        // are none, it uses the link's `min` latency.
         let latency = match fate {
             DatagramFate { reordered: true, has_extra_delay: true, .. } => {
                 drawn(RngPurpose::Latency)
@@ -228,7 +229,8 @@ impl Net {
         Delivery::Arrives { at: sent.saturating_add(latency), duplicate }
     }
 
-    /// When a datagram has left the last rate limit on its path; none: one of their queues is full.
+    /// Returns when a datagram leaves the last rate limiter on its path, or `None` if one of the
+    /// queues is full.
     fn pass_rate_limits(
         &mut self,
         now: Time,
@@ -251,36 +253,36 @@ impl Net {
         Some(sent)
     }
 
-    /// Whether datagrams from one slot can reach another: no partition or block stops them, and
-    /// neither loss nor corruption is certain.
+    /// Returns whether datagrams can get from one slot to another: no partition or block applies,
+    /// and loss and corruption are below 100%.
     pub fn can_send(&self, from: Slot, to: Slot) -> bool {
         let link = &self.topology.links[self.topology.route(from, to).link()];
         link.impairment.segment_loss != Probability::ONE
             && !self.conditions.iter().any(|condition| condition.stops(from, to))
     }
 
-    /// The same both ways.
+    /// Returns whether datagrams can get between two slots in both directions.
     pub fn can_exchange(&self, a: Slot, b: Slot) -> bool {
         self.can_send(a, b) && self.can_send(b, a)
     }
 
-    /// Whether datagrams cannot pass between some slots.
+    /// Returns whether any pair of slots is unable to exchange datagrams.
     pub fn has_cuts(&self) -> bool {
         let loses_all = |link: &Link| link.used && link.impairment.segment_loss == Probability::ONE;
         self.topology.links.iter().any(loses_all)
             || self.conditions.iter().any(ActiveCondition::can_stop)
     }
 
-    /// Appends numbers to `key`. Slots with equal keys can send datagrams to the same slots, and
-    /// get them from the same ones ([`Self::can_send`]).
+    /// Appends a slot's reachability key to `key`. Slots with equal keys can send datagrams to, and
+    /// receive them from, the same slots ([`Self::can_send`]).
     pub fn reachability_key(&self, slot: Slot, key: &mut Vec<u16>) {
         key.push(self.topology.zones.class_of(slot));
         let stopping = self.conditions.iter().filter(|condition| condition.can_stop());
         key.extend(stopping.map(|condition| condition.class_of(slot)));
     }
 
-    /// Whether partitions and blocks let a slot open streams to another one, which need both
-    /// directions.
+    /// Returns whether partitions and blocks allow a slot to open a TCP connection to another slot.
+    /// Both directions must be open.
     pub fn can_stream(&self, dialler: Slot, to: Slot) -> bool {
         let open = |c: &ActiveCondition| {
             let (there, back) = (c.rules(dialler, to), c.rules(to, dialler));
@@ -289,14 +291,14 @@ impl Net {
         self.conditions.iter().all(open)
     }
 
-    /// The expected round trip between two slots: the median latency and the delays of links and
-    /// faults without jitter, both ways; at least 1. It is for metrics and has no effect on the
-    /// run.
+    /// Returns the expected round-trip time between two slots, at least 1ns. It sums the median
+    /// latency and the jitter-free link and fault delays in both directions. Used only for metrics.
     pub fn round_trip(&self, a: Slot, b: Slot) -> Nanos {
         self.median_latency(a, b).saturating_add(self.median_latency(b, a)).max(1)
     }
 
-    /// The same one way. It has an effect on the run too: long legs of streams wait for it.
+    /// Returns the expected one-way latency: the median latency plus the jitter-free link and fault
+    /// delays. This affects the run, because long stream legs wait for extra round trips.
     fn median_latency(&self, from: Slot, to: Slot) -> Nanos {
         let link = &self.topology.links[self.topology.route(from, to).link()];
         let on_path = self.conditions.iter().filter(|c| c.rules(from, to) & FAULTY != 0);
@@ -308,12 +310,12 @@ impl Net {
             })
     }
 
-    /// The least latency that any datagram or leg of a stream can have, whichever conditions of
-    /// this timeline are in force.
+    /// Returns the minimum latency of any datagram or stream leg under any conditions in this
+    /// timeline.
     ///
-    /// A reordered datagram takes the `min` of its link's latency or, where the link has an extra
-    /// delay, only skips that. All others take no less than the least value of the distribution,
-    /// which may be more than `min`.
+    /// A reordered datagram uses its link's `min` latency, unless the link has an extra delay, in
+    /// which case it only skips that delay. All other traffic takes at least the distribution's
+    /// minimum value, which may exceed `min`.
     pub fn least_latency(&self, timeline: &[Entry]) -> Nanos {
         let reorders = |entry: &Entry| {
             matches!(entry.action, Action::Fault { fault: PathFault::Reorder(_), .. })
@@ -331,13 +333,13 @@ impl Net {
         self.topology.links.iter().filter(|link| link.used).map(least).min().unwrap_or(1)
     }
 
-    /// How many slots there are.
+    /// Returns the number of slots.
     pub fn slots(&self) -> u32 {
         self.slots
     }
 
-    /// The zones and the links of the scenario between them; pairs without an edge have the default
-    /// link. A zone is a set of slots that have the same links.
+    /// Returns the graph of zones and the scenario's links between them. Pairs without an edge use
+    /// the default link. A zone is a set of slots that have the same links.
     pub fn topology(&self) -> &DiGraph<Zone, Edge> {
         &self.topology.graph
     }

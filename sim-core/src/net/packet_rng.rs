@@ -1,48 +1,48 @@
-//! Random draws for packets: one counter-based stream for each source, purpose and owner.
+//! Random draws for packets, with one counter-based RNG stream per source, purpose and owner.
 //!
-//! A draw is a pure function of owner, purpose, source and the packet's sequence number at its
-//! source. The owner is the link or one fault of the timeline. So switching a feature or a fault on
-//! or off changes no other draw, nor does the traffic of other nodes. What is not in use need not
-//! be drawn at all.
+//! A draw is a pure function of the owner, the purpose, the source and the packet's sequence number
+//! at that source. The owner is either the link or a timeline fault. Enabling or disabling a
+//! feature or fault therefore affects no other draws, and neither does other nodes' traffic. Unused
+//! features need no draws at all.
 
 use wavetank_protocol::rng::RngKeys;
 
 use crate::Slot;
 
-/// What a draw decides.
+/// The decision that a draw is used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum RngPurpose {
     /// Latency of a datagram.
     Latency,
-    /// Loss; in a Markov model, loss in the present state.
+    /// Loss. In a Markov model, loss in the current state.
     Loss,
-    /// Change of state of a Markov model.
+    /// A Markov model's state transition.
     StateChange,
     /// Duplication.
     Duplicate,
     /// Latency of the duplicate.
     DuplicateLatency,
-    /// Variation of the delay of the duplicate.
+    /// Jitter of the duplicate.
     DuplicateJitter,
     /// Corruption.
     Corrupt,
     /// Reordering.
     Reorder,
-    /// Variation of the delay.
+    /// Jitter.
     Jitter,
-    /// Latency of a leg of a stream.
+    /// Latency of a stream leg.
     StreamLatency,
-    /// Retransmissions of a leg of a stream.
+    /// Retransmissions of a stream leg.
     StreamLoss,
-    /// Variation of the delay of a leg of a stream.
+    /// Jitter of a stream leg.
     StreamJitter,
 }
 
-/// First stream number of the network; those of the nodes are below 2^57.
+/// The network's first RNG stream number. Node streams are below 2^57.
 const NETWORK_RNG_STREAMS: u64 = 0x4e << 57;
 
-/// Draws for one owner.
+/// The RNG for one owner.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PacketRng {
     keys: RngKeys,
@@ -50,13 +50,13 @@ pub(super) struct PacketRng {
 }
 
 impl PacketRng {
-    /// Draws for the links. All links share them, because a packet passes one link only.
+    /// Creates the RNG for links. All links share it, because each packet crosses only one link.
     pub(super) const fn of_links(keys: RngKeys) -> Self {
         Self { keys, owner: NETWORK_RNG_STREAMS }
     }
 
-    /// Draws for a fault: its entry of the timeline, and a number that tells it from other
-    /// occurrences of the entry that are in force at once.
+    /// Creates the RNG for a fault, keyed by its timeline event and by an index that distinguishes
+    /// simultaneously active occurrences of that event.
     pub(super) const fn of_fault(keys: RngKeys, entry: u16, overlap_index: u8) -> Self {
         Self {
             keys,
@@ -66,14 +66,14 @@ impl PacketRng {
         }
     }
 
-    /// The draw for a packet.
+    /// Returns the draw for a packet.
     #[inline]
     pub(super) const fn draw(self, source: Slot, purpose: RngPurpose, seq: u64) -> u64 {
         self.keys.draw(self.owner | (purpose as u64) << 32 | source.0 as u64, seq)
     }
 
-    /// The draw that sets the first state of a source's chain, at its packet number `seq`. It
-    /// counts from the far end of the counter, where no packet draws.
+    /// Returns the draw that initializes a source's chain at packet number `seq`. It counts down
+    /// from the top of the counter range, which packets never use.
     pub(super) const fn initial_draw(self, source: Slot, purpose: RngPurpose, seq: u64) -> u64 {
         self.draw(source, purpose, u64::MAX - seq)
     }

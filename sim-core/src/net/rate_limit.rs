@@ -1,11 +1,11 @@
-//! A rate limit with a bounded queue, kept as the times at which the line is busy with the bytes
-//! that it has accepted: how long a datagram waits for them gives the length of the queue.
+//! A rate limiter with a bounded queue. It stores the intervals during which the link is busy, and
+//! derives the queue length from a datagram's wait time.
 //!
-//! Behind another rate limit bytes come later than they were sent. What is sent after them, but
-//! does not pass that limit, finds the line idle before they come.
+//! Bytes that pass through an upstream rate limiter arrive later than they were sent. Traffic that
+//! is sent afterward but bypasses that limiter can use the idle link before they arrive.
 //!
-//! Datagrams and streams have a queue each, both with the full rate, as behind a fair scheduler: a
-//! long state exchange neither drops nor delays datagrams. The queue of streams is not bounded.
+//! Datagrams and streams have separate queues, each with the full rate, as with a fair scheduler. A
+//! long push/pull sync therefore neither drops nor delays datagrams. The stream queue is unbounded.
 
 use std::collections::VecDeque;
 
@@ -13,27 +13,28 @@ use wavetank_protocol::{Nanos, Time, time::SECOND};
 
 use crate::plan::Bandwidth;
 
-/// Greatest number of busy spans that are kept; the oldest are over long since.
+/// Maximum number of busy intervals to keep. The oldest ones ended long ago.
 const MAX_SPANS: usize = 1024;
 
-/// One rate-limited direction.
+/// The rate limiter for one direction.
 #[derive(Clone, Debug)]
 pub(super) struct RateLimiter {
-    /// Bytes per second (`rate`), and how many bytes may wait (`limit`).
+    /// The rate in bytes per second (`rate`) and the queue capacity in bytes (`limit`).
     limits: Bandwidth,
     datagrams: BusyIntervals,
     streams: BusyIntervals,
 }
 
-/// When a line is busy with datagrams or with streams: begin and end of each span, ascending.
+/// The (start, end) intervals during which a link is busy with datagrams or streams, in ascending
+/// order.
 #[derive(Clone, Debug, Default)]
 struct BusyIntervals(VecDeque<(Time, Time)>);
 
 impl BusyIntervals {
-    /// The first time from `at` on at which the line is idle for `span`, and the number of busy
-    /// spans before it.
+    /// Returns the earliest time at or after `at` when the link is idle for `span`, and the number
+    /// of busy intervals before it.
     fn find_idle(&self, at: Time, span: Nanos) -> (Time, usize) {
-        // Nearly always this is the last one.
+        // This is nearly always the last interval.
         let over = self.0.iter().rposition(|&(_, end)| end <= at);
         let (mut start, mut before) = (at, over.map_or(0, |last| last + 1));
         while let Some(&(begin, end)) = self.0.get(before)
@@ -44,7 +45,8 @@ impl BusyIntervals {
         (start, before)
     }
 
-    /// Keeps the line busy for `span` from such a time on; returns the end.
+    /// Marks the link busy for `span`, starting at a position from `find_idle`. Returns the end
+    /// time.
     fn occupy(&mut self, (start, before): (Time, usize), span: Nanos) -> Time {
         let end = start.saturating_add(span);
         match before.checked_sub(1).and_then(|last| self.0.get_mut(last)) {
@@ -63,9 +65,9 @@ impl RateLimiter {
         Self { limits, datagrams: BusyIntervals::default(), streams: BusyIntervals::default() }
     }
 
-    /// Adds a datagram to the queue, to which it comes at `at`. Returns when its last byte has been
-    /// sent; none: it does not fit and is dropped. An idle line takes a datagram of any length;
-    /// behind others it must fit into the limit together with the bytes that still wait.
+    /// Enqueues a datagram that arrives at `at`. Returns when its last byte is sent, or `None` if
+    /// it is dropped. An idle link accepts a datagram of any size. Otherwise, the datagram plus the
+    /// backlog must fit within the limit.
     pub(super) fn send_datagram(&mut self, at: Time, bytes: u64) -> Option<Time> {
         let span = self.transmission_time(bytes);
         let place = self.datagrams.find_idle(at, span);
@@ -77,8 +79,8 @@ impl RateLimiter {
         Some(self.datagrams.occupy(place, span))
     }
 
-    /// Adds a leg of a stream ([`super::Leg`]: one transfer in one direction) to the queue, to
-    /// which it comes at `at`. Returns when its last byte has been sent.
+    /// Enqueues a stream leg ([`super::Leg`]) that arrives at `at`. Returns when its last byte is
+    /// sent.
     pub(super) fn send_leg(&mut self, at: Time, bytes: u64) -> Time {
         let span = self.transmission_time(bytes);
         let place = self.streams.find_idle(at, span);

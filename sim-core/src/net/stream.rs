@@ -1,28 +1,28 @@
-//! Legs of streams: one-way trips over TCP, where a lost segment is sent again.
+//! Stream legs: one-way TCP transfers in which lost segments are retransmitted.
 //!
-//! A connection attempt is a leg to the other side ([`Leg::Dial`], the SYN) and a leg back
-//! ([`Leg::Answer`], the SYN-ACK or the refusal). Each later write is a leg of its own
-//! ([`Leg::Data`]). A leg takes
+//! Opening a connection takes one leg out ([`Leg::Dial`], the SYN) and one leg back
+//! ([`Leg::Answer`], the SYN-ACK or refusal). Each later write is its own leg ([`Leg::Data`]). A
+//! leg's duration is:
 //!
 //! ```text
-//! queue and serialization  +  latency and extra delay  +  time-outs  +  further round trips
+//! queuing and serialization  +  latency and extra delay  +  timeouts  +  extra round trips
 //! ```
 //!
-//! *Time-outs.* Each of the leg's segments (1460 bytes) is lost with probability p, at every
-//! transmission. Lost segments wait for the retransmission time-out, which doubles; all that are
-//! missing are sent again together. So all n segments have arrived after k + 1 transmissions with
-//! probability (1 - p^(k+1))^n. One random draw gives k from that, and the leg waits rto * (2^k -
-//! 1), each time-out at most 120 s as in Linux. There is no fast retransmit: a loss within a long
-//! transfer costs a whole time-out here.
+//! *Timeouts.* Each 1,460-byte segment is lost with probability `p` on every transmission. Lost
+//! segments wait for the retransmission timeout, which doubles each time, and are then resent
+//! together. All `n` segments therefore arrive within `k + 1` transmissions with probability
+//! `(1 - p^(k+1))^n`. A single random draw determines `k`, and the leg waits `rto * (2^k - 1)`,
+//! with each timeout capped at 120s as in Linux. Fast retransmit is not modeled, so a loss during a
+//! long transfer costs a full timeout.
 //!
-//! *Further round trips.* The congestion window starts at 10 segments and doubles with every round
-//! trip, so n segments take the least number r of rounds with 10 * (2^r - 1) >= n. Every round
-//! beyond the first costs the leg's own latency and the median latency of the way back. Each leg
-//! starts with the first window again, and loss does not shrink it.
+//! *Extra round trips.* The congestion window starts at 10 segments and doubles every round trip,
+//! so `n` segments take the smallest number of rounds `r` with `10 * (2^r - 1) >= n`. Each round
+//! after the first costs the leg's own latency plus the median return latency. Every leg starts
+//! with the initial window, and loss does not shrink it.
 //!
-//! A leg never arrives if its direction is cut when it begins; the caller sends an attempt again
-//! ([`Net::syn_retry_delay`]) and models the dialler's time-out. The same holds for a leg that
-//! Linux would give up, after 6 retransmissions of a SYN or 15 of data.
+//! A leg never arrives if its direction is blocked when it starts, or if Linux would give up on it
+//! (after 6 SYN retransmissions or 15 data retransmissions). The caller retries connection attempts
+//! ([`Net::syn_retry_delay`]) and models the dialer's timeout.
 
 use wavetank_protocol::{Nanos, Time, rng::Probability, time::SECOND};
 
@@ -33,35 +33,36 @@ use super::{
 };
 use crate::Slot;
 
-/// Payload of a segment, in bytes.
+/// Maximum segment payload, in bytes.
 const MSS: u64 = 1460;
-/// Headers of a segment, in bytes.
+/// Header size per segment, in bytes.
 const SEGMENT_HEADERS: u64 = 40;
-/// Size of the first congestion window, in segments.
+/// Initial congestion window, in segments.
 const INITIAL_WINDOW: u64 = 10;
-/// How often Linux sends a SYN again (`tcp_syn_retries`).
+/// Number of times Linux retransmits a SYN (`tcp_syn_retries`).
 const SYN_RETRIES: u32 = 6;
-/// Longest retransmission time-out.
+/// Maximum retransmission timeout.
 const MAX_RTO: Nanos = 120 * SECOND;
 
-/// A leg of a stream.
+/// A one-way transfer on a TCP connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Leg {
-    /// A connection attempt (SYN). It fails if either direction is cut, or dials are blocked.
+    /// A connection attempt (SYN). It fails if either direction is blocked or new connections are
+    /// blocked.
     Dial,
-    /// The answer to it: accepted or refused.
+    /// The answer to a connection attempt, which accepts or refuses it.
     Answer,
-    /// This many bytes over an established stream. Legs of one stream and direction must not
-    /// overtake each other: send the next one when the last has arrived, or take the later of both
-    /// arrivals.
+    /// A write of this many bytes on an established connection. The caller must keep legs in the
+    /// same direction in order, either by sending each one after the previous one arrives or by
+    /// using the later of the two arrival times.
     Data(u64),
 }
 
 impl Net {
-    /// Sends a leg. Returns when its last byte arrives; none: never, because the path is cut or
-    /// loses everything.
+    /// Sends a leg. Returns when its last byte arrives, or `None` if the path is blocked or too
+    /// lossy.
     ///
-    /// `seq` counts the legs of a source; legs of different kinds may share a number.
+    /// `seq` is the source's leg counter. Legs of different kinds may share a number.
     pub fn send_leg(
         &mut self,
         now: Time,
@@ -120,9 +121,9 @@ impl Net {
         Some(arrives)
     }
 
-    /// After how long a machine sends a connection attempt again that never arrives because the
-    /// path is cut, if it lost `lost` others of the same connection before. None: the path is open,
-    /// or the machine gives up.
+    /// Returns how long a host waits before retransmitting a connection attempt on a blocked path,
+    /// after `lost` earlier attempts were lost. Returns `None` if the path is open or the host
+    /// gives up.
     pub fn syn_retry_delay(&self, from: Slot, to: Slot, lost: u32) -> Option<Nanos> {
         let is_cut = !self.can_stream(from, to) || !self.can_exchange(from, to);
         let waited = |count| backoff_time(self.streams.syn_rto, count);
@@ -130,7 +131,8 @@ impl Net {
     }
 }
 
-/// How often some of `segments` segments are sent again; `retries` + 1 if that is not often enough.
+/// Returns the number of retransmission rounds needed to deliver `segments` segments, or
+/// `retries + 1` if `retries` rounds are not enough.
 fn retransmissions(loss: Probability, segments: u64, word: u64, retries: u32) -> u32 {
     if loss.is_zero() {
         return 0;
@@ -147,7 +149,7 @@ fn retransmissions(loss: Probability, segments: u64, word: u64, retries: u32) ->
     retries + 1
 }
 
-/// The sum of `count` doubling time-outs.
+/// Returns the sum of `count` exponentially increasing timeouts.
 fn backoff_time(rto: Nanos, count: u32) -> Nanos {
     let mut rto = rto;
     let mut sum: Nanos = 0;
@@ -159,7 +161,7 @@ fn backoff_time(rto: Nanos, count: u32) -> Nanos {
     sum
 }
 
-/// The round trips of slow start; at least 1.
+/// Returns the number of slow-start round trips, which is at least 1.
 fn slow_start_rounds(segments: u64) -> u64 {
     u64::from(segments.div_ceil(INITIAL_WINDOW).ilog2()) + 1
 }

@@ -1,8 +1,8 @@
-//! Zones, and the links between them.
+//! Network zones and the links between them.
 //!
-//! A zone is a set of slots that have the same links to all others. The graph has an edge where a
-//! link of the scenario stands between two zones; pairs without an edge have the network's default
-//! link. For each datagram a dense matrix over the zones gives the link.
+//! A zone is a set of slots that have the same links to all other slots. The graph has an edge
+//! wherever the scenario defines a link between two zones. Pairs without an edge use the default
+//! link. Each datagram's link is looked up in a dense zone-by-zone matrix.
 
 use petgraph::graph::DiGraph;
 use rustc_hash::FxHashMap;
@@ -18,14 +18,14 @@ use super::{
     rate_limit::RateLimiter,
 };
 
-/// A zone: the slots that have the same links to everybody.
+/// A set of slots that have the same links to all other slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Zone {
-    /// How many slots it has.
+    /// Number of slots in the zone.
     pub slots: u32,
 }
 
-/// An edge between two zones: the link of the scenario that is in force there.
+/// An edge that identifies the scenario link between two zones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Edge {
     /// Index into [`Network::links`].
@@ -35,34 +35,35 @@ pub struct Edge {
 /// A link, compiled for the hot path.
 #[derive(Clone, Debug)]
 pub(super) struct Link {
-    /// It has latency and independent loss, and nothing else.
+    /// Whether the link has only latency and independent loss.
     pub(super) plain: bool,
     /// Largest payload that is not fragmented, in bytes.
     pub(super) mtu: u32,
-    /// The loss of a plain link.
+    /// The loss probability of a plain link.
     pub(super) loss: Probability,
     /// Latency.
     pub(super) latency: LatencySampler,
     /// Loss, corruption, duplication, reordering and extra delay.
     pub(super) impairment: Impairment,
-    /// Its rate limit. All slots of a link share one for each direction; of the default link each
-    /// ordered pair of zones has its own.
+    /// The rate limit. All slots on a link share one limiter per direction. On the default link,
+    /// each ordered pair of zones has its own.
     bandwidth: Option<Bandwidth>,
-    /// Whether some pair of zones has this link.
+    /// Whether any pair of zones uses this link.
     pub(super) used: bool,
 }
 
-/// A link in one of its directions.
+/// A link and a direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Route {
-    /// Index into [`Topology::links`]: 0 is the default link, then the scenario's follow.
+    /// Index into [`Topology::links`]. Index 0 is the default link, followed by the scenario's
+    /// links.
     link: u16,
-    /// From the link's second end to its first.
+    /// Whether the route runs from the link's `to` end to its `from` end.
     reverse: bool,
 }
 
 impl Route {
-    /// The index of its link.
+    /// Returns the index of the route's link.
     #[inline]
     pub(super) fn link(self) -> usize {
         self.link.into()
@@ -77,9 +78,9 @@ pub(super) struct Topology {
     zone_count: usize,
     /// The route for each ordered pair of zones.
     routes: Vec<Route>,
-    /// The default, then the links in file order.
+    /// The default link, followed by the scenario's links in file order.
     pub(super) links: Vec<Link>,
-    /// By route, and for the default by the pair of zones.
+    /// Rate limiters by route and, for the default link, by zone pair.
     rate_limiters: FxHashMap<(Route, u16, u16), RateLimiter>,
 }
 
@@ -98,7 +99,8 @@ impl Topology {
             };
             let (from, to) = (inside(2 * i), inside(2 * i + 1));
             let number = u16::try_from(i + 1).expect("more than 65535 links");
-            // Later links replace earlier ones, and a link's forward direction its reverse one.
+            // Later links override earlier ones, and a link's forward direction overrides its
+            // reverse direction.
             for (reverse, from, to) in [(true, &to, &from), (false, &from, &to)] {
                 for &a in from.iter().filter(|_| !reverse || link.both) {
                     for &b in to {
@@ -124,7 +126,7 @@ impl Topology {
         Self { graph, zones, zone_count, routes, links, rate_limiters }
     }
 
-    /// The rate limit between two slots, if their link has one.
+    /// Returns the rate limiter between two slots, if their link has one.
     pub(super) fn rate_limiter(
         &mut self,
         route: Route,
@@ -139,7 +141,7 @@ impl Topology {
         Some(self.rate_limiters.entry(key).or_insert_with(|| RateLimiter::new(limits)))
     }
 
-    /// The link from one slot to another, and its direction.
+    /// Returns the link and direction from one slot to another.
     #[inline]
     pub(super) fn route(&self, from: Slot, to: Slot) -> Route {
         if self.links.len() == 1 {

@@ -1,8 +1,9 @@
-//! Changes whose spread is being measured: who is expected to learn of each, who has, and when.
+//! Tracks the dissemination of member changes: which nodes should learn of each change, which have,
+//! and when.
 //!
-//! A change is measured until all live, reachable members know it, a later change undoes it, or the
-//! run ends. The members that are expected to learn of it are fixed when it begins; a node that
-//! stops meanwhile no longer counts.
+//! A change is measured until all live, reachable nodes know about it, a later change undoes it, or
+//! the run ends. The set of expected nodes is fixed when the change starts. Nodes that stop in the
+//! meantime are excluded.
 
 use wavetank_protocol::{
     Nanos, Time,
@@ -12,39 +13,41 @@ use wavetank_protocol::{
 use super::{coverage::Coverage, outcome_belief};
 use crate::{Slot, outcome, plan::EntryIndex};
 
-/// One time that an entry of the timeline is carried out. An entry can repeat.
+/// A single execution of a timeline event. A repeating event has several occurrences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Occurrence {
-    /// The entry.
+    /// The timeline event.
     pub entry: EntryIndex,
-    /// How many occurrences came before.
+    /// Number of earlier occurrences.
     pub nth: u32,
 }
 
-/// What an observer believes when it knows a change.
+/// The kind of a change, which defines the member state an observer must have to know about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangeKind {
-    /// The member crashed: it is dead, left or dropped.
+    /// The member crashed. Observers must see it as dead or left, or have reaped it.
     Crashed,
-    /// The member left: it is left, dead or dropped.
+    /// The member left. Observers must see it as left or dead, or have reaped it.
     Left,
     /// The member is alive at this incarnation or a later one.
     Alive {
-        /// The least incarnation.
+        /// The minimum incarnation.
         incarnation: u32,
-        /// Its address, if it has just started. An observer that holds it alive at another address
-        /// does not know of the start.
+        /// The member's address, if it just started. An observer that sees it alive at a different
+        /// address does not yet know about the start.
         address: Option<AddressId>,
     },
-    /// The member refuted an accusation: it has this incarnation or a later one, or was dropped.
+    /// The member refuted a suspicion. Observers must see this incarnation or a later one, or have
+    /// reaped the member.
     Refuted {
-        /// The least incarnation.
+        /// The minimum incarnation.
         incarnation: u32,
     },
 }
 
 impl ChangeKind {
-    /// Whether an observer with this belief (none: the member is unknown) knows the change.
+    /// Returns whether an observer with this member state knows about the change. `None` means the
+    /// observer has no record of the member.
     pub fn is_known_by(self, belief: Option<Belief>, interner: &Interner) -> bool {
         match (self, belief) {
             (Self::Crashed | Self::Left | Self::Refuted { .. }, None) => true,
@@ -52,7 +55,7 @@ impl ChangeKind {
             (Self::Alive { incarnation, address: None }, Some(b)) => {
                 b.incarnation >= incarnation && !b.status.is_dead_or_left()
             }
-            // An observer that suspects a member knows only of the process before.
+            // An observer that suspects the member knows only about the previous process.
             (Self::Alive { incarnation, address: Some(address) }, Some(b)) => {
                 b.incarnation >= incarnation
                     && b.status == Status::Alive
@@ -64,35 +67,35 @@ impl ChangeKind {
     }
 }
 
-/// A change whose spread is being measured.
+/// A change whose dissemination is being measured.
 #[derive(Clone, Debug)]
 pub struct Change {
-    /// The occurrence that made it.
+    /// The occurrence that caused the change.
     pub occurrence: Occurrence,
     /// The member that changed.
     pub member: MemberId,
-    /// Its slot.
+    /// The member's slot.
     pub slot: Slot,
-    /// What others have to believe.
+    /// The member state that other nodes must reach.
     pub kind: ChangeKind,
-    /// When it began.
+    /// When the change started.
     pub began: Time,
-    /// How many changes of the same entry began before.
+    /// Number of earlier changes from the same timeline event.
     pub index_in_entry: u32,
-    /// Who is expected to know it, and who does.
+    /// The nodes that should know about the change, and those that do.
     pub coverage: Coverage,
-    /// When any node held the member suspect, dead or left first.
+    /// When a node first marked the member suspect, dead or left.
     pub first_suspected: Option<Time>,
-    /// When any node held the member dead or left first.
+    /// When a node first marked the member dead or left.
     pub first_dead: Option<Time>,
-    /// No running node has a record of the member, so there is nothing to detect.
+    /// Whether no running node has a record of the member, leaving nothing to detect.
     pub unknown_to_all: bool,
-    /// The timeline of beliefs: a sample of observers, with the changes of their belief.
+    /// The status timeline: a sample of observers, each with the status changes in its view.
     pub beliefs: Vec<(Slot, Vec<(Nanos, outcome::BelievedStatus)>)>,
 }
 
 impl Change {
-    /// An observer's record about the member has changed. Returns whether that matters for the
+    /// Handles a change to an observer's record of the member. Returns whether it affects the
     /// measurement.
     #[inline]
     pub fn record_changed(
@@ -110,8 +113,8 @@ impl Change {
             || is_first_death
     }
 
-    /// Records the first suspicion and the first death of the member. Nodes can hold it dead
-    /// without having suspected it. Returns whether this is the first death.
+    /// Records when the member is first suspected and first marked dead. A node can mark a member
+    /// dead without suspecting it first. Returns whether this is the first time it is marked dead.
     pub fn record_detection(&mut self, belief: Option<Belief>, now: Time) -> bool {
         let before = self.first_dead;
         match belief.map(|b| b.status) {
@@ -125,20 +128,20 @@ impl Change {
         before != self.first_dead
     }
 
-    /// Whether the timeline made it, so that it is no refutation.
+    /// Returns whether the timeline caused the change. Only refutations are unscripted.
     pub fn is_scripted(&self) -> bool {
         !matches!(self.kind, ChangeKind::Refuted { .. })
     }
 
-    /// Whether the measurement has ended. That of a crash goes on until some node holds the victim
-    /// dead, even if no node is expected to learn of it.
+    /// Returns whether the measurement has ended. A crash is measured until some node marks the
+    /// member dead, even if no node is expected to learn of it.
     pub fn is_finished(&self) -> bool {
         let is_detected =
             self.kind != ChangeKind::Crashed || self.first_dead.is_some() || self.unknown_to_all;
         is_detected && self.is_complete()
     }
 
-    /// Whether all live, reachable members know it.
+    /// Returns whether all live, reachable nodes know about the change.
     pub fn is_complete(&self) -> bool {
         self.coverage.waiting().len() == 0
     }

@@ -1,18 +1,19 @@
-//! Whether the cluster has converged: whether the member lists of all active nodes are true.
+//! Tracks convergence: whether every active node's member list is correct.
 //!
-//! A node is *active* while it runs and has not called leave. For each member it is counted how
-//! many active observers hold it alive or suspect, and how many of these with its present
-//! attributes. All lists are true when each active member is held so by all other active nodes, and
-//! no other member by any.
+//! A node is *active* if it is running and has not called leave. For each member, this module
+//! counts the *holders* (active observers that see it as alive or suspect), and how many of them
+//! have its current attributes. The cluster has converged when all other active nodes hold each
+//! active member with its current attributes, and no node holds an inactive member.
 //!
-//! The counts can also tell that no node knows of a change yet, without reading a million views.
+//! The counts can also prove that no node knows about a change yet, without reading a million
+//! views.
 
 use rustc_hash::FxHashSet;
 use wavetank_protocol::belief::{AttributesId, Belief, MemberId, Status};
 
 use super::changes::ChangeKind;
 
-/// Counts of beliefs, over all active nodes.
+/// Member state counts across all active nodes.
 #[derive(Debug, Default)]
 pub struct Convergence {
     members: Vec<MemberTally>,
@@ -20,24 +21,24 @@ pub struct Convergence {
     pub active_nodes: u64,
     /// Sum of `exact_holders` over active members.
     correct_records: u64,
-    /// Sum of `holders` over all others.
+    /// Sum of `holders` over inactive members.
     wrong_records: u64,
-    /// Attributes that members had before; some nodes may still hold them so.
+    /// Members' previous attributes, which some nodes may still have.
     former_attributes: FxHashSet<(MemberId, AttributesId)>,
 }
 
-/// What the other active nodes hold about a member.
+/// How the other active nodes see a member.
 #[derive(Clone, Copy, Debug, Default)]
 struct MemberTally {
-    /// Number of those that hold it alive or suspect.
+    /// Number of nodes that see the member as alive or suspect.
     holders: u32,
-    /// Number of holders that hold its present attributes.
+    /// Number of holders that have the member's current attributes.
     exact_holders: u32,
-    /// Number of holders that suspect it.
+    /// Number of holders that suspect the member.
     suspecting: u32,
-    /// The greatest incarnation that any of them ever held.
+    /// The highest incarnation that any of the nodes has seen.
     latest_incarnation: u32,
-    /// Its present attributes, once it has announced any.
+    /// The member's current attributes, once it has announced any.
     attributes: Option<AttributesId>,
     is_active: bool,
 }
@@ -51,8 +52,8 @@ impl Convergence {
         &mut self.members[member.index()]
     }
 
-    /// Sets whether a member is active. When it no longer is, its own view has to be removed with
-    /// [`Self::record`] too.
+    /// Sets whether a member is active. When deactivating a member, the caller must also remove its
+    /// view with [`Self::record`].
     pub fn set_active(&mut self, member: MemberId, is_active: bool) {
         let m = self.tally(member);
         if std::mem::replace(&mut m.is_active, is_active) == is_active {
@@ -70,8 +71,8 @@ impl Convergence {
         }
     }
 
-    /// A member stays active, because another node with its name is. `present` are the attributes
-    /// of that node, `held` the beliefs of others about it.
+    /// Keeps a member active because another active node shares its name. `present` holds that
+    /// node's attributes, and `held` yields the other nodes' records of the member.
     pub fn keep_active_if_name_shared(
         &mut self,
         member: MemberId,
@@ -85,8 +86,8 @@ impl Convergence {
         self.set_active(member, true);
     }
 
-    /// The attributes of a member have changed. `count_exact` counts the active nodes that hold the
-    /// new ones; it is called only if the member had them before.
+    /// Records a change to a member's attributes. `count_exact` counts the active nodes that
+    /// already have the new attributes. It is called only if the member has had them before.
     pub fn set_attributes(
         &mut self,
         member: MemberId,
@@ -108,7 +109,7 @@ impl Convergence {
         }
     }
 
-    /// The record of an active observer about another member has changed.
+    /// Records a change to an active observer's record of another member.
     #[inline]
     pub fn record(&mut self, member: MemberId, old: Option<Belief>, new: Option<Belief>) {
         let m = self.tally(member);
@@ -131,7 +132,8 @@ impl Convergence {
         }
     }
 
-    /// The run starts with these members, all active and known to each other.
+    /// Initializes the counts for a run that starts with these members all active and known to each
+    /// other.
     pub fn start_converged(&mut self, members: &[(MemberId, AttributesId)]) {
         let others = members.len() as u32 - 1;
         for &(member, attributes) in members {
@@ -148,19 +150,20 @@ impl Convergence {
         self.correct_records = self.active_nodes * u64::from(others);
     }
 
-    /// Whether all active nodes hold exactly the active members.
+    /// Returns whether every active node's member list contains exactly the active members.
     #[inline]
     pub fn is_converged(&self) -> bool {
         self.wrong_records == 0
             && self.correct_records == self.active_nodes * self.active_nodes.saturating_sub(1)
     }
 
-    /// Whether a member runs and has not called leave.
+    /// Returns whether a member is running and has not called leave.
     pub fn is_active(&self, member: MemberId) -> bool {
         self.members.get(member.index()).is_some_and(|m| m.is_active)
     }
 
-    /// Whether it is certain that no active node knows of a change of a member, or suspects it.
+    /// Returns `true` if the counts prove that no active node knows about a change to a member or
+    /// suspects the member.
     pub fn is_news_to_all(&self, member: MemberId, kind: ChangeKind) -> bool {
         let m = self.members.get(member.index()).copied().unwrap_or_default();
         let all_hold = u64::from(m.holders) == self.active_nodes - u64::from(m.is_active);

@@ -1,76 +1,75 @@
-//! How a change reaches the live, reachable members: who is still expected to learn of it, and when
-//! 50 % to 100 % of them knew it.
+//! Tracks how a change reaches the live, reachable nodes: which nodes have yet to learn of it, and
+//! when it reached 50% to 100% of them.
 //!
-//! In a small cluster each arrival is kept, so every time is exact, whoever stops meanwhile. In a
-//! large one only the times are kept at which these shares were reached, and up to 240 points of a
-//! curve. They are exact too while nobody stops. Each node that stops after such a time can shift
-//! its rank by one.
+//! Small clusters record every arrival, so all times are exact even if nodes stop. Large clusters
+//! record only the times at which these percentages were reached, plus up to 240 curve points.
+//! Those times are also exact as long as no node stops. Each node that stops later can shift a
+//! recorded time's rank by one.
 
 use wavetank_protocol::{Nanos, Time};
 
 use super::slot_bits::SlotBits;
 use crate::Slot;
 
-/// Greatest number of nodes for which each arrival is kept.
+/// Maximum number of nodes for which every arrival is recorded.
 pub const MAX_EXACT_NODES: u32 = 1024;
-/// Greatest number of points in the curve of a change.
+/// Maximum number of points in a change's curve.
 const MAX_POINTS: usize = 240;
-/// Shares whose time is measured, in thousandths; the time of all is kept apart.
+/// The measured coverage levels, in thousandths. The time to 100% is stored separately.
 const PERMILLES: [u32; 4] = [500, 900, 990, 999];
 
-/// The members that are expected to learn of a change, and when they did.
+/// The nodes that should learn of a change, and when they did.
 #[derive(Clone, Debug)]
 pub struct Coverage {
     began: Time,
-    /// Those that do not know it yet.
+    /// Nodes that do not know about the change yet.
     waiting: SlotBits,
-    /// Those that know it and still run.
+    /// Nodes that know about the change and are still running.
     reached: SlotBits,
-    /// When the last of these learned of it, since the beginning.
+    /// When the last node in `reached` learned of the change, relative to `began`.
     last_reached: Nanos,
     wants_curve: bool,
     arrivals: Arrivals,
 }
 
-/// What is kept of the arrivals.
+/// The recorded arrival data.
 #[derive(Clone, Debug)]
 enum Arrivals {
-    /// Each one: its time since the beginning, and the slot.
+    /// Every arrival, as the time since the change started and the slot.
     Exact(Vec<(Nanos, Slot)>),
-    /// The times at which certain numbers were reached.
+    /// Only the times at which certain arrival counts were reached.
     Quantiles(Box<QuantileTimes>),
 }
 
 #[derive(Clone, Debug, Default)]
 struct QuantileTimes {
-    /// The next number of arrivals whose time is needed.
+    /// The next arrival count whose time must be recorded.
     next: u32,
-    /// When each of [`PERMILLES`] was reached, for the first `reached_shares` of them.
+    /// When each of [`PERMILLES`] was reached. Only the first `reached_shares` values are valid.
     times: [Nanos; PERMILLES.len()],
     reached_shares: usize,
-    /// Number of arrivals between two points of the curve; 0 without a curve.
+    /// Number of arrivals between curve points, or 0 if there is no curve.
     step: u32,
     points: Vec<(Nanos, u32)>,
-    /// Number of nodes that stopped after the first share was reached.
+    /// Number of nodes that stopped after the first coverage level was reached.
     rank_error: u32,
 }
 
 /// The result of a measurement.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CoverageResult {
-    /// Number of members that were expected to know it at the end.
+    /// Number of nodes that were expected to know about the change when the measurement ended.
     pub expected: u32,
-    /// When 50, 90, 99, 99.9 and 100 % of them knew it, since the beginning.
+    /// Time to reach 50%, 90%, 99%, 99.9% and 100% of the expected nodes.
     pub times: [Option<Nanos>; PERMILLES.len() + 1],
-    /// The curve, if it was wanted: from which time on how many knew it, not counting the member
-    /// that it came from.
+    /// The curve, if requested: the number of nodes reached over time, excluding the origin.
     pub points: Option<Vec<(Nanos, u32)>>,
-    /// How far the ranks of these times can be off.
+    /// Maximum error in the ranks of these times.
     pub rank_error: u32,
 }
 
 impl Coverage {
-    /// Begins a measurement; the members in `waiting` are expected to learn of the change.
+    /// Starts a measurement. The nodes in `waiting` are expected to learn of the change.
     pub fn new(began: Time, waiting: SlotBits, wants_curve: bool) -> Self {
         let all = waiting.len();
         let arrivals = if all <= MAX_EXACT_NODES {
@@ -87,22 +86,22 @@ impl Coverage {
         Self { began, waiting, reached, last_reached: 0, wants_curve, arrivals }
     }
 
-    /// The same with a curve.
+    /// Starts a measurement that also records a curve.
     pub fn with_curve(began: Time, waiting: SlotBits) -> Self {
         Self::new(began, waiting, true)
     }
 
-    /// The members that do not know it yet.
+    /// Returns the nodes that do not know about the change yet.
     pub fn waiting(&self) -> &SlotBits {
         &self.waiting
     }
 
-    /// The members that know it and still run.
+    /// Returns the nodes that know about the change and are still running.
     pub fn reached(&self) -> &SlotBits {
         &self.reached
     }
 
-    /// A slot knows it now. Returns whether that was expected and new.
+    /// Records that the change reached a slot. Returns whether the slot was still waiting for it.
     #[inline]
     pub fn mark_reached(&mut self, slot: Slot, now: Time) -> bool {
         if !self.waiting.remove(slot) {
@@ -121,7 +120,7 @@ impl Coverage {
         true
     }
 
-    /// A slot has stopped and no longer counts.
+    /// Excludes a stopped slot from the measurement.
     pub fn exclude(&mut self, slot: Slot) {
         let was_reached = self.reached.remove(slot);
         if !was_reached && !self.waiting.remove(slot) {
@@ -161,7 +160,7 @@ impl Coverage {
                 if points.last().is_none_or(|p| p.0 < self.last_reached) {
                     points.push((self.last_reached, reached));
                 }
-                // Later points do not count nodes that stopped; a curve must not fall.
+                // Later points exclude stopped nodes, but a curve must never decrease.
                 let mut least = reached;
                 for point in points.iter_mut().rev() {
                     least = least.min(point.1);
@@ -179,13 +178,13 @@ impl Coverage {
     }
 }
 
-/// How many of `expected` members are a share, in thousandths; at least one.
+/// Returns how many of `expected` nodes make up `share` thousandths, rounded up and at least 1.
 fn quantile_count(share: u32, expected: u32) -> u32 {
     (u64::from(expected) * u64::from(share)).div_ceil(1000).max(1) as u32
 }
 
 impl QuantileTimes {
-    /// `count` members know it now, and `waiting` do not.
+    /// Records that `count` nodes now know about the change and `waiting` nodes do not.
     #[cold]
     fn update(&mut self, count: u32, waiting: u32, now: Nanos) {
         let expected = count + waiting;
@@ -200,7 +199,7 @@ impl QuantileTimes {
             .map_or(u32::MAX, |&share| quantile_count(share, expected));
         if self.step > 0 {
             if count > 0 && count.is_multiple_of(self.step) {
-                // If several arrive at one time, the last gives the number.
+                // Simultaneous arrivals share one point, which has the latest count.
                 match self.points.last_mut() {
                     Some(last) if last.0 == now => last.1 = count,
                     _ => self.points.push((now, count)),
@@ -211,10 +210,10 @@ impl QuantileTimes {
     }
 }
 
-/// The points of a curve, from the ascending times of all arrivals.
+/// Builds curve points from the arrival times, which must be in ascending order.
 pub fn cumulative_counts(times: impl ExactSizeIterator<Item = Nanos>) -> Vec<(Nanos, u32)> {
     let all = times.len();
-    // Every arrival if there are few; else steps of equal height.
+    // Keep every arrival if there are few. Otherwise, use steps of equal height.
     let step = all.div_ceil(MAX_POINTS).max(1);
     let mut points = Vec::with_capacity(all.min(MAX_POINTS + 1));
     let mut times = times.enumerate().peekable();

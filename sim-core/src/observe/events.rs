@@ -1,5 +1,5 @@
-//! What the events of nodes mean for the metrics: the spread of changes, false deaths, convergence,
-//! healed partitions.
+//! Updates the metrics from node events: dissemination, false positives, convergence and partition
+//! healing.
 
 use wavetank_protocol::{
     Time,
@@ -14,7 +14,7 @@ use super::{
 use crate::Slot;
 
 impl<M: MeasureSet> MetricsCollector<M> {
-    /// A node emitted an event.
+    /// Handles an event emitted by a node.
     pub fn on_event(&mut self, slot: Slot, event: Event, cluster: &ClusterRef<'_>) {
         let now = cluster.now;
         self.levels.close_bins_until(now);
@@ -53,7 +53,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             Event::Refuted { incarnation, .. } => {
                 self.counts.refutations += 1;
                 if self.open_refutations < MAX_OPEN_REFUTATIONS {
-                    // No entry of the timeline makes a refutation.
+                    // Refutations do not belong to any timeline event.
                     let occurrence = Occurrence { entry: EntryIndex::MAX, nth: 0 };
                     let kind = ChangeKind::Refuted { incarnation };
                     self.begin_change(occurrence, slot, kind, cluster);
@@ -63,8 +63,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
             Event::Conflict { member, held, .. } => {
                 self.counts.name_conflicts += 1;
                 let held = cluster.interner.belief(held);
-                // The member refuses what others say of its old address, too. And late news of a
-                // process that has stopped is no clash.
+                // Two cases are not conflicts: a member rejecting messages about its own old
+                // address, and late messages about a stopped process.
                 if cluster.member(slot) != member
                     && cluster.has_name_conflict(held, self.has_duplicate_names)
                 {
@@ -75,7 +75,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// A node has changed its record about a member.
+    /// Handles a change to a node's record of a member.
     fn belief_changed(
         &mut self,
         slot: Slot,
@@ -90,7 +90,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.levels.status_changed(now, before, Some(new.status));
         if cluster.member(slot) == member {
             self.own_record_changed(slot, member, new, cluster);
-            // A process announces itself when it starts. The name may belong to another slot.
+            // A process announces itself on startup. Its name may belong to another slot.
             if self.levels.processes.since(slot) == now && cluster.slot_of[member.index()] == slot {
                 let cuts = &self.reachability;
                 self.delegates.each_mut().for_each(|m| m.started(slot, member, now, cuts));
@@ -118,11 +118,12 @@ impl<M: MeasureSet> MetricsCollector<M> {
             }
         }
         if was_dead_or_left && !new.status.is_dead_or_left() {
-            // A record that died before the present process started only learns of the start.
+            // If the record was marked dead before the current process started, this is a restart,
+            // not a resurrection.
             let died = self.died_since_restart.get(&member);
             self.counts.resurrections += u64::from(died.is_none_or(|died| died.contains(slot)));
         }
-        // An observer without an old record may have dropped one that said dead.
+        // An observer with no previous record may have reaped a dead one.
         if !new.status.is_dead_or_left() && (was_dead_or_left || before.is_none()) {
             self.false_positives.remove_observer(member, slot, now);
             self.stale_deaths.remove_observer(member, slot, now);
@@ -132,7 +133,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.record(slot, member, old, Some(new), cluster);
     }
 
-    /// A node has changed its record about itself, which all others should hold.
+    /// Handles a change to a node's own record, which all other nodes should converge to.
     fn own_record_changed(
         &mut self,
         slot: Slot,
@@ -156,7 +157,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// An observer's record has turned dead or left.
+    /// Handles an observer marking a member dead or left.
     fn declared_dead(
         &mut self,
         observer: Slot,
@@ -182,13 +183,13 @@ impl<M: MeasureSet> MetricsCollector<M> {
             return;
         }
         let since = suspected.map_or(now, |(.., since)| since);
-        // A cut explains the death only if it lasted for at least half of the time since the
-        // suspicion began.
+        // A past partition explains the death only if it covered at least half of the time since
+        // the suspicion started.
         let cut = self.reachability.is_cut(observer, subject);
         let cut_duration = self.reachability.cut_duration(observer, subject, since, now);
         let cut_explains_it = cut || cut_duration > 0 && 2 * cut_duration >= now - since;
-        // The process before may have had the same incarnation. What was said of it counts only for
-        // suspicions that are older than the present process.
+        // The previous process may have had the same incarnation. Its failed probes count only for
+        // suspicions that predate the current process.
         let started = self.levels.processes.since(subject);
         let began =
             (!cut_explains_it).then(|| self.declarations.since(member, from).unwrap_or(now));
@@ -207,13 +208,14 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.counts.false_positives += u64::from(opens);
         self.counts.false_positives_records += 1;
         let faulty = |slot| self.faults.had_fault_since(slot, suspicion_began);
-        // A member that has started since then was down at some time, so it was not healthy.
+        // A member that started after the suspicion began was down at some point, so it was not
+        // healthy.
         let healthy = !faulty(subject) && started < suspicion_began;
         self.counts.false_positives_healthy += u64::from(healthy);
         self.counts.false_positives_unimpaired += u64::from(healthy && !faulty(observer));
     }
 
-    /// An observer has recorded a leave as a failure.
+    /// Records that an observer treated a leave as a failure.
     pub(crate) fn leave_failed(
         &mut self,
         member: MemberId,
@@ -225,8 +227,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.left_as_failed.add_observer(member, observer, now, slots);
     }
 
-    /// Records that all live, reachable members know what an entry has done so far, if this is the
-    /// first time.
+    /// Records the first time that a timeline event's changes so far have reached all live,
+    /// reachable nodes.
     pub(super) fn record_known(&mut self, entry: EntryIndex) {
         let reported = self.reported_known.get_mut(entry as usize);
         if reported.is_some_and(|reported| !std::mem::replace(reported, true)) {
@@ -234,8 +236,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// Updates convergence, heals and changes after an observer's record about another member has
-    /// changed.
+    /// Updates convergence, heals and open changes after an observer's record of another member
+    /// changes.
     fn record(
         &mut self,
         observer: Slot,
@@ -266,7 +268,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// Updates the heals of cuts after such a change.
+    /// Updates the partition heal measurements after an observer's record of a member changes.
     #[cold]
     fn record_in_heals(
         &mut self,
@@ -290,7 +292,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// Ends the measurement of changes at a time; without one, at the end of the run.
+    /// Stops measuring the given changes at time `until`, or at the end of the run if it is `None`.
     pub(super) fn end_changes(&mut self, ended: Vec<u32>, until: Option<Time>) {
         for id in ended {
             let Some((nth, change)) = self.open_changes.end(id) else { continue };

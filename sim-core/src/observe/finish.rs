@@ -1,4 +1,4 @@
-//! The end of a run: makes the outcome from what the collector has kept.
+//! Builds the outcome from the collected data at the end of a run.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ use crate::{
 };
 
 impl<M: MeasureSet> MetricsCollector<M> {
-    /// Makes the outcome of the run, with its lists in the order of the catalogue.
+    /// Builds the run's outcome, with its lists in catalog order.
     pub fn finish(
         &mut self,
         plan: &Plan,
@@ -29,9 +29,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
         cluster: &ClusterRef<'_>,
         catalogue: &[Metric],
     ) -> Outcome {
-        // How long all slots ran, added up: counters are divided by it.
+        // Total uptime of all slots, which is the denominator for counter rates.
         let exposure = self.levels.finish(cluster.now);
-        // The measurements of changes that are still open end with the run.
+        // Close any measurements that are still open.
         let open = self.open_changes.select(|_| true);
         self.end_changes(open, None);
         self.sample_unfinished();
@@ -65,8 +65,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         outcome
     }
 
-    /// Adds the incidents behind the counters to [`Outcome::troubles`], where those of the
-    /// delegates are already.
+    /// Appends the incidents behind the counters to [`Outcome::troubles`], which already contains
+    /// the delegates' incidents.
     fn list_incidents(&mut self, cluster: &ClusterRef<'_>, outcome: &mut Outcome) {
         let kinds = [
             &mut self.false_positives,
@@ -87,15 +87,15 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// Adds the samples that are taken once per run, and those of what had not happened when the
-    /// run ended.
+    /// Adds the once-per-run samples, and the samples for anything still pending when the run
+    /// ended.
     fn sample_unfinished(&mut self) {
         self.counts.missed = self.results.never_reached;
         let none = RawSample { began: Time::ZERO, member: None, occurrence: None, value: None };
         let (began, converged_at) = (self.last_change, self.converged_at);
         let value = converged_at.map(|time| time.saturating_since(began));
-        // Behind a cut that lasts to the end, lists can stay true, as where streams get through:
-        // then nothing has converged, but nothing is wrong either.
+        // Member lists can stay correct during a partition that never heals, for example if TCP
+        // gets through. The cluster has not converged, but there is no failure to report either.
         let has_sample = value.is_some() || !self.are_lists_true();
         let samples = &mut self.samples;
         if has_sample {

@@ -1,4 +1,5 @@
-//! How a cut heals: when the members that it separated hold each other alive again.
+//! Measures partition heal time: how long until the separated members see each other as alive
+//! again.
 
 use std::collections::BTreeMap;
 
@@ -10,22 +11,22 @@ use wavetank_protocol::{
 use super::{changes::Occurrence, reachability::Reachability, slot_bits::SlotBits};
 use crate::Slot;
 
-/// A cut that has ended.
+/// The heal measurement for a partition that has ended.
 #[derive(Debug)]
 pub struct Heal {
-    /// The occurrence whose condition made the cut.
+    /// The occurrence that created the partition.
     pub occurrence: Occurrence,
-    /// When the cut ended, and the heal began.
+    /// When the partition ended.
     pub began: Time,
-    /// The epoch of [`Reachability`] that began then.
+    /// The [`Reachability`] epoch that started when the partition ended.
     epoch: usize,
-    /// Members that were active then and still are.
+    /// Members that were active when the partition ended and still are.
     members: SlotBits,
-    /// Number of ordered pairs of members that this cut separated and no later one has.
+    /// Number of ordered member pairs that this partition separated and no later partition has.
     pairs: u64,
-    /// Number of these pairs where the first does not hold the second alive.
+    /// Number of those pairs in which the first member does not see the second as alive.
     unhealed_pairs: u64,
-    /// When that number became 0.
+    /// When `unhealed_pairs` reached 0.
     pub healed_at: Option<Time>,
 }
 
@@ -34,8 +35,9 @@ fn is_alive(belief: Option<Belief>) -> bool {
 }
 
 impl Heal {
-    /// Begins to measure, if the last change of `cuts` has joined any of these members.
-    /// `belief(observer, subject)` gives the present belief.
+    /// Starts a measurement, or returns `None` if the last change to `cuts` reconnected none of
+    /// these members. `belief(observer, subject)` returns the observer's current record of the
+    /// subject.
     pub fn new(
         occurrence: Occurrence,
         began: Time,
@@ -49,8 +51,7 @@ impl Heal {
         heal.has_pairs().then_some(heal)
     }
 
-    /// Counts the pairs again, because some may have been cut from each other again: these no
-    /// longer count.
+    /// Recounts the pairs, excluding any that have been partitioned again.
     pub fn count_pairs(
         &mut self,
         cuts: &Reachability,
@@ -59,8 +60,8 @@ impl Heal {
     ) {
         let epoch = self.epoch;
         (self.pairs, self.unhealed_pairs) = (0, 0);
-        // Members that were always on the same sides are treated together. So only pairs that were
-        // cut are visited, which are few if a rack was cut from thousands.
+        // Group members that were always on the same sides, so that only separated pairs are
+        // visited. There are few such pairs when one rack is isolated from thousands of nodes.
         let mut by_sides: BTreeMap<_, Vec<Slot>> = BTreeMap::new();
         for slot in self.members.iter() {
             by_sides.entry(cuts.sides_since(epoch, slot)).or_default().push(slot);
@@ -93,7 +94,7 @@ impl Heal {
         }
     }
 
-    /// An observer's record about a subject has changed.
+    /// Handles a change to an observer's record of a subject.
     pub fn record(
         &mut self,
         observer: Slot,
@@ -114,7 +115,7 @@ impl Heal {
         self.check_healed(now);
     }
 
-    /// A member has stopped or left, so its pairs no longer count.
+    /// Excludes all pairs with a member that has stopped or left.
     pub fn exclude(
         &mut self,
         slot: Slot,
@@ -138,7 +139,7 @@ impl Heal {
         }
     }
 
-    /// Whether any pairs are left.
+    /// Returns whether any pairs remain.
     pub fn has_pairs(&self) -> bool {
         self.pairs > 0
     }

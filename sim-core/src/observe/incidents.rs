@@ -1,9 +1,9 @@
-//! The incidents behind a counter such as false deaths: which observers hold something wrong about
-//! which member, since when, and for how long.
+//! Tracks the incidents behind counters such as false positives: which observers have an incorrect
+//! view of which member, since when, and for how long.
 //!
-//! An incident is about one member. It begins with the first observer that holds the wrong belief
-//! and ends when the last one gives it up. Of very many incidents the worst are kept and the others
-//! counted.
+//! Each incident concerns one member. It starts when the first observer's view becomes incorrect
+//! and ends when the last one is corrected. If there are too many incidents, the worst are kept and
+//! the rest are only counted.
 
 use wavetank_protocol::{Nanos, Time, belief::MemberId};
 
@@ -13,11 +13,11 @@ use super::{
 };
 use crate::{Slot, outcome::Incident};
 
-/// Incidents of one metric.
+/// The incidents for one metric.
 #[derive(Debug, Default)]
 pub struct Incidents {
     metric: &'static str,
-    /// By member; only as long as the incidents so far needed.
+    /// Open incidents, indexed by member. Grows on demand.
     open: Vec<Option<Box<OpenIncident>>>,
     worst: WorstIncidents,
 }
@@ -26,46 +26,46 @@ pub struct Incidents {
 #[derive(Debug)]
 struct OpenIncident {
     from: Time,
-    /// All observers that ever held the wrong belief.
+    /// All observers that have had the incorrect view.
     all_observers: SlotBits,
-    /// The observers that hold it now.
+    /// The observers that currently have the incorrect view.
     observers: SlotBits,
-    /// How long each observer has held it, added up.
+    /// Duration of the incorrect view, summed over all observers.
     held: Nanos,
-    /// The time up to which `held` counts.
+    /// The time up to which `held` has been accumulated.
     held_until: Time,
 }
 
-/// An incident that has ended, or that went on until the run ended.
+/// An incident that ended or lasted until the end of the run.
 #[derive(Clone, Debug)]
 pub struct RawIncident {
-    /// The counter that counts it.
+    /// The name of the incident's counter.
     pub metric: &'static str,
-    /// The occurrence of the timeline that it belongs to, if any.
+    /// The timeline occurrence that the incident belongs to, if any.
     pub occurrence: Option<Occurrence>,
-    /// The member that it is about.
+    /// The affected member.
     pub member: MemberId,
-    /// When it began.
+    /// When the incident started.
     pub from: Time,
-    /// When it ended; absent: not before the run did.
+    /// When the incident ended, or `None` if it lasted until the end of the run.
     pub until: Option<Time>,
-    /// How long it lasted at each observer, summed.
+    /// Duration summed over all observers.
     pub held: Nanos,
     /// Number of observers.
     pub count: u32,
-    /// The first of these observers.
+    /// The first few observers, in slot order.
     pub slots: Vec<Slot>,
 }
 
 impl RawIncident {
-    /// The sort key for the worst incidents, which come first: those that never ended, then by how
-    /// long they were held.
+    /// Returns a sort key that puts the worst incidents first: those that never ended, then those
+    /// with the longest total duration.
     fn rank(&self) -> (bool, std::cmp::Reverse<(Nanos, u32)>, Time, MemberId) {
         let held = std::cmp::Reverse((self.held, self.count));
         (self.until.is_some(), held, self.from, self.member)
     }
 
-    /// The incident with names; `occurrence` is the name of its occurrence.
+    /// Resolves the incident's IDs to names. `occurrence` is the name of its occurrence.
     pub fn with_names(
         &self,
         occurrence: String,
@@ -86,25 +86,25 @@ impl RawIncident {
     }
 }
 
-/// The worst of many incidents.
+/// A bounded collection that keeps only the worst incidents.
 #[derive(Debug, Default)]
 pub struct WorstIncidents {
     max: usize,
     incidents: Vec<RawIncident>,
-    /// How many were dropped.
+    /// Number of incidents dropped.
     pub dropped: u64,
 }
 
 impl WorstIncidents {
-    /// Keeps at most `max` incidents.
+    /// Creates a collection that keeps at most `max` incidents.
     pub const fn new(max: usize) -> Self {
         Self { max, incidents: Vec::new(), dropped: 0 }
     }
 
-    /// Adds an incident, which is kept while it is among the worst.
+    /// Adds an incident. It is kept as long as it is among the worst.
     pub fn add(&mut self, incident: RawIncident) {
         self.incidents.push(incident);
-        // This happens rarely enough that sorting costs little.
+        // Trim in batches, so that sorting is cheap on average.
         if self.incidents.len() >= 2 * self.max {
             self.trim();
         }
@@ -118,7 +118,7 @@ impl WorstIncidents {
         }
     }
 
-    /// The incidents that are left, in the order in which they began.
+    /// Returns the retained incidents, ordered by start time.
     pub fn finish(&mut self) -> Vec<RawIncident> {
         self.trim();
         self.incidents.sort_by_key(|incident| (incident.from, incident.member));
@@ -127,7 +127,7 @@ impl WorstIncidents {
 }
 
 impl OpenIncident {
-    /// Adds the time since `held_until`, for all present observers.
+    /// Accumulates the time since `held_until` for all current observers.
     fn count_held_time(&mut self, now: Time) {
         let passed = (now - self.held_until).saturating_mul(u64::from(self.observers.len()));
         self.held = self.held.saturating_add(passed);
@@ -136,13 +136,13 @@ impl OpenIncident {
 }
 
 impl Incidents {
-    /// Incidents of a metric; at most `max` are kept.
+    /// Creates a tracker for a metric that keeps at most `max` incidents.
     pub const fn new(metric: &'static str, max: usize) -> Self {
         Self { metric, open: Vec::new(), worst: WorstIncidents::new(max) }
     }
 
-    /// An observer holds a wrong belief about a member from now on. Returns whether an incident
-    /// begins.
+    /// Records that an observer now has an incorrect view of a member. Returns whether this opens a
+    /// new incident.
     pub fn add_observer(
         &mut self,
         member: MemberId,
@@ -164,7 +164,7 @@ impl Incidents {
         begins
     }
 
-    /// An observer gives it up. The last one ends the incident.
+    /// Records that an observer's view was corrected. Removing the last observer ends the incident.
     #[inline]
     pub fn remove_observer(&mut self, member: MemberId, observer: Slot, now: Time) {
         let Some(Some(incident)) = self.open.get_mut(member.index()) else { return };
@@ -174,7 +174,7 @@ impl Incidents {
         }
     }
 
-    /// The observers for which `holds` is false give up what they hold about a member.
+    /// Removes the observers for which `holds` returns `false` from a member's incident.
     pub fn retain_observers(&mut self, member: MemberId, now: Time, holds: impl Fn(Slot) -> bool) {
         let Some(Some(incident)) = self.open.get(member.index()) else { return };
         let given_up: Vec<Slot> =
@@ -184,7 +184,7 @@ impl Incidents {
         }
     }
 
-    /// Ends the incident about a member.
+    /// Ends a member's open incident.
     pub fn close(&mut self, member: MemberId, now: Time) {
         if let Some(mut incident) = self.open.get_mut(member.index()).and_then(Option::take) {
             incident.count_held_time(now);
@@ -192,7 +192,7 @@ impl Incidents {
         }
     }
 
-    /// An observer has stopped, and its beliefs with it.
+    /// Removes a stopped observer from all open incidents.
     pub fn stopped(&mut self, observer: Slot, now: Time) {
         for member in (0..self.open.len() as u32).map(MemberId) {
             if self.has_observer(member, observer) {
@@ -201,7 +201,7 @@ impl Incidents {
         }
     }
 
-    /// Whether an observer is in the incident about a member.
+    /// Returns whether an observer is part of a member's open incident.
     pub fn has_observer(&self, member: MemberId, observer: Slot) -> bool {
         matches!(self.open.get(member.index()), Some(Some(open)) if open.observers.contains(observer))
     }
@@ -219,8 +219,7 @@ impl Incidents {
         });
     }
 
-    /// The incidents that have not ended, about the members for which `is_wanted` holds, and how
-    /// many more there were.
+    /// Returns the open incidents for members that match `is_wanted`, and the number omitted.
     pub fn finish_open(
         &mut self,
         end: Time,
@@ -233,7 +232,7 @@ impl Incidents {
         self.finish(end)
     }
 
-    /// All incidents, and how many more there were.
+    /// Returns all retained incidents and the number omitted.
     pub fn finish(&mut self, end: Time) -> (Vec<RawIncident>, u64) {
         for (member, incident) in (0..).map(MemberId).zip(std::mem::take(&mut self.open)) {
             let Some(mut incident) = incident else { continue };

@@ -1,5 +1,5 @@
-//! Levels over time: load, queue lengths, health scores and records, as means per node and as
-//! curves of a fixed number of bins.
+//! Tracks values that change over time (bandwidth, queue lengths, health scores and record counts),
+//! as per-node means and as curves with a fixed number of bins.
 
 use wavetank_protocol::{Nanos, Time, belief::Status, prefetch::prefetch, time::SECOND};
 
@@ -11,49 +11,48 @@ use crate::{
     plan::Plan,
 };
 
-/// Number of bins of a curve over the run.
+/// Number of bins in a whole-run curve.
 const BINS: u64 = 240;
 
-/// Runs longer than 2^46 ns have their integrals in a coarser unit of time, so that these fit 64
-/// bits.
+/// Runs longer than 2^46 ns use a coarser time unit for integrals, so that they fit in 64 bits.
 const EXACT_TIME_BITS: u32 = 46;
 
-/// A level of each slot over time, such as the length of its queue.
+/// A per-slot value over time, such as queue length.
 #[derive(Debug, Default)]
 pub struct SlotLevels {
-    /// By slot: integral over time, present level, greatest level.
+    /// Each slot's time integral, current level and maximum level.
     ///
-    /// The integral is kept as the sum of each change times its time, negated. With the last level
-    /// times the end of the run it is complete, modulo 2^64, so the time of the last change need
-    /// not be kept. These are plain tuples, because a list of zeros takes memory only where it is
-    /// written to, and most nodes of a large cluster stay at 0.
+    /// The integral is stored as the negated sum of each change times its timestamp. Adding the
+    /// final level times the end time completes it (modulo 2^64), so the time of the last change is
+    /// not needed. Plain tuples are used because a zeroed vector consumes memory only where it is
+    /// written, and most nodes in a large cluster stay at 0.
     slots: Vec<(u64, u32, u32)>,
-    /// Sum of all present levels.
+    /// Sum of all current levels.
     sum: u64,
     /// Times are shifted right by this many bits in the integrals.
     time_shift: u32,
 }
 
 impl SlotLevels {
-    /// All levels are 0, in a run of this duration.
+    /// Creates the levels for a run of the given duration, all initialized to 0.
     pub fn new(slots: usize, duration: Nanos) -> Self {
         let time_bits = u64::BITS - duration.leading_zeros();
         let time_shift = time_bits.saturating_sub(EXACT_TIME_BITS);
         Self { slots: vec![(0, 0, 0); slots], sum: 0, time_shift }
     }
 
-    /// The present level of a slot.
+    /// Returns a slot's current level.
     #[inline]
     pub fn get(&self, slot: Slot) -> u32 {
         self.slots[slot.index()].1
     }
 
-    /// The sum of all present levels.
+    /// Returns the sum of all current levels.
     pub fn sum(&self) -> u64 {
         self.sum
     }
 
-    /// The greatest present level.
+    /// Returns the highest current level.
     pub fn max(&self) -> u32 {
         if self.sum == 0 {
             return 0;
@@ -61,7 +60,7 @@ impl SlotLevels {
         self.slots.iter().map(|slot| slot.1).max().unwrap_or(0)
     }
 
-    /// Sets the level of a slot from now on.
+    /// Sets a slot's level as of `now`.
     #[inline]
     pub fn set(&mut self, slot: Slot, level: u32, now: Time) {
         let (integral, present, greatest) = &mut self.slots[slot.index()];
@@ -72,7 +71,7 @@ impl SlotLevels {
         *greatest = level.max(*greatest);
     }
 
-    /// The mean level of each slot that ran, and for how long it did, which `uptime` gives.
+    /// Returns the mean level and uptime of each slot that ran.
     pub fn means(
         &self,
         end: Time,
@@ -86,7 +85,7 @@ impl SlotLevels {
         })
     }
 
-    /// The greatest level of each slot that ran, and for how long it did.
+    /// Returns the maximum level and uptime of each slot that ran.
     pub fn maxima(&self, uptime: impl Fn(Slot) -> Nanos) -> impl Iterator<Item = (f64, Nanos)> {
         let slots = (0..).map(Slot).zip(&self.slots);
         slots
@@ -95,7 +94,7 @@ impl SlotLevels {
     }
 }
 
-/// The curves of the whole cluster: load, records, queues and health.
+/// The cluster-wide curves: bandwidth, record counts, queue depths and health scores.
 const CURVES: [&str; 11] = [
     "bandwidth.probe",
     "bandwidth.gossip",
@@ -110,35 +109,35 @@ const CURVES: [&str; 11] = [
     "health.score.max",
 ];
 
-/// The levels of a run, without those of delegates' queues, which their `Measures` keep.
+/// A run's time-varying values. Delegate queues are tracked separately by their `Measures`.
 #[derive(Debug, Default)]
 pub struct Levels {
-    /// Length of a bin.
+    /// Duration of a bin.
     bin: Nanos,
-    /// End of the present bin.
+    /// End of the current bin.
     bin_end: Time,
     /// The values of all curves, for each closed bin.
     points: Vec<[f64; CURVES.len()]>,
-    /// Bytes sent in the present bin, by traffic.
+    /// Bytes sent in the current bin, by traffic category.
     bytes: [u64; 4],
     /// The running processes.
     pub processes: ProcessTable,
-    /// How long each slot ran; set at the end of the run.
+    /// Each slot's uptime. Set at the end of the run.
     uptime: Vec<Nanos>,
     queues: SlotLevels,
-    /// Greatest length of a queue in the present bin.
+    /// Maximum queue length in the current bin.
     max_depth: u32,
     health_scores: SlotLevels,
-    /// Greatest health score in the present bin.
+    /// Maximum health score in the current bin.
     max_health: u32,
     /// Number of records by status: alive, suspect, dead or left.
     records: [i64; 3],
-    /// The greatest of each of these numbers in the present bin.
+    /// The maximum of each record count in the current bin.
     max_records: [i64; 3],
 }
 
 impl Levels {
-    /// Levels for a run of a plan.
+    /// Creates the levels for a run of a plan.
     pub fn new(plan: &Plan, slots: u32) -> Self {
         let bin = (plan.duration.div_ceil(BINS)).max(SECOND / 1000);
         Self {
@@ -175,14 +174,14 @@ impl Levels {
             max_health,
         ]);
         self.bytes = [0; 4];
-        // What is high now is high at the start of the next bin, too.
+        // The next bin's maximums start from the current values.
         self.max_depth = self.queues.max();
         self.max_health = self.health_scores.max();
         self.max_records = self.records;
         self.bin_end += self.bin;
     }
 
-    /// Records bytes that were sent.
+    /// Records sent bytes.
     #[inline]
     pub fn record_sent(&mut self, now: Time, traffic: Traffic, bytes: u64) {
         self.close_bins_until(now);
@@ -195,12 +194,12 @@ impl Levels {
         prefetch(&self.queues.slots, slot.index(), 1);
     }
 
-    /// Number of broadcasts queued at all nodes.
+    /// Returns the total number of queued broadcasts across all nodes.
     pub fn queued(&self) -> u64 {
         self.queues.sum()
     }
 
-    /// The broadcast queue of a node has another length from now on.
+    /// Records a change in a node's broadcast queue length.
     #[inline]
     pub fn queue_changed(&mut self, slot: Slot, now: Time, depth: u32) {
         self.close_bins_until(now);
@@ -208,26 +207,26 @@ impl Levels {
         self.queues.set(slot, depth, now);
     }
 
-    /// A node has another health score from now on.
+    /// Records a change in a node's health score.
     pub fn health_changed(&mut self, slot: Slot, now: Time, score: u32) {
         self.close_bins_until(now);
         self.max_health = self.max_health.max(score);
         self.health_scores.set(slot, score, now);
     }
 
-    /// A process started.
+    /// Records that a process started.
     pub fn started(&mut self, slot: Slot, now: Time) {
         self.close_bins_until(now);
         self.processes.started(slot, now);
     }
 
-    /// A process has stopped. Returns whether it had not called leave.
+    /// Records that a process stopped. Returns `true` if it had not called leave.
     pub fn stopped(&mut self, slot: Slot, now: Time) -> bool {
         self.health_changed(slot, now, 0);
         self.processes.stopped(slot, now)
     }
 
-    /// The status of a record has changed; none: there is no record.
+    /// Records a status change in a member record. `None` means the record does not exist.
     pub fn status_changed(&mut self, now: Time, old: Option<Status>, new: Option<Status>) {
         self.close_bins_until(now);
         for (status, by) in [(old, -1), (new, 1)] {
@@ -243,12 +242,12 @@ impl Levels {
         }
     }
 
-    /// The run starts with a converged cluster of `members` members.
+    /// Initializes the record counts for a converged cluster of `members` members.
     pub fn start_converged(&mut self, members: usize) {
         self.records[0] = members.pow(2) as i64;
     }
 
-    /// Ends all levels. Returns the sum of the times that the slots ran.
+    /// Finalizes all levels and returns the total uptime of all slots.
     pub fn finish(&mut self, end: Time) -> u128 {
         self.close_bins_until(end);
         if self.bin_end - self.bin < end {
@@ -258,12 +257,12 @@ impl Levels {
         self.uptime.iter().copied().map(u128::from).sum()
     }
 
-    /// How long a slot ran; known at the end of the run.
+    /// Returns a slot's uptime. Available only at the end of the run.
     pub fn uptime(&self, slot: Slot) -> Nanos {
         self.uptime[slot.index()]
     }
 
-    /// The gauges of queue lengths and health scores.
+    /// Returns the gauges for queue lengths and health scores.
     pub fn gauges(&self, end: Time) -> [Gauge; 3] {
         let uptime = |slot| self.uptime(slot);
         [
@@ -273,10 +272,11 @@ impl Levels {
         ]
     }
 
-    /// The curves of the whole run.
+    /// Returns the whole-run curves.
     pub fn curves(&self) -> Vec<Curve> {
         let to_curve = |(i, curve): (usize, &'static str)| {
-            // A rate is that of the time after its point; the others look back on a bin.
+            // A rate describes the bin after its point. The other values describe the bin before
+            // it.
             let first = u64::from(!curve.starts_with("bandwidth."));
             let points = (first..).zip(&self.points).map(|(bin, point)| (bin * self.bin, point[i]));
             Curve { curve, points: points.collect(), ..Curve::default() }
@@ -285,7 +285,7 @@ impl Levels {
     }
 }
 
-/// A gauge from the level of each node and the time that it ran, by which its mean is weighted.
+/// Builds a gauge from each node's level and uptime. The mean is weighted by uptime.
 pub fn gauge(metric: &'static str, levels: impl Iterator<Item = (f64, Nanos)>) -> Gauge {
     let mut gauge = Gauge::new(metric);
     let (mut integral, mut time) = (0.0, 0.0);

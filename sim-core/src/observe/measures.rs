@@ -1,7 +1,8 @@
-//! The metrics of delegates, beside those of every node.
+//! Delegate-specific metrics, which supplement the metrics common to all nodes.
 //!
-//! Each kind of delegate has its own [`Measures`]. The collector tells them of processes and cuts,
-//! and asks for their results at the end. The code of the delegate passes its events to them.
+//! Each kind of delegate has its own [`Measures`]. The collector notifies it of process and
+//! reachability changes, and collects its results at the end of the run. The delegate's own code
+//! feeds it the delegate's events.
 
 use std::fmt::Debug;
 
@@ -10,38 +11,37 @@ use wavetank_protocol::{Time, belief::MemberId};
 use super::{ClusterRef, convergence::Convergence, levels::Levels, reachability::Reachability};
 use crate::{Slot, host::Port, outcome::Outcome, plan::EntryIndex, watch::MachineEvent};
 
-/// What is measured of one kind of delegate. Each method does nothing by default.
+/// Metric state for one kind of delegate. The default method implementations do nothing.
 pub trait Measures: Debug {
-    /// Number of messages queued at all nodes now.
+    /// Returns the total number of queued messages across all nodes.
     fn queued(&self) -> u64 {
         0
     }
 
-    /// Whether the delegate on a slot decides which members it holds failed.
+    /// Returns whether the delegate on a slot decides for itself which members have failed.
     fn decides_failures(&self, _slot: Slot) -> bool {
         false
     }
 
-    /// A process has started on a slot. Not called for one that bears the name of another slot's
-    /// member.
+    /// Called when a process starts on a slot, unless it uses the name of another slot's member.
     fn started(&mut self, _slot: Slot, _member: MemberId, _now: Time, _cuts: &Reachability) {}
 
-    /// A process stopped, which bore the name of `member`.
+    /// Called when the process named `member` stops.
     fn stopped(&mut self, _slot: Slot, _member: MemberId, _now: Time) {}
 
-    /// Other slots exchange datagrams than before, because cuts have begun or ended.
-    /// `Reachability::are_reconnected` tells which slots are no longer cut from each other. `ended`
-    /// is the name of the occurrence whose condition has just ended, or empty.
+    /// Called when reachability changes because a partition started or ended.
+    /// `Reachability::are_reconnected` reports which slots were reconnected. `ended` is the name of
+    /// the occurrence whose condition just ended, or is empty.
     fn cuts_changed(&mut self, _ended: &str, _cuts: &Reachability, _cluster: &ClusterRef<'_>) {}
 
-    /// Other slots are cut from each other than before, because a process has started or stopped
-    /// through which others reach each other.
+    /// Called when reachability changes because a process that relays between other nodes started
+    /// or stopped.
     fn relays_changed(&mut self, _cuts: &Reachability, _now: Time) {}
 
-    /// A machine behind a port of the process on a slot has emitted an event.
+    /// Called when a non-gossip machine emits an event.
     fn machine_event(&mut self, _slot: Slot, _port: Port, _event: MachineEvent, _now: Time) {}
 
-    /// Takes the entries whose messages have become known to all who should have them.
+    /// Drains the timeline events whose messages have reached all intended recipients.
     fn take_known_entries(&mut self) -> Vec<EntryIndex> {
         Vec::new()
     }
@@ -50,21 +50,21 @@ pub trait Measures: Debug {
     fn finish(&mut self, end: &RunEnd<'_>, outcome: &mut Outcome);
 }
 
-/// What is measured of all kinds of delegates in a plan.
+/// The metric state for all kinds of delegates in a plan.
 pub trait MeasureSet: Debug + Default {
-    /// The measures of each kind.
+    /// Iterates over the metric state of each kind.
     fn each(&self) -> impl Iterator<Item = &dyn Measures>;
-    /// The same, mutable.
+    /// Iterates mutably over the metric state of each kind.
     fn each_mut(&mut self) -> impl Iterator<Item = &mut dyn Measures>;
 }
 
-/// What [`Measures::finish`] may read when a run ends.
+/// The state available to [`Measures::finish`] at the end of a run.
 #[derive(Debug)]
 pub struct RunEnd<'a> {
-    /// The cluster at the end.
+    /// The final cluster state.
     pub cluster: &'a ClusterRef<'a>,
-    /// How long each slot ran.
+    /// The run's levels, including each slot's uptime.
     pub levels: &'a Levels,
-    /// The active members.
+    /// The convergence state, including which members are active.
     pub convergence: &'a Convergence,
 }

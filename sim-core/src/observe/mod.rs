@@ -1,8 +1,8 @@
-//! The metrics of a run, as `docs/metrics.md` defines them.
+//! Collects a run's metrics, as defined in `docs/metrics.md`.
 //!
-//! The collector is told of every change of belief and of everything that the timeline does. It
-//! keeps what the metrics need and makes the [`crate::outcome::Outcome`] at the end. It changes
-//! nothing in the run.
+//! The collector is notified of every member state change and every timeline action. It keeps the
+//! data that the metrics need and builds the [`crate::outcome::Outcome`] at the end. It only
+//! observes the simulation.
 
 mod changes;
 mod convergence;
@@ -58,21 +58,21 @@ use samples::{RawSample, Samples};
 use slot_bits::SlotBits;
 use spread::Spread;
 
-/// Greatest number of observers in a timeline of beliefs.
+/// Maximum number of observers in a status timeline.
 const SAMPLED_OBSERVERS: u32 = 64;
-/// Greatest number of refutations that are measured at the same time; others are not.
+/// Maximum number of refutations measured concurrently. Any others are skipped.
 const MAX_OPEN_REFUTATIONS: u32 = 256;
-/// Greatest number of names in a list of an outcome.
+/// Maximum number of names in any list in an outcome.
 pub(crate) const MAX_LISTED_NAMES: usize = 32;
 
-/// What the collector may read of the cluster.
+/// A read-only view of the cluster for the collector.
 #[derive(Clone, Copy, Debug)]
 pub struct ClusterRef<'a> {
-    /// Present time.
+    /// Current time.
     pub now: Time,
-    /// Beliefs and names.
+    /// Interned member states and names.
     pub interner: &'a Interner,
-    /// Slots.
+    /// Hosts, by slot.
     pub hosts: &'a [Host],
     /// Nodes, by slot.
     pub nodes: &'a [Option<Node>],
@@ -80,40 +80,40 @@ pub struct ClusterRef<'a> {
     pub net: &'a Net,
     /// The slot of each member.
     pub slot_of: &'a [Slot],
-    /// All settings; a host has an index into these.
+    /// All distinct settings. Each host has an index into this list.
     pub configs: &'a [Config],
-    /// What nodes believe.
+    /// All nodes' views.
     pub views: &'a Views,
 }
 
 impl ClusterRef<'_> {
-    /// What a slot believes about a member.
+    /// Returns a member's state in a slot's view.
     pub(crate) fn belief(&self, slot: Slot, member: MemberId) -> Option<Belief> {
         self.views.get(slot, member).map(|b| self.interner.belief(b))
     }
 
-    /// The member on a slot.
+    /// Returns the member on a slot.
     pub(crate) fn member(&self, slot: Slot) -> MemberId {
         self.hosts[slot.index()].member()
     }
 
-    /// The name of the member on a slot.
+    /// Returns the name of the member on a slot.
     pub(crate) fn slot_name(&self, slot: Slot) -> String {
         self.member_name(self.member(slot))
     }
 
-    /// The name of a member.
+    /// Returns a member's name.
     pub(crate) fn member_name(&self, member: MemberId) -> String {
         self.interner.name(member).to_owned()
     }
 
-    /// The belief of the node on one slot about the node on another.
+    /// Returns the state of the node on `subject` in the view of the node on `observer`.
     fn belief_about(&self, observer: Slot, subject: Slot) -> Option<Belief> {
         self.belief(observer, self.member(subject))
     }
 
-    /// Whether a process runs under the name of the member that a belief is about, but at another
-    /// address. Without namesakes in the plan that is none but the member's own.
+    /// Returns whether a process is running under the record's member name but at a different
+    /// address. If the plan has no duplicate names, only the member's own slot is checked.
     fn has_name_conflict(&self, held: Belief, has_duplicate_names: bool) -> bool {
         let address = self.interner.attributes(held.attributes).address;
         let is_conflicting = |host: &Host| {
@@ -123,14 +123,14 @@ impl ClusterRef<'_> {
             || has_duplicate_names && self.hosts.iter().any(is_conflicting)
     }
 
-    /// All beliefs of the node on a slot.
+    /// Returns all member states in a slot's view.
     fn view(&self, slot: Slot) -> impl Iterator<Item = Belief> {
         let all = (0..self.interner.member_count()).map(MemberId);
         all.filter_map(move |member| self.belief(slot, member))
     }
 
-    /// The probe time-out of a slot. A shorter cut cannot make its probes fail, because it tries an
-    /// indirect probe after that time.
+    /// Returns a slot's probe timeout. A shorter partition cannot make its probes fail, because the
+    /// node falls back to an indirect probe after this time.
     fn probe_timeout(&self, slot: Slot) -> Nanos {
         let config = self.hosts[slot.index()].config();
         self.configs[config as usize].probe_timeout.max(1)
@@ -142,72 +142,75 @@ impl ClusterRef<'_> {
 pub struct MetricsCollector<M> {
     /// Counters that are incremented where the event happens.
     pub counts: Counts,
-    /// The metrics of delegates.
+    /// Delegate-specific metrics.
     pub delegates: M,
     pub(crate) levels: Levels,
-    /// The id of each entry of the timeline.
+    /// The ID of each timeline event.
     entry_ids: Vec<String>,
     convergence: Convergence,
-    /// When all member lists first became true since `last_change`, if they did.
+    /// When all member lists first became correct after `last_change`, if they have.
     converged_at: Option<Time>,
-    /// Whether the plan has nodes that join under the name of another one.
+    /// Whether the plan has nodes that join under another node's name.
     has_duplicate_names: bool,
-    /// When the timeline changed the cluster last.
+    /// When the timeline last changed the cluster.
     last_change: Time,
     pub(crate) open_changes: OpenChanges,
-    /// How many of these changes are refutations.
+    /// Number of open changes that are refutations.
     open_refutations: u32,
     pub(crate) reachability: Reachability,
     pub(crate) faults: FaultTimes,
-    /// Running, reachable members that are held dead.
+    /// Running, reachable members that are marked dead.
     false_positives: Incidents,
-    /// Members that are held dead by a late effect of a cut or a stop, though they can be reached.
+    /// Reachable members that are marked dead as a delayed effect of a partition or a stop.
     stale_deaths: Incidents,
-    /// Members that called leave and are held failed.
+    /// Members that called leave but are marked failed.
     pub(crate) left_as_failed: Incidents,
-    /// Members whose alive messages some nodes refuse, holding the name at another address.
+    /// Members whose alive messages are rejected by nodes that have the same name at a different
+    /// address.
     conflicts: Incidents,
-    /// Since when the nodes that declared members dead had suspected them.
+    /// When each node that declared a member dead started to suspect it.
     declarations: Declarations,
-    /// Which incarnations of members were accused by a node that could reach them.
+    /// The member incarnations that were suspected by a node that could reach them.
     accusations: Accusations,
-    /// When slots whose clocks may be wrong began to suspect members. The events of other slots
-    /// give the right time themselves.
+    /// True suspicion start times for slots whose clocks may drift. Events from other slots already
+    /// carry the true time.
     suspected_since: FxHashMap<(Slot, MemberId), Time>,
-    /// The suspicion that has just ended, if a death ended it: observer, member, and when it began.
+    /// The observer, member and start time of the suspicion that just ended in a dead declaration.
     ended_suspicion: Option<(Slot, MemberId, Time)>,
-    /// Cuts that have ended and not healed yet.
+    /// Partitions that have ended but not yet healed.
     heals: Vec<Heal>,
-    /// What the timeline did, as the outcome lists it.
+    /// The timeline occurrences to list in the outcome.
     happened: Vec<PerformedEntry>,
     samples: Samples,
     results: Results,
-    /// The last occurrence that restarted nodes, when, and which. They do not count for each other:
-    /// who knows the start of one at once is a process that stops at the same time.
+    /// The most recent occurrence that restarted nodes, with its time and slots. These nodes are
+    /// not observers of each other's starts, because only a process that stops at the same instant
+    /// could know about them immediately.
     restarted: Option<(Occurrence, Time, Vec<Slot>)>,
-    /// The timeline is at work, and what it does now may make more changes.
+    /// Whether a timeline task is running and may still make more changes.
     is_running_task: bool,
-    /// Entries some change of which has become known to all, until all of them have.
+    /// Timeline events with at least one change that has reached all nodes. An event stays here
+    /// until all of its changes have.
     newly_known: Vec<EntryIndex>,
-    /// Whether that has been reported, by entry.
+    /// Whether each timeline event has been added to `newly_known`.
     reported_known: Vec<bool>,
-    /// Members that have stopped, or that any node has held dead or left, since a process last
+    /// Members that have stopped, or that any node has marked dead or left, since a process last
     /// started under their name.
     dead_or_left: FxHashSet<MemberId>,
-    /// By member that was one of these when its present process started: the observers whose record
-    /// has turned dead or left since.
+    /// For each member that was in `dead_or_left` when its current process started, the observers
+    /// that have marked it dead or left since.
     died_since_restart: FxHashMap<MemberId, SlotBits>,
-    /// Slots and members of processes that have called leave, until another one starts there under
-    /// the same name.
+    /// The slot and member of each process that has called leave. Cleared when a new process starts
+    /// on that slot under the same name.
     pub(crate) called_leave: FxHashSet<(Slot, MemberId)>,
-    /// Those of these members that some observer has recorded as failed.
+    /// The members in `called_leave` that some observer has recorded as failed.
     failed_leaves: FxHashSet<MemberId>,
-    /// When leave was called, by member and slot, while the call has not returned.
+    /// The start time of each leave call that has not returned, by member and slot.
     pending_leaves: BTreeMap<(MemberId, Slot), Time>,
 }
 
 impl<M: MeasureSet> MetricsCollector<M> {
-    /// A collector for a run of a plan.
+    /// Creates a collector for a run of a plan.
     pub fn new(plan: &Plan, slots: u32, delegates: M) -> Self {
         let large = slots > MAX_EXACT_NODES;
         let max_incidents = results::max_incidents(large);
@@ -232,18 +235,18 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// The name of an occurrence in reports.
+    /// Returns an occurrence's name as it appears in reports.
     pub(crate) fn occurrence_name(&self, occurrence: Occurrence) -> String {
         occurrence_name(&self.entry_ids, occurrence)
     }
 
-    /// Records bytes that were sent.
+    /// Records sent bytes.
     #[inline]
     pub fn record_sent(&mut self, now: Time, traffic: Traffic, bytes: u64) {
         self.levels.record_sent(now, traffic, bytes);
     }
 
-    /// A process has started on a slot.
+    /// Records that a process started on a slot.
     pub fn started(&mut self, slot: Slot, member: MemberId, now: Time) {
         if self.dead_or_left.remove(&member) || self.died_since_restart.contains_key(&member) {
             let nobody = self.levels.processes.running().empty_like();
@@ -256,7 +259,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// The run starts with a converged cluster of these members.
+    /// Records that the run starts with a converged cluster of these members.
     pub fn start_converged(&mut self, members: &[(MemberId, AttributesId)], now: Time) {
         if members.is_empty() {
             return;
@@ -266,7 +269,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.converged_at = Some(now);
     }
 
-    /// A process has stopped; its beliefs are still in the views.
+    /// Records that a process stopped. Must be called before its view is removed.
     pub fn stopped(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
         let (now, member) = (cluster.now, cluster.member(slot));
         let was_active = self.levels.stopped(slot, now);
@@ -300,12 +303,12 @@ impl<M: MeasureSet> MetricsCollector<M> {
         });
         let nobody_runs = self.levels.processes.running().len() == 0;
         let ended = self.open_changes.select(|change| {
-            // The last one that could detect a crash has crashed at the same time.
+            // The last node that could have detected the crash crashed at the same instant.
             change.unknown_to_all |= nobody_runs && change.began == now;
             change.coverage.exclude(slot);
             change.beliefs.retain(|(observer, _)| *observer != slot);
-            // What a process announces of itself is measured until it stops, its leave beyond that.
-            // The measurement of a crash begins after this call.
+            // A process's own announcements are measured until it stops, except for its leave. A
+            // crash measurement starts after this call.
             let ends_with_process =
                 change.slot == slot && change.member == member && change.kind != ChangeKind::Left;
             ends_with_process || change.is_finished()
@@ -320,7 +323,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.check_convergence(now);
     }
 
-    /// A node has called leave. It counts as left from now on, though its process still runs.
+    /// Records that a node called leave. It counts as left from now on, even though its process is
+    /// still running.
     pub fn left(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
         if !self.levels.processes.left(slot) {
             return;
@@ -339,8 +343,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.check_convergence(now);
     }
 
-    /// The node on a slot has stopped or left. If another one with the same name is still active,
-    /// the member stays active.
+    /// Called after the node on a slot stops or leaves. Keeps the member active if another active
+    /// node shares its name.
     pub fn keep_active_if_name_shared(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
         if !self.has_duplicate_names {
             return;
@@ -358,8 +362,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// The slot that a record about a member means. If several nodes have the name, the address
-    /// decides.
+    /// Returns the slot that a member record refers to. If several nodes share the name, the
+    /// record's address identifies the slot.
     pub(crate) fn subject_slot(
         &self,
         member: MemberId,
@@ -373,7 +377,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         found.map_or(owner, Slot::at)
     }
 
-    /// Pairs with this slot no longer count for the heal of a cut.
+    /// Excludes all pairs with this slot from the partition heal measurements.
     pub fn exclude_from_heals(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
         for heal in &mut self.heals {
             heal.exclude(slot, &self.reachability, |a, b| cluster.belief_about(a, b), cluster.now);
@@ -381,8 +385,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.sample_heals();
     }
 
-    /// Others may be cut from each other than before. These no longer count for the heals of
-    /// earlier cuts, and a heal that is left without any has never happened.
+    /// Updates the pending heals after a reachability change. Newly partitioned pairs are excluded,
+    /// and a heal with no pairs left is recorded as never completing.
     fn interrupt_heals(&mut self, cluster: &ClusterRef<'_>) {
         let belief = |observer, subject| cluster.belief_about(observer, subject);
         for heal in &mut self.heals {
@@ -396,7 +400,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.sample_heals();
     }
 
-    /// Adds a sample for each cut that has healed.
+    /// Adds a sample for each partition that has healed.
     fn sample_heals(&mut self) {
         let samples = &mut self.samples;
         self.heals.retain(|heal| {
@@ -409,8 +413,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         });
     }
 
-    /// A leave has ended: the call has returned after the time `value`, or the process has stopped
-    /// before.
+    /// Records the end of a leave. `value` is the duration of the call, or `None` if the process
+    /// stopped before it returned.
     pub fn leave_ended(&mut self, slot: Slot, member: MemberId, value: Option<Nanos>) {
         if let Some(began) = self.pending_leaves.remove(&(member, slot)) {
             let sample = RawSample { began, member: Some(member), occurrence: None, value };
@@ -418,9 +422,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// Recomputes which slots are cut from each other, after a change of the network, a host or
-    /// settings. `ended` is the occurrence whose condition has just ended, or that has changed
-    /// settings. Returns the new sides, if they have changed.
+    /// Recomputes reachability between slots after a network, host or settings change. `ended` is
+    /// the occurrence whose condition just ended, or that changed settings. Returns the new sides
+    /// if they changed.
     pub fn update_reachability(
         &mut self,
         ended: Option<Occurrence>,
@@ -433,12 +437,12 @@ impl<M: MeasureSet> MetricsCollector<M> {
         if let Some(occurrence) = ended {
             self.begin_heal(occurrence, cluster);
         }
-        // A converged cluster may begin with members that do not read each other.
+        // A cluster that starts converged may contain members with incompatible labels or keys.
         self.check_convergence(cluster.now);
         Some(self.reachability.sides())
     }
 
-    /// Begins to measure how a cut heals that has just ended.
+    /// Starts measuring the heal time of a partition that just ended.
     fn begin_heal(&mut self, occurrence: Occurrence, cluster: &ClusterRef<'_>) {
         let members = self.levels.processes.active().clone();
         let belief = |observer, subject| cluster.belief_about(observer, subject);
@@ -447,13 +451,14 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.sample_heals();
     }
 
-    /// Number of messages queued at all nodes, with those of delegates, and number of active nodes.
+    /// Returns the total number of queued messages, including delegate queues, and the number of
+    /// active nodes.
     pub fn queued(&self) -> (u64, u64) {
         let of_delegates: u64 = self.delegates.each().map(Measures::queued).sum();
         (self.levels.queued() + of_delegates, self.convergence.active_nodes)
     }
 
-    /// Records that the run ends now, before its time.
+    /// Records that the run is ending early.
     pub fn record_early_end(&mut self, why: String, now: Time) {
         self.happened.push(PerformedEntry {
             occurrence: why,
@@ -464,8 +469,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         });
     }
 
-    /// Records that the process on a slot ends by itself, as its node has lost the vote about its
-    /// name. All who do so share an entry, which has the time of the first.
+    /// Records that the process on a slot quit after losing a name conflict vote. All such
+    /// processes share one entry, which has the time of the first.
     pub fn record_quit(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
         let name = cluster.slot_name(slot);
         if let Some(quit) = self.happened.iter_mut().find(|entry| entry.verb == "quit") {
@@ -484,7 +489,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         });
     }
 
-    /// Records that an entry of the timeline acts on these slots.
+    /// Records that a timeline event acts on these slots.
     pub fn record_action(
         &mut self,
         occurrence: Occurrence,
@@ -493,7 +498,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         cluster: &ClusterRef<'_>,
     ) {
         if slots.is_empty() {
-            // There is no news that anybody could miss.
+            // With no targets, there is no update to wait for.
             self.record_known(occurrence.entry);
         }
         if ["restart", "set-config"].contains(&verb) {
@@ -515,7 +520,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         });
     }
 
-    /// The timeline has changed the cluster: convergence is measured from now on.
+    /// Records that the timeline changed the cluster. Convergence time is measured from this point.
     pub fn cluster_changed(&mut self, now: Time) {
         self.last_change = now;
         self.converged_at = None;
@@ -526,20 +531,20 @@ impl<M: MeasureSet> MetricsCollector<M> {
         if self.converged_at.is_some_and(|at| at < now) {
             return;
         }
-        // While a cut separates members the cluster has not converged, even if the lists are still
-        // true. Of several changes at one time the last one decides.
+        // A partitioned cluster has not converged, even if its member lists are still correct. Of
+        // several simultaneous changes, the last one determines the result.
         let converged = self.are_lists_true() && !self.reachability.separates_active_members();
         self.converged_at = converged.then_some(now);
     }
 
-    /// Whether the member lists of all active nodes are true.
+    /// Returns whether all active nodes' member lists are correct.
     fn are_lists_true(&self) -> bool {
         self.convergence.is_converged()
             && (!self.has_duplicate_names
                 || self.convergence.active_nodes == u64::from(self.levels.processes.active().len()))
     }
 
-    /// Begins to measure how a change of a member spreads.
+    /// Starts measuring the dissemination of a member change.
     pub fn begin_change(
         &mut self,
         occurrence: Occurrence,
@@ -548,10 +553,10 @@ impl<M: MeasureSet> MetricsCollector<M> {
         cluster: &ClusterRef<'_>,
     ) {
         let member = cluster.member(slot);
-        // A later action on the same node ends the measurement of an earlier one that it undoes.
+        // An action that undoes an earlier change to the same node ends that change's measurement.
         let scripted = !matches!(kind, ChangeKind::Refuted { .. });
         if scripted {
-            // A process under a new name undoes nothing: the old one is still gone.
+            // A process with a new name undoes nothing, because the old member is still gone.
             let is_undone =
                 |c: &Change| c.member == member && c.is_scripted() && undoes(c.kind, kind);
             let undone = self.open_changes.of_slot(slot, is_undone);
@@ -559,7 +564,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
         let starts = matches!(kind, ChangeKind::Alive { address: Some(_), .. });
         if starts && cluster.slot_of[member.index()] != slot {
-            // Beliefs about this name are also about the node that it belongs to.
+            // Records with this name also refer to the node that owns it.
             return;
         }
         // The nodes that are expected to learn of the change.
@@ -581,7 +586,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             }
         }
         if self.has_duplicate_names {
-            // Nodes with the same name learn nothing about each other from it.
+            // Nodes with the same name learn nothing about each other from the change.
             let same = |&other: &Slot| cluster.member(other) == member;
             for other in Slot::all(cluster.hosts.len()).filter(same) {
                 waiting.remove(other);
@@ -611,7 +616,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// Marks the observers that know a new change already, and begins its timeline of beliefs.
+    /// Marks the observers that already know about a new change, and starts its status timeline.
     fn mark_already_known(&mut self, change: &mut Change, cluster: &ClusterRef<'_>) {
         let now = cluster.now;
         let member = change.member;
@@ -646,8 +651,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// Begins to measure how a message spreads that a slot sends now, to the live, reachable nodes
-    /// that `is_recipient` accepts.
+    /// Starts measuring the dissemination of a message from a slot to the live, reachable nodes
+    /// that match `is_recipient`.
     pub(crate) fn new_spread<K>(
         &self,
         occurrence: Occurrence,
@@ -669,7 +674,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// The live, reachable nodes that `is_recipient` accepts for what a slot sends now.
+    /// Returns the live nodes that are reachable from a slot and match `is_recipient`.
     pub(crate) fn receivers(
         &self,
         slot: Slot,
@@ -687,13 +692,13 @@ impl<M: MeasureSet> MetricsCollector<M> {
         waiting
     }
 
-    /// The timeline begins to do something, or has done it.
+    /// Marks the start or end of a timeline task.
     pub fn set_running_task(&mut self, is_running_task: bool) {
         self.is_running_task = is_running_task;
         self.record_known_spreads();
     }
 
-    /// Records the entries whose messages have become known to all.
+    /// Records the timeline events whose messages have reached all nodes.
     pub(crate) fn record_known_spreads(&mut self) {
         if self.is_running_task {
             return;
@@ -705,7 +710,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// Takes an entry whose changes have all become known to all live, reachable members.
+    /// Pops a timeline event whose changes have all reached every live, reachable node.
     pub fn pop_known_entry(&mut self) -> Option<EntryIndex> {
         let is_done = |&entry: &EntryIndex| self.open_changes.count_of_entry(entry) == 0;
         let index = self.newly_known.iter().rposition(is_done).filter(|_| !self.is_running_task)?;
@@ -713,19 +718,19 @@ impl<M: MeasureSet> MetricsCollector<M> {
     }
 }
 
-/// The name of an occurrence.
+/// Returns an occurrence's name.
 fn occurrence_name(entries: &[String], occurrence: Occurrence) -> String {
     let id = entries.get(occurrence.entry as usize).map_or("", String::as_str);
     if occurrence.nth == 0 { id.to_owned() } else { format!("{id}#{}", occurrence.nth) }
 }
 
-/// Whether a later change of a member undoes an earlier one, so that this is no longer measured.
+/// Returns whether a later change to a member undoes an earlier one, ending its measurement.
 fn undoes(earlier: ChangeKind, later: ChangeKind) -> bool {
     let down = |kind| matches!(kind, ChangeKind::Crashed | ChangeKind::Left);
     down(earlier) != down(later)
 }
 
-/// A belief as outcomes show it.
+/// Converts a member state to the status shown in outcomes.
 fn outcome_belief(belief: Option<Belief>) -> outcome::BelievedStatus {
     match belief.map(|b| b.status) {
         None => outcome::BelievedStatus::Unknown,

@@ -1,7 +1,7 @@
-//! The changes that are being measured, indexed by member and by slot.
+//! The changes currently being measured, indexed by member and by slot.
 //!
-//! When many nodes join there can be as many changes as members, and after each change of a belief
-//! the changes of one member are looked up.
+//! The indexes are needed because a mass join can open one change per member, and every record
+//! update looks up the changes for one member.
 
 use rustc_hash::FxHashMap;
 use wavetank_protocol::belief::MemberId;
@@ -12,43 +12,43 @@ use crate::{Slot, plan::EntryIndex};
 /// The changes that are being measured.
 #[derive(Debug, Default)]
 pub struct OpenChanges {
-    /// Each change, with the number of changes that began before it.
+    /// Each change, with its sequence number.
     changes: Vec<Option<(u32, Change)>>,
     free: Vec<u32>,
-    /// Ids, from the oldest on.
+    /// Each member's change IDs, oldest first.
     by_member: FxHashMap<MemberId, Vec<u32>>,
     by_slot: FxHashMap<Slot, Vec<u32>>,
-    /// Number of changes of each entry, with those that are still to begin.
+    /// Number of changes per timeline event, including those that have yet to start.
     count_of_entry: FxHashMap<EntryIndex, u32>,
-    /// Number of changes that have begun.
+    /// Number of changes started so far.
     begun: u32,
 }
 
 impl OpenChanges {
-    /// Number of changes.
+    /// Returns the number of open changes.
     #[inline]
     pub fn len(&self) -> usize {
         self.changes.len() - self.free.len()
     }
 
-    /// Number of changes of an entry, with those that are still to begin.
+    /// Returns the number of changes for a timeline event, including those that have yet to start.
     pub fn count_of_entry(&self, entry: EntryIndex) -> u32 {
         self.count_of_entry.get(&entry).copied().unwrap_or(0)
     }
 
-    /// Expects one more change of an entry, which begins now or later.
+    /// Expects one more change from a timeline event, starting now or later.
     pub fn expect(&mut self, entry: EntryIndex) {
         *self.count_of_entry.entry(entry).or_default() += 1;
     }
 
-    /// Expects one change less of an entry.
+    /// Expects one fewer change from a timeline event.
     pub fn stop_expecting(&mut self, entry: EntryIndex) {
         if let Some(count) = self.count_of_entry.get_mut(&entry) {
             *count -= 1;
         }
     }
 
-    /// Adds a change and returns its id.
+    /// Adds a change and returns its ID.
     pub fn begin(&mut self, change: Change) -> u32 {
         let id = self.free.pop().unwrap_or_else(|| {
             self.changes.push(None);
@@ -62,7 +62,7 @@ impl OpenChanges {
         id
     }
 
-    /// Removes a change. Returns it with the number of changes that began before it.
+    /// Removes a change and returns it with its sequence number.
     pub fn end(&mut self, id: u32) -> Option<(u32, Change)> {
         let (nth, change) = self.changes.get_mut(id as usize)?.take()?;
         let lists = [self.by_member.get_mut(&change.member), self.by_slot.get_mut(&change.slot)];
@@ -72,7 +72,7 @@ impl OpenChanges {
         Some((nth, change))
     }
 
-    /// Calls `visit` with each change of a member, from the oldest on.
+    /// Calls `visit` with each of a member's changes, oldest first.
     #[inline]
     pub fn for_each_of_member(
         &mut self,
@@ -86,7 +86,7 @@ impl OpenChanges {
         }
     }
 
-    /// The ids of the changes of a slot that are `wanted`, from the oldest on.
+    /// Returns the IDs of a slot's changes that match `wanted`, oldest first.
     pub fn of_slot(&self, slot: Slot, wanted: impl Fn(&Change) -> bool) -> Vec<u32> {
         let ids = self.by_slot.get(&slot).into_iter().flatten().copied();
         let is_wanted =
@@ -94,8 +94,8 @@ impl OpenChanges {
         ids.filter(is_wanted).collect()
     }
 
-    /// Calls `visit` with every change, in no particular order. Returns the ids of those for which
-    /// it returns true, from the oldest on.
+    /// Calls `visit` with every change, in no particular order. Returns the IDs of the changes for
+    /// which it returns `true`, oldest first.
     pub fn select(&mut self, mut visit: impl FnMut(&mut Change) -> bool) -> Vec<u32> {
         let mut found = Vec::new();
         for (id, place) in (0..).zip(&mut self.changes) {

@@ -1,5 +1,5 @@
-//! The running processes: since when they run, which have called leave, and how long each slot ran
-//! in all.
+//! Tracks running processes: their start times, which have called leave, and each slot's total
+//! uptime.
 
 use std::collections::BTreeMap;
 
@@ -12,22 +12,21 @@ use crate::Slot;
 #[derive(Debug, Default)]
 pub struct ProcessTable {
     running: SlotBits,
-    /// Those of them that have not called leave.
+    /// The running slots that have not called leave.
     active: SlotBits,
-    /// When the present process started, or the last one. Not [`Time`]s: a new list of zeros takes
-    /// no memory only if they are integers.
+    /// Start time of each slot's current or most recent process. Stored as integers rather than
+    /// [`Time`]s, because only a zeroed vector of integers is allocated lazily.
     since: Vec<Nanos>,
-    /// Slots whose processes started at the latest time at which any did, the start of the run
-    /// aside.
+    /// The slots that started at the most recent start time, excluding the start of the run.
     latest_started: Vec<Slot>,
-    /// How long earlier processes of each slot ran, in all.
+    /// Total uptime of each slot's earlier processes.
     uptime: Vec<Nanos>,
-    /// Earlier members on slots whose processes got other names: by slot, and when that happened.
+    /// Previous members on renamed slots, by slot and rename time.
     earlier_members: BTreeMap<(Slot, Time), MemberId>,
 }
 
 impl ProcessTable {
-    /// No process runs on any of `slots` slots.
+    /// Creates a table for `slots` slots with no running processes.
     pub fn new(slots: u32) -> Self {
         Self {
             running: SlotBits::new(slots as usize),
@@ -39,12 +38,12 @@ impl ProcessTable {
         }
     }
 
-    /// A process started.
+    /// Records that a process started.
     pub fn started(&mut self, slot: Slot, now: Time) {
         self.running.insert(slot);
         self.active.insert(slot);
-        // A converged cluster starts at 0, and a list of zeros takes memory only where it is
-        // written to.
+        // Skip redundant writes: a converged cluster starts at 0, and a zeroed vector consumes
+        // memory only where it is written.
         if self.since(slot) != now {
             self.since[slot.index()] = now.since_start();
         }
@@ -56,23 +55,23 @@ impl ProcessTable {
         }
     }
 
-    /// The next process on a slot has another name than the member `before`.
+    /// Records that the next process on a slot has a new name. `before` is the previous member.
     pub fn renamed(&mut self, slot: Slot, before: MemberId, now: Time) {
         self.earlier_members.entry((slot, now)).or_insert(before);
     }
 
-    /// The name that the process on a slot had at a time.
+    /// Returns the name of the process on a slot at the given time.
     pub fn name_at(&self, slot: Slot, at: Time, cluster: &ClusterRef<'_>) -> String {
         let later = self.earlier_members.range((slot, at + 1)..=(slot, NEVER)).next();
         cluster.member_name(later.map_or_else(|| cluster.member(slot), |(_, member)| *member))
     }
 
-    /// A process has called leave. Returns whether it had not before.
+    /// Records that a process called leave. Returns `true` if it had not already done so.
     pub fn left(&mut self, slot: Slot) -> bool {
         self.active.remove(slot)
     }
 
-    /// A process has stopped. Returns whether it had not called leave.
+    /// Records that a process stopped. Returns `true` if it had not called leave.
     pub fn stopped(&mut self, slot: Slot, now: Time) -> bool {
         if self.running.remove(slot) {
             self.uptime[slot.index()] += now - self.since(slot);
@@ -80,13 +79,13 @@ impl ProcessTable {
         self.active.remove(slot)
     }
 
-    /// Slots with a process.
+    /// Returns the slots with a running process.
     pub fn running(&self) -> &SlotBits {
         &self.running
     }
 
-    /// Slots with a process that started before now, or with the run. Only these are expected to
-    /// learn of what happens now.
+    /// Returns the slots whose process started before `now` or at the start of the run. Only these
+    /// are expected to learn of a change that occurs now.
     pub fn running_before(&self, now: Time) -> SlotBits {
         let mut all = self.running.clone();
         for &slot in self.latest_started.iter().filter(|&&slot| !self.started_before(slot, now)) {
@@ -95,35 +94,36 @@ impl ProcessTable {
         all
     }
 
-    /// Whether the present or last process of a slot started before a time, or with the run.
+    /// Returns whether a slot's current or most recent process started before `at` or at the start
+    /// of the run.
     pub fn started_before(&self, slot: Slot, at: Time) -> bool {
         let since = self.since(slot);
         since < at || since == Time::ZERO
     }
 
-    /// Whether a process runs here that has not called leave.
+    /// Returns whether a slot has a running process that has not called leave.
     #[inline]
     pub fn is_active(&self, slot: Slot) -> bool {
         self.active.contains(slot)
     }
 
-    /// Slots with a process that has not called leave.
+    /// Returns the slots with a running process that has not called leave.
     pub fn active(&self) -> &SlotBits {
         &self.active
     }
 
-    /// Whether no running process has called leave.
+    /// Returns `true` if no running process has called leave.
     pub fn all_active(&self) -> bool {
         self.running.len() == self.active.len()
     }
 
-    /// When the present process started, or the last one.
+    /// Returns the start time of a slot's current or most recent process.
     #[inline]
     pub fn since(&self, slot: Slot) -> Time {
         Time(self.since[slot.index()])
     }
 
-    /// How long each slot ran in all, at the end of the run.
+    /// Returns each slot's total uptime at the end of the run.
     pub fn finish(&mut self, end: Time) -> Vec<Nanos> {
         let mut uptime = std::mem::take(&mut self.uptime);
         for slot in self.running.iter() {

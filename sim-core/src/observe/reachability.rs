@@ -1,10 +1,13 @@
-//! Which slots are cut from each other, now and earlier, whatever the reason (`docs/metrics.md`).
+//! Tracks which slots are partitioned from each other, now and in the past, whatever the cause
+//! (`docs/metrics.md`).
 //!
-//! Slots with the same connectivity, by network, hosts and settings, are one *side*. Between two
-//! sides datagrams pass in both directions or they do not. Two slots are cut from each other if
-//! datagrams do not pass between their sides, and no third side with a running node exchanges
-//! datagrams with both. Each change begins a new epoch, so earlier times can be looked up. Until
-//! something is cut there is one epoch, without sides.
+//! A *side* is a set of slots with the same connectivity, as determined by the network, hosts and
+//! settings. Two sides are connected if UDP packets flow between them in both directions. Two slots
+//! are partitioned if their sides are not connected and no third side with a running node is
+//! connected to both.
+//!
+//! Each change starts a new epoch, so past reachability can be looked up. Until the first
+//! partition, there is a single epoch with no sides.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,33 +20,34 @@ use wavetank_protocol::{Config, Nanos, Time};
 use super::{ClusterRef, process_table::ProcessTable};
 use crate::{Slot, host::Host};
 
-/// The cuts of a run: all epochs, the present one last.
+/// A run's reachability epochs, ending with the current one.
 #[derive(Debug)]
 pub struct Reachability {
     epochs: Vec<Epoch>,
 }
 
-/// The cuts from a time on.
+/// The partitions in effect from a given time.
 #[derive(Clone, Debug, Default)]
 struct Epoch {
     from: Time,
     sides: Arc<SideMap>,
-    /// Number of running nodes, and of those that have not called leave, by side.
+    /// The number of running nodes and active (not leaving) nodes on each side.
     running: Vec<u32>,
     active: Vec<u32>,
-    /// The pairs of sides that are cut from each other.
+    /// The pairs of sides that are partitioned from each other.
     cut: Pairs,
 }
 
-/// The side of each slot, and the pairs of sides between which datagrams pass in both directions.
+/// Each slot's side, and the pairs of sides that can exchange UDP packets in both directions.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct SideMap {
-    /// By slot; empty: all slots are on side 0.
+    /// Each slot's side. If empty, all slots are on side 0.
     by_slot: Vec<u16>,
     connected: Pairs,
 }
 
-/// A set of unordered pairs of sides: for each side those that it is paired with, perhaps itself.
+/// A set of unordered pairs of sides, stored as an adjacency matrix. A side can be paired with
+/// itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Pairs(Vec<FixedBitSet>);
 
@@ -62,7 +66,7 @@ impl Pairs {
         self.0[b].insert(a);
     }
 
-    /// Each pair once, the lower side first.
+    /// Iterates over each pair once, with the lower side first.
     fn iter(&self) -> impl Iterator<Item = (usize, usize)> + '_ {
         let rows = self.0.iter().enumerate();
         rows.flat_map(|(a, paired)| paired.ones().map(move |b| (a, b))).filter(|(a, b)| a <= b)
@@ -70,13 +74,13 @@ impl Pairs {
 }
 
 impl SideMap {
-    /// The side of a slot.
+    /// Returns a slot's side.
     fn side(&self, slot: Slot) -> usize {
         self.by_slot.get(slot.index()).copied().unwrap_or(0) as usize
     }
 
-    /// The slots of each side, and the pairs of sides between which datagrams do not pass both
-    /// ways.
+    /// Returns the slots on each side, and the pairs of sides that cannot exchange UDP packets in
+    /// both directions.
     pub fn disconnected(&self) -> (Vec<Vec<Slot>>, Vec<(u32, u32)>) {
         let count = self.connected.0.len();
         let mut groups = vec![Vec::new(); count];
@@ -124,22 +128,22 @@ impl SideMap {
     }
 }
 
-/// Whether some nodes, running or not, drop each other's datagrams because their label or
-/// encryption differs.
+/// Returns whether any nodes, running or not, drop each other's packets because of a label or
+/// encryption mismatch.
 fn has_incompatible_settings(cluster: &ClusterRef<'_>) -> bool {
     let incompatible = |configs: &[&Config]| {
         let mut pairs =
             (0..).zip(configs).flat_map(|(i, a)| configs[i..].iter().map(move |b| (a, b)));
         pairs.any(|(a, b)| !accept_each_other(a, b))
     };
-    // Nearly always no settings differ in this, and the hosts need not be visited.
+    // The settings are nearly always compatible, so the hosts rarely need to be scanned.
     incompatible(&cluster.configs.iter().collect::<Vec<_>>()) && {
         let used: BTreeSet<u16> = cluster.hosts.iter().map(Host::config).collect();
         incompatible(&used.into_iter().map(|c| &cluster.configs[c as usize]).collect::<Vec<_>>())
     }
 }
 
-/// Whether datagrams pass between two slots in both directions.
+/// Returns whether two slots can exchange UDP packets in both directions.
 fn can_exchange(cluster: &ClusterRef<'_>, a: Slot, b: Slot) -> bool {
     let [here, there] = [a, b].map(|slot| &cluster.hosts[slot.index()]);
     let [ours, theirs] = [here, there].map(|host| &cluster.configs[host.config() as usize]);
@@ -149,7 +153,7 @@ fn can_exchange(cluster: &ClusterRef<'_>, a: Slot, b: Slot) -> bool {
         && cluster.net.can_exchange(a, b)
 }
 
-/// Whether nodes with these settings accept each other's datagrams.
+/// Returns whether nodes with these settings accept each other's packets.
 pub fn accept_each_other(a: &Config, b: &Config) -> bool {
     b.accepts(a.envelope()) && a.accepts(b.envelope())
 }
@@ -170,8 +174,8 @@ impl Epoch {
         epoch
     }
 
-    /// The pairs of sides that are connected neither directly nor through a third side with a
-    /// running node.
+    /// Returns the pairs of sides that are connected neither directly nor through a third side with
+    /// a running node.
     fn cuts(&self) -> Pairs {
         let connected = &self.sides.connected.0;
         let running: FixedBitSet =
@@ -179,7 +183,7 @@ impl Epoch {
         let mut cut = Pairs::new(connected.len());
         for (a, direct) in connected.iter().enumerate() {
             let relays = direct & &running;
-            // The two sides are not connected, so neither can be the third one itself.
+            // The two sides are not connected, so neither can act as the relay.
             for b in (a..connected.len()).filter(|&b| !direct.contains(b)) {
                 if relays.is_disjoint(&connected[b]) {
                     cut.insert(a, b);
@@ -194,7 +198,7 @@ impl Epoch {
     }
 }
 
-/// Nothing is cut.
+/// Starts with no partitions.
 impl Default for Reachability {
     fn default() -> Self {
         Self { epochs: vec![Epoch::default()] }
@@ -206,7 +210,7 @@ impl Reachability {
         self.epochs.last().expect("there is always one")
     }
 
-    /// Recomputes the sides; none: they have not changed.
+    /// Recomputes the sides. Returns `None` if they are unchanged.
     pub fn update(&mut self, cluster: &ClusterRef<'_>, processes: &ProcessTable) -> Option<()> {
         let sides = SideMap::compute(cluster);
         if sides == *self.current().sides {
@@ -216,9 +220,9 @@ impl Reachability {
         Some(())
     }
 
-    /// Adds to the numbers of running and of active processes on the side of a slot, after a
-    /// process has started, stopped or called leave. Returns whether this changes which slots are
-    /// cut from each other, because others reach each other through this side.
+    /// Adjusts the running and active process counts on a slot's side after a process starts, stops
+    /// or calls leave. Returns whether this changes reachability, which happens when the side
+    /// relays between others.
     pub fn add_processes(&mut self, slot: Slot, running: i32, active: i32, now: Time) -> bool {
         let last = self.epochs.last_mut().expect("there is always one");
         if last.running.is_empty() {
@@ -239,25 +243,26 @@ impl Reachability {
         false
     }
 
-    /// Whether slots may be cut from each other, because there are sides.
+    /// Returns whether there are sides, and so whether any slots may be partitioned.
     #[inline]
     pub fn has_cuts(&self) -> bool {
         !self.current().cut.0.is_empty()
     }
 
-    /// Whether two slots are cut from each other.
+    /// Returns whether two slots are partitioned from each other.
     #[inline]
     pub fn is_cut(&self, a: Slot, b: Slot) -> bool {
         self.current().is_cut(a, b)
     }
 
-    /// Whether two slots were cut from each other at any time since `since`, by a cut that lasted
-    /// at least `least`. One that still holds has lasted until now.
+    /// Returns whether a partition lasting at least `least` separated two slots at any time since
+    /// `since`. An ongoing partition is measured up to `now`.
     pub fn was_cut_since(&self, a: Slot, b: Slot, since: Time, now: Time, least: Nanos) -> bool {
         if self.epochs.len() == 1 && !self.has_cuts() {
             return false;
         }
-        // From the latest epoch back; `cut_end` is the end of the cut that the epoch belongs to.
+        // Walk backward from the latest epoch. `cut_end` is the end of the partition that the epoch
+        // belongs to.
         let (mut epoch_end, mut cut_end) = (now, None);
         for epoch in self.epochs.iter().rev() {
             if epoch.is_cut(a, b) {
@@ -277,7 +282,7 @@ impl Reachability {
         false
     }
 
-    /// How long two slots were cut from each other since `since`, in all.
+    /// Returns the total time that two slots have been partitioned since `since`.
     pub fn cut_duration(&self, a: Slot, b: Slot, since: Time, now: Time) -> Nanos {
         let (mut epoch_end, mut sum) = (now, 0);
         for epoch in self.epochs.iter().rev() {
@@ -292,7 +297,7 @@ impl Reachability {
         sum
     }
 
-    /// Whether two active nodes are cut from each other.
+    /// Returns whether any two active nodes are partitioned from each other.
     pub fn separates_active_members(&self) -> bool {
         let Epoch { active, cut, .. } = self.current();
         let has_two_active = |(a, b): (usize, usize)| {
@@ -301,23 +306,24 @@ impl Reachability {
         cut.iter().any(has_two_active)
     }
 
-    /// The present sides.
+    /// Returns the current sides.
     pub fn sides(&self) -> &SideMap {
         &self.current().sides
     }
 
-    /// The index of the present epoch.
+    /// Returns the index of the current epoch.
     pub fn epoch(&self) -> usize {
         self.epochs.len() - 1
     }
 
-    /// The sides of a slot before the beginning of an epoch, which is not the first, and since.
+    /// Returns a slot's side in each epoch, starting with the one before `epoch`. `epoch` must not
+    /// be 0.
     pub fn sides_since(&self, epoch: usize, slot: Slot) -> Vec<usize> {
         self.epochs[epoch - 1..].iter().map(|epoch| epoch.sides.side(slot)).collect()
     }
 
-    /// Whether two slots that had been cut from each other no longer were when an epoch began, and
-    /// have not been since.
+    /// Returns whether two partitioned slots were reconnected at the start of an epoch and have
+    /// stayed connected since.
     pub fn are_reconnected(&self, epoch: usize, a: Slot, b: Slot) -> bool {
         epoch > 0
             && self.epochs[epoch - 1].is_cut(a, b)

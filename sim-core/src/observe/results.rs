@@ -1,8 +1,8 @@
-//! What is kept of a change when its measurement has ended: samples, a curve, and the members that
-//! it did not reach.
+//! Stores the results of finished change measurements: samples, a curve, and the nodes that each
+//! change did not reach.
 //!
-//! All of it is bounded. In a large cluster each change gives more data, so fewer are listed. Those
-//! that are not listed are counted.
+//! All storage is bounded. Large clusters produce more data per change, so they list fewer changes.
+//! Unlisted items are still counted.
 
 use std::collections::BTreeMap;
 
@@ -23,17 +23,18 @@ use crate::{
     plan::EntryIndex,
 };
 
-/// The times that a change takes to reach the other members.
+/// Metrics for the time that a change takes to reach the other nodes.
 pub(crate) const DISSEMINATION: [Metric; 5] = spread_times!("dissemination", "change", "have it");
 
-/// How much of each entry of the timeline a run lists.
+/// Limits on how much a run lists for each timeline event.
 #[derive(Clone, Copy, Debug, Default)]
 struct Limits {
-    /// Number of changes with a curve; if there are more, the curves are spread evenly over all.
+    /// Maximum number of changes with a curve. Beyond this, curves are sampled evenly across all
+    /// changes.
     curves: u32,
-    /// Number of occurrences, from the first on.
+    /// Maximum number of occurrences. The earliest are kept.
     occurrences: u32,
-    /// Number of timelines of beliefs, for all entries together, from the first on.
+    /// Maximum number of status timelines across all events. The earliest are kept.
     belief_timelines: u32,
 }
 
@@ -42,19 +43,19 @@ impl Limits {
     const LARGE: Self = Self { curves: 16, occurrences: 64, belief_timelines: 3 };
 }
 
-/// Greatest number of incidents that a run lists of each metric: the worst.
+/// Returns the maximum number of incidents that a run lists per metric. The worst are kept.
 pub const fn max_incidents(large: bool) -> usize {
     if large { 64 } else { 1024 }
 }
 
-/// Counts of an entry.
+/// Counts for one timeline event.
 #[derive(Clone, Copy, Debug, Default)]
 struct EntryTally {
-    /// Number of changes that have begun.
+    /// Number of changes started so far.
     begun: u32,
-    /// How often every other curve was dropped, because there were too many.
+    /// Number of times every other curve was dropped to stay within the limit.
     halvings: u32,
-    /// Number of measurements that have ended and had members to reach.
+    /// Number of finished measurements that had nodes to reach.
     ended: u32,
     /// Number of curves that are kept.
     curves: u32,
@@ -62,20 +63,20 @@ struct EntryTally {
     occurrences: u32,
 }
 
-/// How many observers knew of a change at which time.
+/// The number of observers that knew about a change over time.
 #[derive(Debug)]
 struct ChangeCurve {
     occurrence: Occurrence,
     member: MemberId,
     began: Time,
-    /// How many changes of the entry began before.
+    /// Number of earlier changes from the same timeline event.
     index_in_entry: u32,
     crash: bool,
     expected: u32,
     points: Vec<(Nanos, u32)>,
 }
 
-/// The beliefs of a sample of observers about a member that has crashed or left.
+/// The status of a crashed or departed member over time, as seen by a sample of observers.
 #[derive(Debug)]
 struct RawBeliefTimeline {
     occurrence: Occurrence,
@@ -84,27 +85,27 @@ struct RawBeliefTimeline {
     observers: Vec<(Slot, Vec<(Nanos, BelievedStatus)>)>,
 }
 
-/// The results of all changes. Each curve and each timeline of beliefs is kept with the number of
-/// changes that began before its own, which gives their order in the end.
+/// The results of all changes. Each curve and status timeline is stored with its change's sequence
+/// number, which determines the final order.
 #[derive(Debug, Default)]
 pub struct Results {
     limits: Limits,
     tallies: BTreeMap<EntryIndex, EntryTally>,
     curves: Vec<(u32, ChangeCurve)>,
-    /// Changes that did not reach all who were expected to learn of them.
+    /// Changes that did not reach all expected nodes.
     missed: WorstIncidents,
     belief_timelines: Vec<(u32, RawBeliefTimeline)>,
-    /// Number of timelines that have begun.
+    /// Number of status timelines started so far.
     begun_belief_timelines: u32,
-    /// Number of members that did not learn of a change, over all changes.
+    /// Number of nodes that missed a change, summed over all changes.
     pub never_reached: u64,
     unlisted: Unlisted,
-    /// Greatest share of the live, reachable members by which the rank of a time can be off.
+    /// Maximum rank error of any time, as a fraction of the live, reachable nodes.
     pub rank_error: f64,
 }
 
 impl Results {
-    /// No results yet; `large`: fewer are listed.
+    /// Creates an empty result set. If `large` is set, fewer results are listed.
     pub fn new(large: bool) -> Self {
         Self {
             limits: if large { Limits::LARGE } else { Limits::SMALL },
@@ -113,21 +114,22 @@ impl Results {
         }
     }
 
-    /// A change of an entry begins. Returns how many began before, and whether a curve is wanted.
+    /// Registers a new change for a timeline event. Returns the number of earlier changes and
+    /// whether to record a curve.
     pub fn begin(&mut self, entry: EntryIndex) -> (u32, bool) {
         let tally = self.tallies.entry(entry).or_default();
         tally.begun += 1;
         (tally.begun - 1, (tally.begun - 1).is_multiple_of(1 << tally.halvings))
     }
 
-    /// Whether one more timeline of beliefs can be kept; if so, it counts as begun.
+    /// Reserves room for one more status timeline. Returns `false` if the limit has been reached.
     pub fn begin_belief_timeline(&mut self) -> bool {
         let room = self.begun_belief_timelines < self.limits.belief_timelines;
         self.begun_belief_timelines += u32::from(room);
         room
     }
 
-    /// Counts an occurrence of an entry. Returns whether it is to be listed.
+    /// Counts an occurrence of a timeline event. Returns whether it should be listed.
     pub fn count_occurrence(&mut self, entry: EntryIndex) -> bool {
         let max = self.limits.occurrences;
         let tally = self.tallies.entry(entry).or_default();
@@ -137,7 +139,7 @@ impl Results {
         listed
     }
 
-    /// Keeps a curve. When an entry has too many, every other one is dropped.
+    /// Stores a curve. When a timeline event has too many curves, every other one is dropped.
     fn keep_curve(&mut self, nth: u32, curve: ChangeCurve) {
         let (entry, max) = (curve.occurrence.entry, self.limits.curves);
         let tally = self.tallies.entry(entry).or_default();
@@ -159,8 +161,8 @@ impl Results {
         }
     }
 
-    /// The measurement of a change has ended, at a time or (none) with the run. `nth` changes began
-    /// before it.
+    /// Adds the results of a change whose measurement ended at `until`, or at the end of the run if
+    /// it is `None`. `nth` is the change's sequence number.
     pub fn add(&mut self, nth: u32, change: Change, until: Option<Time>, samples: &mut Samples) {
         let Change {
             occurrence,
@@ -242,7 +244,7 @@ impl Results {
         }
     }
 
-    /// Counts of what is not listed.
+    /// Returns the counts of unlisted items.
     pub fn unlisted(&self, entries: &[String]) -> Unlisted {
         let dropped = |(entry, tally): (&EntryIndex, &EntryTally)| {
             let name = entries.get(*entry as usize)?;
@@ -254,7 +256,7 @@ impl Results {
         Unlisted { happened, troubles, curves, absent: Vec::new() }
     }
 
-    /// The incidents of changes that did not reach all, and how many more there were.
+    /// Returns the incidents for changes that did not reach all nodes, and the number omitted.
     pub fn missed(&mut self, end: Time) -> (Vec<RawIncident>, u64) {
         let mut incidents = self.missed.finish();
         for incident in &mut incidents {
@@ -264,7 +266,7 @@ impl Results {
         (incidents, self.missed.dropped)
     }
 
-    /// The curves and the timelines of beliefs, in the order of the changes.
+    /// Returns the curves and status timelines, in the order their changes started.
     pub fn finish(
         &mut self,
         processes: &ProcessTable,
@@ -274,7 +276,7 @@ impl Results {
         self.curves.sort_by_key(|curve| curve.0);
         self.belief_timelines.sort_by_key(|t| t.0);
         let curves = std::mem::take(&mut self.curves).into_iter().map(|(_, curve)| {
-            // The origin knows its own change from the beginning.
+            // The origin knows about its own change from the start.
             let origin = u32::from(!curve.crash);
             Curve {
                 curve: if curve.crash { "detection" } else { "dissemination" },
@@ -300,7 +302,8 @@ impl Results {
     }
 }
 
-/// A curve from the numbers reached at each time; `origin` nodes knew it from the beginning.
+/// Builds a curve from cumulative arrival counts. `origin` is the number of nodes that had the
+/// update from the start.
 pub fn curve_from_counts(origin: u32, points: &[(Nanos, u32)]) -> Vec<(Nanos, f64)> {
     let reached = points.iter().map(|&(time, count)| (time, f64::from(count + origin)));
     std::iter::once((0, f64::from(origin))).chain(reached).collect()

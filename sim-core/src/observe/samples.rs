@@ -1,9 +1,9 @@
-//! The samples of a run, in bounded memory: each with its origin while there are few, else as a
-//! histogram.
+//! Stores a run's samples in bounded memory: individually with their origins while there are few,
+//! and as a histogram beyond that.
 //!
-//! The histogram has a bucket for each value of the first nine binary digits, and keeps the mean of
-//! each bucket. So no value is off by more than 1 in 256, the mean of all by half a nanosecond, the
-//! least and the greatest value not at all.
+//! The histogram buckets values by their nine most significant bits and keeps each bucket's mean.
+//! Each value is accurate to 1 part in 256, the overall mean is accurate to half a nanosecond, and
+//! the minimum and maximum are exact.
 
 use std::collections::BTreeMap;
 
@@ -12,50 +12,51 @@ use wavetank_protocol::{Time, belief::MemberId};
 use super::{ClusterRef, changes::Occurrence};
 use crate::outcome::{Histogram, Metric, Outcome, Sample};
 
-/// Greatest number of samples of a metric that are kept with their origins.
+/// Maximum number of individually stored samples per metric.
 const MAX_SAMPLES: usize = 1 << 16;
-/// The same in a large cluster, where a sample takes much more work.
+/// Maximum number of individually stored samples per metric in a large cluster, where each sample
+/// is much more expensive.
 const MAX_SAMPLES_LARGE: usize = 1 << 10;
-/// Number of binary digits, after the first, by which values are sorted into buckets.
+/// Number of bits after the leading one that determine a value's bucket.
 const MANTISSA_BITS: u32 = 8;
 
-/// A sample with ids in the place of names.
+/// A sample with IDs instead of names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RawSample {
-    /// When it began.
+    /// When the measured interval started.
     pub began: Time,
-    /// The member that it is about.
+    /// The member that the sample describes.
     pub member: Option<MemberId>,
-    /// The occurrence that it belongs to.
+    /// The occurrence that the sample belongs to.
     pub occurrence: Option<Occurrence>,
-    /// The value; absent: it never happened.
+    /// The value, or `None` if the measured event never happened.
     pub value: Option<u64>,
 }
 
-/// The samples of a run, without those of delegates, which their `Measures` keep.
+/// A run's samples. Delegate samples are stored separately by their `Measures`.
 #[derive(Debug, Default)]
 pub struct Samples {
-    /// Greatest number of samples of a metric that are kept with their origins.
+    /// Maximum number of individually stored samples per metric.
     max: usize,
     trends: Vec<Trend>,
 }
 
-/// The samples of one metric of the kind [`crate::outcome::MetricKind::Trend`].
+/// The samples for one [`crate::outcome::MetricKind::Trend`] metric.
 #[derive(Debug)]
 struct Trend {
     metric: &'static str,
     raw: Vec<RawSample>,
-    /// All samples, once there are too many for `raw`.
+    /// A histogram of all samples, used once there are too many for `raw`.
     buckets: Option<Buckets>,
 }
 
 impl Samples {
-    /// No samples yet; `large`: fewer are kept with their origins.
+    /// Creates an empty sample set. If `large` is set, fewer samples are stored individually.
     pub fn new(large: bool) -> Self {
         Self { max: if large { MAX_SAMPLES_LARGE } else { MAX_SAMPLES }, trends: Vec::new() }
     }
 
-    /// Adds a sample of a metric.
+    /// Adds a sample for a metric.
     pub fn push(&mut self, metric: &'static str, sample: RawSample) {
         let known = self.trends.iter().position(|t| t.metric == metric);
         let index = known.unwrap_or_else(|| {
@@ -73,8 +74,8 @@ impl Samples {
         }
     }
 
-    /// Adds all samples, with names, to those of the delegates, and sorts them by metric, time,
-    /// subject and occurrence.
+    /// Resolves names, merges these samples with the delegates' samples in the outcome, and sorts
+    /// them by metric, time, subject and occurrence.
     pub fn finish(
         &mut self,
         cluster: &ClusterRef<'_>,
@@ -109,12 +110,13 @@ impl Samples {
     }
 }
 
-/// Samples of delegates with their names, in bounded memory too.
+/// Delegate samples with resolved names, stored in bounded memory.
 #[derive(Debug, Default)]
 pub struct NamedSamples {
-    /// The samples of all metrics that have not too many.
+    /// The samples for all metrics that are within the limit.
     pub list: Vec<Sample>,
-    /// By metric: how many samples are listed, or all of them once there are too many.
+    /// For each metric, the number of listed samples and, once the limit is exceeded, a histogram
+    /// of all samples.
     trends: BTreeMap<&'static str, (usize, Option<Buckets>)>,
 }
 
@@ -144,17 +146,17 @@ impl NamedSamples {
     }
 }
 
-/// How many samples had which value, roughly.
+/// An approximate histogram of sample values.
 #[derive(Debug, Default)]
 struct Buckets {
     /// Number of samples without a value.
     missing: u64,
-    /// Number and sum of the values, by their first digits.
+    /// The count and sum of the values in each bucket.
     by_mantissa: BTreeMap<(u32, u64), (u64, u128)>,
     min_max: Option<(u64, u64)>,
 }
 
-/// A value's bucket: how many of its last binary digits do not count, and the value without them.
+/// Returns a value's bucket: the number of low bits dropped, and the remaining high bits.
 fn bucket(value: u64) -> (u32, u64) {
     let dropped = (u64::BITS - value.leading_zeros()).saturating_sub(MANTISSA_BITS + 1);
     (dropped, value >> dropped)
@@ -181,7 +183,7 @@ impl Buckets {
 
     fn histogram(mut self, metric: &'static str) -> Histogram {
         let mut values = Vec::with_capacity(self.by_mantissa.len() + 2);
-        // The least and the greatest value get entries of their own.
+        // The minimum and maximum get their own entries.
         let mut take = |end: u64| {
             let rest = self.by_mantissa.get_mut(&bucket(end)).filter(|(count, _)| *count > 0);
             rest.map(|(count, sum)| {

@@ -1,16 +1,15 @@
-//! A set of slots: a bit for each slot, or a short list of its members while there are few.
+//! A set of slots, stored as a bitmap or, when sparse, as a short list.
 //!
-//! The set of nodes that do not know of a change begins with all and ends empty. If one of a
-//! million nodes is never reached, the set must not keep a bit for each of the others until the end
-//! of the run.
+//! The set of nodes that have not learned of a change starts full and ends empty. If one node in a
+//! million is never reached, the set should not keep a million bits until the end of the run.
 
 use fixedbitset::FixedBitSet;
 
 use crate::Slot;
 
-/// Greatest length of a list.
+/// Maximum length of the list representation.
 const MAX_LISTED: usize = 64;
-/// With at most this many slots a set always has bits, as they take half a kilobyte or less.
+/// Sets over at most this many slots always use a bitmap, which takes at most 512 bytes.
 const FEW_SLOTS: usize = 64 * MAX_LISTED;
 
 /// A set of slots.
@@ -18,30 +17,30 @@ const FEW_SLOTS: usize = 64 * MAX_LISTED;
 pub struct SlotBits {
     slots: usize,
     count: u32,
-    /// The members, ascending; used while `bits` is empty.
+    /// The slots in ascending order. Used while `bits` is empty.
     list: Vec<Slot>,
     bits: FixedBitSet,
 }
 
 impl SlotBits {
-    /// An empty set for `slots` slots.
+    /// Creates an empty set for `slots` slots.
     pub fn new(slots: usize) -> Self {
         let bits = FixedBitSet::with_capacity(if slots > FEW_SLOTS { 0 } else { slots });
         Self { slots, count: 0, list: Vec::new(), bits }
     }
 
-    /// An empty set for as many slots.
+    /// Creates an empty set with the same capacity.
     pub fn empty_like(&self) -> Self {
         Self::new(self.slots)
     }
 
-    /// Number of slots in the set.
+    /// Returns the number of slots in the set.
     #[inline]
     pub fn len(&self) -> u32 {
         self.count
     }
 
-    /// Whether a slot is in the set.
+    /// Returns whether a slot is in the set.
     #[inline]
     pub fn contains(&self, slot: Slot) -> bool {
         if self.bits.is_empty() {
@@ -84,15 +83,15 @@ impl SlotBits {
             return;
         }
         self.bits.remove(slot.index());
-        // The set becomes a list only at half of the greatest length, so that adding and removing
-        // one slot in turn does not convert it each time.
+        // Switch back to a list only at half the maximum length, so that repeatedly adding and
+        // removing one slot does not convert the set each time.
         if self.count as usize == MAX_LISTED / 2 && self.slots > FEW_SLOTS {
             self.list = self.iter().collect();
             self.bits = FixedBitSet::new();
         }
     }
 
-    /// The slots in the set, ascending.
+    /// Iterates over the slots in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = Slot> + '_ {
         self.list.iter().copied().chain(self.bits.ones().map(Slot::at))
     }

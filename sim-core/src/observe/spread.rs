@@ -1,8 +1,8 @@
-//! How messages spread that the timeline lets delegates send: who should get them, who did, and
-//! when.
+//! Measures the dissemination (*spread*) of delegate messages sent by the timeline: which nodes
+//! should receive each message, which did, and when.
 //!
-//! A spread is measured until all live, reachable nodes have the message or the run ends. A
-//! complete one is turned into its samples at once, so only open ones take memory.
+//! A spread is measured until all live, reachable nodes have the message or the run ends. Completed
+//! spreads are immediately converted to samples, so only open ones use memory.
 
 use std::{collections::BTreeMap, fmt::Debug, hash::Hash};
 
@@ -18,76 +18,78 @@ use crate::{
     outcome::{Curve, Incident, Outcome, Sample},
 };
 
-/// Number of spreads of a kind that are kept as curves, and how many of each entry in any case.
+/// Maximum number of curves per message kind. Each timeline event still gets at least
+/// `MIN_CURVES_OF_ENTRY`.
 const MAX_CURVES: usize = 256;
 const MIN_CURVES_OF_ENTRY: usize = 16;
 
-/// Whether one more spread is kept as a curve.
+/// Returns whether there is room to keep another spread as a curve.
 pub fn wants_curve(curves: &[Curve], curve: &str, occurrence: &str) -> bool {
     let of_kind = || curves.iter().filter(|c| c.curve == curve);
     let of_entry = of_kind().filter(|c| entry_name(&c.occurrence) == entry_name(occurrence));
     of_kind().count() < MAX_CURVES || of_entry.count() < MIN_CURVES_OF_ENTRY
 }
 
-/// The entry of an occurrence.
+/// Extracts the timeline event ID from an occurrence name.
 fn entry_name(occurrence: &str) -> &str {
     occurrence.split_once('#').map_or(occurrence, |(entry, _)| entry)
 }
 
-/// What identifies a message. To the nodes, messages with equal keys are the same.
+/// Identifies a message. Nodes treat messages with equal keys as the same message.
 pub trait SpreadKey: Copy + Debug + Eq + Hash {
-    /// The metrics of messages of its kind.
+    /// Returns the metric names for this kind of message.
     fn kind(self) -> &'static SpreadKind;
 }
 
-/// The metrics of one kind of messages.
+/// The metric names for one kind of message.
 #[derive(Debug)]
 pub struct SpreadKind {
-    /// The curve of the nodes that have the message.
+    /// The curve for the number of nodes that have the message.
     pub curve: &'static str,
-    /// The times until half, 90 %, 99 %, 99.9 % and all of the nodes have it; empty: no metric.
+    /// The metrics for the time to reach 50%, 90%, 99%, 99.9% and 100% of nodes. An empty name
+    /// means no metric.
     pub times: [&'static str; 5],
-    /// The counter of nodes that never get it.
+    /// The counter for nodes that never receive the message.
     pub missed: &'static str,
 }
 
-/// Counts over all messages of a kind. Arrivals by push/pull within [`Spreads::gossip_duration`]
-/// count as if they had come by gossip.
+/// Totals for all messages of one kind. A push/pull arrival within [`Spreads::gossip_duration`]
+/// counts as a gossip arrival.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
     /// Number of messages.
     pub sent: u64,
-    /// Number of these that some node got first by push/pull, or never.
+    /// Number of messages that some node first received by push/pull or never received.
     pub late: u64,
-    /// Number of live, reachable nodes that never got a message.
+    /// Number of live, reachable nodes that never received a message.
     pub missed: u64,
     /// Number of first arrivals by push/pull.
     pub by_push_pull: u64,
 }
 
-/// A message whose spread is being measured.
+/// A message whose dissemination is being measured.
 #[derive(Debug)]
 pub struct Spread<K> {
-    /// The occurrence that made a node send it.
+    /// The occurrence that sent the message.
     pub occurrence: Occurrence,
-    /// The name of that occurrence.
+    /// The occurrence's name.
     pub occurrence_name: String,
     /// Name of the sender.
     pub subject: String,
-    /// Its slot.
+    /// The sender's slot.
     pub slot: Slot,
-    /// When it was sent.
+    /// When the message was sent.
     pub began: Time,
     /// The key of the message.
     pub key: K,
-    /// The live, reachable nodes, and when they got it.
+    /// The live, reachable nodes, and when they received the message.
     pub coverage: Coverage,
-    /// Those that got it first by push/pull, after [`Spreads::gossip_duration`].
+    /// Nodes that first received the message by push/pull, after [`Spreads::gossip_duration`].
     pub heard_by_push_pull: SlotBits,
 }
 
 impl<K> Spread<K> {
-    /// A slot has the message now. Returns whether that was expected and new.
+    /// Records that the message reached a slot. Returns whether the slot was still waiting for it.
     fn mark_heard(&mut self, slot: Slot, by_push_pull: bool, now: Time) -> bool {
         let is_new = self.coverage.mark_reached(slot, now);
         if is_new && by_push_pull {
@@ -101,23 +103,23 @@ impl<K> Spread<K> {
     }
 }
 
-/// All spreads of a run.
+/// All spreads in a run.
 #[derive(Debug)]
 pub struct Spreads<K> {
-    /// The open ones, in the order in which they began.
+    /// Open spreads, in start order.
     open: Vec<Option<Spread<K>>>,
-    /// Indices of the open ones.
+    /// Indexes into `open`, by message key.
     by_key: FxHashMap<K, Vec<u32>>,
-    /// Entries with a spread that has just become complete.
+    /// Timeline events with a spread that just completed.
     complete: Vec<EntryIndex>,
     samples: NamedSamples,
     curves: Vec<Curve>,
-    /// By entry: the number of spreads without a curve.
+    /// Number of spreads without a curve, by timeline event.
     without_curve: BTreeMap<String, u64>,
-    /// By the curve of each kind.
+    /// Totals for each message kind, by curve name.
     tallies: BTreeMap<&'static str, Tally>,
-    /// How long a message is gossiped. A node that gets it by push/pull within this time would have
-    /// got it by gossip anyway. 0: all that come by push/pull count as such.
+    /// How long a message is gossiped. A node that receives it by push/pull within this time would
+    /// have received it by gossip anyway. If 0, every push/pull arrival counts as one.
     pub gossip_duration: Nanos,
 }
 
@@ -130,9 +132,9 @@ impl<K> Default for Spreads<K> {
 }
 
 impl<K: SpreadKey> Spreads<K> {
-    /// Begins to measure a spread.
+    /// Starts measuring a spread.
     pub fn begin(&mut self, mut spread: Spread<K>) {
-        // If the same message is sent twice, nodes that have one have the other.
+        // If the same message is sent twice, a node that has one copy has both.
         let duplicates = self.by_key.entry(spread.key).or_default();
         for &index in duplicates.iter() {
             if let Some(duplicate) = &self.open[index as usize] {
@@ -151,7 +153,7 @@ impl<K: SpreadKey> Spreads<K> {
         self.finish_if_complete(index);
     }
 
-    /// A slot has got a message for the first time, by push/pull or otherwise.
+    /// Records that a slot received a message for the first time, by push/pull or otherwise.
     pub fn heard(&mut self, key: K, slot: Slot, by_push_pull: bool, now: Time) {
         let Some(indices) = self.by_key.get(&key) else { return };
         let mut complete = Vec::new();
@@ -172,21 +174,21 @@ impl<K: SpreadKey> Spreads<K> {
         }
     }
 
-    /// Whether a message is still being measured.
+    /// Returns whether a message is still being measured.
     pub fn is_open(&self, key: K) -> bool {
         let mut indices = self.by_key.get(&key).into_iter().flatten();
         indices.any(|&index| self.open[index as usize].is_some())
     }
 
-    /// Ends the measurement of a message that nobody is expected to get any more.
+    /// Cancels the measurement of a message that no node is expected to receive anymore.
     pub fn withdraw(&mut self, key: K) {
         for index in self.by_key.remove(&key).unwrap_or_default() {
             self.open[index as usize] = None;
         }
     }
 
-    /// Drops the measurement of a message that a slot wanted to send now: its own node has refused
-    /// it.
+    /// Discards the measurement of a message that a slot just tried to send but its own node
+    /// rejected.
     pub fn drop_refused(&mut self, slot: Slot, now: Time) {
         let own =
             |s: &Option<Spread<K>>| s.as_ref().is_some_and(|s| s.slot == slot && s.began == now);
@@ -198,11 +200,11 @@ impl<K: SpreadKey> Spreads<K> {
         }
     }
 
-    /// A slot no longer counts for some messages, because it has stopped or left the group that
-    /// they are for.
+    /// Excludes a slot from the messages that match `applies`, because it has stopped or left their
+    /// target group.
     pub fn exclude(&mut self, slot: Slot, applies: impl Fn(K) -> bool) {
         let mut index = 0;
-        // A spread that becomes complete can shorten the list.
+        // Completing a spread can shorten the list.
         while index < self.open.len() {
             if let Some(spread) = &mut self.open[index]
                 && applies(spread.key)
@@ -215,7 +217,7 @@ impl<K: SpreadKey> Spreads<K> {
         }
     }
 
-    /// Takes the entries all of whose spreads have become complete.
+    /// Drains the timeline events whose spreads have all completed.
     pub fn take_complete(&mut self) -> Vec<EntryIndex> {
         let open = &self.open;
         let is_open = |entry| open.iter().flatten().any(|s| s.occurrence.entry == entry);
@@ -224,7 +226,7 @@ impl<K: SpreadKey> Spreads<K> {
         complete
     }
 
-    /// Whether a spread has become complete since [`Self::take_complete`] was last called.
+    /// Returns whether a spread has completed since the last call to [`Self::take_complete`].
     pub fn has_complete(&self) -> bool {
         !self.complete.is_empty()
     }
@@ -248,7 +250,7 @@ impl<K: SpreadKey> Spreads<K> {
         self.add_result(spread);
     }
 
-    /// Adds the samples, the counts and the curve of a spread.
+    /// Adds a spread's samples, counts and curve.
     fn add_result(&mut self, spread: Spread<K>) {
         let kind = spread.key.kind();
         let tally = self.tallies.entry(kind.curve).or_default();
@@ -288,8 +290,8 @@ impl<K: SpreadKey> Spreads<K> {
         });
     }
 
-    /// Ends all measurements and adds them to the outcome. Returns the counts of a kind, by the
-    /// name of its curve.
+    /// Ends all measurements and adds them to the outcome. Returns a function that looks up a
+    /// kind's totals by curve name.
     pub fn finish(
         &mut self,
         end: &RunEnd<'_>,

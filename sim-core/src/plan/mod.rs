@@ -1,7 +1,7 @@
-//! The plan of a run: a scenario file after all of its checks.
+//! The plan for a run: a fully validated and resolved scenario file.
 //!
-//! Nothing in a plan can be wrong any more: durations are nanoseconds, selectors are sets of slots,
-//! presets and overrides are whole [`Config`]s. So the simulation never fails because of a plan.
+//! In a plan, durations are nanoseconds, selectors are slot sets, and presets and overrides are
+//! complete [`Config`]s. A plan is always valid, so it never causes the simulation to fail.
 
 mod network;
 mod timeline;
@@ -13,31 +13,30 @@ use crate::Slot;
 pub use network::*;
 pub use timeline::*;
 
-/// A checked scenario.
+/// A validated scenario.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
     /// Name of the scenario.
     pub name: String,
     /// The first run's seed.
     pub seed: u64,
-    /// How many runs: seeds `seed .. seed + seeds`.
+    /// Number of runs, which use the seeds `seed .. seed + seeds`.
     pub seeds: u32,
     /// Simulated time, in nanoseconds.
     pub duration: Nanos,
-    /// The groups of nodes and their settings.
+    /// The node groups and their settings.
     pub cluster: Cluster,
-    /// Latency, loss and the like between the nodes.
+    /// Latency, loss and other impairments between nodes.
     pub network: Network,
-    /// Faults, changes and calls, in file order. Entries refer to each other by index.
+    /// The timeline events, in file order. Events refer to each other by index.
     pub timeline: Vec<Entry>,
-    /// The run is ended early when the broadcast queues hold more messages than this per node, on
-    /// average.
+    /// Ends the run early when the average broadcast queue length per node exceeds this value.
     pub most_queued: Option<u32>,
 }
 
 impl Plan {
-    /// The slots on which a process may run at some time: from the start, or because an entry
-    /// starts it.
+    /// Returns the slots that may run a process at some point, either from the start or because a
+    /// timeline event starts one.
     pub fn running_slots(&self) -> SlotSet {
         let groups = &self.cluster.groups;
         let first = |group: usize| groups[..group].iter().map(|g| g.nodes).sum::<u32>();
@@ -61,40 +60,39 @@ impl Plan {
     }
 }
 
-/// The nodes. A node's *slot* is its index when the nodes of all groups are counted in file order.
+/// The cluster's nodes. A node's *slot* is its index across all groups, in file order.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cluster {
-    /// How the run begins.
+    /// The cluster's initial state.
     pub start: Start,
     /// Groups in file order.
     pub groups: Vec<Group>,
-    /// Distinct settings; groups and `set-config` refer to them by index.
+    /// The distinct settings. Groups and `set-config` refer to them by index.
     pub configs: Vec<Config>,
     /// Length of an address in bytes: 4 or 16.
     pub address_bytes: u8,
-    /// Whether Serf nodes compute their network coordinates. If not, their acks are as long as with
-    /// them.
+    /// Whether Serf nodes compute network coordinates. Acks are the same size either way.
     pub coordinates: bool,
 }
 
 impl Cluster {
-    /// Number of slots.
+    /// Returns the number of slots.
     pub fn slots(&self) -> u32 {
         self.groups.iter().map(|g| g.nodes).sum()
     }
 
-    /// All slots, ascending.
+    /// Iterates over all slots in ascending order.
     pub fn all_slots(&self) -> impl Iterator<Item = Slot> + use<> {
         (0..self.slots()).map(Slot)
     }
 
-    /// Each slot with its group and its index within the group.
+    /// Iterates over each slot with its group and its index within the group.
     pub fn each_slot(&self) -> impl Iterator<Item = (Slot, &Group, u32)> {
         let all = self.groups.iter().flat_map(|group| (0..group.nodes).map(move |i| (group, i)));
         (0..).zip(all).map(|(slot, (group, index))| (Slot(slot), group, index))
     }
 
-    /// The group of a slot and the slot's index within it.
+    /// Returns a slot's group and its index within the group. Panics if the slot does not exist.
     pub fn locate(&self, slot: Slot) -> (&Group, u32) {
         let mut index = slot.0;
         for group in &self.groups {
@@ -106,12 +104,12 @@ impl Cluster {
         panic!("there is no slot {slot}")
     }
 
-    /// The settings that a slot has at the start of the run.
+    /// Returns a slot's settings at the start of the run.
     pub fn config(&self, slot: Slot) -> &Config {
         &self.configs[usize::from(self.locate(slot).0.config)]
     }
 
-    /// The name of the node in a slot.
+    /// Returns the name of the node on a slot.
     pub fn name(&self, slot: Slot) -> String {
         let (group, index) = self.locate(slot);
         group.node_name(index)
@@ -125,23 +123,24 @@ pub struct Group {
     pub name: String,
     /// Number of nodes; at least 1.
     pub nodes: u32,
-    /// Pattern of names with `{group}` and `{index}`, for example `{group}-{index}`.
+    /// The node name pattern, with `{group}` and `{index}` placeholders. For example,
+    /// `{group}-{index}`.
     pub names: String,
-    /// Labels such as zone, rack, role, in the order of their keys.
+    /// Labels such as zone, rack and role, sorted by key.
     pub labels: Vec<(String, String)>,
     /// Index into [`Cluster::configs`].
     pub config: u16,
-    /// Metadata of each node, in bytes, at most 512.
+    /// Size of each node's metadata, in bytes. At most 512.
     pub meta_bytes: u16,
-    /// Serf: tags of each node, ascending by key; encoded they are the metadata.
+    /// Each node's Serf tags, sorted by key. The encoded tags are the node's metadata.
     pub tags: Vec<(String, String)>,
-    /// The nodes do not run until an entry of the timeline starts them, such as a `join`.
+    /// Whether the nodes stay stopped until a timeline event such as `join` starts them.
     pub stopped: bool,
 }
 
 impl Group {
-    /// The name of this group's node number `index`, zero-padded to the width of the group's last
-    /// index.
+    /// Returns the name of the group's node number `index`, zero-padded to the width of the group's
+    /// last index.
     pub fn node_name(&self, index: u32) -> String {
         let width = (self.nodes.max(1) - 1).to_string().len();
         let index = format!("{index:0width$}");
@@ -149,23 +148,23 @@ impl Group {
     }
 }
 
-/// How the run begins.
+/// A cluster's initial state.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Start {
-    /// The cluster is converged: everybody knows everybody at incarnation 1, and there is nothing
-    /// to gossip.
+    /// The cluster starts converged. All nodes know each other at incarnation 1, and there is
+    /// nothing to gossip.
     Converged {
-        /// Whether one deployment started all nodes at nearly the same time, so that their
-        /// push/pulls fall into the same part of each push/pull interval.
+        /// Whether a single deployment started all nodes at nearly the same time, so that their
+        /// push/pull syncs cluster in the same part of each interval.
         together: bool,
     },
-    /// All nodes run, and each knows only itself.
+    /// All nodes are running, and each knows only itself.
     Empty,
-    /// The nodes start in slot order, one in each interval of length `every`, at a random time
-    /// within it, and join the nodes of `via`. A node of `via` starts at time 0 and joins those
-    /// before it in `via`.
+    /// Nodes start in slot order and join through the nodes in `via`. Each starts at a random time
+    /// within its own interval of length `every`. The nodes in `via` start at time 0 and join the
+    /// earlier nodes in `via`.
     Joining {
-        /// The nodes that are joined, tried in slot order.
+        /// The seed nodes, tried in slot order.
         via: SlotSet,
         /// The length of each node's interval.
         every: Nanos,
@@ -179,22 +178,22 @@ pub struct SlotSet {
 }
 
 impl SlotSet {
-    /// The slots `from .. to`.
+    /// Creates a set of the slots `from .. to`.
     pub fn range(from: u32, to: u32) -> Self {
         Self { ranges: if from < to { vec![(from, to)] } else { Vec::new() } }
     }
 
-    /// From slots in any order, with repetitions.
+    /// Creates a set from slots in any order. Duplicates are allowed.
     pub fn from_slots(slots: impl IntoIterator<Item = Slot>) -> Self {
         Self::from_ranges(slots.into_iter().map(|Slot(slot)| (slot, slot + 1)))
     }
 
-    /// Its ranges `[from, to)`: ascending, disjoint, not adjacent.
+    /// Returns the set's ascending, disjoint, non-adjacent ranges `[from, to)`.
     pub fn ranges(&self) -> &[(u32, u32)] {
         &self.ranges
     }
 
-    /// From ranges `[from, to)` in any order, which may overlap.
+    /// Creates a set from ranges `[from, to)` in any order. The ranges may overlap.
     pub fn from_ranges(ranges: impl IntoIterator<Item = (u32, u32)>) -> Self {
         let mut given: Vec<(u32, u32)> =
             ranges.into_iter().filter(|(from, to)| from < to).collect();
@@ -209,23 +208,23 @@ impl SlotSet {
         Self { ranges }
     }
 
-    /// Whether it has no slot.
+    /// Returns whether the set is empty.
     pub fn is_empty(&self) -> bool {
         self.ranges.is_empty()
     }
 
-    /// Number of slots.
+    /// Returns the number of slots in the set.
     pub fn len(&self) -> u32 {
         self.ranges.iter().map(|(from, to)| to - from).sum()
     }
 
-    /// Whether a slot is in it.
+    /// Returns whether the set contains a slot.
     pub fn contains(&self, slot: Slot) -> bool {
         let i = self.ranges.partition_point(|&(_, to)| to <= slot.0);
         self.ranges.get(i).is_some_and(|&(from, _)| from <= slot.0)
     }
 
-    /// Whether all of its slots are in the other set.
+    /// Returns whether this set is a subset of `other`.
     pub fn is_within(&self, other: &Self) -> bool {
         self.ranges.iter().all(|&(from, to)| {
             let i = other.ranges.partition_point(|&(_, end)| end <= from);
@@ -233,12 +232,12 @@ impl SlotSet {
         })
     }
 
-    /// The slots, ascending.
+    /// Iterates over the slots in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = Slot> + '_ {
         self.ranges.iter().flat_map(|&(from, to)| from..to).map(Slot)
     }
 
-    /// The slots of this set that are not in the other.
+    /// Returns the slots in this set that are not in `other`.
     #[must_use]
     pub fn minus(&self, other: &Self) -> Self {
         Self::from_slots(self.iter().filter(|&s| !other.contains(s)))

@@ -1,31 +1,31 @@
-//! The network of a plan: latency, loss and the other impairments of each path.
+//! A plan's network: latency, loss and other impairments on each path.
 
 use wavetank_protocol::{Nanos, rng::Probability};
 
 use super::SlotSet;
 
-/// One-way latency. Draws are clamped from below by `min`, which is never 0.
+/// A one-way latency distribution with a nonzero lower bound.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Latency {
-    /// The least latency, in nanoseconds; at least 1.
+    /// Minimum latency, in nanoseconds. At least 1.
     pub min: Nanos,
-    /// The distribution of the whole latency. A draw below `min` becomes `min`.
+    /// The distribution of the total latency. Draws below `min` are raised to `min`.
     pub shape: LatencyShape,
 }
 
-/// Latency distributions; all parameters in nanoseconds.
+/// A latency distribution. All durations are in nanoseconds.
 #[derive(Clone, Debug, PartialEq)]
 pub enum LatencyShape {
-    /// Always the same.
+    /// A constant latency.
     Fixed(Nanos),
-    /// Uniform between two values, both possible.
+    /// Uniform between two values, inclusive.
     Uniform {
-        /// Least.
+        /// Minimum.
         min: Nanos,
-        /// Greatest.
+        /// Maximum.
         max: Nanos,
     },
-    /// Normal, cut off below at the latency's `min`.
+    /// Normal, clamped below at the latency's `min`.
     Normal {
         /// Mean.
         mean: Nanos,
@@ -41,66 +41,67 @@ pub enum LatencyShape {
     },
     /// Pareto: `scale * U^(-1/shape)`.
     Pareto {
-        /// Scale, which is the least value.
+        /// Scale, which is also the minimum value.
         scale: Nanos,
-        /// Tail exponent, above 0; 1.16 is the eighty-twenty rule.
+        /// Tail exponent, greater than 0. A value of 1.16 gives the 80/20 rule.
         shape: f64,
     },
     /// Exponential above the latency's `min`: `min + Exp(mean - min)`.
     Exponential {
-        /// Mean of the whole, at least `min`.
+        /// Mean of the total latency. At least `min`.
         mean: Nanos,
     },
-    /// A measured distribution function: pairs of a share and the latency that this share of all
-    /// datagrams does not exceed, both ascending, interpolated linearly; the last share is 1.
+    /// An empirical CDF, as ascending (cumulative probability, latency) pairs with linear
+    /// interpolation. The last probability is 1.
     Table(Vec<(Probability, Nanos)>),
 }
 
-/// Probability that a datagram is lost, per datagram and direction.
+/// A packet loss model, applied per datagram and direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub enum Loss {
-    /// None.
+    /// No loss.
     #[default]
     None,
     /// Each datagram is lost independently, with this probability.
     Independent(Probability),
-    /// netem's correlated loss: each draw is mixed with the one before.
+    /// netem's correlated loss, which mixes each draw with the previous one.
     Correlated {
         /// Probability of a loss.
         probability: Probability,
         /// Weight of the previous draw in the mix.
         correlation: Probability,
     },
-    /// The Gilbert-Elliott model. At each datagram the good state turns bad with probability `p`
-    /// and the bad one good with `r`. A datagram is lost with probability `1 - k` in the good state
-    /// and `1 - h` in the bad one.
+    /// The Gilbert-Elliott model. On each datagram, the state changes from good to bad with
+    /// probability `p`, or from bad to good with probability `r`. A datagram is lost with
+    /// probability `1 - k` in the good state and `1 - h` in the bad state.
     GilbertElliott {
-        /// Probability of the change from good to bad.
+        /// Transition probability from good to bad.
         p: Probability,
-        /// Probability of the change from bad to good.
+        /// Transition probability from bad to good.
         r: Probability,
         /// Probability that a datagram is delivered in the bad state.
         h: Probability,
         /// Probability that a datagram is delivered in the good state.
         k: Probability,
     },
-    /// netem's four-state Markov model (`loss state`). States: 1 is received and 4 lost between
-    /// bursts of loss; 3 is lost and 2 received within a burst.
+    /// netem's four-state Markov model (`loss state`). Between loss bursts, a datagram is received
+    /// in state 1 and lost in state 4. Within a burst, it is received in state 2 and lost in state
+    /// 3.
     FourState {
-        /// From 1 to 3.
+        /// Transition probability from state 1 to 3.
         p13: Probability,
-        /// From 3 to 1.
+        /// Transition probability from state 3 to 1.
         p31: Probability,
-        /// From 3 to 2.
+        /// Transition probability from state 3 to 2.
         p32: Probability,
-        /// From 2 to 3.
+        /// Transition probability from state 2 to 3.
         p23: Probability,
-        /// From 1 to 4.
+        /// Transition probability from state 1 to 4.
         p14: Probability,
     },
 }
 
-/// A probability with netem's correlation; with correlation 0 all draws are independent.
+/// A probability with netem-style correlation. With a correlation of 0, all draws are independent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CorrelatedProbability {
     /// Probability of the event.
@@ -112,17 +113,17 @@ pub struct CorrelatedProbability {
 /// Extra delay on a path, added to its latency.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Delay {
-    /// Added to each datagram.
+    /// The fixed delay added to each datagram.
     pub latency: Nanos,
-    /// Half-width (uniform) or standard deviation (others) of the variation.
+    /// The jitter's half-width (uniform) or standard deviation (other distributions).
     pub jitter: Nanos,
     /// Weight of the previous draw.
     pub correlation: Probability,
-    /// Shape of the variation.
+    /// The jitter distribution.
     pub distribution: JitterShape,
 }
 
-/// Shape of a delay's variation, as netem names them.
+/// A jitter distribution, named as in netem.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum JitterShape {
     /// Uniform.
@@ -132,17 +133,17 @@ pub enum JitterShape {
     Normal,
     /// Pareto.
     Pareto,
-    /// A quarter normal, three quarters Pareto.
+    /// A mix of 25% normal and 75% Pareto.
     ParetoNormal,
 }
 
-/// Reordering: some datagrams overtake others. They skip the path's extra delay or, where there is
-/// none, all of their latency but its `min`.
+/// Packet reordering. A reordered datagram overtakes others by skipping the path's extra delay. If
+/// the path has none, the datagram uses the `min` latency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reorder {
-    /// Probability that a datagram overtakes.
+    /// Probability that a datagram is reordered.
     pub probability: CorrelatedProbability,
-    /// At most one datagram in `gap` overtakes; with 0 or 1 any may (netem's `gap`).
+    /// At most one in every `gap` datagrams is reordered (netem's `gap`). 0 or 1 means no limit.
     pub gap: u32,
 }
 
@@ -155,7 +156,7 @@ pub struct Bandwidth {
     pub limit: u64,
 }
 
-/// The impairments of a path.
+/// The impairments on a path.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LinkSpec {
     /// One-way latency.
@@ -164,51 +165,52 @@ pub struct LinkSpec {
     pub loss: Loss,
     /// Duplication.
     pub duplicate: CorrelatedProbability,
-    /// Corruption: a corrupted datagram is dropped by the receiver's checksum.
+    /// Corruption. The receiver's checksum check drops corrupted datagrams.
     pub corrupt: CorrelatedProbability,
     /// Reordering.
     pub reorder: Option<Reorder>,
     /// Extra delay with correlated jitter.
     pub delay: Option<Delay>,
-    /// Rate limit, in each direction. All pairs of nodes of a [`Link`] share one. Where
+    /// The rate limit in each direction. All node pairs on a [`Link`] share one limit. Where
     /// [`Network::default`] applies, each pair of [`crate::net::Zone`]s has its own.
     pub bandwidth: Option<Bandwidth>,
-    /// Largest datagram payload that passes unfragmented, in bytes; larger ones are sent in
-    /// fragments, each of which may be lost.
+    /// Maximum unfragmented datagram payload, in bytes. Larger datagrams are fragmented, and each
+    /// fragment can be lost.
     pub mtu: Option<u32>,
 }
 
-/// A link of the scenario: other impairments between two sets of nodes.
+/// A scenario link, which overrides the default impairments between two sets of nodes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Link {
-    /// One end.
+    /// The source end of the link.
     pub from: SlotSet,
-    /// The other end.
+    /// The destination end of the link.
     pub to: SlotSet,
-    /// Whether it holds in both directions, not only from `from` to `to`.
+    /// Whether the link applies in both directions, not just from `from` to `to`.
     pub both: bool,
-    /// All of its values; those that the file does not give are the network's.
+    /// The link's complete settings. Values that the file omits come from the network defaults.
     pub spec: LinkSpec,
 }
 
-/// Settings of streams, on which a lost segment is retransmitted.
+/// TCP retransmission settings.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct StreamSettings {
-    /// Probability that a segment is lost; absent: as that of datagrams.
+    /// Probability that a segment is lost, or `None` to use the datagram loss rate.
     pub loss: Option<Probability>,
-    /// First retransmission time-out of a connection attempt; it doubles with each retransmission.
+    /// Initial retransmission timeout for a connection attempt. It doubles with each
+    /// retransmission.
     pub syn_rto: Nanos,
-    /// Least retransmission time-out of data; it doubles with each retransmission.
+    /// Minimum retransmission timeout for data. It doubles with each retransmission.
     pub rto_min: Nanos,
 }
 
 /// The links between all nodes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Network {
-    /// Between any two nodes to which no link applies.
+    /// The impairments between nodes that no link covers.
     pub default: LinkSpec,
-    /// Exceptions, in file order; of several that apply the last counts.
+    /// Overrides, in file order. If several apply, the last one wins.
     pub links: Vec<Link>,
-    /// How streams retransmit.
+    /// TCP retransmission settings.
     pub streams: StreamSettings,
 }

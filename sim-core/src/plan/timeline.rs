@@ -1,4 +1,4 @@
-//! The timeline of a plan: its entries, each with an action, the nodes concerned, and a time.
+//! A plan's timeline: a list of events, each with an action, target nodes and a time.
 
 use wavetank_protocol::{Nanos, app::alertmanager::Receiver};
 
@@ -10,164 +10,166 @@ use crate::Slot;
 /// Index of an [`Entry`] in [`super::Plan::timeline`].
 pub type EntryIndex = u16;
 
-/// Processor time that a node needs for a message, which [`Action::Slow`] stretches.
+/// CPU time that a node needs per message, which [`Action::Slow`] scales up.
 pub const CPU_TIME_PER_MESSAGE: Nanos = wavetank_protocol::time::MICROSECOND;
 
-/// Selects nodes: all candidates, or some of them drawn with the run's seed.
+/// Selects nodes: either all candidates or a random subset based on the run's seed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Selector {
     /// The nodes to select from.
     pub candidates: Candidates,
-    /// How many of them are drawn; absent: all are selected.
+    /// How many candidates to pick, or `None` to select all of them.
     pub pick: Option<Pick>,
-    /// Whether each repetition of the entry draws anew, among the running nodes (for a `join` among
-    /// the others).
+    /// Whether each repetition of the event picks again from the running nodes (or, for `join`,
+    /// from the stopped nodes).
     pub repick: bool,
 }
 
 impl Selector {
-    /// Selects all nodes of a set.
+    /// Selects all nodes in a set.
     pub fn all(set: SlotSet) -> Self {
         Self { candidates: Candidates::Set(set), pick: None, repick: false }
     }
 }
 
-/// The candidates of a selector.
+/// The nodes that a selector chooses from.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Candidates {
-    /// These slots.
+    /// A fixed set of slots.
     Set(SlotSet),
-    /// The nodes that the selector of this other entry drew (`{picked: NAME}`, where the other
-    /// entry says `as: NAME`).
+    /// The nodes that another timeline event picked (`{picked: NAME}`, where the other event has
+    /// `as: NAME`).
     Picked(EntryIndex),
 }
 
-/// How many of the candidates are drawn.
+/// How many candidates to pick.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Pick {
-    /// This number, or all if there are fewer.
+    /// This many nodes, or all of them if there are fewer.
     Count(u32),
-    /// This share of them in parts per million, rounded up.
+    /// This fraction of the candidates, in parts per million, rounded up.
     PartsPerMillion(u32),
 }
 
-/// One entry of the timeline.
+/// A timeline event.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Entry {
-    /// The file's `id`, or `VERB-N` with N counting the file's entries of that verb from 1.
+    /// The `id` from the scenario file. Defaults to `ACTION-N`, where N numbers the file's events
+    /// with that action from 1.
     pub id: String,
-    /// The line of the scenario file; 0 for an entry that no file has.
+    /// The line number in the scenario file, or 0 if the event does not come from a file.
     pub line: u32,
-    /// When it happens first.
+    /// When the event first occurs.
     pub when: When,
-    /// How it repeats.
+    /// How the event repeats, if at all.
     pub repeat: Option<Repeat>,
-    /// How long its fault, alerts or container last; absent: to the end of the run.
+    /// How long the event's fault, alerts or container last. `None` means until the end of the run.
     pub duration: Option<Nanos>,
-    /// What it does.
+    /// The action to perform.
     pub action: Action,
 }
 
-/// When an entry happens first.
+/// When a timeline event first occurs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum When {
     /// At this time.
     At(Nanos),
-    /// Uniformly between two times.
+    /// At a uniformly random time between two bounds.
     Between(Nanos, Nanos),
-    /// After another entry and a delay.
+    /// After another event, plus a delay.
     After {
-        /// The other entry; it may stand later in the file.
+        /// The event to wait for. It may appear later in the file.
         entry: EntryIndex,
-        /// Whether the delay begins only when all live, reachable members know the other entry's
-        /// change.
+        /// Whether the delay starts only once the other event's change has reached all live,
+        /// reachable nodes.
         known: bool,
-        /// Least and greatest delay; it is drawn uniformly between them.
+        /// The minimum and maximum delay. The actual delay is drawn uniformly between them.
         delay: (Nanos, Nanos),
     },
 }
 
-/// How an entry repeats.
+/// How a timeline event repeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Repeat {
     /// The interval between two occurrences.
     pub every: RepeatInterval,
-    /// When it ends.
+    /// When the event stops repeating.
     pub limit: RepeatLimit,
 }
 
-/// The interval between two occurrences of a repeated entry.
+/// The interval between occurrences of a repeating event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RepeatInterval {
-    /// Always the same.
+    /// A constant interval.
     Fixed(Nanos),
-    /// Exponential with this mean: a Poisson process.
+    /// An exponentially distributed interval with this mean (a Poisson process).
     Poisson(Nanos),
 }
 
-/// When a repetition ends.
+/// When a timeline event stops repeating.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RepeatLimit {
-    /// After this number of occurrences, the first included.
+    /// After this many occurrences, including the first.
     Times(u32),
-    /// No occurrence after this time.
+    /// After this time.
     Until(Nanos),
     /// At the end of the run.
     End,
 }
 
-/// Whether only the process crashes or its host too.
+/// Whether a crash takes down only the process or also its host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CrashKind {
-    /// Only the process: its host refuses connections.
+    /// Only the process crashes. Its host refuses TCP connections.
     #[default]
     Process,
-    /// The host too: nothing answers.
+    /// The host crashes too and stops responding.
     Host,
 }
 
-/// What a restarted process keeps, and what it gets anew.
+/// The state that a restarted process keeps or replaces.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RestartOptions {
-    /// It has a new name.
+    /// Whether the process gets a new name.
     pub new_name: bool,
-    /// It has a new address.
+    /// Whether the process gets a new address.
     pub new_address: bool,
-    /// It continues with its old incarnation rather than 1.
+    /// Whether the process keeps its incarnation instead of starting from 1.
     pub keep_incarnation: bool,
-    /// With Serf: it starts from its snapshot file.
+    /// Whether a Serf process starts from its snapshot file.
     pub from_snapshot: bool,
 }
 
-/// The direction in which traffic is cut, as seen from the first group or from the selected nodes.
+/// The direction in which traffic is blocked, relative to the first group or the selected nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Direction {
-    /// Both ways.
+    /// Both directions.
     #[default]
     Both,
-    /// Only what is sent to them.
+    /// Inbound traffic only.
     To,
-    /// Only what they send.
+    /// Outbound traffic only.
     From,
 }
 
-/// The path between two sets of nodes, to which a fault applies.
+/// The path between two sets of nodes that a fault applies to.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PathSelector {
-    /// One end.
+    /// The source end of the path.
     pub from: Selector,
-    /// The other end.
+    /// The destination end of the path.
     pub to: Selector,
-    /// Whether it applies in both directions, not only from `from` to `to`.
+    /// Whether the fault applies in both directions, not just from `from` to `to`.
     pub both: bool,
 }
 
-/// A fault that datagrams meet on a path, beside the link's own impairments and other faults.
+/// A fault on a network path. It applies in addition to the link's own impairments and any other
+/// faults.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PathFault {
     /// Adds delay.
     Delay(Delay),
-    /// Loses datagrams, independently of the link's own loss.
+    /// Drops datagrams, independently of the link's own loss.
     Loss(Loss),
     /// Duplicates datagrams.
     Duplicate(CorrelatedProbability),
@@ -175,41 +177,41 @@ pub enum PathFault {
     Reorder(Reorder),
     /// Corrupts datagrams.
     Corrupt(CorrelatedProbability),
-    /// Limits the rate of all pairs of nodes together, in each direction.
+    /// Limits the combined rate of all node pairs, in each direction.
     Bandwidth(Bandwidth),
 }
 
-/// The query that an entry sends.
+/// A Serf query sent by a timeline event.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Query {
-    /// Name.
+    /// The query name.
     pub name: String,
-    /// Payload; absent is nil on the wire.
+    /// The payload. `None` is encoded as nil.
     pub payload: Option<Vec<u8>>,
-    /// Only members of these names; all when absent.
+    /// Restricts the query to nodes with these names. `None` means all nodes.
     pub nodes: Option<Vec<String>>,
-    /// Only members whose tag matches the expression, for each of these.
+    /// Restricts the query to nodes that match every (tag, expression) pair.
     pub tags: Vec<(String, String)>,
-    /// Members acknowledge it.
+    /// Whether nodes acknowledge the query.
     pub ack: bool,
-    /// How many other members relay each ack and response.
+    /// Number of other nodes that relay each ack and response.
     pub relay_factor: u8,
-    /// How long the asker accepts responses; 0: Serf's default.
+    /// How long the originator accepts responses. 0 means Serf's default.
     pub timeout: Nanos,
-    /// What members respond; absent: nothing.
+    /// The response that nodes send, or `None` for no response.
     pub answer: Option<Answer>,
 }
 
-/// What is done to the keyrings of all members.
+/// An operation on all nodes' keyrings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum KeyOperation {
-    /// Installs a key, makes it the primary one, and removes the former primary key; each step
-    /// begins when the one before has succeeded.
+    /// Installs a key, makes it the primary key, and removes the old primary key. Each step starts
+    /// after the previous one succeeds.
     #[default]
     Rotate,
     /// Installs a key.
     Install,
-    /// Makes a key the primary one.
+    /// Makes a key the primary key.
     Use,
     /// Removes a key.
     Remove,
@@ -220,40 +222,41 @@ pub enum KeyOperation {
 /// A command to Serf agents.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SerfAction {
-    /// They send a user event.
+    /// Sends a user event.
     UserEvent {
-        /// Name.
+        /// The event name.
         name: String,
-        /// Payload; absent is nil on the wire.
+        /// The payload. `None` is encoded as nil.
         payload: Option<Vec<u8>>,
-        /// Each event has a payload of its own, of the same length.
+        /// Whether each event gets a unique payload of the same length.
         unique_payload: bool,
-        /// Handlers may coalesce it.
+        /// Whether handlers may coalesce the event.
         coalesce: bool,
     },
-    /// They ask a query.
+    /// Sends a query.
     Query(Query),
-    /// They change their tags, as `serf tags` does.
+    /// Changes the agents' tags, like `serf tags`.
     SetTags {
-        /// Tags set.
+        /// Tags to set.
         set: Vec<(String, String)>,
-        /// Tags deleted first.
+        /// Tags to delete. Deletions are applied first.
         delete: Vec<String>,
     },
-    /// Another member forces them to leave, whether they run or not.
+    /// Has another node force the selected nodes to leave, whether or not they are running.
     ForceLeave {
-        /// The first of these that runs is told to do so; absent: the first other member that runs.
+        /// Candidates to issue the command; the first running one is used. `None` means the first
+        /// other running node.
         by: Option<Selector>,
-        /// All members forget them altogether.
+        /// Whether to remove the nodes from all member lists entirely.
         prune: bool,
     },
-    /// They change the keyrings of all members.
+    /// Changes all nodes' keyrings.
     RotateKey {
         /// The key, as an index into the scenario's keys (0 to 63).
         key: u8,
-        /// What is done.
+        /// The operation to perform.
         operation: KeyOperation,
-        /// How many other members relay each response.
+        /// Number of other nodes that relay each response.
         relay_factor: u8,
     },
 }
@@ -261,83 +264,85 @@ pub enum SerfAction {
 /// The transport that an [`Action::Block`] stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Transport {
-    /// Datagrams.
+    /// UDP packets.
     Udp,
-    /// Streams.
+    /// TCP connections.
     Tcp,
 }
 
-/// Groups of alerts that Prometheus servers send to the Alertmanagers. They fire for the duration
-/// of their entry.
+/// Alert groups that Prometheus servers send to the Alertmanagers. They fire for the duration of
+/// their timeline event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Alerts {
     /// Number of groups; at least 1.
     pub groups: u32,
     /// Number of alerts in each group.
     pub size: u32,
-    /// Length in bytes of a group's entry in the notification log, with one alert.
+    /// Size of a one-alert group's notification log entry, in bytes.
     pub entry_bytes: u32,
-    /// The time over which the groups begin to fire, one after another.
+    /// The period over which the groups start firing, one after another.
     pub over: Nanos,
     /// Number of Prometheus servers.
     pub servers: u32,
-    /// Each Alertmanager hears from one server only; else every server sends the alerts to all.
+    /// Whether each Alertmanager receives alerts from only one server. Otherwise, every server
+    /// sends to every Alertmanager.
     pub paired: bool,
-    /// The interval at which a server evaluates its rules; 0: it sends alerts at once.
+    /// The rule evaluation interval. 0 means alerts are sent immediately.
     pub evaluation_interval: Nanos,
-    /// Whether the latest silence mutes them.
+    /// Whether the latest silence mutes the alerts.
     pub silenced: bool,
 }
 
-/// An action of an application above memberlist, or one that concerns it.
+/// An action performed by, or affecting, an application on top of memberlist.
 #[derive(Clone, Debug, PartialEq)]
 pub enum AppAction {
     /// Nodes broadcast a message.
     Broadcast {
-        /// Its length.
+        /// The message size, in bytes.
         bytes: u32,
-        /// It is a new version of the last such message of its node, and invalidates that.
+        /// Whether the message is a new version that invalidates the node's previous message of
+        /// this kind.
         replaces: bool,
     },
-    /// Nodes send a message directly to others.
+    /// Nodes send a message directly to other nodes.
     Send {
-        /// To whom.
+        /// The recipients.
         to: Selector,
-        /// Its length.
+        /// The message size, in bytes.
         bytes: u32,
-        /// On a stream rather than in a datagram.
+        /// Whether to send over TCP instead of UDP.
         by_stream: bool,
     },
-    /// A silence is set at Alertmanagers.
+    /// Creates a silence on the selected Alertmanagers.
     Silence {
-        /// Length of its message.
+        /// The size of the silence's message, in bytes.
         bytes: u32,
     },
     /// Alerts fire.
     Alert(Alerts),
     /// Instances change their own entry in the ring.
     RingChange,
-    /// Another member removes instances from the ring.
+    /// Another node removes the selected instances from the ring.
     Forget,
-    /// The receiver of notifications becomes slow, or fails.
+    /// The notification receiver slows down or fails.
     Receiver(Receiver),
-    /// Something happens on nodes of a Docker network.
+    /// Changes the selected nodes' containers or membership in a Docker network.
     Network {
         /// Name of the network.
         name: String,
-        /// What happens.
+        /// The change to make.
         change: NetworkChange,
     },
 }
 
-/// What happens on a node of a Docker network.
+/// A change to a node in a Docker network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NetworkChange {
-    /// A container starts, and stops after the entry's duration.
+    /// A container starts, then stops after the timeline event's duration.
     Start,
     /// The oldest container shuts down cleanly.
     Stop,
-    /// The oldest container dies.
+    /// The oldest container is killed.
     Kill,
     /// The node joins the network.
     Join,
@@ -346,7 +351,7 @@ pub enum NetworkChange {
 }
 
 impl AppAction {
-    /// The verb that it is written with in a timeline.
+    /// Returns the action's name as written in a timeline.
     pub const fn verb(&self) -> &'static str {
         match self {
             Self::Broadcast { .. } => "broadcast",
@@ -367,8 +372,8 @@ impl AppAction {
 }
 
 impl Action {
-    /// Whose processes the entry starts again, how, and through whom they join; absent for all but
-    /// `restart` and `rolling-restart`.
+    /// Returns the targets, options and seed nodes of a `restart` or `rolling-restart`, or `None`
+    /// for any other action.
     pub const fn restart(&self) -> Option<(&Selector, &RestartOptions, &SlotSet)> {
         match self {
             Self::Restart { who, options, via, .. }
@@ -390,14 +395,14 @@ impl Action {
         }
     }
 
-    /// Whether the entry can start a process on a node that had one before.
+    /// Returns whether the action can start a new process on a node that has run before.
     pub const fn starts_processes(&self) -> bool {
         self.restart().is_some()
             || matches!(self, Self::Join { .. } | Self::Scale { .. } | Self::SetConfig { .. })
     }
 
-    /// Whether it is a fault that lasts until its entry's duration is over, else to the end of the
-    /// run.
+    /// Returns whether the action is a fault that lasts for its event's duration, or until the end
+    /// of the run if there is no duration.
     pub const fn is_condition(&self) -> bool {
         matches!(
             self,
@@ -411,8 +416,8 @@ impl Action {
         )
     }
 
-    /// Whether it can change who is a member, or what members hold of each other. What Serf and
-    /// applications only pass on does not.
+    /// Returns whether the action can change cluster membership or any node's view. Serf user
+    /// events, queries and application actions cannot.
     pub const fn changes_cluster(&self) -> bool {
         let passes_on = matches!(
             self,
@@ -423,156 +428,157 @@ impl Action {
     }
 }
 
-/// What an entry does.
+/// The action that a timeline event performs.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    /// Processes die without a leave.
+    /// Processes die without leaving.
     Crash {
-        /// Who.
+        /// The nodes to crash.
         who: Selector,
-        /// What crashes.
+        /// Whether the host crashes along with the process.
         kind: CrashKind,
     },
-    /// Processes start again; those that run are killed first.
+    /// Processes restart. Running processes are killed first.
     Restart {
-        /// Who.
+        /// The nodes to restart.
         who: Selector,
         /// The time between the kill and the start.
         delay: Nanos,
-        /// What they keep, and what they get anew.
+        /// The state that the new processes keep or replace.
         options: RestartOptions,
-        /// The nodes that they join; if empty, the first others that run.
+        /// The seed nodes to join. If empty, the first other running nodes are used.
         via: SlotSet,
     },
     /// Processes restart one after another.
     RollingRestart {
-        /// Who; they restart in slot order.
+        /// The nodes to restart, in slot order.
         who: Selector,
-        /// How many at a time.
+        /// Number of nodes per batch.
         parallel: u32,
         /// The interval between two batches.
         every: Nanos,
         /// How long each process is down.
         down: Nanos,
-        /// Whether they leave before they stop.
+        /// Whether nodes leave gracefully before they stop.
         leave: bool,
-        /// What they keep, and what they get anew.
+        /// The state that the new processes keep or replace.
         options: RestartOptions,
-        /// The nodes that they join; if empty, the first others that run.
+        /// The seed nodes to join. If empty, the first other running nodes are used.
         via: SlotSet,
     },
-    /// Stopped nodes start and join; running ones join again.
+    /// Stopped nodes start and join. Running nodes rejoin.
     Join {
-        /// Who.
+        /// The joining nodes.
         who: Selector,
-        /// The nodes that they join, tried in slot order; if empty, the first others that run.
+        /// The seed nodes, tried in slot order. If empty, the first other running nodes are used.
         via: SlotSet,
-        /// They take the name of the node on this slot. If that runs, two nodes have one name.
+        /// Reuses the name of the node on this slot. If that node is running, two nodes share the
+        /// name.
         name_of: Option<Slot>,
-        /// They take the address of the node on this slot, which does not run.
+        /// Reuses the address of the node on this slot, which must not be running.
         address_of: Option<Slot>,
     },
     /// Nodes leave and then stop.
     Leave {
-        /// Who.
+        /// The leaving nodes.
         who: Selector,
-        /// How long they wait until their leave message has been sent out; 0: without limit.
+        /// How long to wait for the leave message to be broadcast. 0 means no limit.
         timeout: Nanos,
-        /// How long the process runs on after the leave has returned.
+        /// How long the process keeps running after the leave call returns.
         stop_after: Nanos,
     },
-    /// Scales a group to its first `to` nodes: those that do not run join, the others leave.
+    /// Scales a group to its first `to` nodes. Stopped nodes in that range join, and running nodes
+    /// outside it leave.
     Scale {
         /// Index of the group.
         group: u16,
-        /// How many nodes run afterwards.
+        /// The target number of running nodes.
         to: u32,
     },
     /// Nodes change their metadata.
     Update {
-        /// Who.
+        /// The nodes to update.
         who: Selector,
-        /// Length of the new metadata; at most 512.
+        /// Size of the new metadata, in bytes. At most 512.
         meta_bytes: u16,
     },
-    /// Serf agents get a command.
+    /// Serf agents run a command.
     Serf {
-        /// Which.
+        /// The target agents.
         who: Selector,
         /// The command.
         what: SerfAction,
     },
-    /// An application above memberlist acts, or something concerns it.
+    /// An action performed by, or affecting, an application on top of memberlist.
     App {
-        /// Whose application.
+        /// The target nodes.
         who: Selector,
-        /// What happens.
+        /// The application action.
         what: AppAction,
     },
-    /// The settings of nodes change.
+    /// Nodes change their settings.
     SetConfig {
-        /// Who.
+        /// The nodes to reconfigure.
         who: Selector,
-        /// For each index into [`super::Cluster::configs`] the index of the settings that replace
-        /// it.
+        /// Maps each index in [`super::Cluster::configs`] to the index of its replacement.
         new_configs: Vec<u16>,
-        /// Whether the processes take the new settings while they run. If not, they restart.
+        /// Whether running processes apply the new settings in place. Otherwise, they restart.
         live: bool,
     },
-    /// Processes are frozen, as by SIGSTOP.
+    /// Processes are paused, as if by SIGSTOP.
     Pause {
-        /// Who.
+        /// The nodes to pause.
         who: Selector,
     },
     /// Nodes are slow to handle messages.
     Slow {
-        /// Who.
+        /// The nodes to slow down.
         who: Selector,
         /// Service time per message.
         service: Nanos,
-        /// Share of a processor that is left to them, in parts per million, by which
-        /// [`CPU_TIME_PER_MESSAGE`] is divided; 0: not set.
+        /// The available fraction of a CPU, in parts per million, or 0 if not set.
+        /// [`CPU_TIME_PER_MESSAGE`] is divided by this fraction.
         cpu: u32,
     },
-    /// Clocks go wrong.
+    /// Clocks jump or drift.
     Clock {
-        /// Who.
+        /// The affected nodes.
         who: Selector,
-        /// How far their wall clocks jump, in nanoseconds; below 0 backwards. Only dskit's ring
-        /// notices: memberlist measures its time spans on the monotonic clock.
+        /// The wall-clock step, in nanoseconds. Negative values step backward. Only the dskit ring
+        /// is affected, because memberlist measures durations on the monotonic clock.
         offset: i64,
-        /// By how much they run too fast, in parts per billion; below 0 too slowly. Absent: as
-        /// before.
+        /// The drift rate, in parts per billion. Positive values run fast and negative values run
+        /// slow. `None` leaves the rate unchanged.
         drift: Option<i64>,
     },
-    /// A path becomes faulty.
+    /// A network path develops a fault.
     Fault {
-        /// Which.
+        /// The affected path.
         path: PathSelector,
         /// The fault.
         fault: PathFault,
     },
-    /// Groups cannot reach each other.
+    /// The network is partitioned into groups that cannot reach each other.
     Partition {
-        /// The groups; nodes in none of them are not affected.
+        /// The groups. Nodes outside all groups are unaffected.
         groups: Vec<Selector>,
         /// Whether all other nodes form one more group.
         rest: bool,
-        /// Which direction is cut, as seen from the first group.
+        /// The blocked direction, relative to the first group.
         direction: Direction,
-        /// Whether streams still pass.
+        /// Whether TCP traffic still gets through.
         streams_open: bool,
     },
-    /// A transport is blocked at nodes.
+    /// A firewall blocks a transport on the selected nodes.
     Block {
-        /// Who.
+        /// The blocked nodes.
         who: Selector,
-        /// Which transport; absent: both.
+        /// The blocked transport, or `None` for both.
         transport: Option<Transport>,
-        /// Which direction, as seen from the nodes.
+        /// The blocked direction, relative to the nodes.
         direction: Direction,
-        /// Whether the nodes' own hosts refuse to send datagrams, so that the processes get an
-        /// error, rather than the network dropping them.
+        /// Whether the nodes' own hosts reject outgoing UDP packets with an error, instead of the
+        /// network silently dropping them.
         refused: bool,
     },
 }

@@ -1,23 +1,23 @@
-//! The beliefs of all nodes, stored once: a shared baseline, and a bit for each belief that differs
-//! from it.
+//! Deduplicated storage for all nodes' views: a shared baseline, plus one bit for each member state
+//! that differs from it.
 //!
-//! Every member knows every other, so a million tables would hold 10^12 beliefs, nearly all of them
-//! equal. The *baseline* is one belief per member. A belief of some node that differs from it is a
-//! *column*, and each node has a *row* with a bit for every column:
+//! Every node knows every member, so a million separate tables would hold 10^12 states, nearly all
+//! identical. Instead, the *baseline* stores one state per member. Each state that differs from the
+//! baseline is a *column*, and each node has a *row* with one bit per column:
 //!
 //! ```text
-//! baseline   m0  m1  m2  m3 ...              one belief per member
-//! columns    (m2 is dead) (m7 is alive) ...  beliefs of some node that differ; 64 are a tile
-//! row        0 1 0 0 ...                     of one node: a bit for each column
+//! baseline   m0  m1  m2  m3 ...              one state per member
+//! columns    (m2 is dead) (m7 is alive) ...  states that differ; 64 columns form a tile
+//! row        0 1 0 0 ...                     one per node, with a bit for each column
 //! ```
 //!
-//! When all nodes hold the belief of a column, it becomes the baseline, and the column is used
-//! again. A new process knows nobody, which is far from the baseline. So it has a table of its own
-//! (`private_tables`) until it differs in few members. The reference mode gives each node such a
-//! table for good. It needs memory for the square of the members, and the history is the same.
+//! Once all nodes have a column's state, it becomes the baseline and the column is reused. A new
+//! process knows no members, which is far from the baseline, so it gets its own table
+//! (`private_tables`) until only a few members differ. The reference mode gives every node a
+//! permanent private table. It needs quadratic memory and produces the same digest.
 //!
-//! `node_view` is the view of one node, `push_pull` holds the member lists that are in flight in a
-//! push/pull.
+//! `node_view` implements a single node's view, and `push_pull` stores the member lists of
+//! in-flight push/pull syncs.
 
 mod node_view;
 mod push_pull;
@@ -38,29 +38,29 @@ use push_pull::PushPullState;
 
 use crate::Slot;
 
-/// The member is not known.
+/// Sentinel state for an unknown member.
 const UNKNOWN: BeliefId = BeliefId(u32::MAX);
-/// The end of a list of columns.
+/// Sentinel for the end of a column list.
 const NO_COLUMN: u32 = u32::MAX;
 /// Number of columns in a tile.
 const TILE_COLUMNS: u32 = 64;
 /// A private table that differs from the baseline in at most this many members becomes a row.
 const MAX_ROW_DISTANCE: u32 = 64;
-/// The stale columns of a tile are cleared together, once there are this many.
+/// Number of stale columns at which a tile's stale bits are cleared in one batch.
 const MIN_STALE: u32 = 16;
 
-/// What all nodes believe about a member, unless their row or private table says otherwise.
+/// A member's state in every view whose row or private table does not override it.
 #[derive(Clone, Copy, Debug)]
 pub struct Baseline {
-    /// The belief.
+    /// The member state.
     belief: BeliefId,
-    /// The first column about the member.
+    /// The head of the member's column list.
     first_column: u32,
-    /// Address of the member, by that belief.
+    /// The member's address in this state.
     pub(crate) address: AddressId,
     /// Length of the member's name in bytes.
     pub(crate) name_len: u16,
-    /// Whether the belief is alive.
+    /// Whether the member is alive in this state.
     pub(crate) alive: bool,
 }
 
@@ -73,7 +73,7 @@ impl Baseline {
         alive: false,
     };
 
-    /// The baseline with this belief and a list of columns that begins at `first_column`.
+    /// Creates a baseline with the given state and a column list that starts at `first_column`.
     fn of(belief: BeliefId, first_column: u32, interner: Option<&Interner>) -> Self {
         let Some(interner) = interner.filter(|_| belief != UNKNOWN) else {
             return Self { belief, first_column, ..Self::UNKNOWN };
@@ -84,25 +84,25 @@ impl Baseline {
         Self { belief, first_column, address, name_len, alive: status == Status::Alive }
     }
 
-    /// Whether all nodes with a row have this belief.
+    /// Returns whether all nodes with a row have this state.
     #[inline]
     pub const fn is_unanimous(self) -> bool {
         self.first_column == NO_COLUMN
     }
 }
 
-/// A belief of some node that differs from the baseline.
+/// A member state that differs from the baseline on some node.
 #[derive(Clone, Copy, Debug)]
 struct Column {
     member: MemberId,
     belief: BeliefId,
-    /// The next column about the same member.
+    /// The next column for the same member.
     next: u32,
-    /// Number of rows with its bit set.
+    /// Number of rows that have this column's bit set.
     holders: u32,
 }
 
-/// 64 columns. Their bits are one word in each row.
+/// A group of 64 columns, whose bits form one word in each row.
 #[derive(Clone, Copy, Debug, Default)]
 struct Tile {
     /// Columns in use.
@@ -111,34 +111,34 @@ struct Tile {
     stale: u64,
 }
 
-/// The table of a node whose beliefs differ much from the baseline.
+/// The member table of a node whose view is far from the baseline.
 #[derive(Debug, Default)]
 struct PrivateTable {
     table: PlainTable,
-    /// Number of members in which it differs from the baseline.
+    /// Number of members that differ from the baseline.
     distance: u32,
 }
 
-/// The beliefs of the nodes on all slots.
+/// The views of all nodes.
 #[derive(Debug, Default)]
 pub struct Views {
-    /// Each node has a private table for good.
+    /// Whether every node has a permanent private table.
     always_private: bool,
     baseline: Vec<Baseline>,
-    /// Members whose baseline is still the usual initial one, so that it need not be read from
-    /// memory: the belief with the member's own number, alive, under a name of usual length.
+    /// Members whose baseline still has the typical initial value and so needs no memory read:
+    /// alive, with a state ID equal to the member ID and a name of the typical length.
     initial: FixedBitSet,
-    /// That length, in bytes.
+    /// The typical name length, in bytes.
     name_len: u16,
-    /// Number of members that the baseline knows.
+    /// Number of known members in the baseline.
     known_members: u32,
     columns: Vec<Column>,
     tiles: Vec<Tile>,
-    /// The rows, one after the other, each with room for `tiles_per_row` tiles.
+    /// All rows, stored contiguously, each with room for `tiles_per_row` tiles.
     words: Vec<u64>,
     tiles_per_row: usize,
     slots: usize,
-    /// Columns that can be used again.
+    /// Columns available for reuse.
     free_columns: Vec<u32>,
     private_tables: BTreeMap<Slot, PrivateTable>,
     /// Slots with a private table.
@@ -147,28 +147,27 @@ pub struct Views {
     row_count: u32,
     push_pull_states: Vec<PushPullState>,
     free_push_pull_states: Vec<u32>,
-    /// Whether, in the belief of every node, each member has the address whose id is the member's
-    /// own number.
+    /// Whether each member's address ID equals its member ID in every view.
     addresses_match_members: bool,
     /// Whether [`Views::compact`] may have something to do.
     needs_compaction: bool,
-    /// Reused buffer for [`NodeView`]: members that may differ in a push/pull, and whether their
-    /// beliefs are wanted even if they are equal.
+    /// Reusable buffer for [`NodeView`]: the members that may differ in a push/pull sync, each with
+    /// a flag to include it even if the states are equal.
     candidates: Vec<(MemberId, bool)>,
 }
 
 impl Views {
-    /// Views for `slots` slots, where no node knows any member. `always_private`: each node has a
-    /// private table for good.
+    /// Creates empty views for `slots` slots. If `always_private` is set, every node gets a
+    /// permanent private table.
     pub fn new(slots: u32, always_private: bool) -> Self {
         let slots = slots as usize;
         let has_private_table = FixedBitSet::with_capacity(slots);
         Self { always_private, slots, has_private_table, ..Self::default() }
     }
 
-    /// The processes on the slots `holders` know the members `0 .. beliefs.len()`, with these
-    /// beliefs. Without an interner the ids are those of a delegate's records, about which nothing
-    /// else is known here.
+    /// Initializes the views of the slots in `holders` with the given states for members
+    /// `0 .. beliefs.len()`. If `interner` is `None`, the IDs are opaque references to a delegate's
+    /// records.
     pub fn converge(
         &mut self,
         beliefs: Vec<BeliefId>,
@@ -197,7 +196,7 @@ impl Views {
         }
     }
 
-    /// A process starts on a slot and knows no member.
+    /// Creates an empty view for a process that is starting on a slot.
     pub fn start(&mut self, slot: Slot) {
         if self.known_members == 0 && !self.always_private {
             self.row_count += 1;
@@ -207,14 +206,14 @@ impl Views {
         self.needs_compaction = true;
     }
 
-    /// Gives a node a private table, which is taken to have nothing in common with the baseline.
+    /// Gives a node a private table, assuming that it has nothing in common with the baseline.
     fn add_private_table(&mut self, slot: Slot, table: PlainTable) {
         self.has_private_table.insert(slot.index());
         let distance = self.known_members + table.member_count();
         self.private_tables.insert(slot, PrivateTable { table, distance });
     }
 
-    /// The process on a slot stops, and its beliefs are dropped.
+    /// Drops the view of a stopping process.
     pub fn stop(&mut self, slot: Slot) {
         self.needs_compaction = true;
         if self.private_tables.remove(&slot).is_some() {
@@ -228,7 +227,7 @@ impl Views {
         }
     }
 
-    /// The baseline of a member.
+    /// Returns a member's baseline.
     #[inline]
     pub fn baseline(&self, member: MemberId) -> Baseline {
         if self.addresses_match_members && self.initial.contains(member.index()) {
@@ -244,20 +243,20 @@ impl Views {
         self.baseline.get(member.index()).copied().unwrap_or(Baseline::UNKNOWN)
     }
 
-    /// Whether a slot has a row rather than a private table. Then a unanimous baseline is its
-    /// belief too.
+    /// Returns whether a slot has a row rather than a private table. If so, any unanimous baseline
+    /// also applies to the slot.
     #[inline]
     pub fn has_row(&self, slot: Slot) -> bool {
         !self.has_private_table.contains(slot.index())
     }
 
-    /// The belief of the process on a slot about a member, if it knows it.
+    /// Returns a member's state in a slot's view, or `None` if the member is unknown.
     #[inline]
     pub fn get(&self, slot: Slot, member: MemberId) -> Option<BeliefId> {
         Some(self.belief_id(slot, member)).filter(|b| *b != UNKNOWN)
     }
 
-    /// The same, or [`UNKNOWN`].
+    /// Returns a member's state in a slot's view, or [`UNKNOWN`].
     #[inline]
     fn belief_id(&self, slot: Slot, member: MemberId) -> BeliefId {
         if !self.private_tables.is_empty() && !self.has_row(slot) {
@@ -271,8 +270,8 @@ impl Views {
         self.private_tables[&slot].table.get(member).unwrap_or(UNKNOWN)
     }
 
-    /// What a row says about the member of this baseline; `has_bit` tells whether the row's bit of
-    /// a column is set.
+    /// Returns a row's state for this baseline's member. `has_bit` reports whether the row has a
+    /// column's bit set.
     #[inline]
     fn belief_with_bits(&self, baseline: Baseline, has_bit: impl Fn(u32) -> bool) -> BeliefId {
         self.find_column(baseline.first_column, has_bit)
@@ -285,20 +284,20 @@ impl Views {
         self.words[word] >> (column % TILE_COLUMNS) & 1 == 1
     }
 
-    /// The row of a slot: a word for each tile.
+    /// Returns a slot's row, which has one word per tile.
     #[inline]
     fn row(&self, slot: Slot) -> &[u64] {
         &self.words[slot.index() * self.tiles_per_row..][..self.tiles_per_row]
     }
 
-    /// The word in the row of a slot that has the bit of a column, and that bit.
+    /// Returns the word in a slot's row that holds a column's bit, and the bit's mask.
     #[inline]
     fn bit(&mut self, slot: Slot, column: u32) -> (&mut u64, u64) {
         let word = slot.index() * self.tiles_per_row + (column / TILE_COLUMNS) as usize;
         (&mut self.words[word], 1 << (column % TILE_COLUMNS))
     }
 
-    /// The first column that is `wanted` in the list that begins at `first`.
+    /// Returns the first column that matches `wanted` in the list starting at `first`.
     #[inline]
     fn find_column(&self, first: u32, wanted: impl Fn(u32) -> bool) -> Option<u32> {
         let mut column = first;
@@ -311,13 +310,12 @@ impl Views {
         None
     }
 
-    /// Sets whether, in the belief of every node, each member has the address whose id is the
-    /// member's own number.
+    /// Sets whether each member's address ID equals its member ID in every view.
     pub fn set_addresses_match_members(&mut self, addresses_match_members: bool) {
         self.addresses_match_members = addresses_match_members && !self.always_private;
     }
 
-    /// The view of a slot during a call.
+    /// Returns a slot's view for the duration of one call.
     #[inline]
     pub fn view(&mut self, slot: Slot) -> NodeView<'_> {
         NodeView { views: self, slot }
@@ -340,7 +338,7 @@ impl Views {
         }
     }
 
-    /// Sets what the process on a slot believes about a member.
+    /// Sets a member's state in a slot's view.
     pub fn set(&mut self, slot: Slot, member: MemberId, belief: BeliefId) {
         if self.baseline.len() <= member.index() {
             self.baseline.resize(member.index() + 1, Baseline::UNKNOWN);
@@ -380,7 +378,7 @@ impl Views {
         }
     }
 
-    /// Number of tiles. Each takes a word per slot.
+    /// Returns the number of tiles. Each uses one word per slot.
     pub fn tile_count(&self) -> usize {
         self.tiles.len()
     }
@@ -422,9 +420,8 @@ impl Views {
         (self.words, self.tiles_per_row) = (words, tiles_per_row);
     }
 
-    /// Turns beliefs that all nodes hold into the baseline, frees columns that no node holds, and
-    /// turns private tables near the baseline into rows. This changes how beliefs are stored, not
-    /// what they are.
+    /// Compacts the storage without changing any view. Promotes unanimous states to the baseline,
+    /// frees unused columns, and converts private tables that are close to the baseline into rows.
     pub fn compact(&mut self, interner: Option<&Interner>) {
         if self.always_private || !std::mem::take(&mut self.needs_compaction) {
             return;
@@ -454,7 +451,7 @@ impl Views {
         }
     }
 
-    /// Takes a column out of its member's list.
+    /// Removes a column from its member's list.
     fn unlink(&mut self, id: u32) {
         let Column { member, next, .. } = self.columns[id as usize];
         let first = self.baseline[member.index()].first_column;
@@ -465,14 +462,14 @@ impl Views {
         self.tiles[(id / TILE_COLUMNS) as usize].live &= !(1 << (id % TILE_COLUMNS));
     }
 
-    /// Frees a column that no node holds any more; member lists in flight may still have its bit.
+    /// Frees a column that no node uses anymore. In-flight member lists may still have its bit set.
     fn free_column(&mut self, id: u32) {
         self.keep_freed_column(id);
         self.unlink(id);
         self.free_columns.push(id);
     }
 
-    /// Turns the belief of a column, which all rows hold, into the baseline.
+    /// Promotes a column that is set in all rows to the baseline.
     fn merge_into_baseline(&mut self, id: u32, interner: Option<&Interner>) {
         // Member lists in flight refer to the baseline that is about to be replaced.
         self.keep_old_baseline(id);
@@ -491,7 +488,7 @@ impl Views {
         }
     }
 
-    /// Clears the bits of the columns of a tile that became the baseline.
+    /// Clears the bits of a tile's columns that were promoted to the baseline.
     fn clear_stale(&mut self, t: usize) {
         let stale = std::mem::take(&mut self.tiles[t].stale);
         for word in self.words.iter_mut().skip(t).step_by(self.tiles_per_row) {
@@ -500,7 +497,7 @@ impl Views {
         each_column(t, stale, |column| self.free_columns.push(column));
     }
 
-    /// Turns the private table of a node, which differs little from the baseline, into a row.
+    /// Converts a private table that is close to the baseline into a row.
     fn convert_to_row(&mut self, slot: Slot) {
         let Some(PrivateTable { table, .. }) = self.private_tables.remove(&slot) else { return };
         self.has_private_table.remove(slot.index());
@@ -515,7 +512,7 @@ impl Views {
         self.needs_compaction = true;
     }
 
-    /// Number of members that the process on a slot knows.
+    /// Returns the number of members in a slot's view.
     fn known_count(&self, slot: Slot) -> u32 {
         if !self.has_row(slot) {
             return self.private_tables[&slot].table.member_count();

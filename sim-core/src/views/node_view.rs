@@ -1,4 +1,4 @@
-//! The view of one node on the shared beliefs.
+//! A single node's view, backed by the shared storage.
 
 use wavetank_protocol::{
     belief::{AddressId, BeliefId, Interner, MemberId},
@@ -9,7 +9,7 @@ use wavetank_protocol::{
 use super::{UNKNOWN, Views, each_column};
 use crate::Slot;
 
-/// What the node on `slot` believes, read from and written to the shared [`Views`].
+/// The view of the node on `slot`, backed by the shared [`Views`].
 #[derive(Debug)]
 pub struct NodeView<'a> {
     pub(super) views: &'a mut Views,
@@ -22,8 +22,8 @@ impl View for NodeView<'_> {
         self.views.get(self.slot, member)
     }
 
-    /// While each member has the address with its own number nothing is looked up, which saves
-    /// gossip a cache miss for each target.
+    /// Skips the lookup while address IDs equal member IDs, which saves one cache miss per gossip
+    /// target.
     #[inline]
     fn address(&self, interner: &Interner, member: MemberId) -> Option<AddressId> {
         if self.views.addresses_match_members {
@@ -85,7 +85,7 @@ impl View for NodeView<'_> {
                 });
             }
         }
-        // Of the entries of a member, the one from `also` sorts first, so that `dedup` keeps it.
+        // A member's entry from `also` sorts first, so that `dedup` keeps it.
         candidates.sort_unstable_by_key(|&(member, asked)| (member, !asked));
         candidates.dedup_by_key(|c| c.0);
         out.extend(candidates.iter().filter_map(|&(member, asked)| {

@@ -1,8 +1,8 @@
-//! Member lists in flight in a push/pull: copies of rows.
+//! The member lists of in-flight push/pull syncs, stored as row snapshots.
 //!
-//! A copy has to keep its meaning while the baseline and the columns change. So before the baseline
-//! of a member changes, or a column with a bit in the copy is freed, the belief that the copy has
-//! by them is added to it as an exception.
+//! A snapshot must stay valid while the baseline and columns change. Before a member's baseline
+//! changes, or a column that is set in the snapshot is freed, the affected state is saved in the
+//! snapshot as an exception.
 
 use wavetank_protocol::{
     belief::{BeliefId, MemberId},
@@ -13,13 +13,13 @@ use wavetank_protocol::{
 use super::{Baseline, Column, TILE_COLUMNS, UNKNOWN, Views};
 use crate::Slot;
 
-/// The beliefs of a node when it sent its member list.
+/// A snapshot of a node's view at the time it sent its member list.
 #[derive(Debug, Default)]
 pub(super) struct PushPullState {
     in_use: bool,
-    /// The sender's row: a word for each tile that there was.
+    /// The sender's row, with one word for each tile that existed at the time.
     pub(super) row: Vec<u64>,
-    /// Its beliefs about members whose baseline or column has changed since.
+    /// The sender's states for members whose baseline or column has changed since.
     pub(super) exceptions: Vec<(MemberId, BeliefId)>,
     /// The sender's private table, if it had one.
     pub(super) private_table: Option<PlainTable>,
@@ -42,8 +42,8 @@ impl PushPullState {
         had
     }
 
-    /// Adds the belief about a member, unless there is an exception: the oldest one is the belief
-    /// that was sent.
+    /// Saves a member's state as an exception unless one already exists. The oldest exception is
+    /// the state that was sent.
     fn add_exception(&mut self, member: MemberId, belief: BeliefId) {
         if self.exceptions.iter().all(|(m, _)| *m != member) {
             self.exceptions.push((member, belief));
@@ -52,7 +52,7 @@ impl PushPullState {
 }
 
 impl Views {
-    /// Copies the beliefs of the process on a slot.
+    /// Takes a snapshot of a slot's view.
     pub(super) fn copy_for_push_pull(
         &mut self,
         slot: Slot,
@@ -75,7 +75,7 @@ impl Views {
         PushPullStateId(id)
     }
 
-    /// Frees a member list; its id may be used again.
+    /// Frees a member list. Its ID may be reused.
     pub fn release(&mut self, id: PushPullStateId) {
         let state = &mut self.push_pull_states[id.0 as usize];
         debug_assert!(state.in_use, "a member list is freed once");
@@ -84,12 +84,12 @@ impl Views {
         self.free_push_pull_states.push(id.0);
     }
 
-    /// Number of member lists in use.
+    /// Returns the number of member lists in use.
     pub fn push_pull_states_in_use(&self) -> usize {
         self.push_pull_states.len() - self.free_push_pull_states.len()
     }
 
-    /// The belief about a member in a copied list.
+    /// Returns a member's state in a snapshot.
     pub(super) fn belief_in(&self, state: &PushPullState, member: MemberId) -> BeliefId {
         if let Some(table) = &state.private_table {
             return table.get(member).unwrap_or(UNKNOWN);
@@ -100,7 +100,8 @@ impl Views {
         self.belief_with_bits(self.baseline(member), |column| state.has_bit(column))
     }
 
-    /// Keeps the belief of a column that is about to be freed, in all copies with its bit.
+    /// Saves the state of a column that is about to be freed in every snapshot that has its bit
+    /// set.
     pub(super) fn keep_freed_column(&mut self, id: u32) {
         let Column { member, belief, .. } = self.columns[id as usize];
         for state in self.push_pull_states.iter_mut().filter(|state| state.in_use) {
@@ -110,7 +111,7 @@ impl Views {
         }
     }
 
-    /// Keeps the old baseline of a member in all copies that have it, before a column replaces it.
+    /// Saves a member's old baseline in every snapshot that uses it, before a column replaces it.
     pub(super) fn keep_old_baseline(&mut self, id: u32) {
         let member = self.columns[id as usize].member;
         let Baseline { belief, first_column, .. } = self.baseline[member.index()];

@@ -1,9 +1,9 @@
-//! Measures where the DNS of a Docker swarm is wrong about containers (`endpoints.stale` and
+//! Measures stale and lost container DNS records in a Docker swarm (`endpoints.stale` and
 //! `endpoints.lost` in `docs/metrics.md`).
 //!
 //! An *endpoint* is Docker's record of a container in a network. Each node answers DNS queries from
-//! its own copy of these records. So it may still list the endpoint of a container that has stopped
-//! or cannot be reached, or miss one whose container runs.
+//! its own copy of these records, so it may still list a stopped or unreachable container, or omit
+//! a running one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,77 +20,76 @@ use crate::{
     outcome::{Incident, Outcome, Sample},
 };
 
-/// How a node's DNS is wrong about an endpoint.
+/// The kind of error in a node's DNS record for an endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum DnsError {
-    /// It lists the endpoint although the container has stopped or cannot be reached.
+    /// The endpoint is listed, but its container is stopped or unreachable.
     Stale,
-    /// It listed the endpoint and no longer does, although the container runs and can be reached.
+    /// The endpoint is no longer listed, but its container is running and reachable.
     Lost,
 }
 
-/// For each [`DnsError`] the counter, and the metric of how long it lasted.
+/// The counter name and duration metric name for each [`DnsError`].
 const METRICS: [[&str; 2]; 2] =
     [["endpoints.stale", "endpoints.stale.time"], ["endpoints.lost", "endpoints.lost.time"]];
 
-/// The endpoint of a container: its true state, and which nodes' DNS lists it.
+/// A container's endpoint: its true state and the nodes that list it in DNS.
 #[derive(Debug)]
 struct ContainerEndpoint {
     /// The name of the occurrence that started the container.
     occurrence: String,
-    /// Name of the node that the container runs on, and its slot.
+    /// The name and slot of the node that runs the container.
     node: String,
     slot: Slot,
     network: u16,
-    /// Whether the container runs.
+    /// Whether the container is running.
     is_running: bool,
-    /// The slots whose DNS lists it. The DNS of its own node drops it shortly before a planned stop
-    /// of the container.
+    /// The slots that list the endpoint in DNS. The container's own node removes it shortly before
+    /// a planned stop.
     listed_by: SlotBits,
-    /// The slots in its network whose DNS has ever listed it.
+    /// The slots in the endpoint's network that have ever listed it in DNS.
     known_by: SlotBits,
 }
 
-/// The time during which the DNS of at least one node was wrong about an endpoint in the same way.
+/// A period during which at least one node had the same DNS error for an endpoint.
 #[derive(Debug)]
 struct DnsIncident {
     error: DnsError,
     endpoint: u32,
-    /// When the first node's DNS became wrong.
+    /// When the error first appeared on any node.
     from: Time,
-    /// When the last one was right again; absent: not before the run ended.
+    /// When the error cleared on the last node, or `None` if it lasted until the end of the run.
     until: Option<Time>,
-    /// Number of nodes whose DNS is wrong now.
+    /// Number of nodes that currently have the error.
     wrong_now: u32,
-    /// How long it lasted at each node, added up.
+    /// Duration of the error, summed over all nodes.
     held: Nanos,
-    /// All slots whose DNS was wrong about it at some time.
+    /// All slots that had the error at some point.
     slots: BTreeSet<Slot>,
 }
 
-/// All endpoints of a run.
+/// All endpoints in a run.
 #[derive(Debug, Default)]
 pub struct Endpoints {
-    /// Which slots are in which network: pairs of both.
+    /// Network membership, as (network, slot) pairs.
     attached: BTreeSet<(u16, Slot)>,
     /// All endpoints, by key.
     all: BTreeMap<u32, ContainerEndpoint>,
-    /// By endpoint and slot: how the DNS of the slot is wrong about the endpoint now, and since
-    /// when.
+    /// Current DNS errors and their start times, by endpoint and slot.
     errors: BTreeMap<(u32, Slot), (DnsError, Time)>,
-    /// Incidents that have not ended, by error and endpoint.
+    /// Open incidents, by error and endpoint.
     open: BTreeMap<(DnsError, u32), DnsIncident>,
-    /// Those that have.
+    /// Closed incidents.
     closed: Vec<DnsIncident>,
 }
 
 impl Endpoints {
-    /// Whether an endpoint is in a network.
+    /// Returns whether an endpoint belongs to a network.
     pub fn is_in(&self, endpoint: u32, network: u16) -> bool {
         self.all.get(&endpoint).is_some_and(|endpoint| endpoint.network == network)
     }
 
-    /// Handles an event of the application on a slot.
+    /// Handles an event from the application on a slot.
     pub fn on_event(&mut self, slot: Slot, event: &Event, now: Time, cuts: &Reachability) {
         match *event {
             Event::NetworkMembership { network, left: false } => {
@@ -127,8 +126,8 @@ impl Endpoints {
         }
     }
 
-    /// The process on a slot has stopped, and its containers with it. Returns the keys of their
-    /// endpoints.
+    /// Records that the process on a slot has stopped, along with its containers. Returns the keys
+    /// of their endpoints.
     pub fn stopped(&mut self, slot: Slot, now: Time) -> Vec<u32> {
         self.attached.retain(|(_, other)| *other != slot);
         let mut gone = Vec::new();
@@ -149,8 +148,7 @@ impl Endpoints {
         gone
     }
 
-    /// Other slots are cut from each other than before: checks all DNS entries of running
-    /// containers again.
+    /// Rechecks the DNS records of all running containers after reachability changes.
     pub fn cuts_changed(&mut self, now: Time, cuts: &Reachability) {
         let running: Vec<u32> =
             self.all.iter().filter(|(_, e)| e.is_running).map(|(endpoint, _)| *endpoint).collect();
@@ -168,11 +166,10 @@ impl Endpoints {
         }
     }
 
-    /// Checks whether the DNS of a slot is wrong about an endpoint now, and records the beginning
-    /// or end of an error.
+    /// Checks a slot's DNS record for an endpoint, and records the start or end of an error.
     fn check(&mut self, key: u32, slot: Slot, now: Time, is_cut: bool) {
         let Some(endpoint) = self.all.get(&key).filter(|e| e.slot != slot) else { return };
-        // The slot's DNS has listed the endpoint, and that of the endpoint's own node still does.
+        // This slot has listed the endpoint before, and the endpoint's own node still lists it.
         let should_list =
             endpoint.listed_by.contains(endpoint.slot) && endpoint.known_by.contains(slot);
         let error = match (endpoint.listed_by.contains(slot), endpoint.is_running && !is_cut) {
@@ -201,7 +198,7 @@ impl Endpoints {
         }
     }
 
-    /// Ends the errors of a slot's DNS about the endpoints for which `applies` returns true.
+    /// Ends a slot's DNS errors for all endpoints that match `applies`.
     fn end_all(&mut self, slot: Slot, now: Time, applies: impl Fn(&ContainerEndpoint) -> bool) {
         let own =
             self.errors.keys().filter(|(key, other)| *other == slot && applies(&self.all[key]));
@@ -211,7 +208,7 @@ impl Endpoints {
         }
     }
 
-    /// Ends the error of a slot's DNS about an endpoint, if there is one.
+    /// Ends a slot's DNS error for an endpoint, if any.
     fn end(&mut self, endpoint: u32, slot: Slot, now: Time) {
         let Some((error, since)) = self.errors.remove(&(endpoint, slot)) else { return };
         let Some(incident) = self.open.get_mut(&(error, endpoint)) else { return };
@@ -268,8 +265,8 @@ impl Endpoints {
 }
 
 impl MetricsCollector {
-    /// A container starts on a slot: begins to measure how its endpoint spreads to the other nodes
-    /// in its network, and whether their DNS is right about it.
+    /// Starts measuring the endpoint of a new container on a slot: its dissemination to the other
+    /// nodes in its network, and the accuracy of their DNS records.
     pub fn begin_endpoint(
         &mut self,
         occurrence: Occurrence,

@@ -1,5 +1,5 @@
-//! The measures of applications other than Serf: how their messages spread, how long their queues
-//! are, and which notifications Alertmanagers send late, twice or never.
+//! Metrics for non-Serf applications: message dissemination, queue depths, and late, duplicate or
+//! missed Alertmanager notifications.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,28 +25,27 @@ use crate::{
     plan::{EntryIndex, Plan},
 };
 
-/// The kinds of entries whose spread is measured.
+/// The kinds of entries whose dissemination is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum EntryKind {
-    /// A broadcast of a custom program.
+    /// A broadcast from a custom program.
     Broadcast,
-    /// A silence of Alertmanager.
+    /// An Alertmanager silence.
     Silence,
-    /// A message of a custom program to one member.
+    /// A direct message from a custom program to one node.
     Direct,
-    /// A change of an instance in dskit's ring.
+    /// A change to an instance in the dskit ring.
     Instance,
-    /// The endpoint of a container in a Docker network.
+    /// A container endpoint in a Docker network.
     Endpoint,
 }
 
-/// Identifies an entry whose spread is measured: its kind and its key. Instances and broadcasts are
-/// numbered instead, since they can have several versions.
+/// Identifies a measured entry by kind and key. Instances and broadcasts use a sequence number
+/// instead of the key, because they can have several versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EntryKey(pub EntryKind, pub u32);
 
-/// Makes a [`SpreadKind`] for each kind of entries from the name of its curve and the prefix of its
-/// metrics.
+/// Defines a [`SpreadKind`] for each entry kind from its curve name and metric prefix.
 macro_rules! kinds {
     ($($name:ident $curve:literal $prefix:literal)*) => {$(
         const $name: SpreadKind = SpreadKind {
@@ -70,12 +69,12 @@ kinds! {
     ENDPOINT "endpoint" "endpoints"
 }
 
-/// One member is to get it, so there is one time.
+/// A direct message has one recipient, so it has only one delivery time.
 const DIRECT: SpreadKind =
     SpreadKind { curve: "direct", times: ["", "", "", "", "direct.t100"], missed: "direct.missed" };
 
 impl EntryKind {
-    /// The name of the curve that shows how such entries spread.
+    /// Returns the name of the dissemination curve for this kind of entry.
     pub fn curve(self) -> &'static str {
         EntryKey(self, 0).kind().curve
     }
@@ -93,7 +92,7 @@ impl SpreadKey for EntryKey {
     }
 }
 
-/// The measures of a run with applications other than Serf.
+/// Metric state for a run with non-Serf applications.
 #[derive(Debug)]
 pub struct AppMeasures {
     kind: Kind,
@@ -102,62 +101,64 @@ pub struct AppMeasures {
     has_app: Vec<bool>,
     pub(super) spreads: Spreads<EntryKey>,
     pub(super) endpoints: Endpoints,
-    /// The measured entries by their key in the store, each with the first version that contains
-    /// what is measured.
+    /// The measured entries by store key, each with the first version that contains the measured
+    /// change.
     watched: BTreeMap<u32, Vec<(EntryKey, u64)>>,
-    /// Number of entries so far whose [`EntryKey`]s are numbers.
+    /// Number of entries so far whose [`EntryKey`] is a sequence number.
     numbered: u32,
     /// Length of the application's broadcast queue, by slot.
     queues: SlotLevels,
-    /// Instances that some ring has at the end though their processes are gone.
+    /// Instances whose process is gone but that are still in some node's ring at the end of the
+    /// run.
     stale_instances: BTreeSet<u32>,
-    /// The notifications that are expected, by group of alerts and whether it fires (else it is
-    /// resolved).
+    /// Expected notifications, by alert group and state (`true` for firing, `false` for resolved).
     notifications: BTreeMap<(u32, bool), ExpectedNotification>,
-    /// How long after alerts begin to fire the last peer's turn to notify has come; after that a
-    /// notification that nobody has sent is missed.
+    /// Time from when alerts start firing until the last peer's turn to notify. A notification that
+    /// is still unsent after this time counts as missed.
     notify_within: Nanos,
     samples: Vec<Sample>,
-    /// The notifications that receivers have taken, in the order of their answers.
+    /// Notifications accepted by receivers, in the order the receivers responded.
     delivered: Vec<DeliveredNotification>,
 }
 
-/// A notification that is expected because the alerts of a group fire or are resolved.
+/// A notification that is expected because an alert group fired or resolved.
 #[derive(Debug)]
 struct ExpectedNotification {
-    /// The name of the occurrence that let them fire.
+    /// The name of the occurrence that fired the alerts.
     occurrence: String,
-    /// When they began to fire or were resolved.
+    /// When the alerts started firing or resolved.
     since: Time,
-    /// When it is missed if nobody has sent it; absent: nobody has to.
+    /// The deadline after which an unsent notification counts as missed, or `None` if the
+    /// notification is optional.
     due: Option<Time>,
-    /// A silence mutes it.
+    /// Whether a silence mutes the notification.
     silenced: bool,
-    /// When it was sent last, duplicates aside; absent: not yet.
+    /// When the notification was last sent, ignoring duplicates, or `None` if it has not been sent.
     last_sent: Option<Time>,
-    /// A duplicate of the last one was sent.
+    /// Whether a duplicate of the last notification was sent.
     sent_twice: bool,
 }
 
-/// A notification that a receiver has taken.
+/// A notification accepted by a receiver.
 #[derive(Debug)]
 struct DeliveredNotification {
-    /// The key of its notification in [`AppMeasures::notifications`].
+    /// The notification's key in [`AppMeasures::notifications`].
     key: (u32, bool),
     /// The peer that sent it.
     peer: String,
     sent: Time,
-    /// The peer's `repeat_interval`: it is a duplicate if it was sent so soon after another.
+    /// The peer's `repeat_interval`. A notification sent within this interval of the previous one
+    /// is a duplicate.
     repeat_interval: Nanos,
 }
 
 impl AppMeasures {
-    /// The measures for a run of a plan; none without applications.
+    /// Creates the metric state for a plan, or returns `None` if the plan has no applications.
     pub fn new(plan: &Plan) -> Option<Box<Self>> {
         let configs = &plan.cluster.configs;
         let of_groups = plan.cluster.groups.iter().map(|group| &configs[usize::from(group.config)]);
         let with_app = of_groups.filter_map(|config| Some((&config.memberlist, config.app?)));
-        // Of several groups that one counts where gossip, or a notification, takes longest.
+        // With several groups, use the one where gossip or a notification takes longest.
         let (memberlist, _) = with_app
             .clone()
             .max_by_key(|(config, _)| u64::from(config.gossip_nodes) * config.gossip_interval)?;
@@ -196,8 +197,8 @@ impl AppMeasures {
         self.has_app.get(slot.index()).copied().unwrap_or(false)
     }
 
-    /// Counts and measures the notifications that receivers have taken, in the order in which they
-    /// were sent. A receiver may answer to a later one first.
+    /// Counts and measures the accepted notifications in the order they were sent. Receivers may
+    /// respond out of order.
     fn count_notifications(&mut self) {
         let mut delivered = std::mem::take(&mut self.delivered);
         delivered.sort_by_key(|one| one.sent);
@@ -231,7 +232,7 @@ impl AppMeasures {
             }
             return;
         }
-        // How soon a notification of resolved alerts comes depends on `group_interval` alone.
+        // The delay of a resolved notification depends only on `group_interval`.
         let (_, firing) = delivered.key;
         if last_sent.is_none() && firing {
             sample("notifications.time", notification.since);
@@ -290,7 +291,7 @@ impl Measures for AppMeasures {
             notifications_missed: self.notifications.values().filter(is_missed).count() as u64,
             ..self.counts
         };
-        // The prefixes of the counters that this kind of application has.
+        // Prefixes of the counters that apply to this kind of application.
         let prefixes: &[&str] = match self.kind {
             Kind::UserProgram => &["messages", "broadcast", "direct"],
             Kind::Alertmanager => &["messages", "silences", "notifications"],
@@ -308,7 +309,7 @@ impl Measures for AppMeasures {
 }
 
 impl MetricsCollector {
-    /// The application of a node emitted an event.
+    /// Handles an event emitted by a node's application.
     pub fn on_app_event(&mut self, slot: Slot, event: &Event, cluster: &ClusterRef<'_>) {
         let Some(app) = self.delegates.app.as_deref_mut() else { return };
         let counts = &mut app.counts;
@@ -369,7 +370,7 @@ impl MetricsCollector {
         }
     }
 
-    /// Sets the length of the application's broadcast queue on a slot. Returns whether it has
+    /// Sets the length of the application's broadcast queue on a slot. Returns whether the length
     /// changed.
     #[inline]
     pub fn update_app_queue(&mut self, slot: Slot, now: Time, depth: u32) -> bool {
@@ -382,18 +383,20 @@ impl MetricsCollector {
         changed
     }
 
-    /// How long a message of the application may be gossiped, from its first copy to its last.
+    /// Returns how long an application message may be gossiped, from its first transmission to its
+    /// last.
     pub fn gossip_duration(&self) -> Nanos {
         self.delegates.app.as_ref().map_or(0, |app| app.spreads.gossip_duration)
     }
 
-    /// How long the first notification of an alert may take.
+    /// Returns the time allowed for an alert's first notification.
     pub fn notify_within(&self) -> Nanos {
         self.delegates.app.as_ref().map_or(0, |app| app.notify_within)
     }
 
-    /// Begins to measure how an entry spreads that the timeline lets a slot send: to the slot `to`,
-    /// or to all reachable nodes with the application.
+    /// Starts measuring the dissemination of an entry that the timeline sends from a slot. The
+    /// recipient is the slot `to`, or every reachable node that runs the application if `to` is
+    /// `None`.
     pub fn begin_entry(
         &mut self,
         occurrence: Occurrence,
@@ -420,9 +423,10 @@ impl MetricsCollector {
         }
     }
 
-    /// Begins to wait for the notification that the alerts of a group fire or are resolved at the
-    /// time `since`; without `notify_within` nobody has to notify. `key` is its key in
-    /// `notifications`; `silenced`: a silence mutes it.
+    /// Starts waiting for the notification that an alert group fired or resolved at time `since`.
+    ///
+    /// `key` is the key in `notifications`. The notification is optional if `notify_within` is
+    /// `None`, and muted if `silenced` is set.
     pub fn begin_notification(
         &mut self,
         occurrence: Occurrence,

@@ -1,8 +1,8 @@
-//! Nodes with an application above memberlist other than Serf (a custom program, Alertmanager,
-//! dskit's ring, Docker's NetworkDB): how they are called, and how their events are handled.
+//! Drives nodes that run a non-Serf application on top of memberlist (a custom program,
+//! Alertmanager, the dskit ring or Docker's NetworkDB) and handles their events.
 //!
-//! `verbs` has the timeline's actions on them, `metrics` the list of their metrics, `measures` and
-//! `endpoints` the code that measures these.
+//! `verbs` implements the timeline actions, `metrics` lists the metrics, and `measures` and
+//! `endpoints` compute them.
 
 mod endpoints;
 pub mod measures;
@@ -71,8 +71,8 @@ impl AppOutbox for NodeOutbox<'_> {
 }
 
 impl Kernel {
-    /// The addresses that DNS has for the service of a slot: those of the other slots with that
-    /// service for whose presence `has` returns true.
+    /// Returns the DNS addresses for a slot's service: those of all other slots in the service
+    /// whose presence matches `has`.
     fn peers(&self, slot: Slot, has: impl Fn(Presence) -> bool) -> impl Iterator<Item = AddressId> {
         let service = |slot: Slot| self.service_labels.get(slot.index()).copied().unwrap_or(0);
         let own = service(slot);
@@ -82,7 +82,7 @@ impl Kernel {
         peers.map(|(_, host)| host.address)
     }
 
-    /// Carries out [`AppOutbox::dial_for_packet`] for the node on a slot.
+    /// Implements [`AppOutbox::dial_for_packet`] for the node on a slot.
     fn dial_for_packet(&mut self, slot: Slot, wait: Nanos, to: AddressId) -> Result<Nanos, Nanos> {
         let (now, target) = (self.now, self.slot_at(to));
         let seq = self.next_leg_seq(slot);
@@ -102,7 +102,7 @@ impl Kernel {
 }
 
 impl<W: Watch> Simulation<'_, W> {
-    /// The application of the node on a slot, if it has one that is not Serf.
+    /// Returns the non-Serf application of the node on a slot, if any.
     pub fn app(&self, slot: Slot) -> Option<&App> {
         match self.delegate(slot) {
             Delegate::App(app) => Some(app),
@@ -130,8 +130,8 @@ impl<W: Watch> Simulation<'_, W> {
         self.after_call(slot);
     }
 
-    /// Makes a call of the application (join, leave, other attributes or settings) to the node on a
-    /// slot.
+    /// Passes an application call (join, leave, attribute update or reconfiguration) to the node on
+    /// a slot.
     pub(super) fn call_app(&mut self, slot: Slot, call: ApplicationCall<'_>) {
         let kind = self.config(slot).app.map(|app| app.kind);
         self.with_app(slot, |app| match call {
@@ -155,8 +155,8 @@ impl<W: Watch> Simulation<'_, W> {
         });
     }
 
-    /// After a call: measures the broadcast queue if its length has changed, handles events, and
-    /// frees messages that are no longer used if there are many.
+    /// Runs after each call: records changes in the broadcast queue length, handles events, and
+    /// frees unused messages once enough have accumulated.
     #[inline]
     pub(super) fn after_app_call(&mut self, slot: Slot) {
         if let Some(app) = self.app(slot) {
@@ -176,7 +176,7 @@ impl<W: Watch> Simulation<'_, W> {
     fn handle_app_events(&mut self, slot: Slot) {
         let mut events = std::mem::take(&mut self.kernel.delegates.app);
         for mut event in events.drain(..) {
-            // The event has the time on the peer's own clock.
+            // The event's timestamp is on the peer's local clock.
             if let Event::Notified { sent, .. } = &mut event
                 && let Some(clock) = self.kernel.clock(slot)
             {
@@ -190,15 +190,14 @@ impl<W: Watch> Simulation<'_, W> {
             self.kernel.metrics.on_app_event(slot, &event, &cluster);
             self.release_waiting_entries();
         }
-        // Handling an event may have called another node, whose own events were handled then.
+        // Handling an event may have called another node, whose events were handled at that point.
         if self.kernel.delegates.app.is_empty() {
             self.kernel.delegates.app = events;
         }
     }
 
-    /// Frees the contents of messages that no queue, packet or stream holds any more. All words of
-    /// the arena are searched, also those of freed blocks, so some messages are kept longer than
-    /// necessary.
+    /// Frees the contents of messages that no queue, packet or TCP connection references. The scan
+    /// covers the whole arena, including freed blocks, so some messages live longer than necessary.
     #[cold]
     fn sweep_messages(&mut self) {
         let apps = self.delegates.iter().filter_map(|delegate| match delegate {
@@ -215,8 +214,9 @@ impl<W: Watch> Simulation<'_, W> {
         self.world.delegates.app.messages.sweep(interner, |mark| used.for_each(mark));
     }
 
-    /// The addresses that a starting process joins, if its application chooses them: an instance of
-    /// dskit's ring takes them from DNS, and an Alertmanager joins all peers that its flags name.
+    /// Returns the addresses that a starting process joins, if its application chooses them. A
+    /// dskit ring instance resolves them from DNS, and an Alertmanager joins all peers listed in
+    /// its flags.
     pub(super) fn app_join_addresses(&mut self, slot: Slot) -> Option<Vec<AddressId>> {
         match self.config(slot).app?.kind {
             Kind::Ring => {
@@ -227,8 +227,8 @@ impl<W: Watch> Simulation<'_, W> {
             Kind::Alertmanager => {
                 Some(self.kernel.peers(slot, |presence| presence != Presence::Absent).collect())
             }
-            // A node of a swarm joins managers, whether it reaches them or not: here, the first
-            // three nodes that run.
+            // A swarm node joins the managers, reachable or not. The first three running nodes
+            // stand in for them.
             Kind::NetworkDb => {
                 let running = self.kernel.peers(slot, |presence| presence == Presence::Running);
                 Some(running.take(3).collect())
@@ -237,9 +237,9 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Emits an event for each instance of dskit's ring about which a node is wrong at the end of
-    /// the run: its ring has the instance although the process is gone, or holds it unhealthy
-    /// although the process runs.
+    /// Emits an event for each incorrect instance in a node's dskit ring at the end of the run:
+    /// either the instance is present but its process is gone, or it is marked unhealthy but its
+    /// process is running.
     pub(super) fn report_wrong_instances(&mut self) {
         let shared = &self.world.delegates.app;
         let instances: BTreeMap<u32, Option<Slot>> =
@@ -259,14 +259,15 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// The slot on which the process of a member runs, if it does.
+    /// Returns the slot that runs a member's process, or `None` if the process is not running.
     fn running_slot(&self, member: MemberId) -> Option<Slot> {
         let slot = self.slot_of[member.index()];
         let runs = self.is_running(slot) && self.kernel.hosts[slot.index()].member() == member;
         runs.then_some(slot)
     }
 
-    /// An event for each running instance that the node on a slot holds unhealthy, by its key.
+    /// Returns an event for each running instance that the node on a slot considers unhealthy, by
+    /// instance key.
     pub(super) fn unhealthy_instances(&self, slot: Slot) -> BTreeMap<u32, Event> {
         let Delegate::App(app) = self.delegate(slot) else { return BTreeMap::new() };
         let unhealthy = |(member, key)| {
@@ -276,14 +277,14 @@ impl<W: Watch> Simulation<'_, W> {
         self.world.delegates.app.instances().filter_map(unhealthy).collect()
     }
 
-    /// Reports that the node on a slot held these instances unhealthy until now.
+    /// Reports that the node on a slot considered these instances unhealthy until now.
     pub(super) fn report_unhealthy(&mut self, slot: Slot, instances: BTreeMap<u32, Event>) {
         self.kernel.delegates.app.extend(instances.into_values());
         self.handle_app_events(slot);
     }
 
-    /// The process on a slot is about to leave or to stop. Reports whom it held unhealthy until
-    /// now, and who held it so.
+    /// Called before the process on a slot leaves or stops. Reports the instances that it
+    /// considered unhealthy, and the nodes that considered it unhealthy.
     pub(super) fn end_unhealthy(&mut self, slot: Slot) {
         let is_ring = self.config(slot).app.is_some_and(|app| app.kind == Kind::Ring);
         if !is_ring || !self.is_active(slot) {
@@ -303,8 +304,8 @@ impl<W: Watch> Simulation<'_, W> {
         self.world.delegates.app.set_running_since(key, NEVER);
     }
 
-    /// The event that the node on a slot holds the instance on another one unhealthy, if it does.
-    /// Nodes that leave do not count: that was reported when they began to.
+    /// Returns an event if the node on `slot` considers the instance on `other` unhealthy. Leaving
+    /// nodes are skipped because they were reported when they started to leave.
     fn unhealthy_instance(&self, slot: Slot, other: Slot, held: Entry) -> Option<Event> {
         if slot == other || !self.is_active(slot) || !self.is_active(other) {
             return None;
@@ -316,8 +317,8 @@ impl<W: Watch> Simulation<'_, W> {
         Some(Event::Unhealthy { instance: held.key, duration })
     }
 
-    /// Lets the applications of a converged cluster know each other: each node has the whole dskit
-    /// ring, or is in Docker's ingress network with all others.
+    /// Initializes the applications in a converged cluster: each node has the full dskit ring, or
+    /// shares Docker's ingress network with all other nodes.
     pub(super) fn converge_apps(&mut self, slots: &[Slot]) {
         self.converge_ring(slots);
         let kind = |&slot: &Slot| self.config(slot).app.map(|app| app.kind);
@@ -330,7 +331,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Puts the instances of all these slots into the ring of each of them.
+    /// Adds the instances on all the given slots to each slot's ring.
     fn converge_ring(&mut self, slots: &[Slot]) {
         let mut instances = Vec::new();
         for &slot in slots {
@@ -348,8 +349,8 @@ impl<W: Watch> Simulation<'_, W> {
     }
 }
 
-/// An event as two words of the digest, with the number of its kind in the highest byte of the
-/// first. Absent if the event is only counted.
+/// Encodes an event as two digest words, with its kind in the top byte of the first. Returns `None`
+/// for events that are only counted.
 fn digest_words(event: &Event) -> Option<(u64, u64)> {
     match *event {
         Event::Learned { entry, via } => Some((1 << 56 | u64::from(entry.key), via as u64)),

@@ -1,4 +1,4 @@
-//! The timeline's actions on applications other than Serf.
+//! Timeline actions for non-Serf applications.
 
 use std::{cmp::Reverse, ops::Range};
 
@@ -29,20 +29,21 @@ use crate::{
     watch::{AppStep, Watch},
 };
 
-/// The Alertmanagers are told of a group of alerts, which fire or are resolved.
+/// A task that sends a firing or resolved alert group to the Alertmanagers.
 #[derive(Clone, Copy, Debug)]
 pub struct AlertTask {
     /// The group's key.
     group: u32,
-    /// What the timeline says about it.
+    /// The alert parameters from the timeline.
     alerts: Alerts,
     firing: bool,
-    /// The Prometheus server that tells them, if that matters ([`server_of`]).
+    /// The Prometheus server that sends the alerts, if servers are paired with peers (see
+    /// [`server_of`]).
     server: Option<u32>,
 }
 
 impl<W: Watch> Simulation<'_, W> {
-    /// Performs the action of an occurrence on applications.
+    /// Performs an occurrence's application action.
     pub(in crate::cluster) fn act_app(&mut self, occurrence: Occurrence) {
         let plan = self.plan;
         let Action::App { who, what } = &plan.timeline[occurrence.entry as usize].action else {
@@ -56,9 +57,9 @@ impl<W: Watch> Simulation<'_, W> {
             (self.select_running(occurrence, who), Vec::new())
         };
         slots.retain(|&slot| match what {
-            // Who is not in the ring, or forgotten already, is not written again.
+            // Skip instances that are not in the ring or were already forgotten.
             AppAction::Forget => self.find_admin_slot(slot, &admin_slots).is_some(),
-            // Who leaves the ring writes nothing else of itself any more.
+            // An instance that is leaving the ring makes no further changes to its entry.
             AppAction::RingChange => self.app(slot).is_some() && self.is_active(slot),
             _ => self.app(slot).is_some(),
         });
@@ -121,8 +122,8 @@ impl<W: Watch> Simulation<'_, W> {
                     let member = self.kernel.hosts[slot.index()].member();
                     let key = self.world.delegates.app.instance_key(member);
                     self.world.delegates.app.watch(key);
-                    // An instance writes itself as a whole at each heartbeat, so any later version
-                    // contains the change.
+                    // Each heartbeat rewrites the whole instance, so any later version contains the
+                    // change.
                     let held = self.app(slot).and_then(|app| app.entry(key));
                     let version = held.map_or(1, |held| held.version + 1);
                     let entry = Entry { key, version, value: 0, len: 0 };
@@ -133,8 +134,9 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// The slots on whose admin page of the ring an operator can forget the instances on others, in
-    /// the order in which they are tried: those that reach fewer others later, the frozen last.
+    /// Returns the slots whose ring admin page an operator can use to forget the instances on
+    /// `forgotten`, in order of preference. Slots that reach fewer nodes come later, and paused
+    /// slots come last.
     fn admin_slots(&self, forgotten: &[Slot]) -> Vec<Slot> {
         let (net, hosts) = (&self.kernel.net, &self.kernel.hosts);
         let all = Slot::all(self.delegates.len());
@@ -148,7 +150,8 @@ impl<W: Watch> Simulation<'_, W> {
         slots
     }
 
-    /// The first of these slots whose ring has the instance on another one, and the instance's key.
+    /// Returns the first of `admin_slots` whose ring contains the instance on `slot`, along with
+    /// the instance's key.
     fn find_admin_slot(&self, slot: Slot, admin_slots: &[Slot]) -> Option<(Slot, u32)> {
         let member = self.kernel.hosts[slot.index()].member();
         let mut instances = self.world.delegates.app.instances();
@@ -160,8 +163,8 @@ impl<W: Watch> Simulation<'_, W> {
         admin_slots.iter().find(has_instance).map(|&admin_slot| (admin_slot, key))
     }
 
-    /// Starts or stops a container on each of these slots, or lets them join or leave a Docker
-    /// network.
+    /// Starts or stops a container on each of the given slots, or makes the slots join or leave a
+    /// Docker network.
     fn change_network(
         &mut self,
         occurrence: Occurrence,
@@ -201,15 +204,16 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// An entry of `len` bytes with a new key, whose spread is reported to observers.
+    /// Creates an entry of `len` bytes with a new key, and reports its dissemination to observers.
     fn new_entry(&mut self, len: u32) -> Entry {
-        // Only Alertmanager has several channels; the others use the first one, that of silences.
+        // Only Alertmanager has several channels. Other applications use the first, which is the
+        // silences channel.
         let key = self.world.delegates.app.add_key(SILENCES);
         self.world.delegates.app.watch(key);
         Entry { key, version: 1, value: 0, len }
     }
 
-    /// The next version of the state that a slot broadcasts, with `len` bytes.
+    /// Returns the next version of the state that a slot broadcasts, `len` bytes long.
     fn next_state(&mut self, slot: Slot, len: u32) -> Entry {
         let entry = match self.script.last_states.get(&slot) {
             Some(&last) => Entry { version: last.version + 1, len, ..last },
@@ -219,8 +223,8 @@ impl<W: Watch> Simulation<'_, W> {
         entry
     }
 
-    /// Tells the watcher of an entry that a slot sends, and begins to measure how it spreads.
-    /// `to` is the receiver's slot, if the entry is for one member only.
+    /// Notifies the watcher that a slot is sending an entry, and starts measuring its
+    /// dissemination. `to` is the recipient's slot for a direct message.
     fn begin_entry(
         &mut self,
         occurrence: Occurrence,
@@ -234,8 +238,8 @@ impl<W: Watch> Simulation<'_, W> {
         self.kernel.metrics.begin_entry(occurrence, slot, to, kind, entry, &cluster);
     }
 
-    /// Tells the watcher that a slot begins to spread an entry: to one other slot, to the members
-    /// of a Docker network, or to all.
+    /// Notifies the watcher that a slot has started sending an entry to one slot, to the members of
+    /// a Docker network, or to all nodes.
     fn report_spread(
         &mut self,
         occurrence: Occurrence,
@@ -258,9 +262,9 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Schedules groups of alerts. They begin to fire one after another and are resolved after the
-    /// entry's duration. Of all Prometheus servers that send them to an Alertmanager, only what the
-    /// first one says is news to it.
+    /// Schedules alert groups. They start firing one after another and resolve after the timeline
+    /// event's duration. When several Prometheus servers send the same alerts to an Alertmanager,
+    /// only the first delivery has an effect.
     fn fire_alerts(&mut self, occurrence: Occurrence, alerts: Alerts) {
         let duration = self.plan.timeline[occurrence.entry as usize].duration;
         for i in 0..alerts.groups {
@@ -273,7 +277,7 @@ impl<W: Watch> Simulation<'_, W> {
             let resolved = duration.map(|duration| fires + duration);
             let is_needed = silence.is_none() && self.needs_notification(alerts, fires, resolved);
             let resolved = resolved.map(|at| (at, false));
-            // A server evaluates its rules an interval later at most.
+            // A server evaluates its rules at most one interval later.
             let notify_within = self.kernel.metrics.notify_within() + alerts.evaluation_interval;
             for (at, firing) in std::iter::once((fires, true)).chain(resolved) {
                 let notify_within = (firing && is_needed).then_some(notify_within);
@@ -290,8 +294,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Whether alerts still fire when the first peer looks at them, after its `group_wait`. If they
-    /// do not, nobody notifies of them.
+    /// Returns whether the alerts are still firing when the first peer's `group_wait` ends. If not,
+    /// no notification is sent.
     fn needs_notification(&self, alerts: Alerts, fires: Time, resolved: Option<Time>) -> bool {
         let Some(resolved) = resolved else { return true };
         Slot::all(self.delegates.len()).any(|slot| {
@@ -301,9 +305,9 @@ impl<W: Watch> Simulation<'_, W> {
         })
     }
 
-    /// Tells the watcher, and lets the metrics expect, that somebody is notified: the alerts of a
-    /// group begin to fire, or are resolved, at the time `since`. Without `notify_within` the
-    /// notification is not missed.
+    /// Tells the watcher and the metrics to expect a notification that an alert group fired or
+    /// resolved at time `since`. If `notify_within` is `None`, the notification never counts as
+    /// missed.
     fn begin_notification(
         &mut self,
         occurrence: Occurrence,
@@ -323,8 +327,8 @@ impl<W: Watch> Simulation<'_, W> {
         self.kernel.metrics.begin_notification(occurrence, key, since, notify_within, silenced);
     }
 
-    /// When a Prometheus server evaluates its rules for the first time from `at` on. Each server
-    /// begins its intervals at a random time of its own.
+    /// Returns a Prometheus server's first rule evaluation time at or after `at`. Each server's
+    /// interval has its own random phase.
     fn next_evaluation(&self, at: Time, server: u32, interval: Nanos) -> Time {
         if interval == 0 {
             return at;
@@ -334,13 +338,14 @@ impl<W: Watch> Simulation<'_, W> {
         phase + at.saturating_since(phase).div_ceil(interval) * interval
     }
 
-    /// When the first Prometheus server, or the only one, evaluates its rules from `at` on.
+    /// Returns the earliest rule evaluation time at or after `at`, across all Prometheus servers or
+    /// for the server `only`.
     fn first_evaluation(&self, at: Time, alerts: &Alerts, only: Option<u32>) -> Time {
         let next = |server| self.next_evaluation(at, server, alerts.evaluation_interval);
         servers(alerts, only).map(next).min().unwrap_or(at)
     }
 
-    /// Tells the Alertmanagers of a group of alerts.
+    /// Sends an alert group to the Alertmanagers.
     pub(in crate::cluster) fn send_alerts(&mut self, task: AlertTask) {
         let AlertTask { group, alerts, firing, server } = task;
         if firing {
@@ -357,8 +362,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Tells an Alertmanager that has just started of the alerts that fire, at the time when the
-    /// next Prometheus server sends them again.
+    /// Delivers the firing alerts to a newly started Alertmanager when the next Prometheus server
+    /// resends them.
     pub(in crate::cluster) fn send_alerts_again(&mut self, slot: Slot) {
         if !matches!(self.delegate(slot), Delegate::App(_)) {
             return;
@@ -378,18 +383,19 @@ impl<W: Watch> Simulation<'_, W> {
     }
 }
 
-/// The only Prometheus server that the Alertmanager on a slot hears from; none if it hears from all.
+/// Returns the Prometheus server paired with the Alertmanager on a slot, or `None` if it receives
+/// alerts from all servers.
 fn server_of(alerts: &Alerts, slot: Slot) -> Option<u32> {
     alerts.paired.then(|| slot.0 % alerts.servers)
 }
 
-/// All Prometheus servers, or only one.
+/// Returns the range of all Prometheus servers, or just the server `only`.
 fn servers(alerts: &Alerts, only: Option<u32>) -> Range<u32> {
     only.map_or(0..alerts.servers, |server| server..server + 1)
 }
 
-/// After which time a Prometheus server sends an alert again: at the first evaluation that is more
-/// than a minute later (`rules/alerting.go: needsSending`).
+/// Returns the interval at which a Prometheus server resends an alert. It resends at the first
+/// evaluation more than a minute later (`rules/alerting.go: needsSending`).
 const fn resend_interval(alerts: &Alerts) -> Nanos {
     match alerts.evaluation_interval {
         0 => MINUTE,

@@ -1,4 +1,4 @@
-//! The data that the delegates of all nodes share, and the lengths of their messages and states.
+//! Data shared by all nodes' delegates, and the sizes of their messages and states.
 
 use wavetank_protocol::{
     app, serf,
@@ -6,29 +6,29 @@ use wavetank_protocol::{
     swim::{Includes, UserState},
 };
 
-/// The data of each kind of delegate.
+/// The shared data for each kind of delegate.
 #[derive(Debug, Default)]
 pub struct DelegateData {
-    /// Serf's.
+    /// Serf data.
     pub serf: serf::Shared,
-    /// That of other applications.
+    /// Data for non-Serf applications.
     pub app: app::Shared,
 }
 
-/// What determines the length of a state.
+/// The inputs that determine the encoded length of a delegate's state.
 #[derive(Clone, Copy, Debug)]
 pub enum StateLen {
-    /// For a state of Serf.
+    /// A Serf state.
     Serf(<serf::Shared as SharedDelegateData>::StateLen),
-    /// For a state of another application.
+    /// A non-Serf application state.
     App(<app::Shared as SharedDelegateData>::StateLen),
 }
 
-/// This bit is set in the ids of states of other applications, and not in those of Serf.
+/// The bit that distinguishes application state IDs (set) from Serf state IDs (clear).
 const APP_STATE: u32 = 1 << 31;
 
 impl DelegateData {
-    /// The id that an application gave to its state; 0 if the state is Serf's.
+    /// Returns the ID that an application assigned to its state, or 0 for a Serf state.
     pub fn app_state_id(id: u32) -> u32 {
         <Self as Includes<app::Shared>>::unwrap_state_id(id)
     }
@@ -74,7 +74,8 @@ impl Includes<app::Shared> for DelegateData {
     }
 }
 
-/// Only Serf's messages have contents here; those of other applications are taken for random bytes.
+/// Only Serf messages have modeled contents. Other applications' messages are treated as random
+/// bytes.
 impl SharedDelegateData for DelegateData {
     type Messages = serf::Shared;
     type StateLen = StateLen;

@@ -1,8 +1,9 @@
-//! The delegates above the nodes. This is the one place that knows all kinds of them.
+//! The delegates that run on top of memberlist nodes. This is the only module that knows about
+//! every kind of delegate.
 //!
-//! Each kind has a folder of its own, with its nodes' calls, events, verbs and metrics. To add a
-//! kind, add an arm to each `match` here, a field to [`DelegateData`] and [`DelegateStores`], and
-//! its measures.
+//! Each kind has its own directory with its calls, events, actions and metrics. To add a kind, add
+//! an arm to each `match` here, add a field to [`DelegateData`] and [`DelegateStores`], and
+//! implement its metrics.
 
 mod data;
 
@@ -37,25 +38,25 @@ use crate::{
 };
 pub use data::DelegateData;
 
-/// Greatest number of samples of the delegates' state. They are taken every second, in long runs
-/// less often.
+/// Maximum number of delegate state samples per run. Samples are taken every second, or less often
+/// in long runs.
 const MAX_SAMPLES: u64 = 600;
 
-/// The delegate of a node.
+/// A node's delegate.
 #[derive(Debug, Default)]
 pub enum Delegate {
-    /// None: the node is a plain member.
+    /// No delegate: the node runs plain memberlist.
     #[default]
     None,
     /// Serf.
     Serf(Box<Serf>),
-    /// One of the other applications.
+    /// A non-Serf application.
     App(Box<App>),
 }
 
 impl Delegate {
-    /// The delegate of a node without Serf: its application, if it has one. `converged`: the node
-    /// is one of a converged cluster.
+    /// Creates the delegate for a non-Serf node from its application, if any. `converged` is set if
+    /// the node starts in a converged cluster.
     fn app(
         env: &mut Env<'_, NodeView<'_>, NodeOutbox<'_>>,
         config: Option<wavetank_protocol::app::Config>,
@@ -68,22 +69,22 @@ impl Delegate {
     }
 }
 
-/// A call by which a program controls its node.
+/// A call that an application makes to control its node.
 #[derive(Clone, Copy, Debug)]
 pub enum ApplicationCall<'a> {
     /// Join through these addresses.
     Join(&'a [AddressId]),
-    /// Leave, and wait at most this long.
+    /// Leave, waiting at most this long.
     Leave(Nanos),
     /// Announce these attributes.
     Update(AttributesId),
-    /// The settings have changed; these were the old ones.
+    /// The settings changed. Contains the previous settings.
     Reconfigured(&'a Config),
 }
 
 impl ApplicationCall<'_> {
-    /// Calls the node itself: for a node without a delegate, or whose delegate adds nothing to this
-    /// call.
+    /// Applies the call directly to the node. Used when the node has no delegate, or when its
+    /// delegate adds nothing to the call.
     pub fn apply<V: View, O: Outbox>(self, node: &mut Node, env: &mut Env<'_, V, O>) {
         match self {
             Self::Join(addresses) => node.join(env, addresses, JoinInitiator::Application),
@@ -95,13 +96,13 @@ impl ApplicationCall<'_> {
 }
 
 impl<W: Watch> Simulation<'_, W> {
-    /// The delegate of the node on a slot.
+    /// Returns the delegate of the node on a slot.
     #[inline]
     pub(super) fn delegate(&self, slot: Slot) -> &Delegate {
         self.delegates.get(slot.index()).unwrap_or(&Delegate::None)
     }
 
-    /// Passes an input to the node on a slot, and carries out what it does.
+    /// Passes an input to the node on a slot and applies the resulting effects.
     #[inline]
     pub(super) fn call(&mut self, slot: Slot, input: Input<'_>) {
         match self.delegate(slot) {
@@ -111,7 +112,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Calls the node on a slot as its program would.
+    /// Calls the node on a slot as its application would.
     pub(super) fn call_application(&mut self, slot: Slot, call: ApplicationCall<'_>) {
         match self.delegate(slot) {
             Delegate::None => self.with_node(slot, |node, env| call.apply(node, env)),
@@ -120,7 +121,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// When the delegate on a slot wants to be woken.
+    /// Returns the next deadline of the delegate on a slot.
     #[inline]
     pub(super) fn delegate_wake(&self, slot: Slot) -> Time {
         match self.delegate(slot) {
@@ -130,7 +131,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// The same if the delegate has nothing to send; else none.
+    /// Returns the delegate's next deadline, or `None` if it has broadcasts queued.
     #[inline]
     pub(super) fn idle_delegate_wake(&self, slot: Slot) -> Option<Time> {
         match self.delegate(slot) {
@@ -148,7 +149,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Handles what a call changed at the delegate, and the events that it emitted.
+    /// Handles the delegate's state changes and emitted events after a call.
     #[inline]
     pub(super) fn after_delegate_call(&mut self, slot: Slot) {
         match self.delegate(slot) {
@@ -158,13 +159,13 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// The attributes that the process on a slot announces at its first start, if its delegate
-    /// decides them.
+    /// Returns the attributes that the process on a slot announces on first start, if its delegate
+    /// determines them.
     pub(super) fn delegate_attributes(&mut self, slot: Slot) -> Option<Attributes> {
         self.config(slot).serf.is_some().then(|| self.first_serf_attributes(slot))
     }
 
-    /// Creates the node and the delegate of a process in a converged cluster.
+    /// Creates the node and delegate for a process in a converged cluster.
     pub(super) fn create_converged_node(
         &mut self,
         slot: Slot,
@@ -183,7 +184,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Creates the node and the delegate of a process that knows only itself.
+    /// Creates the node and delegate for a process that knows only itself.
     pub(super) fn create_new_node(&mut self, slot: Slot, identity: Identity, start: ProcessStart) {
         if self.config(slot).serf.is_some() {
             self.create_new_serf(slot, identity, start);
@@ -204,7 +205,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Stops the delegate of a process that stops.
+    /// Stops the delegate of a stopping process.
     pub(super) fn stop_delegate(&mut self, slot: Slot) {
         match self.delegates.get_mut(slot.index()).map(std::mem::take) {
             None | Some(Delegate::None | Delegate::App(_)) => {}
@@ -212,7 +213,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Whether the delegate on a slot is leaving or has left.
+    /// Returns whether the delegate on a slot is leaving or has left.
     pub(super) fn delegate_is_leaving(&self, slot: Slot) -> bool {
         match self.delegate(slot) {
             Delegate::None => false,
@@ -221,7 +222,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// How long a leave may take if the timeline does not limit it; 0: without limit.
+    /// Returns the leave timeout to use when the timeline does not specify one. 0 means no limit.
     pub(super) fn default_leave_timeout(&self, slot: Slot) -> Nanos {
         match self.delegate(slot) {
             // dskit's `leave_timeout`.
@@ -233,23 +234,23 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Whether a process that starts with its snapshot rejoins by itself.
+    /// Returns whether a process that starts from a snapshot rejoins automatically.
     pub(super) fn delegate_rejoins(&self, slot: Slot) -> bool {
         matches!(self.delegate(slot), Delegate::Serf(_))
     }
 
-    /// The addresses that a starting process joins, if its delegate chooses them rather than the
-    /// timeline.
+    /// Returns the addresses that a starting process joins, if its delegate chooses them instead of
+    /// the timeline.
     pub(super) fn delegate_join_addresses(&mut self, slot: Slot) -> Option<Vec<AddressId>> {
         self.app_join_addresses(slot)
     }
 
-    /// Whether each process on a slot has a new name, whatever the timeline says.
+    /// Returns whether every new process on a slot gets a new name, regardless of the timeline.
     pub(super) fn delegate_renames(&self, slot: Slot) -> bool {
         self.config(slot).app.is_some_and(|app| app.kind == Kind::NetworkDb)
     }
 
-    /// Takes all samples of the delegates that are due by a time, before the events of that time.
+    /// Takes all delegate samples that are due by `time`, before the events at that time run.
     #[cold]
     pub(super) fn sample_delegates(&mut self, time: Time) {
         while self.next_sample <= time {
@@ -258,14 +259,14 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Records the last state of the delegates at the end of the run, which is part of the history.
+    /// Records the delegates' final state at the end of the run. This state is part of the digest.
     pub(super) fn finish_delegates(&mut self) {
         self.kernel.delegates.apply_pending();
         self.record_coordinates();
         self.report_wrong_instances();
     }
 
-    /// Frees the delegate's state in a push/pull whose stream has ended.
+    /// Frees the delegate state of a push/pull sync whose connection has closed.
     pub(super) fn release_state(&mut self, id: u32) {
         let app_state = DelegateData::app_state_id(id);
         if app_state > 0 {
@@ -276,7 +277,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Compares what the delegate on a slot keeps with what it is derived from.
+    /// Checks the derived state of the delegate on a slot against its source data.
     pub(super) fn audit_delegate(&self, slot: Slot) -> Result<(), String> {
         match self.delegate(slot) {
             Delegate::None | Delegate::App(_) => Ok(()),
@@ -285,51 +286,51 @@ impl<W: Watch> Simulation<'_, W> {
     }
 }
 
-/// What the kernel keeps for delegates, by kind.
+/// Kernel storage for each kind of delegate.
 #[derive(Debug)]
 pub struct DelegateStores {
-    /// Serf's.
+    /// Serf storage.
     pub serf: serf::Stores,
-    /// Events of other applications, to be handled when the node's call has returned.
+    /// Events from non-Serf applications, to be handled after the node's call returns.
     pub app: Vec<app::Event>,
 }
 
 impl DelegateStores {
-    /// The stores for a run of a plan.
+    /// Creates the stores for a run of a plan.
     pub fn new(plan: &Plan, modes: ReferenceModes, keys: RngKeys, is_watched: bool) -> Self {
         Self { serf: serf::Stores::new(plan, modes, keys, is_watched), app: Vec::new() }
     }
 
-    /// Compacts what nodes share.
+    /// Compacts the data shared between nodes.
     pub fn compact(&mut self) {
         self.serf.views.compact(None);
     }
 
-    /// Applies postponed updates of coordinates.
+    /// Applies deferred coordinate updates.
     pub fn apply_pending(&mut self) {
         self.serf.coordinates.apply_pending();
     }
 
-    /// The payload of an ack from the node on a slot (`PingDelegate.AckPayload`).
+    /// Returns the payload for an ack from the node on a slot (`PingDelegate.AckPayload`).
     #[inline]
     pub fn ack_payload(&mut self, slot: Slot) -> Option<AckPayload> {
         self.serf.coordinates.ack_payload(slot.0)
     }
 }
 
-/// The metrics of the plan's delegates, by kind.
+/// Metric state for each kind of delegate in a plan.
 #[derive(Debug, Default)]
 pub struct DelegateMeasures {
-    /// Of Serf.
+    /// Serf metrics.
     pub serf: Option<Box<SerfMeasures>>,
-    /// Of other applications.
+    /// Metrics for non-Serf applications.
     pub app: Option<Box<AppMeasures>>,
-    /// Of machines that are no gossip members.
+    /// Metrics for non-gossip machines.
     pub machines: Option<Box<dyn Measures>>,
 }
 
 impl DelegateMeasures {
-    /// The metrics for a run of a plan.
+    /// Creates the metric state for a run of a plan.
     pub fn new(plan: &Plan, machines: Option<Box<dyn Measures>>) -> Self {
         Self { serf: SerfMeasures::new(plan), app: AppMeasures::new(plan), machines }
     }
@@ -350,5 +351,5 @@ impl MeasureSet for DelegateMeasures {
     }
 }
 
-/// The metrics collector of a cluster with delegates.
+/// The metrics collector for a cluster with delegates.
 pub type MetricsCollector = observe::MetricsCollector<DelegateMeasures>;

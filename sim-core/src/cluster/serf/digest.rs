@@ -1,8 +1,9 @@
-//! The events of Serf nodes that go into the run's digest.
+//! Encodes Serf events for the run's digest.
 
 use wavetank_protocol::serf::{Event, event::HandlerEvent};
 
-/// An event for the digest: the number of its kind, and two words. None if it follows from others.
+/// Encodes an event for the digest as a kind number and two words. Returns `None` if other events
+/// imply it.
 pub fn words(event: &Event) -> Option<(u64, u64, u64)> {
     let query = |kind, ltime: u64, id: u32| (kind, ltime, u64::from(id));
     Some(match *event {

@@ -1,8 +1,7 @@
-//! Serf nodes in the simulation: how they are started, called and stopped, and how their events are
-//! handled.
+//! Starts, calls and stops Serf nodes, and handles their events.
 //!
-//! `verbs` has the timeline's actions on them, `metrics` the list of their metrics, `measures` the
-//! code that measures these, `digest` the part of their events that goes into the run's digest.
+//! `verbs` implements the timeline actions, `metrics` lists the metrics, `measures` computes them,
+//! and `digest` encodes Serf events for the run's digest.
 
 mod digest;
 pub mod measures;
@@ -47,13 +46,13 @@ use crate::{
 pub use measures::SerfCounts;
 pub use metrics::{EVENT_TIMES, METRICS, QUERY_TIMES};
 
-/// The random stream for the order of tags (serf 8); a node's own streams have lower numbers.
+/// RNG stream number for tag ordering (serf 8). A node's own streams have lower numbers.
 const TAG_ORDER_STREAM: u64 = 48;
 
-/// What the kernel keeps for Serf nodes.
+/// Kernel storage for Serf nodes.
 #[derive(Debug)]
 pub struct Stores {
-    /// Events that a node has emitted, until its call has returned.
+    /// Events that a node has emitted, buffered until its call returns.
     pub pending_events: Vec<Event>,
     /// The member tables of all nodes.
     pub views: Views,
@@ -64,7 +63,8 @@ pub struct Stores {
 }
 
 impl Stores {
-    /// The stores for the run of a plan. Coordinates are updated at once if the run is watched.
+    /// Creates the stores for a run of a plan. If the run is watched, coordinate updates are
+    /// applied immediately.
     pub fn new(plan: &Plan, modes: ReferenceModes, keys: RngKeys, is_watched: bool) -> Self {
         let with_serf = plan.cluster.configs.iter().any(|config| config.serf.is_some());
         let slots = if with_serf { plan.cluster.slots() } else { 0 };
@@ -82,7 +82,7 @@ impl Stores {
     }
 }
 
-/// Whether no node of a plan starts from a snapshot.
+/// Returns `true` if no node in the plan starts from a snapshot.
 pub fn needs_no_snapshots(plan: &Plan) -> bool {
     let restarts = plan.timeline.iter().filter_map(|entry| entry.action.restart());
     !restarts.into_iter().any(|(_, options, _)| options.from_snapshot)
@@ -91,7 +91,7 @@ pub fn needs_no_snapshots(plan: &Plan) -> bool {
 /// The common state from which the Serf nodes of a converged cluster are created.
 pub struct ConvergedSerfState {
     members: MemberSummary,
-    /// Draws how long ago each node was created.
+    /// RNG for each node's age.
     ages: ChaCha12Rng,
 }
 
@@ -119,7 +119,7 @@ impl SerfOutbox for NodeOutbox<'_> {
 }
 
 impl<W: Watch> Simulation<'_, W> {
-    /// The Serf node on a slot, if one runs there.
+    /// Returns the Serf node running on a slot, if any.
     pub fn serf(&self, slot: Slot) -> Option<&Serf> {
         match self.delegate(slot) {
             Delegate::Serf(serf) => Some(serf),
@@ -127,7 +127,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// The contents of Serf's messages.
+    /// Returns the table of Serf message contents.
     pub fn payloads(&self) -> &PayloadTable {
         &self.world.delegates.serf.payloads
     }
@@ -149,8 +149,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Sets the member tables of the Serf nodes on these slots: all members are alive and have
-    /// these attributes, by member.
+    /// Initializes the member tables of the Serf nodes on these slots. All members are alive and
+    /// have the given attributes, indexed by member.
     pub(super) fn converge_serf(
         &mut self,
         slots: &[Slot],
@@ -169,7 +169,7 @@ impl<W: Watch> Simulation<'_, W> {
         ConvergedSerfState { members, ages }
     }
 
-    /// Starts a Serf node of a converged cluster.
+    /// Starts a Serf node in a converged cluster.
     pub(super) fn create_converged_serf(
         &mut self,
         slot: Slot,
@@ -179,12 +179,12 @@ impl<W: Watch> Simulation<'_, W> {
     ) {
         let cycle = ticker_cycle(self.config(slot));
         let Some(config) = self.config(slot).serf else { return };
-        // `start.ticker_age` is the node's age modulo `cycle`, after which memberlist's tickers
-        // repeat. Serf's tickers have longer intervals, so a number of cycles is added.
+        // `start.ticker_age` is the node's age modulo `cycle`, the period of memberlist's tickers.
+        // Serf's tickers have longer intervals, so add a whole number of cycles.
         let longest = config.reap_interval.max(config.reconnect_interval);
         let longest = longest.max(config.queue_check_interval);
         let cycles = longest.div_ceil(cycle.max(1)).max(1);
-        // It is the same number for members that were started together.
+        // Nodes that were started together get the same number of cycles.
         let elapsed = start.cluster_age.map_or_else(|| ages.below_u64(cycles), |age| age / cycle);
         let ticker_age = start.ticker_age + elapsed * cycle;
         self.create_node(slot, |env| {
@@ -193,7 +193,7 @@ impl<W: Watch> Simulation<'_, W> {
         });
     }
 
-    /// Starts a Serf node that knows itself, and what its snapshot says.
+    /// Starts a Serf node that knows only itself and the contents of its snapshot.
     pub(super) fn create_new_serf(&mut self, slot: Slot, identity: Identity, start: ProcessStart) {
         let Some(config) = self.config(slot).serf else { return };
         let snapshot = self.take_snapshot(slot);
@@ -204,7 +204,7 @@ impl<W: Watch> Simulation<'_, W> {
         });
     }
 
-    /// The member table of the Serf node on a slot.
+    /// Returns the member table of the Serf node on a slot.
     pub fn serf_members(&self, slot: Slot) -> Vec<(MemberId, Record)> {
         let all = (0..self.world.interner.member_count()).map(MemberId);
         let id = |member| Some((member, self.kernel.delegates.serf.views.get(slot, member)?));
@@ -212,8 +212,8 @@ impl<W: Watch> Simulation<'_, W> {
         known.map(|(member, id)| (member, self.world.delegates.serf.records.get(id))).collect()
     }
 
-    /// Stops the Serf node on a slot and keeps its snapshot file. A node that is still alive in
-    /// Serf's sense has crashed.
+    /// Stops the Serf node on a slot and keeps its snapshot file. A node whose Serf state is still
+    /// alive is treated as crashed.
     pub(super) fn stop_serf(&mut self, slot: Slot, mut serf: Serf) {
         self.kernel.delegates.serf.coordinates.close(slot.0);
         self.kernel.delegates.serf.views.stop(slot);
@@ -225,12 +225,13 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Deletes the snapshot file that the last process on a slot left.
+    /// Deletes the snapshot file left by the previous process on a slot.
     pub(super) fn forget_snapshot(&mut self, slot: Slot) {
         self.kernel.delegates.serf.snapshot_files.remove(&slot);
     }
 
-    /// Takes the snapshot from which the process on a slot starts; empty if there is none.
+    /// Removes and returns the snapshot that the process on a slot starts from. Returns an empty
+    /// snapshot if there is none.
     fn take_snapshot(&mut self, slot: Slot) -> SavedSnapshot {
         let Some(config) = self.config(slot).serf.filter(|c| c.snapshot) else {
             return SavedSnapshot::default();
@@ -249,13 +250,14 @@ impl<W: Watch> Simulation<'_, W> {
         SavedSnapshot { file, members }
     }
 
-    /// The attributes with which the first process on a slot starts.
+    /// Returns the initial attributes of the first process on a slot.
     pub(super) fn first_serf_attributes(&mut self, slot: Slot) -> Attributes {
         let tags = self.plan.cluster.locate(slot).0.tags.clone();
         self.attributes_with_tags(slot, tags)
     }
 
-    /// The attributes of a restarted process: it encodes its tags again, maybe in another order.
+    /// Returns the attributes of a restarted process, which re-encodes its tags, possibly in a
+    /// different order.
     pub(super) fn reencode_tags(&mut self, slot: Slot, attributes: Attributes) -> Attributes {
         match self.payloads().tags(attributes.meta) {
             [] => attributes,
@@ -263,17 +265,17 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// The attributes of a slot with these tags in its metadata.
+    /// Returns a slot's attributes with the given tags as its metadata.
     fn attributes_with_tags(&mut self, slot: Slot, mut tags: Tags) -> Attributes {
         let config = self.config(slot);
         let (protocol, is_order_random) = (config.protocol_version, config.quirks.tag_order);
         let version = config.serf.map(|serf| serf.serf_protocol_version);
-        // With the old protocol the metadata are the value of one tag.
+        // In the old protocol, the metadata is the value of a single tag.
         let role_len = (version == Some(tags::ROLE_ONLY_PROTOCOL)).then(|| {
             tags.retain(|(key, _)| key == tags::ROLE);
             tags.first().map_or(0, |(_, value)| value.len() as u16)
         });
-        // Go iterates over a small map from a random one of eight positions on.
+        // Go starts iterating over a small map at a random one of eight positions.
         let map_order = if is_order_random && tags.len() > 1 {
             let host = &self.kernel.hosts[slot.index()];
             let stream = u64::from(slot) << 8 | TAG_ORDER_STREAM;
@@ -289,7 +291,7 @@ impl<W: Watch> Simulation<'_, W> {
         Attributes { address, meta, meta_len: role_len.unwrap_or(meta_len), protocol }
     }
 
-    /// Makes a call of the application to the Serf node on a slot.
+    /// Passes an application call to the Serf node on a slot.
     pub(super) fn call_serf(&mut self, slot: Slot, call: ApplicationCall<'_>) {
         self.with_agent(slot, |agent| match call {
             ApplicationCall::Join(addresses) => agent.join(addresses),
@@ -329,7 +331,8 @@ impl<W: Watch> Simulation<'_, W> {
         Some(call(&mut Agent { swim: node, serf, config, env }))
     }
 
-    /// After a call: measures the queues and clocks if they may have changed, and handles events.
+    /// Runs after each call: measures the queues and clocks if they may have changed, and handles
+    /// events.
     #[inline]
     pub(super) fn after_serf_call(&mut self, slot: Slot) {
         if let Some(Delegate::Serf(serf)) = self.delegates.get_mut(slot.index())
@@ -357,7 +360,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// The coordinate of the Serf node on a slot, if it computes one.
+    /// Returns the coordinate of the Serf node on a slot, if it computes one.
     pub fn coordinate(&self, slot: Slot) -> Option<&Coordinate> {
         let has_coordinate = self.kernel.delegates.serf.coordinates.is_enabled()
             && self.serf(slot).is_some_and(Serf::has_coordinate);
@@ -374,7 +377,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// How often the coordinate of a slot became invalid and was reset.
+    /// Returns how many times a slot's coordinate became invalid and was reset.
     pub fn coordinate_resets(&self, slot: Slot) -> u64 {
         self.kernel.delegates.serf.coordinates.resets(slot.0)
     }
@@ -388,8 +391,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Passes the events that the node on a slot emitted to watcher, digest and metrics, and acts
-    /// on them.
+    /// Passes a node's emitted events to the watcher, the digest and the metrics, and acts on them.
     fn handle_serf_events(&mut self, slot: Slot) {
         let mut events = std::mem::take(&mut self.kernel.delegates.serf.pending_events);
         for event in events.drain(..) {
@@ -410,7 +412,7 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Stops the process or changes its settings if an event of its Serf node requires it.
+    /// Stops the process or changes its settings if a Serf event requires it.
     fn act_on_event(&mut self, slot: Slot, event: Event) {
         match event {
             Event::LeaveReturned { .. } => self.leave_returned(slot),
@@ -423,8 +425,7 @@ impl<W: Watch> Simulation<'_, W> {
                 let mut config = self.config(slot).clone();
                 config.encryption = Some(new);
                 let index = self.config_index(config);
-                // The node has changed its keyring itself, so it is not told of new settings
-                // (`live`).
+                // The node changed its own keyring, so it does not need a `live` reconfiguration.
                 self.configure(slot, index, false);
                 self.update_reachability(None);
             }
@@ -450,8 +451,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Checks that the state of a Serf node is consistent. Errors: the first inconsistency, in
-    /// words.
+    /// Checks that a Serf node's state is consistent. Returns a description of the first
+    /// inconsistency as the error.
     pub(super) fn audit_serf(&self, slot: Slot, serf: &Serf) -> Result<(), String> {
         let Some(config) = &self.config(slot).serf else { return Ok(()) };
         let now = super::local_time(&self.kernel, slot);

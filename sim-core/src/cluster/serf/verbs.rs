@@ -1,4 +1,4 @@
-//! The timeline's actions on Serf agents.
+//! Timeline actions for Serf agents.
 
 use std::collections::BTreeMap;
 
@@ -22,13 +22,13 @@ use crate::{
 };
 
 impl<W: Watch> Simulation<'_, W> {
-    /// The id of a name with its payload.
+    /// Interns a name and payload and returns their ID.
     fn intern_body(&mut self, name: &str, payload: Option<&Vec<u8>>) -> MessageBodyId {
         let body = MessageBody { name: name.to_owned(), payload: payload.cloned() };
         self.world.delegates.serf.payloads.intern_body(body)
     }
 
-    /// Adds the parameters of a query of the plan to the shared ones.
+    /// Adds a planned query's parameters to the shared payload table.
     fn add_query_param(&mut self, query: &plan::Query) -> QueryParamId {
         let body = self.intern_body(&query.name, query.payload.as_ref());
         let nodes = query.nodes.iter().cloned().map(Filter::Nodes);
@@ -58,8 +58,8 @@ impl<W: Watch> Simulation<'_, W> {
                 for slot in self.record_running_targets(occurrence, who, "user-event") {
                     let mut payload = payload.clone();
                     if let (Some(payload), true) = (&mut payload, *unique_payload) {
-                        // The payload gets a unique number, because equal events of one Lamport
-                        // time are one event (serf S8).
+                        // Make the payload unique, because Serf deduplicates identical events with
+                        // the same Lamport time (serf S8).
                         let number = self.world.delegates.serf.payloads.body_count().to_string();
                         for (byte, digit) in payload.iter_mut().zip(number.bytes().rev()) {
                             *byte = digit;
@@ -92,7 +92,7 @@ impl<W: Watch> Simulation<'_, W> {
                     Some((slot, agent?))
                 });
                 let targets: Vec<(Slot, Slot)> = targets.collect();
-                // A member is not forced to leave if no agent runs that could do so.
+                // Skip members for which no running agent can issue the force-leave.
                 let slots: Vec<Slot> = targets.iter().map(|(slot, _)| *slot).collect();
                 self.record_action(occurrence, "force-leave", &slots);
                 for (slot, by) in targets {
@@ -122,8 +122,8 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// At which agent a slot is forced to leave if the entry does not say: the first other one that
-    /// runs. A frozen or leaving one might not tell the others, and is taken only if it is alone.
+    /// Returns the default agent for force-leaving a slot: the first other running agent. A paused
+    /// or leaving agent might not broadcast the leave, so it is used only as a last resort.
     fn default_force_leave_agent(&self, slot: Slot) -> Option<Slot> {
         let all = Slot::all(self.kernel.hosts.len());
         let mut others = all.filter(|&s| s != slot && self.serf(s).is_some());
@@ -131,9 +131,9 @@ impl<W: Watch> Simulation<'_, W> {
         others.clone().find(is_able).or_else(|| others.next())
     }
 
-    /// Whom a force-leave of a slot means: the names of its processes that the agent `by` holds
-    /// failed. One that restarted under a new name has left its old one behind. If there are none,
-    /// the present name.
+    /// Returns the members that a force-leave of a slot applies to: each of the slot's names that
+    /// the agent `by` considers failed. This includes old names left behind by restarts. Falls back
+    /// to the slot's current name.
     fn members_to_force(&self, slot: Slot, by: Slot) -> Vec<MemberId> {
         let is_failed = |&member: &MemberId| {
             let record = self.kernel.delegates.serf.views.get(by, member);
@@ -147,7 +147,7 @@ impl<W: Watch> Simulation<'_, W> {
         if failed.is_empty() { vec![self.kernel.hosts[slot.index()].member()] } else { failed }
     }
 
-    /// Sends a user event from a slot and measures how it spreads.
+    /// Sends a user event from a slot and measures its dissemination.
     fn send_event(
         &mut self,
         occurrence: Occurrence,
@@ -155,13 +155,14 @@ impl<W: Watch> Simulation<'_, W> {
         body: MessageBodyId,
         coalesce: bool,
     ) {
-        // The measurement begins before the call, in which the sender receives its own event.
+        // Start measuring before the call, because the sender receives its own event during the
+        // call.
         let Some(ltime) = self.serf(slot).map(|serf| serf.clocks()[1]) else { return };
         let cluster = cluster_ref!(self);
         let key = MessageKey::Event(ltime, body);
         self.kernel.metrics.begin_spread(occurrence, slot, key, &cluster);
         let sent = self.call_agent(slot, |agent| agent.user_event(body, coalesce));
-        // The event was too long.
+        // The event was too large.
         if sent == Some(None)
             && let Some(measures) = &mut self.kernel.metrics.delegates.serf
         {
@@ -170,11 +171,11 @@ impl<W: Watch> Simulation<'_, W> {
         self.after_call(slot);
     }
 
-    /// Sends a query from a slot and measures how it spreads and is answered.
+    /// Sends a query from a slot and measures its dissemination and answers.
     fn send_query(&mut self, occurrence: Occurrence, slot: Slot, params: QueryParamId) {
         let Some(sent) = self.call_agent(slot, |agent| agent.query(params)) else { return };
-        // The measurement begins before the events of the call are handled, among which may be the
-        // asker's own response.
+        // Start measuring before handling the call's events, which may include the originator's own
+        // response.
         if let Some(query) = sent {
             let cluster = cluster_ref!(self);
             let payloads = &self.world.delegates.serf.payloads;
@@ -183,7 +184,7 @@ impl<W: Watch> Simulation<'_, W> {
         self.after_call(slot);
     }
 
-    /// Changes the tags of the agent on a slot and measures how the change spreads.
+    /// Changes the tags of the agent on a slot and measures the change's dissemination.
     fn set_tags(
         &mut self,
         occurrence: Occurrence,

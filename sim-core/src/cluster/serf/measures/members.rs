@@ -1,6 +1,6 @@
-//! The members that Serf nodes hold failed or leaving, and by which nodes they are held so.
+//! Tracks which Serf nodes consider each member failed or leaving.
 //!
-//! Each such member has a bit for each slot; others take no memory.
+//! Each failed or leaving member uses one bit per slot. Other members use no memory.
 
 use std::collections::BTreeMap;
 
@@ -12,29 +12,28 @@ use crate::{
     outcome::Sample,
 };
 
-/// A member that at least one node holds failed.
+/// A member that at least one node considers failed.
 #[derive(Debug)]
 struct Failed {
-    /// The nodes that hold it failed.
+    /// The nodes that consider the member failed.
     observers: SlotBits,
-    /// Whether a flap of it was counted since the first node held it failed.
+    /// Whether a flap has been counted since the first node marked the member failed.
     has_flapped: bool,
-    /// If it can be reached again: since when, its slot, and the name of the occurrence that had
-    /// cut it off.
+    /// Set once the member is reachable again: since when, its slot, and the name of the occurrence
+    /// that had isolated it.
     reachable: Option<(Time, Slot, String)>,
 }
 
-/// All members that are held failed or leaving in a run.
+/// All members that some node considers failed or leaving.
 #[derive(Debug)]
 pub struct Members {
     failed: BTreeMap<MemberId, Failed>,
-    /// The last member that no node holds failed any more: whether a flap of it was counted, and
-    /// when the last node changed its status.
+    /// The most recent member to recover on all nodes, whether a flap was counted for it, and when
+    /// the last node changed its status.
     last_recovered: Option<(MemberId, bool, Time)>,
-    /// The members that are held leaving.
+    /// The members that some node considers leaving.
     pub leaving: Incidents,
-    /// The samples of reconnections: the member, the first node that held it alive again, and the
-    /// rest.
+    /// Reconnection samples, each with the member and the first node to mark it alive again.
     samples: Vec<(MemberId, MemberId, Sample)>,
 }
 
@@ -51,13 +50,14 @@ fn sample(occurrence: String, time: Time, value: Option<u64>) -> Sample {
 }
 
 impl Members {
-    /// No member yet. At most `max_listed` incidents of members held leaving are listed.
+    /// Creates an empty tracker that lists at most `max_listed` incidents of members stuck in the
+    /// leaving state.
     pub const fn new(max_listed: usize) -> Self {
         let leaving = Incidents::new("stuck_leaving", max_listed);
         Self { failed: BTreeMap::new(), last_recovered: None, leaving, samples: Vec::new() }
     }
 
-    /// The status of a member has changed from `old` to `new` at the node `observer` on a slot.
+    /// Records that a member's status changed from `old` to `new` on the node `observer` at `slot`.
     pub fn change_status(
         &mut self,
         slot: Slot,
@@ -100,9 +100,9 @@ impl Members {
         }
     }
 
-    /// A node held a failed member alive again within `flap_timeout`. Returns whether that is the
-    /// first flap since the first node held the member failed. May be called before or after
-    /// [`Self::change_status`].
+    /// Records that a node marked a failed member alive again within `flap_timeout`. Returns
+    /// whether this is the first flap since the member was first marked failed. May be called
+    /// before or after [`Self::change_status`].
     pub fn flap(&mut self, member: MemberId, now: Time) -> bool {
         match self.failed.get_mut(&member) {
             Some(failed) => !std::mem::replace(&mut failed.has_flapped, true),
@@ -110,8 +110,8 @@ impl Members {
         }
     }
 
-    /// A process with the name of a member has started. It can be reached again unless it is cut
-    /// from all nodes that hold it failed.
+    /// Records that a process started under a member's name. The member is reachable again unless
+    /// it is partitioned from every node that considers it failed.
     pub fn restarted(
         &mut self,
         member: MemberId,
@@ -125,8 +125,9 @@ impl Members {
         }
     }
 
-    /// A cut by this occurrence has ended. `reach(observer, member)` returns the member's slot if
-    /// it runs and the observer can reach it again by this.
+    /// Records that a partition created by `occurrence` has healed. `reach(observer, member)`
+    /// returns the member's slot if the member is running and the heal made it reachable from the
+    /// observer.
     pub fn cut_ended(
         &mut self,
         occurrence: &str,
@@ -141,8 +142,8 @@ impl Members {
         }
     }
 
-    /// Other slots are cut from each other than before. A member that is cut from all nodes that
-    /// hold it failed can no longer be reached.
+    /// Handles a reachability change. A member becomes unreachable if it is partitioned from every
+    /// node that considers it failed.
     pub fn cuts_changed(&mut self, is_cut: impl Fn(Slot, Slot) -> bool) {
         for Failed { observers, reachable, .. } in self.failed.values_mut() {
             reachable
@@ -150,7 +151,7 @@ impl Members {
         }
     }
 
-    /// A process has stopped. What it held no longer counts, and it can no longer be reached.
+    /// Records that a process stopped. Its view no longer counts, and it is no longer reachable.
     pub fn stopped(&mut self, slot: Slot, member: MemberId, now: Time) {
         if let Some(failed) = self.failed.get_mut(&member) {
             failed.reachable = None;
@@ -162,8 +163,8 @@ impl Members {
         self.leaving.stopped(slot, now);
     }
 
-    /// The samples of reconnections: the member, the first node that held it alive again, and the
-    /// rest. Members that can be reached but that no node holds alive again have no value.
+    /// Returns the reconnection samples, each with the member and the first node to mark it alive
+    /// again. A sample has no value if the member was reachable but no node marked it alive.
     pub fn finish(&mut self) -> Vec<(MemberId, Option<MemberId>, Sample)> {
         let done = std::mem::take(&mut self.samples);
         let mut all: Vec<_> =

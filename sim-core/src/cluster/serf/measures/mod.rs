@@ -1,8 +1,8 @@
-//! The measures of Serf, which exist only if the plan has Serf nodes.
+//! Serf metrics, which are collected only if the plan has Serf nodes.
 //!
-//! The user events and queries of the timeline are measured one by one (`observe::spread`,
-//! `queries`), and so are members that Serf holds failed or leaving (`members`). Clocks, queues and
-//! coordinates are sampled every simulated second, in long runs less often (`periodic`).
+//! The timeline's user events and queries are measured individually (`observe::spread`, `queries`),
+//! as are members that Serf considers failed or leaving (`members`). Clocks, queues and coordinates
+//! are sampled every simulated second, or less often in long runs (`periodic`).
 
 mod counts;
 mod members;
@@ -41,12 +41,12 @@ use members::Members;
 use periodic::PeriodicSamples;
 use queries::{Queries, Query};
 
-/// What identifies a user event or query.
+/// Identifies a user event or query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MessageKey {
     /// A user event, by Lamport time and content.
     Event(LTime, MessageBodyId),
-    /// A query, by Lamport time and random number.
+    /// A query, by Lamport time and random ID.
     Query(LTime, u32),
 }
 
@@ -70,7 +70,7 @@ impl SpreadKey for MessageKey {
     }
 }
 
-/// The measures of a run with Serf nodes.
+/// Metric state for a run with Serf nodes.
 #[derive(Debug)]
 pub struct SerfMeasures {
     pub(super) counts: SerfCounts,
@@ -83,7 +83,7 @@ pub struct SerfMeasures {
 }
 
 impl SerfMeasures {
-    /// The measures for a run of a plan; none without Serf nodes.
+    /// Creates the metric state for a plan, or returns `None` if the plan has no Serf nodes.
     pub fn new(plan: &Plan) -> Option<Box<Self>> {
         let configs = &plan.cluster.configs;
         let runs_serf =
@@ -104,12 +104,12 @@ impl SerfMeasures {
         }))
     }
 
-    /// Whether a slot's group runs Serf.
+    /// Returns whether a slot's group runs Serf.
     pub fn has_serf(&self, slot: Slot) -> bool {
         self.has_serf.get(slot.index()).copied().unwrap_or(false)
     }
 
-    /// Counts and measures an event of the Serf node on a slot.
+    /// Counts and measures an event from the Serf node on a slot.
     fn on_event(&mut self, slot: Slot, event: &Event, cluster: &ClusterRef<'_>) {
         let now = cluster.now;
         let counts = &mut self.counts;
@@ -120,7 +120,7 @@ impl SerfMeasures {
             }
             Event::Member { kind, forced, .. } => match kind {
                 MemberEvent::Join => counts.serf_member_join += 1,
-                // Serf's own counter leaves out a leave that a force-leave caused.
+                // Serf's own counter excludes leaves caused by a force-leave.
                 MemberEvent::Leave => counts.serf_member_left += u64::from(!forced),
                 MemberEvent::Failed => counts.serf_member_failed += 1,
                 MemberEvent::Update => counts.serf_member_update += 1,
@@ -161,7 +161,7 @@ impl SerfMeasures {
             Event::HandlerStarted(HandlerEvent::Query(..)) => counts.serf_handler_query += 1,
             Event::Pruned { dropped, .. } => counts.queue_pruned += u64::from(dropped),
             Event::KeyStepDone { members, responses, errors: 0, remaining: 0, .. } => {
-                // The operation has counted as failed since it began.
+                // The operation was provisionally counted as failed when it started.
                 counts.keys_failed -= u64::from(responses >= members);
             }
             _ => {}
@@ -174,7 +174,7 @@ impl Measures for SerfMeasures {
         self.periodic.queued()
     }
 
-    /// Where Serf runs, its member table decides whether a leave was recorded as a failure.
+    /// On Serf nodes, Serf's member table determines whether a leave was recorded as a failure.
     fn decides_failures(&self, slot: Slot) -> bool {
         self.has_serf(slot)
     }
@@ -231,7 +231,7 @@ impl Measures for SerfMeasures {
 }
 
 impl MetricsCollector {
-    /// Measures an event of the Serf node on a slot.
+    /// Measures an event from the Serf node on a slot.
     pub fn on_serf_event(&mut self, slot: Slot, event: &Event, cluster: &ClusterRef<'_>) {
         let Some(serf) = &mut self.delegates.serf else { return };
         serf.on_event(slot, event, cluster);
@@ -250,8 +250,8 @@ impl MetricsCollector {
         }
     }
 
-    /// Begins to measure a query that an entry of the timeline sent from a slot. `ltime` and `id`
-    /// are its Lamport time and random number.
+    /// Starts measuring a query that a timeline event sent from a slot. `ltime` and `id` are the
+    /// query's Lamport time and random ID.
     pub fn begin_query(
         &mut self,
         occurrence: Occurrence,
@@ -287,8 +287,8 @@ impl MetricsCollector {
         self.delegates.serf.as_ref().is_some_and(|serf| serf.has_serf(slot))
     }
 
-    /// Begins to measure how a user event or query spreads that an entry of the timeline sends from
-    /// a slot.
+    /// Starts measuring the dissemination of a user event or query that the timeline sends from a
+    /// slot.
     pub fn begin_spread(
         &mut self,
         occurrence: Occurrence,

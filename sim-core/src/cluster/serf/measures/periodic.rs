@@ -1,6 +1,6 @@
-//! Periodic samples of all Serf nodes, every simulated second or, in long runs, less often: the
-//! skew of their clocks, the depths of their queues, the errors of their coordinates, and counts of
-//! trouble so far.
+//! Periodic samples of all Serf nodes: Lamport clock skew, queue depths, coordinate errors and
+//! cumulative problem counters. Samples are taken every simulated second, or less often in long
+//! runs.
 
 use wavetank_protocol::{
     Nanos, Time,
@@ -16,30 +16,30 @@ use crate::{
     outcome::{Curve, Gauge},
 };
 
-/// Greatest number of nodes whose coordinates are sampled.
+/// Maximum number of nodes whose coordinates are sampled.
 const MAX_COORDINATES: usize = 128;
-/// Greatest number of pairs whose estimated round trips are compared.
+/// Maximum number of node pairs whose estimated round-trip times are checked.
 const MAX_PAIRS: usize = 256;
-/// Greatest number of points of a curve.
+/// Maximum number of points in a curve.
 const MAX_POINTS: usize = 480;
 
 const CLOCKS: [&str; 3] = ["clock.member.skew", "clock.event.skew", "clock.query.skew"];
-/// For each of `QueueName::ALL` the names of the mean depth, the greatest depth and the curve.
+/// The mean depth metric, maximum depth metric and curve name for each queue in `QueueName::ALL`.
 const QUEUES: [[&str; 3]; 3] = [
     ["queue.intent.depth", "queue.intent.depth.max", "queue.intent"],
     ["queue.query.depth", "queue.query.depth.max", "queue.query"],
     ["queue.event.depth", "queue.event.depth.max", "queue.event"],
 ];
-/// Counters whose values so far are part of a sample.
+/// Counters whose cumulative values are included in each sample.
 const SAMPLED_COUNTERS: [&str; 3] = ["member.flap", "left_as_failed", "queue.pruned"];
 
 /// One periodic sample.
 #[derive(Clone, Copy, Debug)]
 struct PeriodicSample {
     time: Time,
-    /// The greatest minus the least time of each Lamport clock.
+    /// The range (maximum minus minimum) of each Lamport clock across nodes.
     skew: [u64; 3],
-    /// The greatest depth of each queue.
+    /// The maximum depth of each queue.
     depths: [u32; 3],
     /// The values of [`SAMPLED_COUNTERS`].
     counts: [u64; 3],
@@ -48,7 +48,8 @@ struct PeriodicSample {
 }
 
 impl PeriodicSample {
-    /// The greater values of two samples, with the time and counts of the later one.
+    /// Merges two samples, keeping the maximum of each value and the later sample's time and
+    /// counts.
     fn merge(self, later: Self) -> Self {
         let error = match (self.error, later.error) {
             (Some(a), Some(b)) => Some([a[0].max(b[0]), a[1].max(b[1])]),
@@ -64,12 +65,12 @@ impl PeriodicSample {
     }
 }
 
-/// All periodic samples of a run.
+/// All periodic samples in a run.
 #[derive(Debug)]
 pub struct PeriodicSamples {
-    /// The depths at all nodes, by queue.
+    /// The depth of each queue on every node.
     depths: [SlotLevels; 3],
-    /// The greatest depth of each queue since the last sample.
+    /// The maximum depth of each queue since the last sample.
     max_depths: [u32; 3],
     /// The clocks of each slot.
     clocks: Vec<[LTime; 3]>,
@@ -83,12 +84,12 @@ pub struct PeriodicSamples {
     samples: Vec<PeriodicSample>,
     /// The coordinates in the last sample, with their slots.
     coordinates: Vec<(Slot, Coordinate)>,
-    /// Their relative errors, for each compared pair.
+    /// The relative coordinate error for each compared pair.
     errors: Vec<f64>,
 }
 
 impl PeriodicSamples {
-    /// No samples yet, in a run of this duration.
+    /// Creates an empty sample set for a run of the given duration.
     pub fn new(slots: usize, duration: Nanos) -> Self {
         Self {
             depths: [(); 3].map(|()| SlotLevels::new(slots, duration)),
@@ -104,7 +105,7 @@ impl PeriodicSamples {
         }
     }
 
-    /// Sets the depths of a node's queues, in the order of `QueueName::ALL`, and its clocks.
+    /// Updates a node's queue depths (in `QueueName::ALL` order) and Lamport clocks.
     #[inline]
     pub fn update(&mut self, slot: Slot, now: Time, depths: [u32; 3], clocks: [LTime; 3]) {
         self.set_depths(slot, now, depths);
@@ -127,14 +128,14 @@ impl PeriodicSamples {
         }
     }
 
-    /// Number of messages queued at all nodes.
+    /// Returns the total number of queued messages across all nodes.
     pub fn queued(&self) -> u64 {
         self.depths.iter().map(SlotLevels::sum).sum()
     }
 
-    /// Takes a sample of all running nodes. `counts` are the values of [`SAMPLED_COUNTERS`],
-    /// `coordinate` returns the coordinate of a slot, and `true_round_trip` the round trip between
-    /// two slots.
+    /// Samples all running nodes. `counts` holds the values of [`SAMPLED_COUNTERS`], `coordinate`
+    /// returns a slot's coordinate, and `true_round_trip` returns the round-trip time between two
+    /// slots.
     pub fn sample(
         &mut self,
         now: Time,
@@ -167,8 +168,8 @@ impl PeriodicSamples {
         self.samples.push(PeriodicSample { time: now, skew, depths, counts, error });
     }
 
-    /// The median and 90th percentile of the relative errors of estimated round trips, over at most
-    /// [`MAX_PAIRS`] pairs.
+    /// Returns the median and 90th percentile of the relative error in estimated round-trip times,
+    /// over at most [`MAX_PAIRS`] pairs.
     fn coordinate_errors(
         &mut self,
         true_round_trip: impl Fn(Slot, Slot) -> Nanos,
@@ -180,8 +181,8 @@ impl PeriodicSamples {
         }
         let wanted = (n * (n - 1) / 2).min(MAX_PAIRS);
         for k in 0..wanted {
-            // All pairs if they are few. Else pairs evenly spread over the slots, at increasing
-            // distances.
+            // Use all pairs if there are few. Otherwise, spread the pairs evenly over the slots, at
+            // increasing distances.
             let (i, distance) = if wanted < MAX_PAIRS {
                 (k % n, 1 + k / n)
             } else {
@@ -197,14 +198,14 @@ impl PeriodicSamples {
         Some([percentile(50), percentile(90)])
     }
 
-    /// The node on a slot has stopped.
+    /// Records that the node on a slot has stopped.
     pub fn stopped(&mut self, slot: Slot, now: Time) {
         self.set_depths(slot, now, [0; 3]);
         self.is_skew_outdated |= self.running.remove(slot);
     }
 
-    /// The gauges, in the order of the catalogue. Those of queues have a value for each node, for
-    /// which `uptime` says how long it ran; the others have a value for each sample or pair.
+    /// Returns the gauges in catalog order. Queue gauges have one value per node, weighted by
+    /// `uptime`. The other gauges have one value per sample or pair.
     pub fn gauges(&self, end: Time, uptime: impl Fn(Slot) -> Nanos + Copy) -> Vec<Gauge> {
         let mut gauges = Vec::new();
         for i in [0, 2, 1] {
@@ -213,14 +214,14 @@ impl PeriodicSamples {
         }
         gauges.extend(self.skew);
         if !self.errors.is_empty() {
-            // Each pair weighs the same.
+            // All pairs have equal weight.
             gauges.push(gauge("coordinate.error", self.errors.iter().map(|error| (*error, 1))));
         }
         gauges
     }
 
-    /// The curves. If there are more than [`MAX_POINTS`] samples, each point has the greatest
-    /// values of several.
+    /// Returns the curves. With more than [`MAX_POINTS`] samples, each point is the maximum of
+    /// several samples.
     pub fn curves(&self) -> Vec<Curve> {
         let samples_per_point = self.samples.len().div_ceil(MAX_POINTS).next_power_of_two();
         let greatest =

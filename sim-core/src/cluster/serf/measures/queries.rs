@@ -1,9 +1,11 @@
-//! Acks and responses to the timeline's queries: which reached the asker in time, late, or never.
+//! Tracks whether acks and responses to the timeline's queries reach the originator on time, late
+//! or never.
 //!
-//! An ack is expected of each live, reachable member that the filters accept, the asker included; a
-//! response of each member that sent one. A member that stops before the query closes is no longer
-//! expected to answer. An ack or response that has not come when the query closes has no time in
-//! the samples, and counts as late if it still comes, else as missing.
+//! An ack is expected from every live, reachable node that passes the filters, including the
+//! originator. A response is expected from every node that sent one. A node that stops before the
+//! query closes is no longer expected to answer. An ack or response that has not arrived when the
+//! query closes produces a sample with no value. It counts as late if it arrives afterward, and as
+//! missing otherwise.
 
 use fixedbitset::FixedBitSet;
 use rustc_hash::FxHashMap;
@@ -25,16 +27,16 @@ use crate::{
 /// The acks or the responses to one query.
 #[derive(Debug, Default)]
 pub struct Answers {
-    /// Members whose answer is expected and has not come.
+    /// Members whose answer is expected but has not arrived.
     expected: FixedBitSet,
-    /// When answers came in time, and from whom.
+    /// The arrival time and sender of each on-time answer.
     in_time: Vec<(Time, MemberId)>,
-    /// Members whose answer came too late.
+    /// Members whose answer arrived too late.
     late: Vec<MemberId>,
 }
 
 impl Answers {
-    /// Expects no answer of a member any more. Returns whether one was expected.
+    /// Stops expecting an answer from a member. Returns whether one was expected.
     fn remove_expected(&mut self, member: MemberId) -> bool {
         let was_expected = self.expected.contains(member.index());
         if was_expected {
@@ -44,19 +46,19 @@ impl Answers {
     }
 }
 
-/// A query that an entry of the timeline sent.
+/// A query sent by a timeline event.
 #[derive(Debug)]
 pub struct Query {
-    /// The name of the entry's occurrence.
+    /// The name of the occurrence that sent the query.
     pub occurrence: String,
-    /// The asker's slot and its name at that time.
+    /// The originator's slot, and its name when it sent the query.
     pub asker: (Slot, MemberId),
-    /// When it was sent.
+    /// When the query was sent.
     pub sent: Time,
-    /// Its Lamport time and random number.
+    /// The query's Lamport time and random ID.
     pub key: (LTime, u32),
     is_open: bool,
-    /// Whether the asker stopped before the query closed.
+    /// Whether the originator stopped before the query closed.
     has_asker_stopped: bool,
     acks: Answers,
     responses: Answers,
@@ -65,7 +67,7 @@ pub struct Query {
 }
 
 impl Query {
-    /// A query to which acks of the members in `expected_acks` are expected.
+    /// Creates a query that expects acks from the members in `expected_acks`.
     pub fn new(
         occurrence: String,
         asker: (Slot, MemberId),
@@ -91,12 +93,12 @@ impl Query {
 #[derive(Debug, Default)]
 pub struct Queries {
     all: Vec<Query>,
-    /// By key: the index in `all`.
+    /// Maps each query key to its index in `all`.
     index: FxHashMap<(LTime, u32), u32>,
 }
 
 impl Queries {
-    /// Begins to measure a query.
+    /// Starts measuring a query.
     pub fn begin(&mut self, query: Query) {
         self.index.insert(query.key, self.all.len() as u32);
         self.all.push(query);
@@ -106,18 +108,19 @@ impl Queries {
         self.index.get(&key).map(|&i| &mut self.all[i as usize])
     }
 
-    /// A member has sent a response, which is expected from now on unless the asker has stopped.
+    /// Records that a member sent a response. The response is expected from now on, unless the
+    /// originator has stopped.
     pub fn responded(&mut self, key: (LTime, u32), member: MemberId) {
         let member = member.index();
         let Some(query) = self.find(key).filter(|query| !query.has_asker_stopped) else { return };
-        // If two nodes have one name, the asker accepts one response.
+        // If two nodes share a name, the originator accepts only one response.
         if !query.responded.contains(member) {
             query.responded.grow_and_insert(member);
             query.responses.expected.grow_and_insert(member);
         }
     }
 
-    /// An ack or a response of a member has reached the asker.
+    /// Records that a member's ack or response reached the originator.
     pub fn received(
         &mut self,
         key: (LTime, u32),
@@ -149,16 +152,16 @@ impl Queries {
         }
     }
 
-    /// The asker has closed a query. Members that have not answered it count as missing, even if
-    /// they stop from now on.
+    /// Records that the originator closed a query. Members that have not answered count as missing,
+    /// even if they stop later.
     pub fn closed(&mut self, key: (LTime, u32), slot: Slot) {
         if let Some(query) = self.find(key).filter(|q| q.asker.0 == slot) {
             query.is_open = false;
         }
     }
 
-    /// The process on a slot, whose name is `member`, has stopped. It is no longer expected to
-    /// answer open queries, and nobody is expected to answer its own.
+    /// Records that the process named `member` on a slot has stopped. It is no longer expected to
+    /// answer open queries, and its own queries no longer expect answers.
     pub fn stopped(&mut self, slot: Slot, member: MemberId) {
         for query in self.all.iter_mut().filter(|query| query.is_open) {
             if query.asker.0 == slot {

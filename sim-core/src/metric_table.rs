@@ -1,13 +1,13 @@
-//! How a layer describes its metrics. [`crate::metrics`] collects those of all layers.
+//! Macros for declaring metrics. [`crate::metrics`] collects the metrics of all layers.
 
 use crate::outcome::{Metric, MetricKind, Unit};
 
-/// A metric of samples, such as times.
+/// Declares a trend: a metric that consists of samples, such as durations.
 pub const fn trend(name: &'static str, unit: Unit, help: &'static str) -> Metric {
     Metric { name, kind: MetricKind::Trend, unit, help }
 }
 
-/// Makes a list of metrics from a table: kind, name, unit, meaning.
+/// Declares a list of metrics from rows of kind, name, unit and help text.
 macro_rules! metrics {
     ($($kind:ident $name:literal $unit:ident $help:literal)*) => {
         &[$($crate::outcome::Metric {
@@ -19,7 +19,7 @@ macro_rules! metrics {
     };
 }
 
-/// Makes a struct of counters from a table: a field and a metric for each.
+/// Declares a struct of counters, with one field and one metric per row.
 macro_rules! counters {
     ($(#[$doc:meta])* $counts:ident; $($field:ident: $name:literal $unit:ident $help:literal)*) => {
         $(#[$doc])*
@@ -29,11 +29,11 @@ macro_rules! counters {
         }
 
         impl $counts {
-            /// The metrics, in the order of reports.
+            /// The metrics, in report order.
             pub const METRICS: &'static [$crate::outcome::Metric] =
                 $crate::metric_table::metrics! { $(Counter $name $unit $help)* };
 
-            /// Names and counts, in the same order.
+            /// Returns the name and value of each counter, in report order.
             pub fn list(&self) -> [(&'static str, u64); Self::METRICS.len()] {
                 [$(($name, self.$field),)*]
             }
@@ -41,24 +41,23 @@ macro_rules! counters {
     };
 }
 
-/// The metrics `$name.t50` to `$name.t100`: the time from an event until half to all of the members
-/// know of it. `$since` and `$have` are phrases of the help text, such as "query sent" and "have
-/// heard it".
+/// Declares the metrics `$name.t50` to `$name.t100`: the time until `$what`, such as "a query",
+/// reaches 50% to 100% of the nodes.
 macro_rules! spread_times {
-    ($name:literal, $since:literal, $have:literal) => {
+    ($name:literal, $what:literal) => {
         [
-            spread_times!($name ".t50" $since "half of the" $have),
-            spread_times!($name ".t90" $since "90 % of the" $have),
-            spread_times!($name ".t99" $since "99 % of the" $have),
-            spread_times!($name ".t999" $since "99.9 % of the" $have),
-            spread_times!($name ".t100" $since "all" $have),
+            spread_times!($name ".t50" $what "50% of"),
+            spread_times!($name ".t90" $what "90% of"),
+            spread_times!($name ".t99" $what "99% of"),
+            spread_times!($name ".t999" $what "99.9% of"),
+            spread_times!($name ".t100" $what "all"),
         ]
     };
-    ($name:literal $end:literal $since:literal $who:literal $have:literal) => {
+    ($name:literal $end:literal $what:literal $fraction:literal) => {
         $crate::metric_table::trend(
             concat!($name, $end),
             $crate::outcome::Unit::Nanoseconds,
-            concat!($since, " until ", $who, " other live, reachable members ", $have),
+            concat!("time until ", $what, " reaches ", $fraction, " nodes"),
         )
     };
 }

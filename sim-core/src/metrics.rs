@@ -1,7 +1,7 @@
-//! The catalogue of metrics: names, kinds, units, meanings. `docs/metrics.md` gives the exact
+//! The metric catalog: names, kinds, units and help texts. `docs/metrics.md` has the exact
 //! definitions.
 //!
-//! The folder of each kind of delegate has the metrics of that delegate.
+//! Serf and the other applications declare their metrics in their own modules.
 
 use std::sync::LazyLock;
 
@@ -15,7 +15,7 @@ use crate::{
     outcome::Metric,
 };
 
-/// All metrics in the order of reports: by kind, and of each kind those of memberlist first.
+/// All metrics in report order: sorted by kind, with memberlist's first within each kind.
 pub static METRICS: LazyLock<Vec<Metric>> = LazyLock::new(|| {
     let lists = [
         DETECTION,
@@ -36,49 +36,53 @@ pub static METRICS: LazyLock<Vec<Metric>> = LazyLock::new(|| {
 });
 
 const DETECTION: &[Metric] = metrics! {
-    Trend "detection.suspect" Nanoseconds "crash until the first suspicion at any node"
-    Trend "detection.first" Nanoseconds "crash until the first dead record at any node"
-    Trend "detection.all" Nanoseconds "crash until all live, reachable members hold it dead"
+    Trend "detection.suspect" Nanoseconds "time from a crash until the first node suspects it"
+    Trend "detection.first" Nanoseconds "time from a crash until the first node marks it dead"
+    Trend "detection.all" Nanoseconds "time from a crash until all reachable nodes mark it dead"
 };
 
 /// The other trends and gauges of memberlist.
 const MEMBERLIST: &[Metric] = metrics! {
-    Trend "convergence" Nanoseconds "last change until all running nodes hold the same view"
+    Trend "convergence" Nanoseconds
+        "time from the last change until all running nodes have the correct member list"
     Trend "heal" Nanoseconds
-        "end of a partition until all members that it separated hold each other alive"
+        "time from the end of a partition until both sides see each other as alive"
     Trend "refutation.time" Nanoseconds
-        "own suspicion heard until the refutation is known to all live, reachable members"
-    Trend "leave.time" Nanoseconds "leave called until it returned"
-    Gauge "bandwidth.node" BytesPerSecond "payload bytes sent per node and second, all kinds"
-    Gauge "bandwidth.node.probe" BytesPerSecond "of these, pings, acks, indirect pings and nacks"
-    Gauge "bandwidth.node.gossip" BytesPerSecond "of these, gossip packets"
-    Gauge "bandwidth.node.pushpull" BytesPerSecond "of these, push/pull streams"
-    Gauge "bandwidth.node.stream_ping" BytesPerSecond "of these, stream pings and their acks"
-    Gauge "bandwidth.zone" BytesPerSecond "payload bytes sent to other zones, per node and second"
-    Gauge "packets.node" PacketsPerSecond "datagrams sent per node and second"
-    Gauge "health.score" Count "health score, mean over time, per node"
-    Gauge "queue.depth" Count "queued broadcasts, mean over time, per node"
-    Gauge "queue.depth.max" Count "greatest number of queued broadcasts, per node"
+        "time from a node learning that it is suspected until its refutation reaches all nodes"
+    Trend "leave.time" Nanoseconds "duration of the call to leave the cluster"
+    Gauge "bandwidth.node" BytesPerSecond "payload bytes sent per node per second"
+    Gauge "bandwidth.node.probe" BytesPerSecond
+        "bandwidth used by pings, acks, indirect pings and nacks"
+    Gauge "bandwidth.node.gossip" BytesPerSecond "bandwidth used by gossip"
+    Gauge "bandwidth.node.pushpull" BytesPerSecond "bandwidth used by push/pull syncs"
+    Gauge "bandwidth.node.stream_ping" BytesPerSecond "bandwidth used by TCP fallback pings"
+    Gauge "bandwidth.zone" BytesPerSecond "payload bytes sent to other zones per node per second"
+    Gauge "packets.node" PacketsPerSecond "UDP packets sent per node per second"
+    Gauge "health.score" Count "Lifeguard health score per node, averaged over time (0 is healthy)"
+    Gauge "queue.depth" Count "broadcast queue length per node, averaged over time"
+    Gauge "queue.depth.max" Count "peak broadcast queue length per node"
 };
 
-/// The metric with a name.
+/// Looks up a metric by name.
 pub fn metric(name: &str) -> Option<&'static Metric> {
     METRICS.iter().find(|m| m.name == name)
 }
 
-/// Counters that are also given as a share: the counter, and those whose sum is the whole.
+/// Counters that support the `share` aggregation, each with the counters that sum to its
+/// denominator.
 const SHARES: [(&str, &[&str]); 3] = [
     ("silences.late", &["silences"]),
     ("notifications.duplicates", &["notifications"]),
     ("notifications.missed", &["notifications", "notifications.missed"]),
 ];
 
-/// The counters whose sum a counter is a share of; `None` if it is not given as a share.
+/// Returns the counters that sum to the denominator of a metric's `share`, or `None` if the metric
+/// has no `share` aggregation.
 pub fn parts_of_whole(metric: &Metric) -> Option<&'static [&'static str]> {
     SHARES.iter().find(|(part, _)| *part == metric.name).map(|(_, whole)| *whole)
 }
 
-/// What to write in the place of an unknown name; none: no name is similar.
+/// Returns a "did you mean" hint for an unknown metric name, or `None` if no name is similar.
 pub fn suggestion(name: &str) -> Option<String> {
     let names: Vec<&str> = METRICS.iter().map(|m| m.name).collect();
     crate::threshold::nearest(name, &names).map(|near| format!("did you mean `{near}`?"))

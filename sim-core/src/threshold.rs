@@ -1,21 +1,20 @@
-//! Thresholds as k6 writes them: `<aggregate> <op> <value>` on one metric, for example `p(99) <
-//! 20s`.
+//! Thresholds in k6's syntax: `<aggregation> <operator> <value>`, for example `p(99) < 20s`.
 //!
-//! Parsing checks everything that can be known before a run: that the metric exists, that the
-//! aggregate fits its kind, and that the value has its unit. Then a threshold compares two numbers
-//! in the metric's unit. A value that never happened is infinite, so it fails any `<`.
+//! Parsing checks everything that is known before a run: the metric exists, the aggregation applies
+//! to it, and the value has the right unit. An event that never happened has an infinite duration,
+//! so it fails any `<` threshold.
 
 use std::fmt;
 
 use strsim::osa_distance;
 
 use crate::{
-    metrics::{METRICS, metric, parts_of_whole, suggestion},
+    metrics::{metric, parts_of_whole, suggestion},
     outcome::{Metric, MetricKind, Unit},
     units,
 };
 
-/// A share in percent, exact to nine decimals: the N of `p(N)`.
+/// A percentage with up to nine decimal places: the N of `p(N)`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Percent(u64);
 
@@ -25,26 +24,27 @@ impl Percent {
     /// One percent, in the numerator's units.
     const ONE_PERCENT: u64 = 1_000_000_000;
 
-    /// From thousandths of a percent, at most 100 000: `Percent::thousandths(99_900)` is 99.9 %.
+    /// Creates a percentage from thousandths of a percent: `Percent::thousandths(99_900)` is 99.9%.
+    /// Panics above 100%.
     pub const fn thousandths(n: u64) -> Self {
         assert!(n <= 100_000, "more than 100 percent");
         Self(n * (Self::ONE_PERCENT / 1000))
     }
 
-    /// From a decimal number such as `99.95`. Errors: not a number from 0 to 100 with at most nine
-    /// decimals.
+    /// Parses a decimal number such as `99.95`. Fails unless it is between 0 and 100 with at most
+    /// nine decimal places.
     pub fn parse(text: &str) -> Result<Self, String> {
         let exact = |(value, scale, rest): (u128, u64, &str)| {
-            // More decimals make a greater scale.
+            // More than nine decimal places make the scale too large.
             let n = value * u128::from(Self::ONE_PERCENT.checked_div(scale).filter(|n| *n > 0)?);
             (rest.is_empty() && n <= Self::WHOLE.into()).then_some(Self(n as u64))
         };
         units::decimal(text).and_then(exact).ok_or_else(|| {
-            format!("expected a number from 0 to 100 with at most nine decimals, found `{text}`")
+            format!("expected a number from 0 to 100 (up to 9 decimals), found `{text}`")
         })
     }
 
-    /// Numerator over [`Percent::WHOLE`].
+    /// Returns the value as a numerator over [`Percent::WHOLE`].
     pub fn numerator(self) -> u64 {
         self.0
     }
@@ -59,33 +59,32 @@ impl fmt::Display for Percent {
     }
 }
 
-/// How a metric is reduced to one number.
+/// An aggregation, which reduces a metric to one number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Aggregate {
-    /// Least sample, or least node.
+    /// The minimum over samples or nodes.
     Min,
-    /// Greatest sample, or greatest node.
+    /// The maximum over samples or nodes.
     Max,
-    /// Mean of the samples, or over the nodes; `avg` and `mean`.
+    /// The mean over samples or nodes, written `avg` or `mean`.
     Mean,
     /// Median: `p(50)`.
     Median,
-    /// Percentile, linear between neighbouring samples (type 7 of Hyndman and Fan, as in R and
-    /// NumPy).
+    /// A percentile, interpolated linearly between adjacent samples (Hyndman and Fan's type 7, as
+    /// in R and NumPy).
     Percentile(Percent),
-    /// Number of samples (missing ones too), or of events.
+    /// The number of samples, including missing ones, or the value of a counter.
     Count,
     /// Events per node-hour.
     Rate,
-    /// A gauge's level: its mean.
+    /// The mean level of a gauge.
     Value,
-    /// A count as a share of the counter that it is a part of.
+    /// A counter as a fraction of its total, such as late silences over all silences.
     Share,
 }
 
 impl Aggregate {
-    /// All aggregates but percentiles, as thresholds spell them. Of two spellings of one the first
-    /// is written.
+    /// The name of each aggregation except percentiles. The first spelling is the canonical one.
     const WORDS: [(&'static str, Self); 9] = [
         ("min", Self::Min),
         ("max", Self::Max),
@@ -98,8 +97,8 @@ impl Aggregate {
         ("share", Self::Share),
     ];
 
-    /// The aggregates that fit a metric, as thresholds spell them.
-    fn spellings(metric: &Metric) -> &'static [&'static str] {
+    /// Returns the names of the aggregations that apply to a metric.
+    pub fn spellings(metric: &Metric) -> &'static [&'static str] {
         match metric.kind {
             MetricKind::Trend => &["min", "max", "avg", "mean", "med", "p(N)", "count"],
             MetricKind::Counter if parts_of_whole(metric).is_some() => &["count", "rate", "share"],
@@ -111,7 +110,10 @@ impl Aggregate {
     fn parse(text: &str, metric: &Metric) -> Result<Self, String> {
         let spellings = Self::spellings(metric);
         let word = Self::WORDS.iter().find(|(word, _)| *word == text);
-        let percentile = text.strip_prefix("p(").and_then(|t| t.strip_suffix(')'));
+        let percentile = text.strip_prefix('p').and_then(|n| {
+            let bare = n.starts_with(|c: char| c.is_ascii_digit()).then_some(n);
+            bare.or_else(|| n.strip_prefix('(')?.strip_suffix(')'))
+        });
         let aggregate = match (word, percentile) {
             (Some((_, aggregate)), _) => *aggregate,
             (None, Some(n)) => {
@@ -119,13 +121,11 @@ impl Aggregate {
             }
             (None, None) if text.is_empty() => {
                 let allowed = list(spellings);
-                return Err(format!(
-                    "an aggregate is missing before the operator; write {allowed}"
-                ));
+                return Err(format!("missing aggregation before the operator; use {allowed}"));
             }
             (None, None) => {
                 let suggestion = suggest_aggregate(text, spellings);
-                return Err(format!("unknown aggregate `{text}`; {suggestion}"));
+                return Err(format!("unknown aggregation `{text}`; {suggestion}"));
             }
         };
         let name = if matches!(aggregate, Self::Percentile(_)) { "p(N)" } else { text };
@@ -137,10 +137,11 @@ impl Aggregate {
             MetricKind::Counter => "a counter",
             MetricKind::Gauge => "a gauge",
         };
-        Err(format!("`{name}` does not fit {kind}; write {}", list(spellings)))
+        Err(format!("`{name}` does not apply to {kind}; use {}", list(spellings)))
     }
 
-    /// Unit of the result, given the metric's; for [`Aggregate::Rate`] it is this per node-hour.
+    /// Returns the unit of the aggregated value. For [`Aggregate::Rate`], the value is per
+    /// node-hour.
     fn unit(self, metric: &Metric) -> Unit {
         match (self, metric.kind) {
             (Self::Count, MetricKind::Trend) => Unit::Count,
@@ -161,7 +162,7 @@ impl fmt::Display for Aggregate {
     }
 }
 
-/// A comparison.
+/// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Op {
     /// `<`
@@ -208,25 +209,24 @@ impl fmt::Display for Op {
     }
 }
 
-/// A condition on one metric that a report passes or fails.
+/// A pass/fail condition on one metric.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Threshold {
     /// The metric.
     pub metric: &'static Metric,
-    /// The condition as it was written, trimmed.
+    /// The expression as the user wrote it, trimmed.
     pub expression: String,
-    /// How the metric is reduced to one number.
+    /// The aggregation applied to the metric.
     pub aggregate: Aggregate,
-    /// How it is compared.
+    /// The comparison operator.
     pub op: Op,
-    /// What it is compared with, in the metric's unit (nanoseconds, bytes, a plain number, a share
-    /// of 1); for `rate` per node-hour.
+    /// The limit, in the metric's unit (nanoseconds, bytes, a count, or a fraction from 0 to 1).
+    /// For `rate`, the limit is per node-hour.
     pub value: f64,
 }
 
 impl Threshold {
-    /// Parses `expression` for the metric called `name`. The error names the place and says what to
-    /// write instead.
+    /// Parses a threshold on the metric `name`. The error includes the key and suggests a fix.
     ///
     /// ```
     /// use wavetank_sim_core::threshold::Threshold;
@@ -244,17 +244,14 @@ impl Threshold {
     fn parse_for(metric: &'static Metric, expression: &str) -> Result<Self, String> {
         let is_op = |c: char| matches!(c, '<' | '>' | '=' | '!');
         let Some(start) = expression.find(is_op) else {
-            return Err(
-                "an operator is missing; write <aggregate> <op> <value>, for example `max < 5s`"
-                    .into(),
-            );
+            return Err("missing operator; write an expression such as `max < 5s`".into());
         };
         let (left, rest) = expression.split_at(start);
         let (op, right) = rest.split_at(rest.find(|c| !is_op(c)).unwrap_or(rest.len()));
         let Some((_, op)) = Op::ALL.into_iter().find(|(s, _)| *s == op) else {
             let meant = if op.contains('!') { "!=" } else { "==" };
             return Err(format!(
-                "unknown operator `{op}`; did you mean `{meant}`? (there are < <= > >= == !=)"
+                "unknown operator `{op}`; did you mean `{meant}`? (valid operators: < <= > >= == !=)"
             ));
         };
         let aggregate = Aggregate::parse(left.trim(), metric)?;
@@ -264,7 +261,7 @@ impl Threshold {
     }
 }
 
-/// A value in the units of `unit`.
+/// Parses a limit in the given unit.
 fn parse_value(text: &str, unit: Unit) -> Result<f64, String> {
     let example = match unit {
         Unit::Nanoseconds => "a duration such as `20s` or `150ms`",
@@ -272,13 +269,13 @@ fn parse_value(text: &str, unit: Unit) -> Result<f64, String> {
         Unit::PacketsPerSecond => "a number such as `12`, in packets per second",
         Unit::Bytes => "a size such as `20MB`",
         Unit::Count => "a number such as `3`",
-        Unit::Share => "a share such as `5%` or `0.05`",
+        Unit::Share => "a percentage such as `5%`",
     };
     if text.is_empty() {
-        return Err(format!("a value is missing after the operator; write {example}"));
+        return Err(format!("missing value after the operator; expected {example}"));
     }
     let number = parse_number(text);
-    // A mean has fractions of a byte, which `units::size` cuts off.
+    // A mean can have fractional bytes, which `units::size` would truncate.
     let size = |text: &str| {
         let text = text.replace(' ', "");
         let (value, scale, unit) = units::decimal(&text)?;
@@ -287,19 +284,17 @@ fn parse_value(text: &str, unit: Unit) -> Result<f64, String> {
     };
     let value = match unit {
         Unit::Nanoseconds if number.is_some_and(|n| n != 0.0) => {
-            return Err(format!("`{text}` has no unit; write {example}, perhaps `{text}s`"));
+            return Err(format!("missing unit; write a duration such as `{text}s`"));
         }
         Unit::Share if !text.contains('.') && number.is_some_and(|n| n != 0.0) => {
-            return Err(format!(
-                "a bare number is no share: is it of 1 or of 100? Write `{text}%`"
-            ));
+            return Err(format!("ambiguous value: write a percentage, such as `{text}%`"));
         }
         Unit::Nanoseconds => number.or_else(|| Some(units::duration(text).ok()? as f64)),
         Unit::BytesPerSecond => number.or_else(|| size(text.strip_suffix("/s")?)),
         Unit::PacketsPerSecond => parse_number(text.strip_suffix("/s").unwrap_or(text)),
         Unit::Bytes => number.or_else(|| size(text)),
         Unit::Count => number,
-        // Read with its exponent, as a division may round once more: 0.7 / 100 is below 0.007.
+        // Parse with an exponent, because dividing would round again: 0.7 / 100 is below 0.007.
         Unit::Share => text.strip_suffix('%').map_or(number, |percent| {
             parse_number(percent.trim())?;
             format!("{}e-2", percent.trim()).parse().ok()
@@ -308,7 +303,7 @@ fn parse_value(text: &str, unit: Unit) -> Result<f64, String> {
     value.ok_or_else(|| format!("expected {example}, found `{text}`"))
 }
 
-/// A number without sign, exponent or unit.
+/// Parses a number without a sign, exponent or unit.
 fn parse_number(text: &str) -> Option<f64> {
     units::decimal(text).filter(|(.., rest)| rest.is_empty())?;
     text.parse().ok()
@@ -319,12 +314,9 @@ fn suggest_metric(name: &str) -> String {
         name.rsplit_once('.')
         && metric(base).is_some()
     {
-        return format!("write `{base}` with the aggregate `{tail}`");
+        return format!("use `{base}` with the aggregation `{tail}`");
     }
-    suggestion(name).unwrap_or_else(|| {
-        let some: Vec<&str> = METRICS.iter().take(3).map(|m| m.name).collect();
-        format!("docs/metrics.md lists them, for example {}", list(&some))
-    })
+    suggestion(name).unwrap_or_else(|| "run `wavetank metrics` for a list".to_owned())
 }
 
 fn suggest_aggregate(word: &str, spellings: &[&str]) -> String {
@@ -334,11 +326,11 @@ fn suggest_aggregate(word: &str, spellings: &[&str]) -> String {
     }
     match nearest(word, spellings) {
         Some(near) => format!("did you mean `{near}`?"),
-        None => format!("write {}", list(spellings)),
+        None => format!("use {}", list(spellings)),
     }
 }
 
-/// `a, b or c`, each in backquotes.
+/// Formats words as `a, b or c`, each in backticks.
 fn list(words: &[&str]) -> String {
     let words: Vec<String> = words.iter().map(|w| format!("`{w}`")).collect();
     match words.split_last() {
@@ -347,8 +339,8 @@ fn list(words: &[&str]) -> String {
     }
 }
 
-/// The candidate nearest to `word` in edits (insert, delete, replace, swap neighbours), the first
-/// of equals; none when more than a third of the longer word would change.
+/// Returns the candidate with the smallest edit distance to `word`, or `None` if more than a third
+/// of the longer word would have to change. Ties go to the first candidate.
 pub fn nearest<'a>(word: &str, candidates: &[&'a str]) -> Option<&'a str> {
     let distance = |other: &str| osa_distance(&word.to_lowercase(), &other.to_lowercase());
     let (edits, near) = candidates.iter().map(|c| (distance(c), *c)).min_by_key(|(d, _)| *d)?;
@@ -364,6 +356,8 @@ mod tests {
         for (name, expression, aggregate, op, value) in [
             ("detection.all", "p(99) < 20s", "p(99)", "<", 20e9),
             ("detection.all", " p(99.95)<=1m30.5s ", "p(99.95)", "<=", 90.5e9),
+            ("detection.all", "p99 < 20s", "p(99)", "<", 20e9),
+            ("detection.all", "p99.9<20s", "p(99.9)", "<", 20e9),
             ("detection.all", "med > 150ms", "med", ">", 150e6),
             ("detection.all", "mean<1.5us", "avg", "<", 1500.0),
             ("detection.all", "avg < .5h", "avg", "<", 1800e9),
@@ -400,9 +394,9 @@ mod tests {
             (
                 "false_positives.episodes.rate",
                 "value < 1",
-                "write `false_positives.episodes` with the aggregate `rate`",
+                "use `false_positives.episodes` with the aggregation `rate`",
             ),
-            ("zzz", "max < 1s", "docs/metrics.md lists them"),
+            ("zzz", "max < 1s", "run `wavetank metrics`"),
             (
                 "heal",
                 "p(101) < 1s",
@@ -410,23 +404,28 @@ mod tests {
             ),
             ("heal", "p(-1) < 1s", "expected a number from 0 to 100"),
             ("heal", "p() < 1s", "expected a number from 0 to 100"),
-            ("heal", "maxx < 1s", "unknown aggregate `maxx`; did you mean `max`?"),
-            ("heal", "p99 < 1s", "did you mean `p(99)`?"),
-            ("heal", "< 1s", "an aggregate is missing"),
-            ("heal", "max 1s", "an operator is missing"),
+            ("heal", "maxx < 1s", "unknown aggregation `maxx`; did you mean `max`?"),
+            ("heal", "p(99 < 1s", "did you mean `p(99)`?"),
+            ("heal", "p999 < 1s", "`p999`: expected a number from 0 to 100"),
+            ("heal", "< 1s", "missing aggregation"),
+            ("heal", "max 1s", "missing operator"),
             ("heal", "max = 1s", "unknown operator `=`; did you mean `==`?"),
-            ("heal", "max <", "a value is missing"),
-            ("heal", "max < 20", "`20` has no unit; write a duration such as `20s`"),
+            ("heal", "max <", "missing value"),
+            ("heal", "max < 20", "missing unit; write a duration such as `20s`"),
             ("heal", "max < 20 s", "expected a duration"),
             ("heal", "max < -1s", "expected a duration"),
             ("heal", "max < 5%", "expected a duration"),
-            ("heal", "rate < 1", "`rate` does not fit a trend; write `min`, `max`"),
-            ("suspicions", "p(99) < 1", "`p(N)` does not fit a counter; write `count` or `rate`"),
+            ("heal", "rate < 1", "`rate` does not apply to a trend; use `min`, `max`"),
+            (
+                "suspicions",
+                "p(99) < 1",
+                "`p(N)` does not apply to a counter; use `count` or `rate`",
+            ),
             ("suspicions", "count < 1s", "expected a number such as `3`, found `1s`"),
-            ("health.score", "med < 1", "`med` does not fit a gauge"),
+            ("health.score", "med < 1", "`med` does not apply to a gauge"),
             ("bandwidth.node", "max < 20kB", "expected a rate such as `20kB/s`"),
             ("bandwidth.node", "max < 1.2.3kB/s", "expected a rate such as `20kB/s`"),
-            ("silences.late", "share < 5", "is it of 1 or of 100? Write `5%`"),
+            ("silences.late", "share < 5", "write a percentage, such as `5%`"),
         ] {
             let error = Threshold::parse(name, expression).expect_err(expression);
             assert!(error.contains(wanted), "{name}: {expression}: {error}");

@@ -1,12 +1,12 @@
-//! Quantities with units: durations, shares, rates, sizes. They are parsed from text, and written
-//! so that parsing gives the same value.
+//! Parsing and formatting of durations, fractions, rates and sizes. Formatted values parse back to
+//! the same value.
 //!
-//! Durations have Go's form: a sequence of decimal numbers with units, or the bare `0`. All
-//! arithmetic is integer, except for shares.
+//! Durations use Go's syntax: a sequence of decimal numbers with units, or `0`. All arithmetic is
+//! integer, except for fractions.
 
 use wavetank_protocol::Nanos;
 
-/// Longest duration: a hundred years. Sums of a few of them fit 64 bits.
+/// The maximum duration, 100 years. The sum of a few such durations fits in 64 bits.
 pub const MAX_DURATION: Nanos = 100 * 365 * 24 * 3600 * 1_000_000_000;
 
 const DURATION_UNITS: &[(&str, u64)] = &[
@@ -20,12 +20,12 @@ const DURATION_UNITS: &[(&str, u64)] = &[
     ("h", 3_600_000_000_000),
 ];
 
-/// Why a quantity was not understood: what is wrong, and what to write instead.
+/// An error from parsing a quantity.
 #[derive(Debug, PartialEq, Eq)]
 pub struct ParseError {
-    /// Fragment such as ``expected a duration such as `30s` ``.
+    /// What is wrong, for example ``expected a duration such as `30s` ``.
     pub message: String,
-    /// What to write; empty when that is not clear.
+    /// The suggested fix, or an empty string if there is none.
     pub label: String,
 }
 
@@ -35,29 +35,28 @@ fn parse_error<T>(message: impl Into<String>, instead: Option<String>) -> Result
 }
 
 fn unknown_unit<T>(unit: &str, of: &str, units: &str) -> Result<T, ParseError> {
-    let message = format!("`{}` is no unit of {of}", unit.trim());
-    Err(ParseError { message, label: format!("units are {units}") })
+    let message = format!("unknown {of} unit `{}`", unit.trim());
+    Err(ParseError { message, label: format!("valid units: {units}") })
 }
 
-/// Calls [`duration`] and returns an error as its two texts: what is wrong, and what to write
-/// instead.
+/// Parses a duration with [`duration`] and returns any error as a message and a suggested fix.
 pub fn parse_duration(text: &str) -> Result<Nanos, (String, String)> {
     duration(text).map_err(|wrong| (wrong.message, wrong.label))
 }
 
-/// Parses a duration in Go's form, such as `1m30s`, which cannot be negative.
+/// Parses a non-negative duration in Go's syntax, such as `1m30s`, into nanoseconds.
 pub fn duration(text: &str) -> Result<Nanos, ParseError> {
     let (negative, span) = signed_duration(text)?;
     if negative && span != 0 {
         return parse_error(
-            "a duration cannot be negative here",
+            "duration cannot be negative",
             text.strip_prefix('-').map(str::to_owned),
         );
     }
     Ok(span)
 }
 
-/// Parses a duration with a sign.
+/// Parses a signed duration into nanoseconds.
 pub fn offset(text: &str) -> Result<i64, ParseError> {
     let (negative, span) = signed_duration(text)?;
     // Bounded by `MAX_DURATION`, which fits.
@@ -81,8 +80,7 @@ fn signed_duration(text: &str) -> Result<(bool, Nanos), ParseError> {
         return Ok((false, 0));
     }
     if text.contains("..") {
-        let message =
-            "a range of durations is written `{from: 10s, to: 60s}`, where one is allowed";
+        let message = "expected a duration; keys that accept a range take `{from: 10s, to: 60s}`";
         return parse_error(message, None);
     }
     let mut rest = body;
@@ -94,19 +92,19 @@ fn signed_duration(text: &str) -> Result<(bool, Nanos), ParseError> {
         let end = after.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(after.len());
         let name = &after[..end];
         if name.is_empty() {
-            let message = "a bare number is no duration: it needs a unit";
+            let message = "duration is missing a unit";
             let is_whole = rest.len() == body.len();
             return parse_error(message, is_whole.then(|| format!("{text}s` or `{text}ms")));
         }
         let Some(nanos) = unit(DURATION_UNITS, name) else {
             if let Some(joined) = without_spaces(text) {
-                return parse_error("a duration is written without spaces", Some(joined));
+                return parse_error("duration cannot contain spaces", Some(joined));
             }
             return unknown_unit(name, "time", "`ns`, `us`, `ms`, `s`, `m`, `h`");
         };
         total += value.saturating_mul(nanos.into()) / u128::from(scale);
         if total > u128::from(MAX_DURATION) {
-            return parse_error("longer than a hundred years", None);
+            return parse_error("duration cannot exceed 100 years", None);
         }
         rest = &after[end..];
     }
@@ -116,7 +114,7 @@ fn signed_duration(text: &str) -> Result<(bool, Nanos), ParseError> {
     Ok((negative, total as Nanos))
 }
 
-/// The text without its spaces, if that is a duration.
+/// Returns the text without spaces, if the result is a valid duration.
 fn without_spaces(text: &str) -> Option<String> {
     if !text.contains(' ') {
         return None;
@@ -156,7 +154,7 @@ pub(crate) fn decimal(text: &str) -> Option<(u128, u64, &str)> {
     (digits > 0).then(|| (value, scale, &text[at..]))
 }
 
-/// Writes a duration in Go's form, with `us` for microseconds: `200ms`, `1m30s`, `72h0m0s`.
+/// Formats nanoseconds in Go's syntax, with `us` for microseconds: `200ms`, `1m30s`, `72h0m0s`.
 pub fn write_duration(span: Nanos) -> String {
     let (unit, name) = match span {
         0 => return "0s".to_owned(),
@@ -187,15 +185,15 @@ fn write_decimal(value: u64, unit: u64) -> String {
     format!("{whole}.{}", part.trim_end_matches('0'))
 }
 
-/// Writes a duration with a sign.
+/// Formats a signed duration.
 pub fn write_offset(offset: i64) -> String {
     let sign = if offset < 0 { "-" } else { "" };
     format!("{sign}{}", write_duration(offset.unsigned_abs()))
 }
 
-/// Parses a share between 0 and 1: `5%` or `0.05`.
+/// Parses a fraction between 0 and 1, written as `5%` or `0.05`.
 pub fn share(text: &str) -> Result<f64, ParseError> {
-    const EXPECTED: &str = "expected a share such as `5%` or `0.05`";
+    const EXPECTED: &str = "expected a percentage such as `5%` or a fraction such as `0.05`";
     let (number, percent) = match text.strip_suffix('%') {
         Some(number) => (number, true),
         None => (text, false),
@@ -211,21 +209,21 @@ pub fn share(text: &str) -> Result<f64, ParseError> {
         return if value <= 100.0 {
             Ok(value / 100.0)
         } else {
-            parse_error("a share is at most 100%", None)
+            parse_error("percentage cannot exceed 100%", None)
         };
     }
     if dots == 0 && value != 0.0 {
-        let message = "a bare number is no share: is it of 1 or of 100?";
+        let message = "ambiguous value: expected a percentage";
         return parse_error(message, (value <= 100.0).then(|| format!("{number}%")));
     }
     if value > 1.0 {
         let instead = (value <= 100.0).then(|| format!("{number}%"));
-        return parse_error("a share without `%` is at most 1.0", instead);
+        return parse_error("fraction cannot exceed 1.0", instead);
     }
     Ok(value)
 }
 
-/// Writes a share, in percent where that is exact and short.
+/// Formats a fraction, as a percentage if that is exact and short.
 pub fn write_share(share: f64) -> String {
     let percent = format!("{}%", share * 100.0);
     if percent.len() <= 8 && self::share(&percent) == Ok(share) {
@@ -235,7 +233,7 @@ pub fn write_share(share: f64) -> String {
     if plain.contains('.') || share == 0.0 { plain } else { format!("{plain}.0") }
 }
 
-/// Units of `tc` in bits, in lower case.
+/// The bit rate units of `tc`, in lowercase.
 const BIT_UNITS: &[(&str, u64)] = &[
     ("bit", 1),
     ("kbit", 1_000),
@@ -252,29 +250,26 @@ pub fn rate(text: &str) -> Result<u64, ParseError> {
     const EXPECTED: &str = "expected a rate such as `1mbit` or `10MB/s`";
     let Some((value, scale, name)) = decimal(text) else { return parse_error(EXPECTED, None) };
     if name.is_empty() {
-        return parse_error(
-            "a bare number is no rate: it needs a unit",
-            Some(format!("{text}mbit` or `{text}bit")),
-        );
+        return parse_error("rate is missing a unit", Some(format!("{text}mbit` or `{text}bit")));
     }
     let lower = name.to_ascii_lowercase();
     let per_second = lower.strip_suffix("/s");
-    // The words of `tc` that end in `bps` are bytes a second.
+    // In `tc`, units that end in `bps` are bytes per second.
     let bytes = per_second.or(lower.strip_suffix("ps")).and_then(|name| unit(SIZE_UNITS, name));
     let bits = unit(BIT_UNITS, per_second.unwrap_or(&lower)).or(bytes.map(|bytes| 8 * bytes));
     let Some(bits) = bits else {
         let units = "`bit`, `kbit`, `mbit`, `gbit` and `B/s`, `kB/s`, `MB/s`, `GB/s`";
-        return unknown_unit(name, "rates", units);
+        return unknown_unit(name, "rate", units);
     };
     let bytes = value.saturating_mul(bits.into()) / u128::from(scale) / 8;
     match u64::try_from(bytes) {
-        Ok(0) => parse_error("a rate is at least one byte a second", None),
+        Ok(0) => parse_error("rate must be at least 1B/s", None),
         Ok(bytes) if bytes <= 1 << 50 => Ok(bytes),
-        _ => parse_error("a rate is at most 1 PiB a second", None),
+        _ => parse_error("rate cannot exceed 1 PiB/s", None),
     }
 }
 
-/// Writes a rate, in bytes per second.
+/// Formats a rate given in bytes per second.
 pub fn write_rate(bytes: u64) -> String {
     format!("{}/s", write_size(bytes))
 }
@@ -295,18 +290,18 @@ pub fn size(text: &str) -> Result<u64, ParseError> {
     const EXPECTED: &str = "expected a size such as `1500B` or `64KiB`";
     let Some((value, scale, name)) = decimal(text) else { return parse_error(EXPECTED, None) };
     if name.is_empty() {
-        return parse_error("a bare number is no size: it needs a unit", Some(format!("{text}B")));
+        return parse_error("size is missing a unit", Some(format!("{text}B")));
     }
     let Some(bytes) = unit(SIZE_UNITS, &name.to_ascii_lowercase()) else {
-        return unknown_unit(name, "sizes", "`B`, `kB`, `MB`, `GB`, `KiB`, `MiB`, `GiB`");
+        return unknown_unit(name, "size", "`B`, `kB`, `MB`, `GB`, `KiB`, `MiB`, `GiB`");
     };
     match u64::try_from(value.saturating_mul(bytes.into()) / u128::from(scale)) {
         Ok(bytes) if bytes <= 1 << 50 => Ok(bytes),
-        _ => parse_error("a size is at most 1 PiB", None),
+        _ => parse_error("size cannot exceed 1 PiB", None),
     }
 }
 
-/// Writes a size, in the largest unit that divides it.
+/// Formats a size in the largest unit that divides it evenly.
 pub fn write_size(bytes: u64) -> String {
     for (unit, name) in [(1_000_000_000, "GB"), (1_000_000, "MB"), (1_000, "kB")] {
         if bytes >= unit && bytes.is_multiple_of(unit) {
@@ -316,7 +311,7 @@ pub fn write_size(bytes: u64) -> String {
     format!("{bytes}B")
 }
 
-/// Parses the rate error of a clock, in parts per billion: `100ppm`, `-20ppm`, `5ppb`, `0.1%`.
+/// Parses a clock drift such as `100ppm`, `-20ppm`, `5ppb` or `0.1%` into parts per billion.
 pub fn drift(text: &str) -> Result<i64, ParseError> {
     const EXPECTED: &str = "expected a drift such as `100ppm`, `-20ppm` or `0.1%`";
     let (negative, body) = split_sign(text);
@@ -327,19 +322,19 @@ pub fn drift(text: &str) -> Result<i64, ParseError> {
         "%" => 10_000_000,
         "" if value == 0 => 1,
         "" => {
-            let message = "a bare number is no drift: it needs a unit";
+            let message = "drift is missing a unit";
             return parse_error(message, Some(format!("{text}ppm")));
         }
         _ => return parse_error(EXPECTED, None),
     };
     let parts = value * parts / u128::from(scale);
     if parts > 500_000_000 {
-        return parse_error("a drift is at most 50%", None);
+        return parse_error("drift cannot exceed 50%", None);
     }
     Ok(if negative { -(parts as i64) } else { parts as i64 })
 }
 
-/// Writes the rate error of a clock in parts per million, or per billion if that is not whole.
+/// Formats a clock drift in parts per million, or in parts per billion if needed.
 pub fn write_drift(drift: i64) -> String {
     if drift % 1_000 == 0 { format!("{}ppm", drift / 1_000) } else { format!("{drift}ppb") }
 }

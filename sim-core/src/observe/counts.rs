@@ -1,47 +1,55 @@
-//! The counters of memberlist, over all nodes.
+//! memberlist's counter metrics, summed over all nodes.
 
 crate::metric_table::counters! {
     /// The counters of a run.
     Counts;
     false_positives: "false_positives.episodes" Count
-        "times that a running, reachable member was declared dead, by however many observers"
+        "times that a running, reachable node was declared dead, counted once per incident"
     false_positives_records: "false_positives.records" Count
-        "records of observers that turned dead about a running, reachable member"
+        "false positives, counted once per observing node"
     false_positives_healthy: "false_positives.records.healthy_member" Count
-        "records that turned dead about a reachable member that was not frozen, slow, down or of a wrong clock"
+        "false-positive records about a node that was not paused, slow, down or on a drifting clock"
     false_positives_unimpaired: "false_positives.records.unimpaired" Count
-        "such records at an observer that was not frozen, slow or of a wrong clock either"
+        "false-positive records where both the node and the observer were healthy"
     stale_deaths: "stale_deaths.records" Count
-        "records that turned dead about a reachable member because of a cut or its own restart"
-    suspicions: "suspicions" Count "records that turned suspect"
-    refutations: "refutations" Count "incarnations raised to refute an accusation"
-    resurrections: "resurrections" Count "dead or left records seen alive again without a restart"
-    missed: "missed" Count "live, reachable members that never learned of a change"
-    via_pushpull: "via_pushpull" Count "changes of belief that came by state exchange"
-    left_as_failed: "left_as_failed" Count "graceful leaves that some node recorded as a failure"
+        "times that an observer marked a reachable node dead because of an earlier partition or restart"
+    suspicions: "suspicions" Count "times that a node marked a member suspect"
+    refutations: "refutations" Count
+        "times that a node raised its incarnation number to refute a suspect or dead message"
+    resurrections: "resurrections" Count
+        "times that a dead or left member was marked alive again without a restart"
+    missed: "missed" Count
+        "times that a running, reachable node never learned of a membership change"
+    via_pushpull: "via_pushpull" Count "member state changes learned through push/pull sync"
+    left_as_failed: "left_as_failed" Count
+        "graceful leaves that at least one node recorded as a failure"
     name_conflicts: "name_conflicts" Count
-        "alive messages refused because the name is held at another address"
-    probes_sent: "probes.sent" Count "probes begun"
-    direct_timeouts: "probes.direct_timeouts" Count "probes whose direct ack did not come in time"
+        "alive messages rejected because the name is in use at another address"
+    probes_sent: "probes.sent" Count "probes started"
+    direct_timeouts: "probes.direct_timeouts" Count "probes whose direct ping timed out"
     probes_failed: "probes.failed" Count "probes that ended in a suspicion"
-    saved_by_tcp: "probes.saved_by_tcp" Count "probes that only the stream ping saved"
-    suspicion_timeouts: "suspicion_timeouts" Count "suspicion timers that declared a member dead"
-    queue_dropped: "queue.dropped" Count "messages dropped by a full handoff queue"
-    queue_replaced: "queue.replaced" Count "broadcasts silently replaced by the queue's id defect"
-    packets_sent: "packets.sent" Count "datagrams sent"
+    saved_by_tcp: "probes.saved_by_tcp" Count
+        "probes that succeeded only through the TCP fallback ping"
+    suspicion_timeouts: "suspicion_timeouts" Count
+        "suspicion timers that expired and marked a member dead"
+    queue_dropped: "queue.dropped" Count "messages dropped because the handoff queue was full"
+    queue_replaced: "queue.replaced" Count
+        "broadcasts silently replaced because of an ID collision bug in memberlist's queue"
+    packets_sent: "packets.sent" Count "UDP packets sent"
     packets_lost: "packets.lost" Count
-        "datagrams lost to link loss, corruption or a full link queue"
-    packets_cut: "packets.cut" Count "datagrams stopped by a partition or a block"
-    packets_unheard: "packets.unheard" Count "datagrams to a process or host that is not there"
-    bytes_sent: "bytes.sent" Bytes "datagram payload sent"
-    stream_bytes_sent: "stream.bytes.sent" Bytes "stream payload sent"
-    streams_failed: "streams.failed" Count "stream exchanges that failed"
-    msg_alive: "memberlist.msg.alive" Count "alive messages that were news to their handler"
-    msg_suspect: "memberlist.msg.suspect" Count "suspect messages that were news to their handler"
-    msg_dead: "memberlist.msg.dead" Count "dead messages that were news to their handler"
-    tcp_connect: "memberlist.tcp.connect" Count "streams opened to exchange state"
-    tcp_accept: "memberlist.tcp.accept" Count "streams accepted"
-    degraded_probe: "memberlist.degraded.probe" Count "probes begun with a health score above 0"
+        "UDP packets dropped by packet loss, corruption or a full link queue"
+    packets_cut: "packets.cut" Count "UDP packets dropped by a partition or a block"
+    packets_unheard: "packets.unheard" Count
+        "UDP packets sent to an address where no process was listening"
+    bytes_sent: "bytes.sent" Bytes "UDP payload bytes sent"
+    stream_bytes_sent: "stream.bytes.sent" Bytes "TCP payload bytes sent"
+    streams_failed: "streams.failed" Count "push/pull syncs and joins that failed"
+    msg_alive: "memberlist.msg.alive" Count "alive messages that changed the receiver's view"
+    msg_suspect: "memberlist.msg.suspect" Count "suspect messages that changed the receiver's view"
+    msg_dead: "memberlist.msg.dead" Count "dead messages that changed the receiver's view"
+    tcp_connect: "memberlist.tcp.connect" Count "TCP connections opened for push/pull syncs"
+    tcp_accept: "memberlist.tcp.accept" Count "TCP connections accepted"
+    degraded_probe: "memberlist.degraded.probe" Count "probes started with a health score above 0"
     degraded_timeout: "memberlist.degraded.timeout" Count
-        "suspicions whose timer expired without enough confirmations"
+        "suspicion timers that expired without enough confirmations"
 }

@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// The times that a change takes to reach the other members.
-pub(crate) const DISSEMINATION: [Metric; 5] = spread_times!("dissemination", "change", "have it");
+pub(crate) const DISSEMINATION: [Metric; 5] = spread_times!("dissemination", "an update");
 
 /// How much of each entry of the timeline a run lists.
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,73 +1,73 @@
-//! The metrics of applications other than Serf.
+//! Metrics of the applications other than Serf.
 
 use crate::{
     metric_table::{counters, metrics, spread_times},
     outcome::Metric,
 };
 
-/// How long their messages take to reach the other members.
+/// Dissemination times of broadcasts, silences, ring changes and container endpoints.
 pub const SPREAD_TIMES: [[Metric; 5]; 4] = [
-    spread_times!("broadcast", "broadcast sent", "have it"),
-    spread_times!("silences", "silence set", "have it"),
-    spread_times!("ring", "instance of a ring changed", "have it"),
-    spread_times!("endpoints", "container started", "of its network have it"),
+    spread_times!("broadcast", "a broadcast"),
+    spread_times!("silences", "a silence"),
+    spread_times!("ring", "a ring change"),
+    spread_times!("endpoints", "a new container's endpoint"),
 ];
 
-/// The other metrics except counters, in the order of reports.
+/// The remaining application trends and gauges, in report order.
 pub const METRICS: &[Metric] = metrics! {
-    Trend "direct.t100" Nanoseconds "message sent to one member until it has it"
+    Trend "direct.t100" Nanoseconds "time until a direct message reaches its recipient"
     Trend "endpoints.stale.time" Nanoseconds
-        "container gone or out of reach until no DNS gives it any more"
+        "time from a container stopping or becoming unreachable until no node's DNS returns it"
     Trend "endpoints.lost.time" Nanoseconds
-        "container gone from some DNS though it is there, until all who had it have it again"
+        "time that a running container is missing from DNS on a node that had it before"
     Trend "notifications.time" Nanoseconds
-        "alerts of a group fire until the first notification of them is sent"
+        "time from an alert group firing until its first notification is sent"
     Trend "notifications.duplicates.after" Nanoseconds
-        "notification sent until another peer sends the same"
+        "time between a notification and its first duplicate"
     Gauge "queue.broadcast.depth" Count
-        "queued broadcasts of the application, mean over time, per node"
-    Gauge "queue.broadcast.depth.max" Count
-        "greatest number of queued broadcasts of the application, per node"
+        "application broadcast queue length per node, averaged over time"
+    Gauge "queue.broadcast.depth.max" Count "peak application broadcast queue length per node"
 };
 
 counters! {
     /// The counters of a run with applications.
     AppCounts;
     broadcast_missed: "broadcast.missed" Count
-        "live, reachable members that never got a broadcast"
+        "times that a running, reachable node never received a broadcast"
     broadcast_pushpull: "broadcast.pushpull" Count
-        "broadcasts that a member got by push/pull first"
+        "times that a node first received a broadcast through push/pull sync"
     direct_missed: "direct.missed" Count
-        "messages to one live, reachable member that it never got"
+        "direct messages that never reached a running, reachable recipient"
     messages_dropped: "messages.dropped" Count
-        "messages of applications dropped because too many waited"
+        "application messages dropped because a queue was full"
     messages_pruned: "messages.pruned" Count
-        "queued broadcasts of applications dropped because there were too many"
+        "application broadcasts pruned because the queue exceeded its limit"
     messages_unsent: "messages.unsent" Count
-        "messages of applications to a member whose stream failed"
-    silences: "silences" Count "silences set"
+        "direct application messages whose TCP connection failed"
+    silences: "silences" Count "silences created"
     silences_late: "silences.late" Count
-        "silences that gossip did not bring to all live, reachable members"
-    silences_missed: "silences.missed" Count "live, reachable members that never got a silence"
-    notifications: "notifications" Count "notifications sent, each counted once"
-    notifications_duplicates: "notifications.duplicates" Count
-        "notifications that came more than once"
+        "silences that gossip failed to deliver to all running, reachable peers"
+    silences_missed: "silences.missed" Count
+        "times that a running, reachable peer never received a silence"
+    notifications: "notifications" Count "notifications sent, excluding duplicates"
+    notifications_duplicates: "notifications.duplicates" Count "notifications sent more than once"
     notifications_missed: "notifications.missed" Count
-        "groups of alerts that nobody was notified of"
+        "alert groups for which no notification was sent"
     notifications_silenced: "notifications.silenced" Count
-        "notifications sent although a silence mutes them, which the peer did not know"
-    ring_missed: "ring.missed" Count "live, reachable members that never got a change of a ring"
+        "notifications sent for silenced alerts by a peer that lacked the silence"
+    ring_missed: "ring.missed" Count
+        "times that a running, reachable node never received a ring change"
     ring_unhealthy: "ring.unhealthy" Count
-        "times that a member held a running instance unhealthy"
+        "times that a node considered a running ring instance unhealthy"
     ring_gone: "ring.gone" Count
-        "instances that some member's ring has at the end though their processes are gone"
+        "stopped instances still in at least one node's ring at the end of the run"
     ring_dropped: "ring.dropped" Count
-        "packets of gossip dropped because all writers of a member were busy"
+        "gossip packets dropped because all of a node's writers were busy"
     endpoints_missed: "endpoints.missed" Count
-        "live, reachable members of a network that never got a container of it"
+        "times that a running, reachable node never learned of a container on its network"
     endpoints_stale: "endpoints.stale" Count
-        "times that DNS at a node gave a container that was gone or out of reach"
+        "times that a node's DNS returned a stopped or unreachable container"
     endpoints_lost: "endpoints.lost" Count
-        "times that DNS at a node no longer gave a container that was there"
-    bulk_sync_bytes: "bulk_sync.bytes" Bytes "sent in bulk syncs of endpoints"
+        "times that a node's DNS stopped returning a running container"
+    bulk_sync_bytes: "bulk_sync.bytes" Bytes "bytes sent in NetworkDB bulk syncs"
 }

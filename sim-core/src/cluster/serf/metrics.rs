@@ -1,4 +1,4 @@
-//! The metrics of Serf, except counters.
+//! Serf's trend and gauge metrics.
 
 use crate::{
     metric_table::{metrics, spread_times},
@@ -6,32 +6,31 @@ use crate::{
 };
 
 /// How long a user event takes to reach the members.
-pub const EVENT_TIMES: [Metric; 5] = spread_times!("event", "user event sent", "have heard it");
+pub const EVENT_TIMES: [Metric; 5] = spread_times!("event", "a user event");
 
 /// How long a query takes to reach the members.
-pub const QUERY_TIMES: [Metric; 5] = spread_times!("query", "query sent", "have heard it");
+pub const QUERY_TIMES: [Metric; 5] = spread_times!("query", "a query");
 
-/// The other metrics, in the order of reports.
+/// The remaining Serf trends and gauges, in report order.
 pub const METRICS: &[Metric] = metrics! {
-    Trend "query.ack.time" Nanoseconds "query asked until an ack reached the asker in time"
-    Trend "query.response.time" Nanoseconds "query asked until a response reached the asker in time"
+    Trend "query.ack.time" Nanoseconds
+        "time from sending a query until an ack arrives within the timeout"
+    Trend "query.response.time" Nanoseconds
+        "time from sending a query until a response arrives within the timeout"
     Trend "reconnect.time" Nanoseconds
-        "failed member reachable again until the first Serf node holds it alive"
-    Gauge "queue.intent.depth" Count "messages in Serf's intent queue, mean over time, per node"
-    Gauge "queue.intent.depth.max" Count
-        "greatest number of messages in Serf's intent queue, per node"
-    Gauge "queue.event.depth" Count "messages in Serf's event queue, mean over time, per node"
-    Gauge "queue.event.depth.max" Count
-        "greatest number of messages in Serf's event queue, per node"
-    Gauge "queue.query.depth" Count "messages in Serf's query queue, mean over time, per node"
-    Gauge "queue.query.depth.max" Count
-        "greatest number of messages in Serf's query queue, per node"
+        "time from a failed member becoming reachable until the first Serf node sees it as alive"
+    Gauge "queue.intent.depth" Count "Serf intent queue length per node, averaged over time"
+    Gauge "queue.intent.depth.max" Count "peak Serf intent queue length per node"
+    Gauge "queue.event.depth" Count "Serf event queue length per node, averaged over time"
+    Gauge "queue.event.depth.max" Count "peak Serf event queue length per node"
+    Gauge "queue.query.depth" Count "Serf query queue length per node, averaged over time"
+    Gauge "queue.query.depth.max" Count "peak Serf query queue length per node"
     Gauge "clock.member.skew" Count
-        "greatest minus least Lamport clock of members among running nodes, per sample"
+        "difference between the highest and lowest member Lamport clock among running nodes"
     Gauge "clock.event.skew" Count
-        "greatest minus least Lamport clock of user events among running nodes, per sample"
+        "difference between the highest and lowest event Lamport clock among running nodes"
     Gauge "clock.query.skew" Count
-        "greatest minus least Lamport clock of queries among running nodes, per sample"
+        "difference between the highest and lowest query Lamport clock among running nodes"
     Gauge "coordinate.error" Share
-        "error of the estimated round trip relative to the true one, per pair, at the end"
+        "relative error of the estimated round-trip time per node pair at the end of the run"
 };

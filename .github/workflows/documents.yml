@@ -1,4 +1,4 @@
-# The documents' long commands, which `make test` leaves out.
+# Runs the slow commands in the docs, which `make test` skips.
 name: documents
 on:
   schedule:

@@ -1,4 +1,4 @@
-# A tag such as v1.2.3 becomes a release: a program for each platform, and a container image.
+# Publishes a binary for each platform and a container image when a tag such as v1.2.3 is pushed.
 name: release
 on:
   push:
@@ -14,7 +14,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - run: make dist
-      - name: The tag is the program's version
+      - name: Check that the tag matches the version
         run: test "$(dist/wavetank/wavetank --version)" = "wavetank ${GITHUB_REF_NAME#v}"
       - if: runner.os == 'Linux'
         run: sudo make alone

@@ -1,5 +1,5 @@
-# The page with the simulator inside, a sample report and the documentation, on GitHub Pages. Nothing happens until
-# somebody with the right to has chosen "GitHub Actions" as the source there (Settings, Pages): a workflow cannot.
+# Publishes the documentation and the playground on GitHub Pages.
+# To enable it, choose "GitHub Actions" as the source under Settings > Pages.
 name: site
 on:
   push:
@@ -23,7 +23,7 @@ jobs:
           if source=$(gh api "repos/$GITHUB_REPOSITORY/pages" --jq .build_type); then
             echo "source=$source" >> "$GITHUB_OUTPUT"
           else
-            echo '::notice::No site: its source would have to be "GitHub Actions" (Settings, Pages).'
+            echo '::notice::Site not published. Choose "GitHub Actions" as the source under Settings > Pages.'
           fi
   build:
     needs: wanted
@@ -31,6 +31,7 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v6
+      - run: cargo install --locked mdbook --version 0.5.2
       - run: make site
       - uses: actions/upload-pages-artifact@v5
         with:

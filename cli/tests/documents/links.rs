@@ -10,9 +10,9 @@ pub(crate) fn links(text: &str) -> Vec<&str> {
         fenced ^= fence;
         !fenced && !fence
     });
-    prose
-        .flat_map(|line| line.split("](").skip(1).filter_map(|rest| rest.split(')').next()))
-        .collect()
+    let after = |line, mark| str::split(line, mark).skip(1);
+    let targets = prose.flat_map(|line| after(line, "](").chain(after(line, "<img src=\"")));
+    targets.filter_map(|rest| rest.split([')', '"']).next()).collect()
 }
 
 #[test]
@@ -32,34 +32,21 @@ fn links_lead_to_existing_files_and_headings() {
             }
         }
     }
-    assert!(lost.is_empty(), "links that lead nowhere:\n{}", lost.join("\n"));
+    assert!(lost.is_empty(), "broken links:\n{}", lost.join("\n"));
 }
 
-/// The sections of every page of the guide, in this order.
-const SECTIONS: [&str; 5] = [
-    "The command",
-    "The picture",
-    "How to read it",
-    "What to do",
-    "What the simulation cannot say",
-];
-
 #[test]
-fn the_guide_lists_all_its_pages_and_these_have_the_same_sections() {
-    let guide_pages: Vec<String> = pages()
-        .into_iter()
-        .filter_map(|name| name.strip_prefix("docs/how-to/").map(str::to_owned))
-        .filter(|name| name != "README.md")
-        .collect();
-    let index = read(&root().join("docs/how-to/README.md"));
-    let listed = links(&index).into_iter().filter(|link| !link.starts_with(".."));
-    assert_eq!(listed.collect::<Vec<_>>(), guide_pages);
-    for page in guide_pages {
-        let text = read(&root().join("docs/how-to").join(&page));
-        let sections = text.lines().filter_map(|line| line.strip_prefix("## "));
-        let known: Vec<&str> = sections.filter(|section| SECTIONS.contains(section)).collect();
-        assert_eq!(known, SECTIONS, "{page}");
-        assert!(text.contains("<!-- picture: "), "{page} has no picture");
+fn the_book_lists_every_page_and_links_only_within_itself() {
+    let summary = read(&root().join("docs/SUMMARY.md"));
+    for page in pages() {
+        let Some(name) = page.strip_prefix("docs/").filter(|name| *name != "SUMMARY.md") else {
+            continue;
+        };
+        assert!(links(&summary).contains(&name), "add {name} to docs/SUMMARY.md");
+        let outside = "../".repeat(page.matches('/').count());
+        for link in links(&read(&root().join(&page))) {
+            assert!(!link.starts_with(&outside), "{page}: {link} is not part of the book");
+        }
     }
 }
 

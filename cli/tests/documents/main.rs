@@ -1,15 +1,14 @@
-//! Checks that the `console` blocks and pictures of the documents match the output of their
-//! commands.
+//! Checks that the `console` blocks and plots in the docs match the output of their commands.
 //!
 //! For each page a shell runs in a copy of the repository's documents. It saves the files that the
 //! page asks to save, and runs the commands behind `$ `. In the shown output a line `...` stands
 //! for omitted lines. Blocks of other languages are not run.
 //!
 //! Two comments control this: `<!-- long -->` above a block that takes more than a second or two,
-//! and `<!-- picture: FILE -->` above an image that the commands of its page write as that file.
+//! and `<!-- plot: FILE -->` above an image that the commands of its page write as that file.
 //!
-//! `make test` skips the long blocks, `make documents` runs all of them, and `make documents
-//! BLESS=1` writes the current output into the pages.
+//! `make test` skips the long blocks, `make documents` runs all of them, and `make bless`
+//! writes the current output into the pages.
 
 mod links;
 mod shown;
@@ -53,7 +52,7 @@ fn pages() -> Vec<String> {
 /// `WAVETANK` is the path of an optimised build, with which the long blocks run too; `PAGE` selects
 /// pages by a part of their names.
 #[test]
-fn blocks_and_pictures_match_the_output_of_their_commands() {
+fn blocks_and_plots_match_the_output_of_their_commands() {
     let program = env::var_os("WAVETANK").map(PathBuf::from);
     let bless = env::var("BLESS").is_ok_and(|bless| !bless.is_empty());
     let chosen = env::var("PAGE").unwrap_or_default();
@@ -72,8 +71,7 @@ fn blocks_and_pictures_match_the_output_of_their_commands() {
     } else {
         assert!(
             found.is_empty(),
-            "{found}\n\nThe documents show something else than what comes out. If that is as it should be, \
-             `make documents BLESS=1` writes it into them."
+            "{found}\n\nThe docs differ from the actual output. If the change is intended, run `make bless`."
         );
     }
 }
@@ -97,7 +95,7 @@ fn check_page(name: &str, program: Option<&Path>, bless: bool) -> Vec<String> {
     }
     let program = program.unwrap_or(Path::new(env!("CARGO_BIN_EXE_wavetank")));
     let workspace = Path::new(env!("CARGO_TARGET_TMPDIR")).join("documents");
-    // Commands of the guide run in its folder.
+    // How-to commands run in the how-to directory.
     let folder = workspace.join(if name.starts_with("docs/how-to/") { "docs/how-to" } else { "" });
     set_up(&workspace, program);
     for (nth, step) in steps.iter().enumerate() {
@@ -140,9 +138,9 @@ fn check_page(name: &str, program: Option<&Path>, bless: bool) -> Vec<String> {
     if bless && !differences.is_empty() {
         fs::write(&page, lines.join("\n") + "\n").expect("the page");
     }
-    for (made, kept) in pictures(&lines) {
+    for (made, kept) in plots(&lines) {
         let Ok(drawn) = fs::read(folder.join(made)) else {
-            // Pictures of long blocks are missing where these are skipped.
+            // Skipped long blocks do not write their plots.
             if all {
                 differences.push(format!("{name}: no command makes {made}"));
             }
@@ -150,9 +148,9 @@ fn check_page(name: &str, program: Option<&Path>, bless: bool) -> Vec<String> {
         };
         let kept = page.with_file_name(kept);
         if fs::read(&kept).ok().as_ref() != Some(&drawn) {
-            differences.push(format!("{name}: {} is not the {made} of today", kept.display()));
+            differences.push(format!("{name}: {} differs from {made}", kept.display()));
             if bless {
-                fs::write(kept, drawn).expect("a picture");
+                fs::write(kept, drawn).expect("a plot");
             }
         }
     }
@@ -217,12 +215,11 @@ fn is_whole(command: &str) -> bool {
     !command.ends_with("\\\n") && !in_here_document && parses.expect("a shell").success()
 }
 
-/// The files that commands write as pictures, each with the image that shows it.
-fn pictures<'a>(lines: &[&'a str]) -> Vec<(&'a str, &'a str)> {
+/// Pairs each plot that a command writes with the committed image that shows it.
+fn plots<'a>(lines: &[&'a str]) -> Vec<(&'a str, &'a str)> {
     let pairs = lines.windows(2).filter_map(|pair| {
-        let made = pair[0].strip_prefix("<!-- picture: ")?.strip_suffix(" -->")?;
-        let image = pair[1].split_once("](").expect("an image below its comment").1;
-        Some((made, image.trim_end_matches(')')))
+        let made = pair[0].strip_prefix("<!-- plot: ")?.strip_suffix(" -->")?;
+        Some((made, *links::links(pair[1]).first().expect("an image below its comment")))
     });
     pairs.collect()
 }

@@ -248,7 +248,7 @@ fn memberlist_names_nothing_above_it_and_no_protocol_names_the_simulator() {
 #[test]
 fn all_workflows_use_the_same_release_of_an_action() {
     let folder = fs::read_dir(root().join(".github/workflows")).unwrap();
-    let written = ["cli/src/commands/sweep/emit/github.yaml", "docs/install.md"];
+    let written = ["cli/src/commands/sweep/emit/github.yaml", "docs/ci.md"];
     let files =
         folder.map(|file| file.unwrap().path()).chain(written.map(|file| root().join(file)));
     let text: String = files.map(|file| fs::read_to_string(file).unwrap()).collect();
@@ -262,7 +262,8 @@ fn all_workflows_use_the_same_release_of_an_action() {
 
 #[test]
 fn files_that_the_architecture_names_are_there() {
-    let text = fs::read_to_string(root().join("ARCHITECTURE.md")).unwrap();
+    let read = |name| fs::read_to_string(root().join(name)).unwrap();
+    let text = read("ARCHITECTURE.md") + &read("CONTRIBUTING.md");
     let sources = sources();
     let named = Regex::new(r"`([\w/{},]+\.rs)`").unwrap();
     let missing: Vec<_> = named

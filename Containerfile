@@ -1,4 +1,4 @@
-# The program of `make dist` and nothing else:
+# An image that contains only the binary from `make dist`:
 #   docker build --file Containerfile --tag wavetank dist/wavetank
 #   docker run --rm --volume "$PWD:/work" wavetank run my.yaml --out runs/my
 FROM scratch

@@ -28,7 +28,7 @@ use KeyMeaning::{Custom, Irrelevant, Label, NotModelled, Setting};
 const MIN_GOSSIP_NODES: u64 = 3;
 
 const TLS: KeyMeaning =
-    NotModelled("TLS around the gossip is not simulated; bytes and streams will differ");
+    NotModelled("gossip TLS is not simulated, so byte and TCP connection counts will differ");
 
 /// Flags behind `--cluster.`.
 const FLAGS: &[Key] = &[
@@ -98,15 +98,14 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let first = state.peers.first().map(|(_, at)| *at);
     builder.set("gossip_nodes", "", ConfigValue::Number(targets), Origin::Derived { rule }, first);
     if let Some(first) = first.filter(|_| targets > MIN_GOSSIP_NODES) {
-        let other =
-            if names_each_peer_once { "; with more or fewer nodes half of those" } else { "" };
-        let text = format!("{count} peers: gossip_nodes is half of their number, {targets}{other}");
+        let other = if names_each_peer_once { "; it scales with the number of nodes" } else { "" };
+        let text = format!("gossip_nodes is {targets}, half of the {count} peers{other}");
         builder.note(NoteKind::Quirk, "--cluster.peer", first, text);
     }
     builder.note_rule(
         "--cluster.peer",
-        "gossip_nodes is max(number of peers / 2, 3), and so is the retransmit multiplier of Alertmanager's \
-         own queue; memberlist's retransmit_mult stays 4",
+        "gossip_nodes and the retransmit multiplier of Alertmanager's own queue are both \
+         max(number of peers / 2, 3); memberlist's retransmit_mult stays at 4",
     );
     Ok(Imported { names_each_peer_once, ..builder.finish()? })
 }
@@ -197,10 +196,9 @@ fn read_flags(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSt
         && !flags::holds_arguments(text)
     {
         let at = span(file, 0..0);
-        let help = "give the command line with its `--cluster.` flags, the unit file or the manifest that \
-                    holds it, or the operator's `kind: Alertmanager`; of a chart's values what \
-                    `helm template` renders";
-        let message = "no flag in this file: `alertmanager.yml` has no say in gossip";
+        let help = "pass a command line, systemd unit or manifest with `--cluster.*` flags, or a \
+            `kind: Alertmanager` resource; for a Helm chart, pass the output of `helm template`";
+        let message = "no flags found; `alertmanager.yml` does not configure gossip";
         builder.sources.problem(at, message, "here", Some(help));
     }
     let flags = flags_of_first_container(file, flags, builder, state);
@@ -227,7 +225,7 @@ fn flags_of_first_container(
     let Some(((first, settings), others)) = command_lines.split_first() else { return flags };
     for (other, _) in others.iter().filter(|(_, theirs)| theirs != settings) {
         let place = builder.sources.place(first.command[0].span);
-        let text = format!("other settings than at {place}, which are taken for all");
+        let text = format!("settings differ from {place}; using those for all nodes");
         builder.note(NoteKind::Quirk, "--cluster", other.command[0].span, text);
     }
     state.replicas = first.replicas.or(state.replicas);
@@ -276,22 +274,23 @@ fn read_custom_flag(
         state.own_address = Some(address);
     }
     if let Some(before) = state.seen_flags.insert(flag.key.clone(), at) {
-        let message = format!("{key}: given twice, which Alertmanager refuses");
+        let message = format!("{key}: Alertmanager rejects duplicate flags");
         let place = if before.text_index == at.text_index {
             format!("line {}", builder.sources.line(before))
         } else {
             builder.sources.place(before)
         };
-        let label = format!("{place} has it already: keep one");
+        let label = format!("already set at {place}");
         builder.sources.problem(at, message, label, None);
         return true;
     }
     // In an item of a YAML list quotation marks inside of the word are part of it; what was meant
     // is clear.
     if flag.key == "listen-address" && text.trim_matches(['"', '\'']).is_empty() {
-        let message = "--cluster.listen-address: empty, so this Alertmanager forms no cluster";
-        let help = "give an address such as `--cluster.listen-address=0.0.0.0:9094`, or leave the flag out";
-        builder.sources.problem(at, message, "nothing gossips", Some(help));
+        let message = "--cluster.listen-address: an empty address disables clustering";
+        let help =
+            "set an address such as `--cluster.listen-address=0.0.0.0:9094`, or remove the flag";
+        builder.sources.problem(at, message, "gossip is disabled", Some(help));
     }
     false
 }
@@ -342,8 +341,8 @@ fn read_embedded_routes(file: usize, builder: &mut ImportBuilder<'_>) -> bool {
     !found.is_empty()
 }
 
-const UNREAD_ROUTES: &str = "in base64 or with escapes, so not read: import the file itself too, which has the times of \
-                             routes";
+const UNREAD_ROUTES: &str = "skipped because it is base64-encoded or escaped; also import the \
+    plain file to read the route timings";
 
 /// The entries of a manifest or of values of a chart whose text is `alertmanager.yml`.
 fn collect_configurations<'v>(node: &'v Node, found: &mut Vec<&'v Pair>) {
@@ -368,7 +367,7 @@ fn read_route(route: &Node, is_root: bool, builder: &mut ImportBuilder<'_>) {
             let time = setting.get(&builder.config).unwrap_or(setting.default());
             let _ = setting.set(&mut builder.defaults, time);
         } else if builder.read_value(name, &key, value) != root {
-            let text = "a child route's own time; here the root's holds for all";
+            let text = "child route timings are not simulated; using the root route's value";
             builder.note(NoteKind::NotModelled, &key, value.span, text);
         }
     }
@@ -485,16 +484,17 @@ fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, state: &mut Impor
 fn add_operator_peers(builder: &mut ImportBuilder<'_>, state: &mut ImportState) {
     let Some(pods) = state.pods.take() else { return };
     if pods.name.is_empty() && builder.config.label.len == 0 {
-        let text = "the operator labels packets NAMESPACE/NAME, which is not in this file: they are simulated without \
-                    it, and shorter";
+        let text = "the operator labels packets with NAMESPACE/NAME, but this file has no resource \
+            name; simulated packets have no label and are smaller";
         builder.note_rule("clusterLabel", text);
     }
     state.peers.extend(pods.additional_peers);
     let Some((count, at)) = pods.replicas else { return };
     if count == 0 || (count == 1 && !pods.force_cluster_mode) {
-        let help = "write `replicas: 3`, or `forceEnableClusterMode: true`";
-        let message = format!("spec.replicas: with {count} the operator turns clustering off");
-        return builder.sources.problem(at, message, "nothing gossips", Some(help));
+        let help = "set `replicas: 3` or `forceEnableClusterMode: true`";
+        let message =
+            format!("spec.replicas: the operator disables clustering when `replicas` is {count}");
+        return builder.sources.problem(at, message, "gossip is disabled", Some(help));
     }
     let name = pods.name;
     let peer = |i| (format!("alertmanager-{name}-{i}.alertmanager-operated:9094"), at);
@@ -510,21 +510,21 @@ pub fn export(
     let targets = config.gossip_nodes;
     let why = |name: &str| match name {
         "gossip_nodes" if u64::from(targets) > MIN_GOSSIP_NODES => format!(
-            "Alertmanager takes half the number of peers: name {} or {} of them with `--cluster.peer`",
+            "Alertmanager uses half the number of peers; list {} or {} peers with `--cluster.peer`",
             2 * targets,
             2 * targets + 1
         ),
         "gossip_nodes" => {
-            "Alertmanager takes half the number of peers, and never fewer than 3".to_owned()
+            "Alertmanager uses half the number of peers, with a minimum of 3".to_owned()
         }
         "group_wait" | "group_interval" | "repeat_interval" => {
-            "it is the route's: write it into `alertmanager.yml`".to_owned()
+            "this is a route setting; set it in `alertmanager.yml`".to_owned()
         }
-        _ => "Alertmanager has no flag for it; keep memberlist's value".to_owned(),
+        _ => "Alertmanager has no flag for this setting".to_owned(),
     };
     let default = options.defaults.unwrap_or(preset_config("alertmanager"));
     let mut settings = export_settings(config, default, flag_of, why, options.always_written);
-    settings.check_encryption(config, "Alertmanager has TLS (`--cluster.tls-config`)");
+    settings.check_encryption(config, "Alertmanager uses TLS (`--cluster.tls-config`)");
     let mut notes = settings.comments(options)?;
     let label = label_text(config, options, "--cluster.label", &mut notes);
     let label = label.map(|text| ("--cluster.label", text));

@@ -79,7 +79,8 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     builder.note_rule(
         "",
         format!(
-            "a packet holds {MTU} less {HEADER_BYTES} bytes; Docker has no other key for its gossip"
+            "the maximum packet size is {MTU} minus {HEADER_BYTES} bytes; Docker has no other \
+             gossip settings"
         ),
     );
     builder.finish()
@@ -93,8 +94,8 @@ fn read_flags(file: usize, builder: &mut ImportBuilder<'_>) -> Vec<Pair> {
     let Some(mut flags) = flags::read(builder, file, &takes_value) else { return Vec::new() };
     if flags.is_empty() && !matches!(text.trim(), "" | "dockerd") && !flags::holds_arguments(text) {
         let at = span(file, 0..0);
-        let help = "give `daemon.json`, or the command line of `dockerd`";
-        builder.sources.problem(at, "no JSON and no flag of Docker", "here", Some(help));
+        let help = "pass `daemon.json` or the `dockerd` command line";
+        builder.sources.problem(at, "no Docker JSON config or flags found", "here", Some(help));
     }
     let only_flags = !builder.sources.files().iter().any(File::is_json);
     flags.retain(|flag| {
@@ -122,17 +123,20 @@ fn read_mtu(
     if let Some((other, before)) = given.replace((flag, value.span))
         && other != flag
     {
-        let message =
-            format!("{key}: given as a flag and in the file, with which Docker does not start");
-        let label = format!("{} has it too: keep one", builder.sources.file_name(before));
+        let message = format!(
+            "{key}: Docker does not start if this is set both as a flag and in the config \
+                file"
+        );
+        let label = format!("also set in {}", builder.sources.file_name(before));
         return builder.sources.problem(value.span, message, label, None);
     }
     let Some(bytes) = value.plain().and_then(|text| text.parse::<u64>().ok()) else {
-        return builder.wrong_type(key, value, "a whole number of bytes such as 1500");
+        return builder.wrong_type(key, value, "a byte count such as 1500");
     };
     if !(MIN_MTU..=MAX_MTU).contains(&bytes) {
-        let message = format!("{key}: {bytes} bytes; the simulator takes {MIN_MTU} to {MAX_MTU}");
-        let help = "the control plane runs over UDP: 1500 is Ethernet's, 9000 that of jumbo frames";
+        let message = format!("{key}: expected {MIN_MTU} to {MAX_MTU} bytes, found {bytes}");
+        let help = "the control plane uses UDP; typical values are 1500 (Ethernet) and 9000 (jumbo \
+            frames)";
         return builder.sources.problem(value.span, message, "out of range", Some(help));
     }
     let rule = format!("{MTU} {bytes} - {HEADER_BYTES}, {}", builder.sources.place(value.span));
@@ -152,8 +156,8 @@ pub fn export(
         (name == "udp_buffer_size" && fits).then(|| format!("{dashes}{MTU}"))
     };
     let why = |name: &str| match name {
-        "udp_buffer_size" => format!("{MTU} is at most {MAX_MTU}"),
-        _ => "Docker sets it in code".to_owned(),
+        "udp_buffer_size" => format!("{MTU} cannot exceed {MAX_MTU}"),
+        _ => "Docker hardcodes this setting".to_owned(),
     };
     let default = preset_config("docker-networkdb");
     let mut settings = export_settings(config, default, key, why, options.always_written);

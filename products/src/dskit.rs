@@ -30,15 +30,13 @@ use crate::{
 use KeyMeaning::{Custom, Irrelevant, Label, NotModelledUnless, Secret, Setting};
 
 // Why some keys are not simulated.
-const TOMBSTONES_NOTE: &str = "keys of dskit's key-value store are never deleted here";
+const TOMBSTONES_NOTE: &str = "deleting keys from dskit's key-value store is not simulated";
 const STORE_NOTE: &str = "this part of dskit's key-value store is not simulated";
-const TRANSPORT_NOTE: &str = "the simulator has the default";
-const LABELS_NOTE: &str = "\
-    dskit's fork of memberlist then takes packets with, without and with another label \
-    (grafana/dskit#187), so that a label can be rolled out; memberlist's \
-    `skip_inbound_label_check`, which is what the simulator has, drops packets that carry a \
-    label: the setting stays false, and members of different labels do not hear each other here, \
-    while there they do";
+const TRANSPORT_NOTE: &str = "only the default value is simulated";
+const LABELS_NOTE: &str = "with this option, dskit's memberlist fork accepts packets with any \
+    label or none, so that a label can be rolled out (grafana/dskit#187). Wavetank only models \
+    upstream's `skip_inbound_label_check`, which drops labeled packets, and leaves it off. Nodes \
+    with different labels can communicate in dskit but not in the simulation";
 
 /// Keys below `memberlist:`, with a dot for a map in it.
 const KEYS: &[Key] = &[
@@ -67,16 +65,10 @@ const KEYS: &[Key] = &[
     ("broadcast_timeout_for_local_updates_on_shutdown", NotModelledUnless("10s", STORE_NOTE)),
     ("cluster_label_verification_disabled", NotModelledUnless("false", LABELS_NOTE)),
     ("obsolete_entries_timeout", NotModelledUnless("30s", TOMBSTONES_NOTE)),
-    ("leave_timeout", NotModelledUnless("20s", "write it in the scenario: `leave: {timeout}`")),
+    ("leave_timeout", NotModelledUnless("20s", "set this in the scenario with `leave: {timeout}`")),
     ("packet_write_timeout", NotModelledUnless("5s", TRANSPORT_NOTE)),
     ("acquire_writer_timeout", NotModelledUnless("250ms", TRANSPORT_NOTE)),
-    (
-        "tls_enabled",
-        NotModelledUnless(
-            "false",
-            "TLS around packets and streams is not simulated; bytes will differ",
-        ),
-    ),
+    ("tls_enabled", NotModelledUnless("false", "TLS is not simulated, so byte counts will differ")),
     (
         "node_name advertise_addr advertise_port bind_addr bind_port join_members \
          abort_if_cluster_fast_join_fails abort_if_cluster_fast_join_fails_min_nodes \
@@ -159,8 +151,10 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     ring.finish(&mut builder);
     store.finish(&mut builder);
     if !sets_memberlist && !builder.sources.has_problems() {
-        let help = "the defaults are `wavetank run --preset dskit`; a chart's own are in what `helm template` renders";
-        let message = "nothing here sets memberlist: no `memberlist:` block with settings, no `-memberlist.` flag";
+        let help = "to simulate the defaults, run `wavetank run --preset dskit`; for a Helm chart, \
+            import the output of `helm template`";
+        let message = "no memberlist settings found: expected a non-empty `memberlist:` block or \
+            `-memberlist.*` flags";
         builder.sources.problem(SourceSpan::default(), message, "", Some(help));
     }
     note_rules(&mut builder, randomize_node_name);
@@ -172,26 +166,28 @@ fn note_rules(builder: &mut ImportBuilder<'_>, randomize_node_name: bool) {
     if let Some(fixed) = builder.describe_unset(&UNRELEASED_SETTINGS) {
         let min_suspicion = suspicion_limits(&builder.config, 3).min;
         let text = format!(
-            "dskit's code fixes {fixed}: three members suspect for at least {}",
+            "dskit hardcodes {fixed}, so the suspicion timeout in a 3-node cluster is at least {}",
             ConfigValue::Duration(min_suspicion)
         );
         builder.note_rule("", text);
     }
     builder.note_rule(
         "",
-        "dskit sends probes over TCP, the simulator in datagrams: what is lost of them here is sent again there",
+        "dskit sends probes over TCP, which retransmits lost packets; the simulator sends them \
+         over UDP, which does not",
     );
     if builder.config.app.is_some_and(|app| app.zone_aware) {
         builder.note_rule(
             "memberlist.zone_aware_routing",
-            "a scenario has zones and bridges as groups: `labels: {zone: a}`, and `config: {bridge: true}`",
+            "model zones and bridges as scenario groups, with `labels: {zone: a}` and `config: \
+             {bridge: true}`",
         );
     }
     if randomize_node_name {
         builder.note_rule(
             "memberlist.randomize_node_name",
-            "a restarted member has a new name (4 random bytes behind it) and the old one stays as a dead \
-             member: write `restart: {name: new}` in a scenario",
+            "a restarted node gets a new name (a random 4-byte suffix) and its old name remains as \
+             a dead member; use `restart: {name: new}` in scenarios",
         );
     }
 }
@@ -248,7 +244,7 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
     read.extend(embedded.iter().map(|(path, _)| top_key(path)));
     if let Some(other) = foreign.iter().find(|block| block.has_settings()) {
         let path = builder.sources.redacted_path(other.entry.key_span, &other.path);
-        let text = format!("of another application (`{path}`), so not read");
+        let text = format!("skipped because it belongs to another application (`{path}`)");
         builder.note(NoteKind::Quirk, &other.entry.key, other.entry.key_span, text);
     }
     let owner = blocks.first().map(|block| top_key(&block.path));
@@ -263,8 +259,8 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
         if !path.is_empty() && block.has_settings() {
             let path = builder.sources.redacted_path(entry.key_span, path);
             let text = format!(
-                "the block was found below `{path}`, as in values of a chart; the application itself \
-                 reads it at the top level"
+                "found under `{path}`, as in Helm chart values; the application itself expects \
+                 this block at the top level"
             );
             builder.note(NoteKind::Quirk, &entry.key, entry.key_span, text);
         }
@@ -279,11 +275,11 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
     }
     match template {
         Some(at) if !state.sets_memberlist && arguments.is_empty() => {
-            let message = "the `memberlist:` block is in a template, which nobody has rendered";
-            builder.sources.problem(at, message, "here it begins", Some(RENDER_HINT));
+            let message = "the `memberlist:` block is inside an unrendered template";
+            builder.sources.problem(at, message, "template starts here", Some(RENDER_HINT));
         }
         Some(at) => {
-            let text = "the template in this file has a `memberlist:` block too, which is not read";
+            let text = "skipped another `memberlist:` block inside a template in this file";
             builder.note(NoteKind::Quirk, "memberlist", at, text);
         }
         None => {}
@@ -296,7 +292,8 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
         builder.nodes = Some(count);
         read.insert("ingester".to_owned());
         let text = format!(
-            "taken for the number of nodes, {count}; the pods of other components gossip too, and are not counted"
+            "used as the node count ({count}); pods of other components also gossip but are not \
+             counted"
         );
         builder.note(NoteKind::Quirk, "ingester.replicas", at, text);
     }
@@ -308,7 +305,8 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
     }
     for chart::Argument { path, flag } in arguments {
         let text = format!(
-            "a flag of these members alone (`{path}`), which counts over the file; here it holds for all nodes"
+            "overrides the config file for one component (`{path}`); the simulation applies it to \
+             all nodes"
         );
         builder.note(NoteKind::Quirk, &format!("-{}", flag.key), flag.key_span, text);
         state.sets_memberlist |= flag.key.starts_with("memberlist.");
@@ -342,7 +340,8 @@ fn read_keys(
         UnknownKeys::Noted,
         &mut |builder, key, meaning, entry| {
             if matches!(meaning, Setting(name) if UNRELEASED_SETTINGS.contains(&name)) {
-                let text = "released versions refuse this key and do not start; it is proposed in grafana/dskit#1034";
+                let text = "released versions fail to start with this key; it is proposed in \
+                    grafana/dskit#1034";
                 builder.note(NoteKind::Quirk, key, entry.value.span, text);
             }
             let is_custom = matches!(meaning, Custom);
@@ -405,18 +404,23 @@ pub fn export(
     let why = |name: &str| {
         let text = match name {
             "probe_interval" | "probe_timeout" | "suspicion_mult" => {
-                "dskit fixes it in code; grafana/dskit#1034 proposes a key"
+                "dskit hardcodes this setting; grafana/dskit#1034 proposes a key for it"
             }
-            "disable_tcp_pings" => "dskit has no stream pings, its packets travel over TCP already",
+            "disable_tcp_pings" => {
+                "dskit disables TCP fallback pings because all of its packets already use TCP"
+            }
             "skip_inbound_label_check" => {
-                "dskit's `cluster_label_verification_disabled` is another thing: its fork of memberlist \
-                 lets packets with a label through (grafana/dskit#187), this setting drops them"
+                "this setting drops labeled packets, whereas dskit's \
+                 `cluster_label_verification_disabled` accepts them (grafana/dskit#187)"
             }
-            "udp_buffer_size" => "dskit fixes its packets at 10 MiB, as they travel over TCP",
-            "auto_forget" => "Loki has `autoforget_unhealthy`, Mimir forgets after ten time-outs",
-            "bridge" => "it is some members' alone: `zone_aware_routing.role`",
-            "ha_pairs" | "ha_update_timeout" => "it is the distributors': see their `ha_tracker`",
-            _ => "dskit has no key for it; keep memberlist's value",
+            "udp_buffer_size" => "dskit sends packets over TCP and hardcodes a 10 MiB limit",
+            "auto_forget" => {
+                "Loki uses `autoforget_unhealthy`, and Mimir forgets an instance \
+                after 10 heartbeat timeouts"
+            }
+            "bridge" => "this is a per-node setting; use `zone_aware_routing.role`",
+            "ha_pairs" | "ha_update_timeout" => "this is a distributor setting; see `ha_tracker`",
+            _ => "dskit does not expose this setting",
         };
         text.to_owned()
     };
@@ -427,7 +431,7 @@ pub fn export(
     }
     let default = options.defaults.unwrap_or(&default);
     let mut settings = export_settings(config, default, key, why, options.always_written);
-    settings.check_encryption(config, "dskit has TLS (`tls_enabled`)");
+    settings.check_encryption(config, "dskit uses TLS (`tls_enabled`)");
     let comments = settings.comments(options)?;
     let mut notes = Vec::new();
     let label = label_text(config, options, "cluster_label", &mut notes);
@@ -454,8 +458,8 @@ pub fn export(
     lines.extend(append_remarks(ours, "  #"));
     let of_ring = lines_of("ingester.ring.", "    ");
     if !of_ring.is_empty() {
-        let place = "# Mimir's place; in Loki, Tempo and Cortex it is `lifecycler`, with `heartbeat_timeout` in \
-                     its `ring`.";
+        let place = "# Mimir layout. Loki, Tempo and Cortex use `lifecycler`, with \
+            `heartbeat_timeout` under its `ring`.";
         lines.push(place.to_owned());
         lines.push("ingester:\n  ring:".to_owned());
         lines.extend(append_remarks(of_ring, "  #"));

@@ -122,7 +122,7 @@ pub fn export_settings(
     settings.keys.sort_by_key(|(_, setting)| setting.wanted != setting.default);
     if wanted.serf.is_some() != default.serf.is_some() {
         let says = |on: bool| if on { "present" } else { "absent" };
-        let why = "the product is either with Serf or without; settings of Serf are left out";
+        let why = "the product determines whether Serf is used, so Serf settings are omitted";
         settings.add_inexpressible(
             "serf",
             says(wanted.serf.is_some()),
@@ -151,8 +151,13 @@ impl ExportSettings {
     /// Adds the cluster label, if there is one, for a product without labels.
     pub fn check_label(&mut self, config: &Config) {
         if config.label.len > 0 {
-            let value = format!("a text of {} bytes", config.label.len);
-            self.add_inexpressible("label", value, "none", "the product has no cluster labels");
+            let value = format!("a {}-byte string", config.label.len);
+            self.add_inexpressible(
+                "label",
+                value,
+                "none",
+                "the product does not support cluster labels",
+            );
         }
     }
 
@@ -164,7 +169,7 @@ impl ExportSettings {
                 "encryption",
                 "on",
                 "off",
-                format!("{has} instead of memberlist's keys"),
+                format!("{has} instead of memberlist's encryption"),
             );
         }
     }
@@ -176,7 +181,7 @@ impl ExportSettings {
             return Err(self.inexpressible.clone());
         }
         let comment = |Inexpressible { name, value, instead, why }: &Inexpressible| {
-            format!("{name} = {value} cannot be set, {instead} stays in force: {why}")
+            format!("cannot set {name} = {value} (remains {instead}): {why}")
         };
         Ok(self.inexpressible.iter().map(comment).collect())
     }
@@ -194,7 +199,7 @@ pub fn label_text<'a>(
         return None;
     }
     if options.label.is_empty() {
-        notes.push(format!("the cluster label is not written: add `{key}` yourself"));
+        notes.push(format!("the cluster label is not exported; set `{key}` yourself"));
     }
     Some(options.label).filter(|label| !label.is_empty())
 }

@@ -91,8 +91,8 @@ fn assignments(variables: &Node) -> Vec<(String, &Node)> {
 /// The words of a text. Command lines within them are not split.
 fn split(text: &str) -> Result<Vec<Word>, SyntaxError> {
     if text.len() > MAX_BYTES {
-        let message = format!("the flags are longer than {} MiB", MAX_BYTES >> 20);
-        return Err(SyntaxError::new(0..0, message, "this is no command line"));
+        let message = format!("the flags exceed {} MiB", MAX_BYTES >> 20);
+        return Err(SyntaxError::new(0..0, message, "too long for a command line"));
     }
     let is_systemd_unit = variables::is_systemd_unit(text);
     let mut lexer = Lexer { text, pos: 0, depth: 0, is_systemd_unit, words: Vec::new() };
@@ -337,8 +337,8 @@ impl Lexer<'_> {
                 c => text.push(c),
             }
         }
-        let message = format!("this {quote} is never closed");
-        Err(SyntaxError::new(open..open + 1, message, "close it, or take it away"))
+        let message = format!("unterminated {quote} quote");
+        Err(SyntaxError::new(open..open + 1, message, "close or remove this quote"))
     }
 }
 
@@ -381,7 +381,7 @@ pub(crate) fn find(
         && holds_arguments(text)
         && containers(files, file).is_empty()
     {
-        return Err((file, SyntaxError::new(at, "a template", "here")));
+        return Err((file, SyntaxError::new(at, "unrendered template", "here")));
     }
     let arguments = variables::arguments(files, file).map_err(|error| (file, error))?;
     flags(&arguments, product, takes_value)
@@ -403,8 +403,7 @@ fn note_unexpanded(builder: &mut ImportBuilder<'_>, at: SourceSpan) {
         let path = builder.sources.redacted(span(at.text_index, from..from), path);
         format!(": `import {} {path}`", builder.sources.file_name(at))
     });
-    let text =
-        format!("nobody has expanded this variable; import the file that sets it too{example}");
+    let text = format!("unexpanded variable; also import the file that sets it{example}");
     builder.note(NoteKind::UnreadSource, name, at, text);
 }
 
@@ -427,7 +426,7 @@ fn flags(
             Err((word.file, SyntaxError::new(word.at.clone(), message, label)))
         };
         if flags.len() + unexpanded.len() == MAX_FLAGS {
-            return wrong(format!("more than {MAX_FLAGS} flags"), "this is no command line");
+            return wrong(format!("more than {MAX_FLAGS} flags"), "too long for a command line");
         }
         let mut at = span(word.file, word.at.clone());
         let Some(body) = flag_body(&word.text) else {
@@ -451,10 +450,10 @@ fn flags(
         // Other programs, such as memcached, do take `-m 5120` as one argument.
         if word.is_list_item && blank && takes.is_some() {
             let message = format!(
-                "an item of a list is one argument: {product} finds no flag with a blank in its \
-                 name"
+                "a list item is a single argument, so {product} treats the space as part of the \
+                 flag name"
             );
-            return wrong(message, &format!("write `--{name}=VALUE`"));
+            return wrong(message, &format!("use `--{name}=VALUE`"));
         }
         if value.is_none() && takes != Some(false) {
             let needs_value = takes == Some(true);
@@ -471,8 +470,8 @@ fn flags(
                     at.to = next.at.end;
                 }
             } else if needs_value {
-                let message = format!("the flag `{}` has no value", word.text);
-                return wrong(message, &format!("write `{}=VALUE`", word.text));
+                let message = format!("flag `{}` requires a value", word.text);
+                return wrong(message, &format!("use `{}=VALUE`", word.text));
             }
         }
         flags.push(flag(name, value, at));

@@ -128,8 +128,8 @@ pub fn guess(files: &[File<'_>]) -> Result<Guess, String> {
     found.sort_by_key(|guess| std::cmp::Reverse(weight(guess)));
     match found.as_slice() {
         [] => Err(format!(
-            "nothing in {} says which product it belongs to",
-            files.first().map_or("no file", |f| f.name)
+            "cannot detect the product from {}",
+            files.first().map_or("empty input", |f| f.name)
         )),
         [first, second, ..] if weight(first) == weight(second) => {
             let is_tied = |g: &&Guess| weight(g) == weight(first);
@@ -138,7 +138,7 @@ pub fn guess(files: &[File<'_>]) -> Result<Guess, String> {
                 .filter(is_tied)
                 .map(|g| format!("{} (`{}`)", g.product, g.evidence.join("`, `")))
                 .collect();
-            Err(format!("it could belong to {}", names.join(" or to ")))
+            Err(format!("ambiguous product: could be {}", names.join(" or ")))
         }
         [first, ..] => Ok(first.clone()),
     }
@@ -154,7 +154,7 @@ impl Guess {
             key: String::new(),
             file: String::new(),
             line: 0,
-            text: format!("taken for {product}: it has `{}`", evidence.join("`, `")),
+            text: format!("detected {product} from `{}`", evidence.join("`, `")),
         }
     }
 }

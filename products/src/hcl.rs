@@ -31,12 +31,12 @@ pub fn json_object(sources: &mut SourceFiles<'_>, file: usize) -> Option<Node> {
         let value = parser.value(0)?;
         parser.skip_blanks()?;
         match parser.peek() {
-            Some(_) => parser.error_here("something after the end", "remove this", ""),
+            Some(_) => parser.error_here("unexpected trailing characters", "remove this", ""),
             None => Ok(value),
         }
     })?;
     if !matches!(tree.kind, NodeKind::Map(_)) {
-        sources.problem(tree.span, "a configuration is one object", "write `{ ... }`", None);
+        sources.problem(tree.span, "expected a JSON object", "use `{ ... }`", None);
         return None;
     }
     Some(tree)
@@ -59,7 +59,7 @@ fn read(
     let text = sources.text(file);
     let bom_len = if text[from..].starts_with('\u{feff}') { 3 } else { 0 };
     let result = if text.len() > MAX_BYTES {
-        let message = format!("the file is longer than {} MiB", MAX_BYTES >> 20);
+        let message = format!("the file exceeds {} MiB", MAX_BYTES >> 20);
         Err(SyntaxError::new(0..0, message, ""))
     } else {
         with(&mut Parser { text, bytes: text.as_bytes(), pos: from + bom_len, file, is_json })
@@ -85,7 +85,7 @@ impl Parser<'_> {
 
     fn error<T>(&self, at: SourceSpan, message: &str, label: &str, help: &str) -> ParseResult<T> {
         let syntax = if self.is_json { "JSON" } else { "HCL" };
-        let error = SyntaxError::new(at.range(), format!("not {syntax}: {message}"), label);
+        let error = SyntaxError::new(at.range(), format!("invalid {syntax}: {message}"), label);
         Err(SyntaxError { help: help.to_owned(), ..error })
     }
 
@@ -105,7 +105,7 @@ impl Parser<'_> {
             match (self.peek(), self.bytes.get(self.pos + 1)) {
                 (Some(b' ' | b'\t' | b'\r' | b'\n'), _) => self.pos += 1,
                 (Some(b'#' | b'/'), _) if self.is_json => {
-                    return self.error_here("a comment", "JSON has none; remove it", "");
+                    return self.error_here("comments are not allowed", "remove this comment", "");
                 }
                 (Some(b'#'), _) | (Some(b'/'), Some(b'/')) => self.skip_line(),
                 (Some(b'/'), Some(b'*')) => {
@@ -115,7 +115,7 @@ impl Parser<'_> {
                         if self.pos >= self.bytes.len() {
                             self.pos = start + 2;
                             let at = self.span_since(start);
-                            return self.error(at, "a comment without an end", "add `*/`", "");
+                            return self.error(at, "unterminated comment", "add `*/`", "");
                         }
                         self.pos += 1;
                     }
@@ -141,7 +141,7 @@ impl Parser<'_> {
             self.skip_blanks()?;
             match self.peek() {
                 None if end.is_some() => {
-                    return self.error(open, "a `{` without its `}`", "opened here", "add `}`");
+                    return self.error(open, "unclosed `{`", "opened here", "add `}`");
                 }
                 None => return Ok(entries),
                 next if next == end && !(self.is_json && comma) => {
@@ -154,7 +154,7 @@ impl Parser<'_> {
             comma = self.peek() == Some(b',');
             self.pos += usize::from(comma);
             if self.is_json && !comma && self.peek().is_some_and(|b| b != b'}') {
-                return self.error_here("a comma was expected", "add `,` before this", "");
+                return self.error_here("expected `,`", "add `,` before this", "");
             }
         }
     }
@@ -171,7 +171,7 @@ impl Parser<'_> {
                     break self.value(depth + 1)?;
                 }
                 _ if self.is_json => {
-                    return self.error_here("a `:` was expected", "write `\"key\": value`", "");
+                    return self.error_here("expected `:`", "use `\"key\": value`", "");
                 }
                 Some(b'=') => {
                     self.pos += 1;
@@ -186,13 +186,13 @@ impl Parser<'_> {
                     keys.push(self.key()?);
                 }
                 Some(b':') => {
-                    let help = "in HCL a key and its value stand on either side of `=`; JSON starts with `{`";
-                    return self.error_here("a `:` after a key", "write `=`", help);
+                    let help = "HCL uses `key = value`; a JSON file must start with `{`";
+                    return self.error_here("unexpected `:` after key", "use `=`", help);
                 }
                 _ => {
                     let at = keys.last().map_or_else(SourceSpan::default, |(_, at)| *at);
-                    let help = "write `key = value` or `key { ... }`";
-                    return self.error(at, "a key without a value", "its value is missing", help);
+                    let help = "use `key = value` or `key { ... }`";
+                    return self.error(at, "missing value", "this key has no value", help);
                 }
             }
         };
@@ -221,11 +221,15 @@ impl Parser<'_> {
                 Ok((self.text[start..self.pos].to_owned(), self.span_since(start)))
             }
             _ if self.is_json => {
-                let help = "keys stand in quotation marks; no comma after the last entry";
-                self.error_here("a key was expected", "here", help)
+                let help = "keys must be quoted, and trailing commas are not allowed";
+                self.error_here("expected a key", "here", help)
             }
-            Some(b'}') => self.error_here("a `}` without its `{`", "remove this", ""),
-            _ => self.error_here("a key was expected", "not a key", "keys are words, or quoted"),
+            Some(b'}') => self.error_here("unmatched `}`", "remove this", ""),
+            _ => self.error_here(
+                "expected a key",
+                "not a key",
+                "a key is an identifier or a quoted string",
+            ),
         }
     }
 
@@ -256,8 +260,8 @@ impl Parser<'_> {
                 let text = &self.text[at.from..at.to];
                 let number = if self.is_json { json_number(text) } else { number(text) };
                 let Some(text) = number else {
-                    let help = "text and durations need quotation marks, such as \"200ms\"";
-                    return self.error(at, "not a number", "write it in quotation marks", help);
+                    let help = "strings and durations must be quoted, such as \"200ms\"";
+                    return self.error(at, "invalid number", "add quotes", help);
                 };
                 NodeKind::Scalar { text, plain: true }
             }
@@ -271,18 +275,13 @@ impl Parser<'_> {
                     return Ok(Node { span: at, kind: NodeKind::Null });
                 }
                 if !matches!(word, "true" | "false") {
-                    let help = "only numbers, true and false stand without quotation marks";
-                    return self.error(
-                        at,
-                        "a bare word as a value",
-                        "write it in quotation marks",
-                        help,
-                    );
+                    let help = "only numbers, `true` and `false` can be unquoted";
+                    return self.error(at, "unquoted string", "add quotes", help);
                 }
                 NodeKind::Scalar { text: word.to_owned(), plain: true }
             }
             _ => {
-                return self.error_here("a value was expected", "no value", "");
+                return self.error_here("expected a value", "not a value", "");
             }
         };
         Ok(Node { span: self.span_since(start), kind })
@@ -295,7 +294,7 @@ impl Parser<'_> {
             self.skip_blanks()?;
             match self.peek() {
                 None => {
-                    return self.error(open, "a `[` without its `]`", "opened here", "add `]`");
+                    return self.error(open, "unclosed `[`", "opened here", "add `]`");
                 }
                 Some(b']') => {
                     self.pos += 1;
@@ -309,13 +308,17 @@ impl Parser<'_> {
                     self.pos += 1;
                     self.skip_blanks()?;
                     if self.is_json && self.peek() == Some(b']') {
-                        return self.error_here("a value was expected", "after the comma", "");
+                        return self.error_here(
+                            "expected a value",
+                            "trailing commas are not allowed",
+                            "",
+                        );
                     }
                 }
                 Some(b']') | None => {}
                 Some(_) => {
                     let label = "add `,` before this";
-                    return self.error_here("items of a list without a comma", label, "");
+                    return self.error_here("expected `,` between list items", label, "");
                 }
             }
         }
@@ -363,14 +366,15 @@ impl Parser<'_> {
             }
         }
         self.pos += 1;
-        let help = "write `\\\\` for a backslash, and `\\t` for a tab";
-        serde_json::from_str(self.text.get(start..self.pos).unwrap_or_default())
-            .or_else(|_| self.error(self.span_since(start), "an unknown escape", "here", help))
+        let help = "use `\\\\` for a backslash and `\\t` for a tab";
+        serde_json::from_str(self.text.get(start..self.pos).unwrap_or_default()).or_else(|_| {
+            self.error(self.span_since(start), "unknown escape sequence", "here", help)
+        })
     }
 
     fn unterminated<T>(&mut self, start: usize) -> ParseResult<T> {
         let at = SourceSpan { to: start + 1, ..self.span_since(start) };
-        self.error(at, "a string without its end", "opened here", "add `\"` on the same line")
+        self.error(at, "unterminated string", "opened here", "add `\"` on the same line")
     }
 
     /// The character that a backslash and what follows it stand for.
@@ -401,14 +405,17 @@ impl Parser<'_> {
                 let number = u32::from_str_radix(&self.text[from..self.pos], 16).ok();
                 return match number.filter(|_| self.pos == from + digits).and_then(char::from_u32) {
                     Some(c) => Ok(c),
-                    None => {
-                        self.error(self.span_since(start), "no such character", "not an escape", "")
-                    }
+                    None => self.error(
+                        self.span_since(start),
+                        "invalid character code",
+                        "invalid escape sequence",
+                        "",
+                    ),
                 };
             }
             _ => {
-                let help = "write `\\\\` for a backslash";
-                return self.error(self.span_since(start), "an unknown escape", "here", help);
+                let help = "use `\\\\` for a backslash";
+                return self.error(self.span_since(start), "unknown escape sequence", "here", help);
             }
         };
         self.pos += 1;
@@ -432,17 +439,17 @@ impl Parser<'_> {
             self.pos += 1;
         }
         if name.is_empty() || self.peek() != Some(b'\n') {
-            let help = "write `<<EOF`, the text on lines of its own, and `EOF` alone on a line";
-            return self.error(opening, "a heredoc that does not start", "here", help);
+            let help = "end the line after `<<EOF`, and close the text with `EOF` on its own line";
+            return self.error(opening, "invalid heredoc opening", "here", help);
         }
         self.pos += 1;
         let mut lines: Vec<&str> = Vec::new();
         loop {
             let from = self.pos;
             if from >= self.bytes.len() {
-                let label = "its end is missing";
-                let help = format!("write `{name}` alone on a line");
-                return self.error(opening, "a heredoc without an end", label, &help);
+                let label = "opened here";
+                let help = format!("add `{name}` on its own line");
+                return self.error(opening, "unterminated heredoc", label, &help);
             }
             self.skip_line();
             let line = self.text[from..self.pos].trim_end_matches('\r');

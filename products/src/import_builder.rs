@@ -161,9 +161,9 @@ impl<'a> ImportBuilder<'a> {
         let (typed, default) = (self.has_typed_syntax(), setting.default());
         let expected = match default {
             _ if !typed => "a single value",
-            ConfigValue::Duration(_) => "a duration in quotation marks, such as \"30s\"",
-            ConfigValue::Number(_) => "a whole number without quotation marks",
-            ConfigValue::Flag(_) => "true or false without quotation marks",
+            ConfigValue::Duration(_) => "a quoted duration such as \"30s\"",
+            ConfigValue::Number(_) => "an unquoted integer",
+            ConfigValue::Flag(_) => "unquoted true or false",
         };
         let quoted = matches!(default, ConfigValue::Duration(_));
         let text = match &value.kind {
@@ -186,7 +186,7 @@ impl<'a> ImportBuilder<'a> {
     /// Reports a value of the wrong type. The message does not contain its text.
     pub fn wrong_type(&mut self, key: &str, value: &Node, expected: &str) {
         let message = format!("{key}: expected {expected}, found {}", value.type_name());
-        self.sources.problem(value.span, message, format!("write {expected}"), None);
+        self.sources.problem(value.span, message, format!("expected {expected}"), None);
     }
 
     /// The origin of a value that stands at `at`.
@@ -204,7 +204,7 @@ impl<'a> ImportBuilder<'a> {
     /// Sets the cluster label, which stands at `at`. One that memberlist refuses is reported.
     pub fn set_label(&mut self, key: &str, text: &str, at: SourceSpan) {
         let Ok(len) = u8::try_from(text.len()) else {
-            let message = format!("{key}: a label has at most 255 bytes");
+            let message = format!("{key}: a label cannot exceed 255 bytes");
             return self.sources.problem(at, message, format!("{} bytes", text.len()), None);
         };
         self.config.label = Label { id: u16::from(len > 0), len };
@@ -219,13 +219,13 @@ impl<'a> ImportBuilder<'a> {
 
     /// Notes a key that has nothing to do with gossip.
     pub fn note_irrelevant(&mut self, key: &str, at: SourceSpan) {
-        self.note(NoteKind::Irrelevant, key, at, "has nothing to do with gossip");
+        self.note(NoteKind::Irrelevant, key, at, "does not affect gossip");
     }
 
     /// Notes a file or a folder that a flag names, which may contain settings of gossip too.
     pub fn note_unread_file(&mut self, flag: &str, value: &Node) {
         let path = value.text().unwrap_or_default();
-        let text = format!("gossip may be set there too; import that as well: {path}");
+        let text = format!("may contain gossip settings; also import {path}");
         self.note(NoteKind::UnreadSource, flag, value.span, text);
     }
 

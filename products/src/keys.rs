@@ -47,10 +47,10 @@ pub type Key = (&'static str, KeyMeaning);
 pub const SAME_NAME: KeyMeaning = KeyMeaning::Setting("");
 /// For keys about how agents join at their start.
 pub const JOIN: KeyMeaning =
-    KeyMeaning::NotModelled("who joins whom is the scenario's: `cluster.start` and `join`");
+    KeyMeaning::NotModelled("define joins in the scenario with `cluster.start` and `join`");
 /// For keys about what an agent does when it ends.
 pub const LEAVE: KeyMeaning =
-    KeyMeaning::NotModelled("how an agent ends is the scenario's: `leave`, `crash` or `restart`");
+    KeyMeaning::NotModelled("define shutdowns in the scenario with `leave`, `crash` or `restart`");
 
 /// The keys of a table, each with one name.
 pub fn each_key(table: &[Key]) -> impl Iterator<Item = Key> {
@@ -123,9 +123,10 @@ pub fn read<'a, 'p>(
         if matches!(meaning, KeyMeaning::Block(_) | KeyMeaning::StrictBlock(_)) {
             let twice = |block: &&&Pair| block.key.eq_ignore_ascii_case(&entry.key);
             if let Some(first) = blocks.iter().find(twice) {
-                let message = format!("{key}: the block is given twice in one file");
-                let label = format!("first on line {}", builder.sources.line(first.key_span));
-                let help = Some("join the two: the product takes one");
+                let message = format!("{key}: duplicate block");
+                let label =
+                    format!("first defined on line {}", builder.sources.line(first.key_span));
+                let help = Some("merge the two blocks; the product accepts only one per file");
                 builder.sources.problem(entry.key_span, message, label, help);
                 continue;
             }
@@ -158,7 +159,7 @@ fn read_one<'a>(
         }
         KeyMeaning::EncryptionKey if value.text() == Some("") => return,
         KeyMeaning::EncryptionKey => return builder.encrypt(key, *at),
-        KeyMeaning::Secret => (NoteKind::Secret, "present, not read"),
+        KeyMeaning::Secret => (NoteKind::Secret, "secret; the value is not read"),
         KeyMeaning::NotModelledUnless(usual, _) if value.text() == Some(usual) => return,
         KeyMeaning::NotModelled(text) | KeyMeaning::NotModelledUnless(_, text) => {
             (NoteKind::NotModelled, text)
@@ -173,7 +174,7 @@ fn read_label(builder: &mut ImportBuilder<'_>, key: &str, value: &Node) {
     let Some(value) = resolve_placeholders(builder, key, value) else { return };
     match value.text() {
         Some(text) => builder.set_label(key, text, value.span),
-        None => builder.wrong_type(key, &value, "a text"),
+        None => builder.wrong_type(key, &value, "a string"),
     }
 }
 
@@ -212,17 +213,16 @@ fn report_unknown(
     match unknown_keys {
         UnknownKeys::Noted => {
             let text = match near {
-                Some(near) => format!("no key of the product; did you mean `{near}`?"),
-                None => "no key of the product that is known here; not used".to_owned(),
+                Some(near) => format!("unknown key; did you mean `{near}`?"),
+                None => "unknown key; ignored".to_owned(),
             };
             builder.note(NoteKind::Unknown, &key, entry.key_span, text);
         }
         UnknownKeys::Refused => {
             let label = near.map_or(String::new(), |near| format!("did you mean `{near}`?"));
             let few = near.is_none() && names.len() <= 8;
-            let help = few.then(|| format!("there are {}", names.join(", ")));
-            let message =
-                format!("{key}: the product has no such key and refuses to start with it");
+            let help = few.then(|| format!("valid keys: {}", names.join(", ")));
+            let message = format!("{key}: unknown key; the product would fail to start");
             builder.sources.problem(entry.key_span, message, label, help.as_deref());
         }
     }

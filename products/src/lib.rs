@@ -59,7 +59,7 @@ pub fn import(
     let guessed = match product {
         Some(_) => None,
         None => Some(guess(files).map_err(|message| {
-            let help = "name the product, as in `--product consul`";
+            let help = "specify the product, such as `--product consul`";
             let (file, range) = guess::relevant_line(files).unwrap_or_default();
             problem(files, span(file, range), message, help)
         })?),
@@ -80,13 +80,13 @@ pub fn import(
 fn refuse_flags(files: &[File<'_>], product: Product) -> Option<Problems> {
     let instead = match product {
         Product::Serf => {
-            "write them as keys of a JSON file, such as `{\"profile\": \"wan\"}`, and import what \
-             `-config-file` and `-config-dir` name"
+            "put the settings in a JSON file, such as `{\"profile\": \"wan\"}`, and import the \
+             files passed to `-config-file` and `-config-dir`"
         }
         Product::Nomad => {
-            "no flag of Nomad changes its gossip: leave them out, and import what `-config` names"
+            "Nomad flags do not affect gossip; import the files passed to `-config` instead"
         }
-        Product::Memberlist => "memberlist is a library and has none: leave them out",
+        Product::Memberlist => "memberlist is a library and has no flags; remove them",
         Product::Consul | Product::Dskit | Product::Alertmanager | Product::Docker => return None,
     };
     let flags = |file: &File<'_>| file.is_flags() && !file.text.trim().is_empty();
@@ -94,7 +94,7 @@ fn refuse_flags(files: &[File<'_>], product: Product) -> Option<Problems> {
     let text = files[file].text;
     let start = text.find("ExecStart=").unwrap_or(text.len() - text.trim_start().len());
     let end = text[start..].find('\n').map_or(text.trim_end().len(), |i| start + i);
-    let message = format!("flags of {product} are not read, only its files");
+    let message = format!("cannot import {product} flags, only config files");
     Some(problem(files, span(file, start..end), message, instead))
 }
 
@@ -122,7 +122,7 @@ type Export = fn(Pool, &Config, ExportOptions<'_>) -> Result<Exported, Vec<Inexp
 
 /// The settings of a preset; callers name presets in code.
 fn preset_config(preset: &str) -> &'static Config {
-    &presets::get(preset).expect("a preset of this project").config
+    &presets::get(preset).expect("the preset is built in").config
 }
 
 /// The reader and the writer of a product's configuration.

@@ -43,18 +43,27 @@ static FIELDS: LazyLock<Vec<Key>> = LazyLock::new(|| {
 const OTHER_FIELDS: &[Key] = &[
     ("Label", Label),
     ("SecretKey Keyring", EncryptionKey),
-    ("QueueCheckInterval", NotModelledUnless("30s", "the check only writes a metric")),
-    ("DisableTcpPingsForNode", NotModelled("stream pings are on or off for all, not by member")),
-    ("CIDRsAllowed", NotModelled("addresses are not filtered")),
+    ("QueueCheckInterval", NotModelledUnless("30s", "this check only emits a metric")),
+    (
+        "DisableTcpPingsForNode",
+        NotModelled("TCP fallback pings cannot be disabled per target node"),
+    ),
+    ("CIDRsAllowed", NotModelled("address filtering is not simulated")),
     (
         "PushPullNodes",
-        NotModelledUnless("1", "a field of Grafana's fork; one partner is simulated"),
+        NotModelledUnless(
+            "1",
+            "specific to Grafana's fork; the simulator syncs with one node at a time",
+        ),
     ),
     (
         "CompressionAlgorithm",
-        NotModelledUnless("lzw", "a field of Grafana's fork; only LZW is simulated"),
+        NotModelledUnless("lzw", "specific to Grafana's fork; only LZW is simulated"),
     ),
-    ("NodeSelection", NotModelled("a field of Grafana's fork; every member is a target")),
+    (
+        "NodeSelection",
+        NotModelled("specific to Grafana's fork; the simulator selects from all nodes"),
+    ),
     (
         "RequireNodeNames Name Transport BindAddr BindPort AdvertiseAddr AdvertisePort Delegate \
          DelegateProtocolVersion DelegateProtocolMin DelegateProtocolMax Events Conflict Merge Ping \
@@ -95,18 +104,19 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     for (index, file) in files.iter().enumerate() {
         if !file.is_json() {
             let at = span(index, 0..0);
-            let help = "name settings on the command line, as in `--preset memberlist-lan --set gossip_interval=500ms`, \
-                        or write them as JSON, as in `{\"GossipInterval\": \"500ms\"}`";
-            let message = "only JSON with the fields of `memberlist.Config` is read";
+            let help = "pass settings on the command line (`--preset memberlist-lan --set \
+                gossip_interval=500ms`) or as JSON (`{\"GossipInterval\": \"500ms\"}`)";
+            let message = "expected JSON with `memberlist.Config` fields";
             builder.sources.problem(at, message, "", Some(help));
             continue;
         }
         let Some(root) = hcl::json_object(&mut builder.sources, index) else { continue };
         if let Some(inner) = root.get("MemberlistConfig") {
-            let help = "import the value of `MemberlistConfig` alone for memberlist without Serf, or name settings \
-                        of both, as in `--preset serf-lan --set reconnect_timeout=48h`";
-            let message = "this is the `Config` of Serf, which is not read";
-            builder.sources.problem(inner.span, message, "memberlist's part", Some(help));
+            let help = "to simulate memberlist without Serf, import only the value of \
+                `MemberlistConfig`; otherwise pass settings on the command line, such as `--preset \
+                serf-lan --set reconnect_timeout=48h`";
+            let message = "cannot import a Serf `Config`";
+            builder.sources.problem(inner.span, message, "memberlist settings", Some(help));
             continue;
         }
         let custom = &mut read_nanoseconds;
@@ -161,7 +171,7 @@ pub fn export(
     let serf = config.serf.filter(|_| !is_json).map(|_| serf::Config::library());
     let settings_over = |preset: &str| {
         let base = preset_config(preset).clone().with(|c| c.serf = serf);
-        let why = |_: &str| "memberlist and Serf have no such field".to_owned();
+        let why = |_: &str| "memberlist and Serf have no field for this setting".to_owned();
         export_settings(config, &base, go_name, why, options.always_written)
     };
     let usable = if is_json { &PROFILES[..1] } else { &PROFILES[..] };
@@ -171,7 +181,9 @@ pub fn export(
     let comments = settings.comments(options)?;
     let mut notes = Vec::new();
     if config.encryption.is_some() {
-        notes.push("keys are not written: set `SecretKey` or `Keyring` yourself".to_owned());
+        notes.push(
+            "encryption keys are not exported; set `SecretKey` or `Keyring` yourself".to_owned(),
+        );
     }
     let label = label_text(config, options, "Label", &mut notes).map(quoted);
     if !is_json {
@@ -179,7 +191,7 @@ pub fn export(
         return Ok(Exported { text, notes });
     }
     notes.extend(comments);
-    notes.push("to be read over `memberlist.DefaultLANConfig()`".to_owned());
+    notes.push("apply these values on top of `memberlist.DefaultLANConfig()`".to_owned());
     let label = label.map(|text| ("Label".to_owned(), text));
     let values = settings.keys.iter().map(|(key, difference)| {
         let value = match difference.wanted {

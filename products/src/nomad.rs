@@ -18,9 +18,9 @@ use crate::{
 use KeyMeaning::{Block, EncryptionKey, Irrelevant, NotModelled, Secret};
 
 const OLD_JOIN: KeyMeaning =
-    NotModelled("the older form of `server_join`; who joins whom is the scenario's");
+    NotModelled("legacy form of `server_join`; define joins in the scenario");
 const HEARTBEAT: KeyMeaning =
-    NotModelled("clients do not gossip: they send heartbeats to the servers");
+    NotModelled("applies to clients, which send heartbeats to the servers and do not gossip");
 
 const SERVER_JOIN: &[Key] = &[("retry_join start_join retry_max retry_interval", JOIN)];
 
@@ -91,7 +91,8 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     }
     builder.note_rule(
         "",
-        "no gossip setting of Nomad has a key: servers run memberlist's WAN profile, clients do not gossip",
+        "Nomad does not expose gossip tuning; servers use memberlist's WAN profile, and clients do \
+         not gossip",
     );
     builder.finish()
 }
@@ -103,13 +104,14 @@ pub fn export(
     options: ExportOptions<'_>,
 ) -> Result<Exported, Vec<Inexpressible>> {
     let key = |name: &str| keys::key_of(TOP, name);
-    let why = |_: &str| "no gossip setting of Nomad has a key".to_owned();
+    let why = |_: &str| "Nomad does not expose gossip tuning".to_owned();
     let default = preset_config("nomad");
     let mut settings = export_settings(config, default, key, why, options.always_written);
     settings.check_label(config);
     let mut comments = settings.comments(options)?;
     if config.encryption.is_some() {
-        let text = "gossip is encrypted: add `server.encrypt` with the key, which is not copied";
+        let text =
+            "gossip is encrypted, but the key is not exported; set `server.encrypt` yourself";
         comments.push(text.to_owned());
     }
     Ok(hcl_or_json(&settings, comments, options))

@@ -12,8 +12,8 @@ use crate::{
 };
 
 /// Help for users who import a template.
-pub const RENDER_HINT: &str = "render it first (`helm template`, consul-template, ansible, terraform) and import what \
-                          comes out";
+pub const RENDER_HINT: &str = "render the template first (`helm template`, consul-template, \
+    Ansible, Terraform) and import the output";
 
 /// Whether the line of a syntax error at `at`, or a line next to it, contains marks of a template.
 pub fn in_template(text: &str, at: &Range<usize>) -> bool {
@@ -45,26 +45,26 @@ pub fn resolve_placeholders(
     let text = value.text().unwrap_or_default();
     let variable = text.contains("${") || text.contains("$(") || text.starts_with('$');
     if text.contains("{{") {
-        let message = format!("{key}: the value is a template, which nobody has rendered");
-        builder.sources.problem(value.span, message, "write the value", Some(RENDER_HINT));
+        let message = format!("{key}: the value is an unrendered template");
+        builder.sources.problem(value.span, message, "expected a literal value", Some(RENDER_HINT));
         return None;
     }
     if !variable {
         return Some(value.clone());
     }
     if let Some(text) = with_defaults(text) {
-        let note = "a variable, which nobody has expanded: the default beside it is taken";
+        let note = "unexpanded variable; using its default value";
         builder.note(NoteKind::Quirk, key, value.span, note);
         let plain = matches!(value.kind, NodeKind::Scalar { plain: true, .. });
         return Some(Node { span: value.span, kind: NodeKind::Scalar { text, plain } });
     }
-    let message = format!("{key}: the value is a variable, which nobody has expanded");
+    let message = format!("{key}: the value is an unexpanded variable");
     let help = if envsubst_expands(text) {
-        "run the file through `envsubst`, or write the value itself"
+        "run the file through `envsubst`, or replace the variable with its value"
     } else {
-        "write the value itself"
+        "replace the variable with its value"
     };
-    builder.sources.problem(value.span, message, "write the value", Some(help));
+    builder.sources.problem(value.span, message, "expected a literal value", Some(help));
     None
 }
 

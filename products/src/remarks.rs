@@ -34,10 +34,10 @@ impl ExportOptions<'_> {
         let given = self.remarks?.per_setting.iter().find(|(name, _)| name == setting.name);
         Some(match given {
             Some((_, why)) => single_line(why),
-            None if wanted == default => "the default".to_owned(),
+            None if wanted == default => "default".to_owned(),
             // The setting is a flag here, but the product's key takes a file name.
-            None if setting.name == "snapshot" => "default none".to_owned(),
-            None => format!("default {default}"),
+            None if setting.name == "snapshot" => "default: none".to_owned(),
+            None => format!("default: {default}"),
         })
     }
 

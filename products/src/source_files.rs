@@ -96,7 +96,7 @@ impl<'a> SourceFiles<'a> {
         let SyntaxError { at, message, label, help } = error;
         let span = span(file, at.clone());
         if in_template(self.text(file), &at) {
-            let message = "this is a template, which nobody has rendered";
+            let message = "cannot import an unrendered template";
             return self.problem(span, message, "here", Some(RENDER_HINT));
         }
         self.problem(span, message, label, Some(help.as_str()).filter(|help| !help.is_empty()));

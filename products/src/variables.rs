@@ -38,7 +38,7 @@ pub fn arguments(files: &[File<'_>], file: usize) -> Result<Vec<Word>, SyntaxErr
             _ if word.variable.is_some() && plain_value(&word).is_none() && !is_standalone => {}
             Some(value) if arguments.len() + value.len() > MAX_ARGUMENTS => {
                 let message = format!("more than {MAX_ARGUMENTS} arguments");
-                return Err(SyntaxError::new(word.at, message, "this is no command line"));
+                return Err(SyntaxError::new(word.at, message, "too long for a command line"));
             }
             Some(value) => arguments.extend(value.iter().cloned()),
             None => arguments.push(word),

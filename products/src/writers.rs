@@ -70,7 +70,10 @@ pub fn json(
     let remarks = options.remarks_by_key(settings);
     if !remarks.is_empty() {
         let lines = [options.header(""), remarks].concat();
-        notes.push(format!("JSON has no comments, so here:\n  {}", lines.join("\n  ")));
+        notes.push(format!(
+            "JSON does not support comments, so they are listed here:\n  {}",
+            lines.join("\n  ")
+        ));
     }
     let (inner, outer): (Vec<_>, Vec<_>) =
         entries.into_iter().partition(|(key, _)| key.contains('.'));

@@ -43,7 +43,7 @@ fn recovers(scenario: &Scenario) -> Result<(), TestCaseError> {
     prop_assert_eq!(
         alive.map(|(_, records)| records),
         Some(25.0),
-        "records that say alive at the end"
+        "alive entries across all views at the end of the run"
     );
     Ok(())
 }
@@ -53,7 +53,7 @@ fn main() {
     let mut runner =
         TestRunner::new(Config { failure_persistence: None, ..Config::with_cases(cases) });
     match runner.run(&scenarios_on(Just(my_cluster()), &FAULTS), |scenario| recovers(&scenario)) {
-        Ok(()) => println!("{cases} fault schedules, and the cluster recovered from each"),
+        Ok(()) => println!("The cluster recovered from all {cases} fault schedules."),
         Err(failure) => {
             eprintln!("{failure}");
             // The exit code of `wavetank` when a threshold fails.

@@ -4,7 +4,7 @@
 //! Requested bytes are counted, not pages, so a run that reaches its memory limit ends at the same
 //! simulated time every time.
 
-#![expect(unsafe_code, reason = "an allocator cannot be written without it; this one only counts")]
+#![expect(unsafe_code, reason = "`GlobalAlloc` is an unsafe trait")]
 
 use std::{
     alloc::{GlobalAlloc, Layout, System},

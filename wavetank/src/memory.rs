@@ -89,22 +89,22 @@ pub fn plan_memory(plan: &Plan) -> Vec<MemoryPart> {
         part("nodes", nodes, PER_NODE),
         part("suspicions", failures, PER_SUSPICION),
         part("queued broadcasts", broadcasts, PER_BROADCAST),
-        part("records of dead members", failures, PER_DEATH),
-        part("entries of member lists", learned_pairs, PER_MEMBER_ENTRY),
+        part("dead member records", failures, PER_DEATH),
+        part("member list entries", learned_pairs, PER_MEMBER_ENTRY),
         // Each belief has a bit for each node; rows are allocated by 64.
         part(
-            "changing beliefs",
+            "member state updates",
             changed_members.saturating_mul(BELIEFS_PER_CHANGE).next_multiple_of(64),
             nodes.div_ceil(8),
         ),
-        part("Serf's records", 1, serf_memory(plan, failures)),
-        part("entries of applications", kept_entries(plan), PER_APP_ENTRY),
+        part("Serf state", 1, serf_memory(plan, failures)),
+        part("application entries", kept_entries(plan), PER_APP_ENTRY),
         MemoryPart {
-            what: "packets on their way",
+            what: "packets in flight",
             count: in_flight.packets as u64,
             bytes: in_flight.bytes as u64,
         },
-        part("the program and its tables", 1, BASE),
+        part("fixed overhead", 1, BASE),
     ];
     parts.retain(|part| part.bytes > 0 && part.count > 0);
     parts.sort_by_key(|part| std::cmp::Reverse(part.bytes));

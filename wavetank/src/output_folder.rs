@@ -60,7 +60,7 @@ impl OutputFolder {
     pub fn claim(path: &Path, kind: FolderKind) -> Result<Self, Error> {
         let refused = |why: &str| {
             Err(Error::Usage(format!(
-                "will not write into {}: {why}; name a new folder with --out",
+                "refusing to write to {}: {why}; choose a new directory with --out",
                 path.display()
             )))
         };
@@ -71,11 +71,13 @@ impl OutputFolder {
         let target = Self { path: path.to_owned(), kind, _lock: lock(path)? };
         if !target.is_ours(&names(path)?) {
             let FolderKind { what, marker, .. } = kind;
-            return refused(&format!("it holds files and no {marker}, so it is no {what}"));
+            return refused(&format!("it is not empty and is not a {what} (no {marker})"));
         }
         for name in FOLDERS {
             if fs::symlink_metadata(path.join(name)).is_ok_and(|it| !it.is_dir()) {
-                return refused(&format!("{name} in it is a link or a file and no folder"));
+                return refused(&format!(
+                    "its `{name}` entry is a file or symlink, not a directory"
+                ));
             }
         }
         let folders = [path.to_owned(), path.join(PLOTS)].into_iter().chain(run_folders(path)?);
@@ -250,7 +252,7 @@ pub fn write_new(path: &Path, content: &[u8]) -> Result<(), Error> {
     let _ = fs::remove_file(&temp);
     written.map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => Error::Usage(format!(
-            "{} is there already; name another file, or remove it first",
+            "{} already exists; choose another name or remove the file",
             path.display()
         )),
         _ => Error::write_error(path, &error),
@@ -266,7 +268,7 @@ pub(crate) fn make_path(folder: &Path, name: &str) -> io::Result<PathBuf> {
         let Component::Normal(part) = part else {
             return Err(io::Error::new(
                 ErrorKind::InvalidInput,
-                "the name leads out of the folder",
+                "the path is outside the output directory",
             ));
         };
         target.push(part);
@@ -276,7 +278,7 @@ pub(crate) fn make_path(folder: &Path, name: &str) -> io::Result<PathBuf> {
         match fs::create_dir(&target) {
             Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
             _ if !fs::symlink_metadata(&target)?.is_dir() => {
-                let why = format!("{} is a link or a file and no folder", target.display());
+                let why = format!("{} is a file or symlink, not a directory", target.display());
                 return Err(io::Error::new(ErrorKind::NotADirectory, why));
             }
             _ => {}
@@ -380,7 +382,8 @@ fn lock(folder: &Path) -> Result<Option<File>, Error> {
     match open.try_lock() {
         Ok(()) => Ok(Some(open)),
         Err(TryLockError::WouldBlock) => Err(Error::Runtime(format!(
-            "another program is writing into {}; wait for it, or name another folder with --out",
+            "another process is writing to {}; wait for it to finish, or choose another directory \
+             with --out",
             folder.display()
         ))),
         Err(TryLockError::Error(_)) => Ok(None),
@@ -391,7 +394,7 @@ impl Error {
     /// A file or folder that cannot be written.
     pub fn write_error(path: &Path, error: &io::Error) -> Self {
         Self::Runtime(format!(
-            "cannot write {}: {error}; name another place or make it writable",
+            "cannot write {}: {error}; check the permissions or choose another path",
             path.display()
         ))
     }

@@ -69,7 +69,7 @@ impl Scenario {
         let inner = wavetank_reports::Report::pool(info, runs, &checked.thresholds);
         let inner = match wanted - finished {
             0 => inner,
-            missing => inner.with_unfinished(format!("{missing} of {wanted} runs were not made")),
+            missing => inner.with_unfinished(format!("{missing} of {wanted} runs did not finish")),
         };
         let plan_facts = PlanFacts::from_plan(&checked.plan);
         ScenarioReport { inner, file: self.file(), plan_facts }
@@ -132,7 +132,7 @@ impl ScenarioReport {
         let plural = if total == 1 { "threshold" } else { "thresholds" };
         let mut out = format!("scenario `{name}`: {} of {total} {plural} failed\n", failed.len());
         for v in failed {
-            let _ = writeln!(out, "  {}  {}  found {}", v.metric, v.expression, v.found());
+            let _ = writeln!(out, "  {}  {}  actual: {}", v.metric, v.expression, v.found());
             let blame = blame::find(&self.inner, v);
             let words = blame.detail.unwrap_or(blame.words);
             if !words.is_empty() {
@@ -140,7 +140,7 @@ impl ScenarioReport {
             }
         }
         for missing in &self.unfinished {
-            let _ = writeln!(out, "unfinished: {missing}");
+            let _ = writeln!(out, "incomplete: {missing}");
         }
         // One seed that fails alone is enough to reproduce it; without one, all seeds are needed.
         let bad = failed.iter().find_map(|v| v.by_seed.iter().find(|s| !s.passed));
@@ -149,7 +149,7 @@ impl ScenarioReport {
             (None, Some(first), Some(last)) => format!("--seeds {}..{}", first.seed, last.seed),
             _ => String::new(),
         };
-        let _ = writeln!(out, "to see it again, save what follows as {name}.yaml and run");
+        let _ = writeln!(out, "to reproduce, save the scenario below as {name}.yaml and run:");
         let _ = writeln!(out, "  wavetank run {name}.yaml {seeds}\n");
         out.push_str(&self.file);
         out

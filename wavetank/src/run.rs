@@ -24,7 +24,7 @@ use crate::heap;
 /// Number of steps in which a run reports its progress and checks whether it should stop.
 const PROGRESS_STEPS: u64 = 200;
 /// The reason of a run that ends because of [`Plan::most_queued`], after "more than N".
-pub const TOO_MANY_QUEUED: &str = "messages queued at a node on average";
+pub const TOO_MANY_QUEUED: &str = "queued messages per node on average";
 
 /// The progress of all runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,7 +73,7 @@ impl FinishedRun {
     pub fn into_outcome(self) -> Result<Outcome, String> {
         match self.memory_limit_message {
             None => Ok(self.outcome),
-            Some(why) => Err(format!("{why}; take fewer nodes or let less happen at a time")),
+            Some(why) => Err(format!("{why}; use fewer nodes or fewer concurrent events")),
         }
     }
 }
@@ -162,7 +162,7 @@ pub(crate) fn run_batch<T: Send>(
         // The current thread works too.
         for _ in 1..threads.min(jobs.len()) {
             if let Err(why) = thread::Builder::new().spawn_scoped(scope, work) {
-                let _ = error.set(format!("cannot start threads: {why}; try fewer jobs"));
+                let _ = error.set(format!("cannot start threads: {why}; try a lower --jobs"));
             }
         }
         work();
@@ -202,9 +202,8 @@ fn run_one(
                 (memory, Unit::Bytes),
             ]
             .map(|(n, unit)| units::human(n as f64, unit));
-            let why = format!("it needs more than the {most} of memory that it may take");
-            memory_limit_message =
-                Some(format!("the run of seed {seed} ended at {at} of {end}: {why}"));
+            let why = format!("memory limit of {most} exceeded");
+            memory_limit_message = Some(format!("seed {seed} ended early at {at} of {end}: {why}"));
             sim.record_early_end(why);
             break;
         }

@@ -107,9 +107,9 @@ fn extra_config(sources: &mut SourceFiles<'_>, index: usize, value: &Node) -> Op
     match start {
         Some(start) if value.text().is_some() && !escaped => hcl::json_at(sources, index, start),
         _ => {
-            let help = "write `extraConfig: |` and the JSON indented below it";
-            let message = "extraConfig: expected JSON in a block text";
-            sources.problem(value.span, message, "not a block text", Some(help));
+            let help = "use `extraConfig: |` and indent the JSON below it";
+            let message = "extraConfig: expected JSON in a block scalar";
+            sources.problem(value.span, message, "not a block scalar", Some(help));
             None
         }
     }
@@ -119,7 +119,7 @@ impl Chart {
     /// Adds the settings and notes of the chart to an import.
     pub fn apply(self, builder: &mut ImportBuilder<'_>) {
         for (section, at) in self.other_sections {
-            let text = "of the chart; only extraConfig and gossipEncryption are read";
+            let text = "ignored chart value; only extraConfig and gossipEncryption are read";
             builder.note(NoteKind::Irrelevant, &section, at, text);
         }
         if let Some(at) = self.encryption {
@@ -128,8 +128,8 @@ impl Chart {
         if self.configures_servers_and_clients {
             builder.note_rule(
                 "extraConfig",
-                "client.extraConfig is laid over server.extraConfig: where the two differ, the pool is a \
-                 mixed fleet",
+                "client.extraConfig overrides server.extraConfig for all nodes; if they differ, \
+                 the real pool runs mixed settings",
             );
         }
     }

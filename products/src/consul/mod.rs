@@ -59,8 +59,9 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     }
     let configures_nothing = trees.is_empty() && flags.is_empty() && !chart.has_values;
     if configures_nothing && files.iter().any(helm::is_yaml) && !sources.has_problems() {
-        let help = "give the agent's own HCL or JSON, values of the chart, or the manifest that holds them";
-        let message = "nothing here configures an agent of Consul";
+        let help = "pass the agent's HCL or JSON config, Helm chart values, or a manifest that \
+            contains them";
+        let message = "no Consul agent configuration found";
         sources.problem(SourceSpan::default(), message, "", Some(help));
     }
     let (preset, profile) = match (pool, preset_names(pool)) {
@@ -175,28 +176,29 @@ fn read_reconnect_timeout(
 }
 
 /// `agent/agent.go: newConsulConfig`.
-const ZERO_IS_ABSENT: &str = "zero is the same as absent, so the default holds";
+const ZERO_IS_ABSENT: &str = "Consul treats zero as unset and uses the default";
 /// Documented least `reconnect_timeout`.
 const MIN_RECONNECT_TIMEOUT: u64 = 8 * 3600 * 1_000_000_000;
 const SHORT_RECONNECT_WARNING: &str =
-    "the documented least value is 8h: members that fail over night are forgotten";
+    "the documented minimum is 8h; with less, nodes that fail overnight are reaped";
 
 /// Adds notes that belong to no key of the files.
 fn note_rules(builder: &mut ImportBuilder<'_>, pool: Pool, dev: bool) {
     if let Some(set) = builder.describe_unset(&DEV_SETTINGS[..4]).filter(|_| dev) {
-        builder.note_rule("-dev", format!("development mode sets {set}, in both pools"));
+        builder.note_rule("-dev", format!("development mode sets {set} in both pools"));
     }
     if pool == Pool::Wan && !builder.is_set("gossip_nodes") {
         builder.note_rule(
             "gossip_wan.gossip_nodes",
-            "3 targets, not the documented 4: Consul's defaults take this number and retransmit_mult \
-             from the LAN profile",
+            "defaults to 3, not the documented 4, because Consul takes this setting and \
+             retransmit_mult from the LAN profile",
         );
     }
     if builder.is_set("reconnect_timeout") {
         builder.note_rule(
             "tombstone_timeout",
-            "reconnect_timeout is for failed members alone: those that left are kept for 24h, as Serf does",
+            "reconnect_timeout applies only to failed nodes; nodes that left are kept for Serf's \
+             default of 24h",
         );
     }
 }

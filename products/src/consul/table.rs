@@ -25,24 +25,28 @@ pub fn top_level_keys(pool: Pool) -> Vec<Key> {
 
 const POOL_KEYS: &str =
     "gossip_interval gossip_nodes probe_interval probe_timeout retransmit_mult suspicion_mult";
-const OF_OTHER_POOL: KeyMeaning = NotModelled("of the other pool; not used here");
+const OF_OTHER_POOL: KeyMeaning =
+    NotModelled("ignored because it applies to the other gossip pool");
 
 /// The keys of a pool's block.
 const POOL: &[Key] = &[(POOL_KEYS, SAME_NAME)];
 const OTHER_POOL: &[Key] = &[(POOL_KEYS, OF_OTHER_POOL)];
 
 const PERFORMANCE: &[Key] = &[
-    ("leave_drain_time", NotModelled("runs after gossip is left; it does not change gossip")),
+    (
+        "leave_drain_time",
+        NotModelled("applies after the agent leaves the pool, so it does not affect gossip"),
+    ),
     ("raft_multiplier rpc_hold_timeout grpc_keepalive_interval grpc_keepalive_timeout", Irrelevant),
 ];
 
 /// For an agent's segment.
 pub const SEGMENT: KeyMeaning =
-    NotModelled("a pool of its own: import each segment's agents as a cluster");
+    NotModelled("each segment is a separate gossip pool; import its agents as a separate cluster");
 
 /// What `disable_coordinates` does (`agent/agent.go: Start`).
 pub const COORDINATES_NOTE: &str =
-    "it only keeps coordinates from the servers' catalogue: acks carry them all the same";
+    "Consul only stops sending coordinates to the catalog; acks still carry them";
 
 /// Keys that mean the same for both pools.
 const SHARED: &[Key] = &[
@@ -60,12 +64,20 @@ const SHARED: &[Key] = &[
     ("leave_on_terminate skip_leave_on_interrupt", LEAVE),
     (
         "advertise_reconnect_timeout",
-        NotModelled("travels as a tag of this agent; others forget it sooner"),
+        NotModelled("gossiped as a tag that makes other nodes reap this agent sooner"),
     ),
     ("segment", SEGMENT),
-    ("segments", NotModelled("pools of their own: import each as a cluster")),
-    ("partition", NotModelled("a pool of its own: import each partition's agents as a cluster")),
-    ("node_meta", NotModelled("catalogue metadata, not gossiped")),
+    (
+        "segments",
+        NotModelled("each segment is a separate gossip pool; import it as a separate cluster"),
+    ),
+    (
+        "partition",
+        NotModelled(
+            "each admin partition is a separate gossip pool; import its agents as a separate cluster",
+        ),
+    ),
+    ("node_meta", NotModelled("catalog metadata is not gossiped")),
     (
         "acl acl_token acl_agent_token acl_agent_master_token acl_master_token \
          acl_replication_token key_file ca_file ca_path cert_file license_path tls \

@@ -34,7 +34,7 @@ pub fn export(
     let mut comments = settings.comments(options)?;
     if config.encryption.is_some() {
         comments.push(
-            "gossip is encrypted: add `encrypt` with the key, which is not copied".to_owned(),
+            "gossip is encrypted, but the key is not exported; set `encrypt` yourself".to_owned(),
         );
     }
     let mut exported = hcl_or_json(&settings, comments, options);
@@ -49,23 +49,25 @@ pub fn export(
 /// Why there is no key for a setting.
 fn why_inexpressible(name: &str) -> String {
     match name {
-        "tombstone_timeout" => "Consul keeps members that left as long as Serf does",
+        "tombstone_timeout" => "Consul always uses Serf's default",
         "leave_propagate_delay"
         | "broadcast_timeout"
         | "min_queue_depth"
         | "queue_depth_warning"
-        | "dead_node_reclaim_time" => "Consul fixes it in its code",
+        | "dead_node_reclaim_time" => "Consul hardcodes this setting",
         "gossip_to_the_dead_time"
         | "push_pull_interval"
         | "indirect_checks"
         | "suspicion_max_timeout_mult"
         | "awareness_max_multiplier"
         | "udp_buffer_size"
-        | "tcp_timeout" => "Consul takes it from memberlist's profile",
+        | "tcp_timeout" => "Consul always uses the value from memberlist's profile",
         "reconnect_timeout" => ZERO_IS_ABSENT,
         "disable_coordinates" => table::COORDINATES_NOTE,
-        "snapshot" => "only development mode (`consul agent -dev`) runs without one",
-        _ => "Consul has no key for it",
+        "snapshot" => {
+            "Consul runs without a snapshot only in development mode (`consul agent -dev`)"
+        }
+        _ => "Consul does not expose this setting",
     }
     .to_owned()
 }

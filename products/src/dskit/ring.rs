@@ -223,8 +223,8 @@ impl Ring {
             && let Some(unset) = builder.describe_unset(&["heartbeat_period", "heartbeat_timeout"])
         {
             let text = format!(
-                "Mimir's chart is taken to be 5.3.0 or newer, which sets {unset}; before it heartbeats came every \
-                 15s and timed out after 1m"
+                "assuming Mimir chart 5.3.0 or later, which sets {unset}; older charts use a 15s \
+                 heartbeat period and a 1m timeout"
             );
             builder.note_rule("", text);
         }

@@ -75,13 +75,13 @@ impl Store {
             }
             _ if store.is_some_and(is_other_store) => return false,
             "ha_tracker" if is_enabled() => {
-                let text = "in memberlist's store it gossips an entry for each pair of Prometheus servers; say how \
-                            many there are, or none is simulated: `--set ha_pairs=100`";
+                let text = "with the memberlist store, the HA tracker gossips one entry per \
+                    Prometheus pair; to simulate them, set the number of pairs, such as `--set \
+                    ha_pairs=100`";
                 note(builder, NoteKind::Quirk, path, *at, text);
             }
             "ring" | "sharding_ring" if !value.pairs().is_empty() => {
-                let text =
-                    "another ring, whose gossip comes on top: only the ingesters' is simulated";
+                let text = "this ring adds gossip traffic, but only the ingester ring is simulated";
                 note(builder, NoteKind::NotModelled, path, *at, text);
             }
             _ => return false,
@@ -107,8 +107,8 @@ impl Store {
     /// Notes a ring that is kept elsewhere, once all is read.
     pub fn finish(self, builder: &mut ImportBuilder<'_>) {
         if let Some((key, store)) = self.named.filter(|(_, store)| is_other_store(store)) {
-            let text = "with this store the ring does not travel by gossip; it is simulated as it would after a \
-                        move to memberlist";
+            let text = "this store does not use gossip; the ring is simulated as if migrated to \
+                memberlist";
             note(builder, NoteKind::Quirk, &key, store.span, text);
         }
     }

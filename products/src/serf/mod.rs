@@ -47,8 +47,8 @@ pub const KEYS: &[Key] = &[
     ("rpc_auth", Secret),
     ("start_join retry_join retry_interval retry_max_attempts discover", JOIN),
     ("leave_on_terminate skip_leave_on_interrupt", LEAVE),
-    ("tags_file", NotModelled("its tags are not read; give them as `cluster.tags`")),
-    ("event_handlers", NotModelled("the time that handlers take is `handler_time` of a scenario")),
+    ("tags_file", NotModelled("the tags file is not read; set `cluster.tags` in the scenario")),
+    ("event_handlers", NotModelled("set `handler_time` in the scenario to model handler run time")),
     ("mdns", StrictBlock(&[("interface disable_ipv4 disable_ipv6", Irrelevant)])),
     (
         "node_name bind advertise log_level rpc_addr interface enable_syslog syslog_facility \
@@ -58,7 +58,7 @@ pub const KEYS: &[Key] = &[
 ];
 
 /// For keys that the agent has but does not use.
-const IGNORED_KEY: &str = "without effect: the agent reads the key and forgets it";
+const IGNORED_KEY: &str = "has no effect; the agent parses this key but never uses it";
 
 /// See [`crate::import`]. The agent has one pool.
 pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
@@ -102,8 +102,8 @@ fn apply_profile(builder: &mut ImportBuilder<'_>, profile: &Node, known: bool, n
         return builder.wrong_type("profile", profile, "a string");
     };
     if !known {
-        let message = format!("profile: the agent has no profile `{}`", shorten(text));
-        builder.sources.problem(profile.span, message, "write lan, wan or local", None);
+        let message = format!("profile: unknown profile `{}`", shorten(text));
+        builder.sources.problem(profile.span, message, "expected lan, wan or local", None);
         return;
     }
     let place = builder.sources.place(profile.span);
@@ -128,8 +128,8 @@ fn read_custom(
         },
         ("enable_compression", _) => {
             builder.read_value("enable_compression", key, value);
-            let text = "without effect: the command line is merged last and always sets it, so \
-                        compression is on unless the agent is started with -disable-compression";
+            let text = "has no effect because the command line always overrides it; compression is \
+                on unless the agent is started with -disable-compression";
             builder.note(NoteKind::Quirk, key, entry.key_span, text);
         }
         ("tags", _) => match &value.kind {
@@ -165,13 +165,13 @@ fn read_setting(builder: &mut ImportBuilder<'_>, name: &'static str, key: &str, 
         }
         (_, ConfigValue::Flag(false)) if before == Some(read) => {}
         (_, ConfigValue::Duration(0) | ConfigValue::Number(0) | ConfigValue::Flag(false)) => {
-            quirk(builder, "zero is the same as absent: what was set before stays in force");
+            quirk(builder, "the agent treats zero and false as unset and keeps the previous value");
         }
         ("broadcast_timeout", ConfigValue::Duration(span)) if span < SECOND => {
-            let rule = "raised to the least value".to_owned();
+            let rule = "raised to the minimum".to_owned();
             let origin = Origin::Derived { rule };
             builder.set(name, key, ConfigValue::Duration(SECOND), origin, Some(value.span));
-            quirk(builder, "raised to 1s, the least that the agent takes");
+            quirk(builder, "raised to the agent's minimum of 1s");
         }
         _ => builder.set_at(name, key, read, value.span),
     }

@@ -41,11 +41,12 @@ pub fn export(
             "snapshot_path" => {
                 value = format!("\"{SNAPSHOT}\"");
                 notes.push(format!(
-                    "snapshot_path is {SNAPSHOT}: name a place that the agent can write"
+                    "snapshot_path is set to {SNAPSHOT}; change it to a path that the agent can \
+                     write to"
                 ));
             }
             "disable_coordinates" => notes.push(
-                "disable_coordinates is without effect: the agent reads the key and forgets it"
+                "disable_coordinates has no effect; the agent parses this key but never uses it"
                     .to_owned(),
             ),
             _ => {}
@@ -53,7 +54,10 @@ pub fn export(
         entries.push((key.clone(), value));
     }
     if config.encryption.is_some() {
-        notes.push("gossip is encrypted: add `encrypt_key`, which is not copied".to_owned());
+        notes.push(
+            "gossip is encrypted, but the key is not exported; set `encrypt_key` yourself"
+                .to_owned(),
+        );
     }
     Ok(json(entries, &settings, notes, options))
 }
@@ -95,10 +99,10 @@ fn ignored_value(difference: &Difference, config: &Config) -> Option<(String, &'
             Some(("1s".to_owned(), "the agent raises it to 1s"))
         }
         ("disable_coordinates", _) if !config.quirks.dead_config => {
-            Some((default, "the agent reads the key and forgets it"))
+            Some((default, "the agent parses this key but never uses it"))
         }
         (_, ConfigValue::Duration(0) | ConfigValue::Number(0)) => {
-            Some((default, "zero is the same as absent to the agent"))
+            Some((default, "the agent treats zero as unset"))
         }
         _ => None,
     }
@@ -108,15 +112,18 @@ fn ignored_value(difference: &Difference, config: &Config) -> Option<(String, &'
 fn why(name: &str) -> String {
     match name {
         "enable_compression" => {
-            "no file can change it: start the agent with -disable-compression".to_owned()
+            "config files cannot change this setting; start the agent with -disable-compression"
+                .to_owned()
         }
         "coalesce_period"
         | "quiescent_period"
         | "user_coalesce_period"
-        | "user_quiescent_period" => "the agent fixes its coalescers at 3s and 1s".to_owned(),
-        name if ConfigKey::named(name).get(&Config::lan()).is_some() => {
-            "the agent's profile is the whole choice of it: lan, wan or local".to_owned()
+        | "user_quiescent_period" => {
+            "the agent hardcodes a 3s coalesce period and a 1s quiescent period".to_owned()
         }
-        _ => "the agent has no key for it".to_owned(),
+        name if ConfigKey::named(name).get(&Config::lan()).is_some() => {
+            "the agent sets this only through its profile (lan, wan or local)".to_owned()
+        }
+        _ => "the agent does not expose this setting".to_owned(),
     }
 }

@@ -71,7 +71,7 @@ impl fmt::Display for OperatorView {
             writeln!(f)?;
         }
         if !self.is_running {
-            return writeln!(f, "no agent runs here at this time");
+            return writeln!(f, "the agent is not running at this time");
         }
         let program = if self.is_agent { "serf " } else { "" };
         writeln!(f, "$ {program}members")?;
@@ -98,8 +98,8 @@ pub fn slot_of(plan: &Plan, name: &str) -> Result<Slot, String> {
     let texts: Vec<&str> = names.iter().map(String::as_str).collect();
     let hint = match (nearest(name, &texts), texts.as_slice()) {
         (Some(near), _) => format!("did you mean `{near}`?"),
-        (None, [first, .., last]) => format!("the names go from {first} to {last}"),
-        (None, _) => format!("there is only {}", texts.join(", ")),
+        (None, [first, .., last]) => format!("node names range from {first} to {last}"),
+        (None, _) => format!("the only node is {}", texts.join(", ")),
     };
-    Err(format!("no node is called `{name}`; {hint}"))
+    Err(format!("unknown node `{name}`; {hint}"))
 }

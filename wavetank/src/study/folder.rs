@@ -26,7 +26,7 @@ const SHARD: &str = "shard.json";
 pub(super) const SCENARIO: &str = "scenario.yaml";
 /// The folder of a sweep.
 const SWEEP_FOLDER: FolderKind = FolderKind {
-    what: "folder of a sweep",
+    what: "sweep directory",
     marker: SWEEP,
     schema: "wavetank.sweep/",
     files: &["sweep.md", "sweep.html", "summary.csv", "results.jsonl", "results.csv"],
@@ -57,14 +57,14 @@ impl SweepFolder {
         let text = fs::read_to_string(path.join(SWEEP)).unwrap_or_default();
         let why = match Manifest::read(&text) {
             Ok(other) if other.plan_hash != manifest.plan_hash => {
-                format!("it belongs to another sweep ({})", difference(&other, &manifest))
+                format!("it contains a different sweep ({})", difference(&other, &manifest))
             }
-            Err(why) if !text.is_empty() => format!("its {SWEEP} cannot be read ({why})"),
+            Err(why) if !text.is_empty() => format!("its {SWEEP} is invalid ({why})"),
             _ => String::new(),
         };
         if !why.is_empty() {
             return Err(Error::Usage(format!(
-                "will not write into {}: {why}; name another folder with --out, or remove this one",
+                "refusing to write to {}: {why}; remove it or choose another directory with --out",
                 path.display()
             )));
         }
@@ -135,7 +135,7 @@ impl Manifest {
             serde_json::from_str(text).map_err(|error| json::describe_error(&error))?;
         if manifest.schema != SCHEMA {
             let theirs = json::known_schema(&manifest.schema);
-            return Err(format!("its schema is `{theirs}`, not `{SCHEMA}`"));
+            return Err(format!("expected schema `{SCHEMA}`, found `{theirs}`"));
         }
         Ok(manifest)
     }
@@ -145,7 +145,8 @@ impl Manifest {
         let file = folder.join(SWEEP);
         let text = fs::read_to_string(&file).map_err(|error| {
             Error::Usage(format!(
-                "cannot read {}: {error}; `wavetank sweep --out DIR` writes such a folder",
+                "cannot read {}: {error}; expected a directory created by `wavetank sweep --out \
+                 DIR`",
                 file.display()
             ))
         })?;
@@ -161,18 +162,18 @@ pub(super) fn shard_info(folder: &Path) -> Option<ShardInfo> {
 /// The first thing in which the sweeps of two folders differ, in words.
 pub(super) fn difference(theirs: &Manifest, ours: &Manifest) -> String {
     if theirs.version != ours.version {
-        return format!("made by version {}, this is {}", theirs.version, ours.version);
+        return format!("created by Wavetank {}, not {}", theirs.version, ours.version);
     }
     if theirs.keys != ours.keys {
         let keys = |m: &Manifest| {
             let words = m.keys.iter().map(|(key, values)| format!("{key}={}", values.join(",")));
             words.collect::<Vec<_>>().join(" ")
         };
-        return format!("it varies {}; this one {}", keys(theirs), keys(ours));
+        return format!("varies {}, not {}", keys(theirs), keys(ours));
     }
     if theirs.seeds != ours.seeds {
-        let seeds = |m: &Manifest| format!("{} seeds from {}", m.seeds.count, m.seeds.first);
-        return format!("it has {}; this one {}", seeds(theirs), seeds(ours));
+        let seeds = |m: &Manifest| format!("{} seeds starting at {}", m.seeds.count, m.seeds.first);
+        return format!("has {}, not {}", seeds(theirs), seeds(ours));
     }
-    format!("its scenario `{}` has other settings, events or thresholds", theirs.scenario.name)
+    format!("scenario `{}` has different settings, events or thresholds", theirs.scenario.name)
 }

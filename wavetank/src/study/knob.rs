@@ -36,24 +36,25 @@ impl Knob {
     pub fn parse_list(text: &str) -> Result<Self, String> {
         let Some((path, list)) = text.split_once('=') else {
             return Err(format!(
-                "`{text}`: expected KEY=V1,V2,... such as cluster.config.gossip_interval=100ms,200ms"
+                "`{text}`: expected KEY=V1,V2,..., such as \
+                 cluster.config.gossip_interval=100ms,200ms"
             ));
         };
         let path = path.trim();
         if path.is_empty() {
-            return Err(format!("`{text}`: a key is missing before the `=`"));
+            return Err(format!("`{text}`: missing key before `=`"));
         }
         let mut values: Vec<String> = Vec::new();
         for part in split(list).map_err(|why| format!("{path}: {why}"))? {
             if part.is_empty() {
-                return Err(format!("{path}: a value is empty; write `\"\"` for an empty text"));
+                return Err(format!("{path}: empty value; use `\"\"` for an empty string"));
             }
             let more = range(part).map_err(|why| format!("{path}: `{part}`: {why}"))?;
             values.extend(more.unwrap_or_else(|| vec![part.to_owned()]));
         }
         if let Some((i, twice)) = values.iter().enumerate().find(|(i, v)| values[..*i].contains(v))
         {
-            return Err(format!("{path}: `{twice}` is there twice, again as value {}", i + 1));
+            return Err(format!("{path}: duplicate value `{twice}` at position {}", i + 1));
         }
         Ok(Self { path: full_path(path), values })
     }
@@ -80,7 +81,7 @@ fn split(list: &str) -> Result<Vec<&str>, String> {
             (None, '{') => open.push('}'),
             (None, '(') => open.push(')'),
             (None, ']' | '}' | ')') if open.pop() != Some(c) => {
-                return Err(format!("`{c}` closes nothing in `{list}`"));
+                return Err(format!("unmatched `{c}` in `{list}`"));
             }
             (None, ',') if open.is_empty() => {
                 parts.push(list[start..at].trim());
@@ -91,7 +92,7 @@ fn split(list: &str) -> Result<Vec<&str>, String> {
         escaped = false;
     }
     if let Some(missing) = quote.or(open.pop()) {
-        return Err(format!("`{missing}` is missing at the end of `{list}`"));
+        return Err(format!("missing closing `{missing}` in `{list}`"));
     }
     parts.push(list[start..].trim());
     Ok(parts)
@@ -115,7 +116,7 @@ fn range(text: &str) -> Result<Option<Vec<String>>, String> {
     let (mut to, unit_of_high) = quantity(high).ok_or_else(wrong)?;
     let step = match step {
         "" if unit.is_empty() && from.fract() == 0.0 && to.fract() == 0.0 => "1",
-        "" => return Err(format!("a step is missing; write {text}:STEP")),
+        "" => return Err(format!("missing step; use {text}:STEP")),
         step => step,
     };
     let (mut by, unit_of_step) = quantity(step).ok_or_else(wrong)?;
@@ -128,20 +129,20 @@ fn range(text: &str) -> Result<Option<Vec<String>>, String> {
     if unit != unit_of_high || unit != unit_of_step || is_compound {
         let [Ok(l), Ok(h), Ok(s)] = [low, high, step].map(|part| parse_duration(part.trim()))
         else {
-            return Err("its parts have different units".to_owned());
+            return Err("the bounds and step have incompatible units".to_owned());
         };
         (from, to, by, unit) = (l as f64, h as f64, s as f64, "ns");
     }
     if by == 0.0 {
-        return Err("the step is zero".to_owned());
+        return Err("the step must be greater than zero".to_owned());
     }
     if to < from {
-        return Err("the range is empty: its end is before its start".to_owned());
+        return Err("the range is empty because its end is less than its start".to_owned());
     }
     // Rounding errors must not drop the last step.
     let count = ((to - from) / by + 1e-9).floor() + 1.0;
     if count > MAX_VALUES {
-        return Err(format!("the range has {count} values; a greater step makes fewer"));
+        return Err(format!("the range has too many values ({count}); use a larger step"));
     }
     let value = |i: u32| {
         let value = from + f64::from(i) * by;

@@ -34,7 +34,7 @@ pub struct Merged {
 /// runs (with the commands that make them), or two different runs of the same settings and seed.
 pub fn merge_folders(folders: &[PathBuf]) -> Result<Merged, Error> {
     let Some(first) = folders.first() else {
-        return Err(Error::Usage("there is no folder to merge".to_owned()));
+        return Err(Error::Usage("no directories to merge".to_owned()));
     };
     let manifest = Manifest::load(first)?;
     for other in &folders[1..] {
@@ -42,12 +42,13 @@ pub fn merge_folders(folders: &[PathBuf]) -> Result<Merged, Error> {
         let why = if theirs.plan_hash != manifest.plan_hash {
             difference(&theirs, &manifest)
         } else if theirs != manifest {
-            "they were begun with different --figure, name or description".to_owned()
+            "--metric, name or description differs".to_owned()
         } else {
             continue;
         };
         return Err(Error::Usage(format!(
-            "{} and {} hold different sweeps: {why}; merge shards of one sweep",
+            "{} and {} contain different sweeps: {why}; only shards of the same sweep can be \
+             merged",
             other.display(),
             first.display()
         )));
@@ -84,8 +85,8 @@ impl Sweep {
     fn read(manifest: &Manifest, folders: &[PathBuf]) -> Result<Self, Error> {
         if manifest.version != VERSION {
             return Err(Error::Usage(format!(
-                "version {} of the program made these runs and this is {VERSION}; merge with \
-                 that one",
+                "these runs were created by Wavetank {}, but this is {VERSION}; merge them with \
+                 the version that created them",
                 manifest.version
             )));
         }
@@ -100,8 +101,8 @@ impl Sweep {
             });
             let Some(checked) = checked else {
                 return Err(Error::Runtime(format!(
-                    "no folder has the scenario of point {index} (runs/{folder}/{SCENARIO}) as it was run; \
-                     run any shard again to write it"
+                    "the scenario for point {index} (runs/{folder}/{SCENARIO}) is missing or \
+                     modified in every directory; rerun any shard to restore it"
                 )));
             };
             let settings = point.settings.clone().into_iter().collect();
@@ -118,8 +119,7 @@ impl Sweep {
         };
         if sweep.points.is_empty() || sweep.manifest() != *manifest {
             return Err(Error::Usage(
-                "the sweep.json does not fit the scenarios beside it; run the sweep again"
-                    .to_owned(),
+                "sweep.json does not match the stored scenarios; rerun the sweep".to_owned(),
             ));
         }
         Ok(sweep)
@@ -140,8 +140,8 @@ impl Sweep {
             match &found {
                 Some((other, first)) if *first != run => {
                     return Err(Error::Runtime(format!(
-                        "{} and {} are runs of the same settings and seed and differ; \
-                         one of them was not made by this program: make both again",
+                        "{} and {} have the same settings and seed but different results; one was \
+                         not created by this build, so delete and rerun both",
                         other.path(job.folder, job.seed).display(),
                         store.path(job.folder, job.seed).display()
                     )));
@@ -177,14 +177,12 @@ fn missing_runs(
     let shards: Vec<(&PathBuf, ShardInfo)> =
         folders.iter().filter_map(|f| Some((f, shard_info(f)?))).collect();
     let Some((_, any)) = shards.first() else {
-        out.push_str(
-            "to make them, run the sweep again with --out and one of these folders: it resumes",
-        );
+        out.push_str("to resume, rerun the sweep with --out set to one of these directories");
         return out;
     };
     let same = shards.iter().all(|(_, p)| p.count == any.count) && any.count > 0;
     let count = if same { any.count } else { 1 };
-    out.push_str("to make them, and then merge again:");
+    out.push_str("run these commands, then merge again:");
     for index in 0..count {
         let Ok(shard) = Shard::new(index, count) else { continue };
         if !missing.iter().any(|&run| shard.holds(run)) {
@@ -193,7 +191,7 @@ fn missing_runs(
         let own = shards.iter().find(|(_, p)| same && p.index == index);
         let (folder, note) = match own {
             Some((folder, _)) => (quote(&folder.display().to_string()), ""),
-            None => (format!("shard-{index}"), "   # and merge this folder too"),
+            None => (format!("shard-{index}"), "   # include this directory in the merge"),
         };
         let _ = write!(out, "\n  {} --shard {shard} --out {folder}{note}", any.command);
     }

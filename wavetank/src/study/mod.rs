@@ -85,7 +85,8 @@ pub(crate) fn run_all_or_abort(
     let stopped = options.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
     if !stopped && done.len() < jobs.len() {
         return Err(Error::Runtime(
-            "there is no memory for the results of more runs; take fewer seeds or values, or shards of them"
+            "not enough memory to keep more results; use fewer seeds or values, or split the sweep \
+             into shards"
                 .to_owned(),
         ));
     }

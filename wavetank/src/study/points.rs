@@ -82,7 +82,7 @@ fn check_with(
         settings.iter().find(|(path, v)| path == "nodes" && !is_node_count(v))
     {
         let text = format!("{path}={value}");
-        let message = "nodes: expected a number of nodes such as 64";
+        let message = "nodes: expected a positive integer such as 64";
         return Err(Problems(vec![problem(&text, (path.len() + 1, text.len()), message)]));
     }
     base.clone().with_settings(settings).check()
@@ -100,17 +100,17 @@ fn check_keys(knobs: &[Knob]) -> Vec<Problem> {
         let text = format!("{}={}", knob.path, knob.values.join(","));
         let at = (0, knob.path.len());
         if matches!(knob.path.as_str(), "seed" | "seeds") {
-            let message = "seeds are the same at every point; set them with --seeds";
+            let message = "seeds cannot be varied because all points share them; use --seeds";
             problems.push(problem(&text, at, message));
         }
         if knob.values.is_empty() {
-            problems.push(problem(&text, at, "there is no value"));
+            problems.push(problem(&text, at, "expected at least one value"));
         }
         if knobs[..i].iter().any(|v| key(&v.path) == key(&knob.path)) {
             problems.push(problem(
                 &text,
                 at,
-                "this key is varied twice; give all its values at once",
+                "this key is varied twice; list all of its values in one --vary",
             ));
         }
     }

@@ -62,12 +62,12 @@ const SYSTEMS: [BatchSystem; 8] = [
         total: TaskCount::Count("SLURM_ARRAY_TASK_COUNT"),
         ..system("a Slurm array", "SLURM_ARRAY_TASK_ID")
     },
-    system("a Kubernetes indexed job", "JOB_COMPLETION_INDEX"),
+    system("a Kubernetes Indexed Job", "JOB_COMPLETION_INDEX"),
     system("a Nomad allocation", "NOMAD_ALLOC_INDEX"),
     BatchSystem {
         default_first: 1,
         total: TaskCount::Count("CI_NODE_TOTAL"),
-        ..system("GitLab's parallel", "CI_NODE_INDEX")
+        ..system("a GitLab parallel job", "CI_NODE_INDEX")
     },
     BatchSystem {
         total: TaskCount::Count("AWS_BATCH_JOB_ARRAY_SIZE"),
@@ -101,9 +101,12 @@ impl Shard {
             return Ok(Self { index, count });
         }
         Err(match count {
-            0 => "there are no shards; the number after the `/` is at least 1".to_owned(),
+            0 => "the shard count after `/` must be at least 1".to_owned(),
             _ => {
-                format!("there is no shard {index} of {count}: they count from 0 to {}", count - 1)
+                format!(
+                    "shard {index}/{count} is out of range; expected an index from 0 to {}",
+                    count - 1
+                )
             }
         })
     }
@@ -114,7 +117,7 @@ impl Shard {
             Some((index.trim().parse().ok()?, count.trim().parse().ok()?))
         });
         let Some((index, count)) = numbers else {
-            return Err(format!("`{text}`: expected i/n such as 0/8, the first of eight"));
+            return Err(format!("`{text}`: expected i/n, such as 0/8 for the first of 8 shards"));
         };
         Self::new(index, count)
     }
@@ -154,9 +157,11 @@ impl BatchSystem {
         set: &dyn Fn(&str) -> Option<String>,
         total: Option<u32>,
     ) -> Result<Shard, String> {
-        let remedy = "say which shard this is with --shard i/n, or --shard 0/1 for everything";
+        let remedy = "set the shard with --shard i/n (--shard 0/1 runs the whole sweep)";
         let read = |name: &str, text: &str| {
-            text.trim().parse::<u32>().map_err(|_| format!("{name}={text} is no number; {remedy}"))
+            text.trim()
+                .parse::<u32>()
+                .map_err(|_| format!("{name}={text} is not a number; {remedy}"))
         };
         let read_optional = |name: &str| set(name).map(|text| read(name, &text)).transpose();
         let index = read(self.index, text)?;
@@ -174,8 +179,8 @@ impl BatchSystem {
         };
         let Some(count) = count else {
             return Err(format!(
-                "{}={text} says which shard of {} this is, and nothing says of how many; \
-                 add --shards N or set WAVETANK_SHARDS=N, or run everything with --shard 0/1",
+                "{}={text} indicates {}, but the shard count is unknown; pass --shards N, set \
+                 WAVETANK_SHARDS=N, or run the whole sweep with --shard 0/1",
                 self.index, self.name
             ));
         };
@@ -183,10 +188,10 @@ impl BatchSystem {
         let shard = place.and_then(|place| Shard::new(place, count).ok());
         shard.ok_or_else(|| {
             format!(
-                "{}={text} is none of {count} shards that count from {first}{}; submit all of them, \
-                 or add --shards N with the number of the whole array; or {remedy}",
+                "{}={text} is out of range for {count} shards starting at {first}{}; submit the \
+                 whole array, pass its size with --shards N, or {remedy}",
                 self.index,
-                if step > 1 { format!(" by {step}") } else { String::new() }
+                if step > 1 { format!(" with step {step}") } else { String::new() }
             )
         })
     }

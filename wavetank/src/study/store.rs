@@ -113,29 +113,33 @@ impl Store {
         };
         let foreign = |why: String| {
             Err(Error::Usage(format!(
-                "{} is not of this study: {why}; remove the file, or name another folder with --out",
+                "{} belongs to a different experiment: {why}; remove the file or choose another \
+                 directory with --out",
                 path.display()
             )))
         };
         let why = match serde_json::from_str::<StoreFile<String, T>>(&text) {
             Err(error) => json::describe_error(&error),
             Ok(stored) if stored.schema != SCHEMA => {
-                format!("it has schema `{}`, not `{SCHEMA}`", json::known_schema(&stored.schema))
+                format!(
+                    "expected schema `{SCHEMA}`, found `{}`",
+                    json::known_schema(&stored.schema)
+                )
             }
             Ok(stored) if stored.version != VERSION => {
-                format!("version {} of the program made it", stored.version)
+                format!("created by Wavetank {}", stored.version)
             }
             Ok(stored) if stored.scenario != job.hash => {
                 let is = stored.scenario;
-                return foreign(format!("it is a run of the scenario {is}, not {}", job.hash));
+                return foreign(format!("its scenario hash is {is}, not {}", job.hash));
             }
             Ok(stored) if stored.seed != job.seed => {
-                return foreign(format!("it is a run with seed {}, not {}", stored.seed, job.seed));
+                return foreign(format!("its seed is {}, not {}", stored.seed, job.seed));
             }
             Ok(stored) if stored.checksum == checksum(&stored.run) => return Ok(Some(stored.run)),
-            Ok(_) => "its checksum does not fit its content".to_owned(),
+            Ok(_) => "checksum mismatch".to_owned(),
         };
-        damaged.push(format!("{} is damaged: {why}", path.display()));
+        damaged.push(format!("{} is unusable: {why}", path.display()));
         Ok(None)
     }
 

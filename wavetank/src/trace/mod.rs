@@ -57,30 +57,22 @@ pub enum LineKind {
 impl LineKind {
     /// All kinds in their order, each with its name in a line and a description.
     pub const ALL: [(Self, &'static str, &'static str); 16] = [
-        (Self::Run, "run", "The scenario, the seed, and how the cluster starts"),
-        (Self::Sent, "sent", "Datagrams sent"),
-        (Self::Delivered, "delivered", "Datagrams that arrived"),
-        (Self::Lost, "lost", "Datagrams that did not, and why"),
-        (Self::Timer, "timer", "Deadlines of a node"),
-        (Self::State, "state", "Changes of belief"),
-        (Self::Probe, "probe", "Probes and how they end"),
-        (Self::Suspicion, "suspicion", "Confirmations, expiries, refutations"),
-        (Self::Health, "health", "The health score"),
-        (Self::Queue, "queue", "Lengths of the broadcast queues"),
-        (Self::Stream, "stream", "Steps of streams"),
-        (
-            Self::Process,
-            "process",
-            "Processes that start, stop, leave, change their metadata, or suffer",
-        ),
-        (Self::Script, "script", "What the timeline does"),
-        (Self::Reach, "reach", "Between whom datagrams pass, and how far apart they are"),
-        (
-            Self::Serf,
-            "serf",
-            "What Serf's layer tells: members, intents, events, queries, coordinates",
-        ),
-        (Self::Other, "other", "Everything else that a node tells"),
+        (Self::Run, "run", "Scenario, seed and initial cluster state"),
+        (Self::Sent, "sent", "UDP packets sent"),
+        (Self::Delivered, "delivered", "UDP packets delivered"),
+        (Self::Lost, "lost", "UDP packets lost, with the reason"),
+        (Self::Timer, "timer", "Node timers firing"),
+        (Self::State, "state", "Member state changes in a node's view"),
+        (Self::Probe, "probe", "Probes and their outcomes"),
+        (Self::Suspicion, "suspicion", "Suspicion confirmations, timeouts and refutations"),
+        (Self::Health, "health", "Local health score changes"),
+        (Self::Queue, "queue", "Broadcast queue depths"),
+        (Self::Stream, "stream", "TCP connection activity"),
+        (Self::Process, "process", "Process starts, stops, leaves, metadata changes and faults"),
+        (Self::Script, "script", "Timeline events"),
+        (Self::Reach, "reach", "Reachability and round-trip times between nodes"),
+        (Self::Serf, "serf", "Serf activity: members, intents, events, queries and coordinates"),
+        (Self::Other, "other", "All other node events"),
     ];
 
     /// Its name in a line.

@@ -228,8 +228,9 @@ pub(super) fn unprovable_rate_error(
         }
         let rate = libm::ceil(wanted / unit) * unit;
         format!(
-            "{}: {} cannot be shown for {max_event_rate} events per node-hour: at {:.2} node-hours a run that takes \
-             {needed} runs; allow more with --fp-rate {rate:.decimals$}, or name no rate to hear what {MAX_PROOF_RUNS} runs show",
+            "{}: confirming `{}` to within {max_event_rate} events per node-hour needs too many \
+             runs ({needed} at {:.2} node-hours each); use --fp-rate {rate:.decimals$}, or omit \
+             --fp-rate to use the lowest rate that {MAX_PROOF_RUNS} runs can confirm",
             zero.metric.name,
             zero.expression,
             exposure(runs),

@@ -30,7 +30,7 @@ impl Knob {
         {
             let (path, low, high) = (path.trim(), low.trim(), high.trim());
             if path.is_empty() {
-                return Err(format!("`{text}`: a key is missing before the `=`"));
+                return Err(format!("`{text}`: missing key before `=`"));
             }
             let values =
                 round_values(low, high).map_err(|why| format!("{path}: `{range}`: {why}"))?;
@@ -64,7 +64,7 @@ pub(super) fn as_number(value: &str) -> Option<f64> {
 /// Both ends of a range, and round values between them.
 fn round_values(low: &str, high: &str) -> Result<Vec<String>, String> {
     const EXPECTED: &str =
-        "expected LO..HI of two whole numbers, durations or shares, such as 100ms..1s";
+        "expected LO..HI with two integers, durations or percentages, such as 100ms..1s";
     if let (Ok(a), Ok(b)) = (low.parse::<u64>(), high.parse::<u64>()) {
         ordered(a, b)?;
         if b - a < MAX_CONSECUTIVE {
@@ -79,7 +79,8 @@ fn round_values(low: &str, high: &str) -> Result<Vec<String>, String> {
         ordered(a, b)?;
         if a == 0 {
             return Err(
-                "a ladder of durations cannot begin at 0; list the values: 0s,100ms,...".to_owned()
+                "a duration range cannot start at 0; list the values instead, such as 0s,100ms,..."
+                    .to_owned(),
             );
         }
         return Ok(preferred_numbers(a, b).into_iter().map(write_duration).collect());
@@ -88,7 +89,11 @@ fn round_values(low: &str, high: &str) -> Result<Vec<String>, String> {
 }
 
 fn ordered(low: u64, high: u64) -> Result<(), String> {
-    if low < high { Ok(()) } else { Err("the first end must be the lower one".to_owned()) }
+    if low < high {
+        Ok(())
+    } else {
+        Err("the start of the range must be less than its end".to_owned())
+    }
 }
 
 /// Both ends, and the preferred numbers between them that differ from each end by at least 8 %.
@@ -171,14 +176,13 @@ pub fn knobs_of(product: Product, config: &Config) -> Result<Vec<Knob>, String> 
             return Ok(vec![Knob { path: "preset".to_owned(), values }]);
         }
         Product::Nomad => {
-            return Err(
-                "Nomad has no key for any gossip setting, so there is nothing to turn".to_owned()
-            );
+            return Err("nothing to tune: Nomad does not expose gossip tuning".to_owned());
         }
         Product::Docker => {
-            return Err("Docker has no key for any gossip setting but the packet size, so there is nothing to \
-                        turn"
-                .to_owned());
+            return Err(
+                "nothing to tune: Docker exposes no gossip settings except the packet size"
+                    .to_owned(),
+            );
         }
     };
     Ok(names.iter().filter_map(|name| knob_around(name, config)).collect())

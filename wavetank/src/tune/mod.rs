@@ -70,7 +70,7 @@ const MAX_CHEAPER_ATTEMPTS: usize = 4;
 const SCHEMA: &str = "wavetank.tune/1";
 /// The folder of a search.
 const TUNE_FOLDER: FolderKind = FolderKind {
-    what: "folder of a search",
+    what: "tuning directory",
     marker: "tune.json",
     schema: "wavetank.tune/",
     files: &[
@@ -458,23 +458,26 @@ fn validate(
 ) -> Result<(), Error> {
     let refused = |text: &str| Err(Error::Usage(text.to_owned()));
     if request.goals.is_empty() {
-        return refused("a search needs a goal, such as --goal bandwidth.node:avg");
+        return refused("tuning requires a goal, such as --goal bandwidth.node:avg");
     }
     if request.knobs.is_empty() {
         return refused(
-            "there is nothing to turn; name a key and its range, such as \
-             --vary cluster.config.gossip_interval=100ms..1s",
+            "nothing to tune; specify a setting and its range, such as --vary \
+             cluster.config.gossip_interval=100ms..1s",
         );
     }
     for (i, knob) in request.knobs.iter().enumerate() {
         if request.knobs[..i].iter().any(|k| k.path == knob.path) {
-            return Err(Error::Usage(format!("{} is varied twice; give one range", knob.path)));
+            return Err(Error::Usage(format!(
+                "{} is varied twice; specify a single range",
+                knob.path
+            )));
         }
         if matches!(knob.path.as_str(), "seed" | "seeds" | "duration")
             || knob.path.starts_with("thresholds")
         {
             return Err(Error::Usage(format!(
-                "{} cannot be searched: it is no setting of the cluster",
+                "cannot tune {}: it is not a cluster setting",
                 knob.path
             )));
         }
@@ -487,8 +490,8 @@ fn validate(
     }
     if checked.thresholds.is_empty() && request.goals.len() < 2 {
         return refused(
-            "without a threshold the cheapest settings are those that do nothing; say what must hold, such as \
-             --require \"detection.all: max < 15s\", or name a second goal",
+            "tuning requires a threshold or a second goal, because otherwise doing nothing is \
+             cheapest; add one, such as --require \"detection.all: max < 15s\"",
         );
     }
     Ok(())
@@ -554,8 +557,8 @@ fn check_measured(search: &Search<'_>, today: usize) -> Result<(), Error> {
     for result in &evaluation.threshold_results {
         if result.actual.is_none() {
             return Err(Error::Usage(format!(
-                "the scenario has no samples of {}, so `{}` can never hold; add to its timeline what is to be \
-                 measured (a crash, an update, an event), or drop the threshold",
+                "the scenario produces no samples of {}, so `{}` can never pass; add a timeline \
+                 event to measure (such as a crash, update or user event), or remove the threshold",
                 result.threshold.metric.name, result.threshold.expression
             )));
         }
@@ -563,8 +566,8 @@ fn check_measured(search: &Search<'_>, today: usize) -> Result<(), Error> {
     for goal in search.criteria.goals {
         if goal.value_over(&search.evaluator.trials[today].runs).is_none() {
             return Err(Error::Usage(format!(
-                "the scenario has no samples of the goal {goal}; add to its timeline what is to be measured, \
-                 or choose another goal"
+                "the scenario produces no samples for the goal {goal}; add a timeline event to \
+                 measure, or choose another goal"
             )));
         }
     }
@@ -628,8 +631,8 @@ fn claim(
     if let Ok(text) = std::fs::read_to_string(folder.join(TUNE_FOLDER.marker)) {
         if serde_json::from_str::<Value>(&text).ok() != Some(description) {
             return Err(Error::Usage(format!(
-                "{} holds another search (other scenario, knobs, goals, seeds or version); name a new folder \
-                 with --out",
+                "{} contains a different tuning session (the scenario, varied settings, goals, \
+                 seeds or version differ); choose a new directory with --out",
                 folder.display()
             )));
         }

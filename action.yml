@@ -1,12 +1,15 @@
 name: wavetank
-description: Simulates clusters of memberlist and Serf, and fails where a threshold does not hold
+description: Simulate memberlist and Serf clusters, and fail the job if a threshold fails
 inputs:
   scenarios:
-    description: Scenario files, patterns or names, separated by white space; without any the program is only installed
+    description: Scenario files, directories, globs or built-in names, separated by whitespace. If empty, the action only installs Wavetank.
     default: ""
   arguments:
-    description: What else `wavetank run` is told, such as --seeds 50
+    description: Extra arguments for `wavetank run`, such as `--seeds 50`
     default: ""
+  out:
+    description: Results directory. Use a different one each time the action runs in the same job.
+    default: wavetank-runs
 runs:
   using: composite
   steps:
@@ -26,14 +29,12 @@ runs:
       env:
         SCENARIOS: ${{ inputs.scenarios }}
         ARGUMENTS: ${{ inputs.arguments }}
+        OUT: ${{ inputs.out }}
       run: |
-        # Bash 3 of macOS has no `**`, and fails here.
+        # macOS ships Bash 3, which does not support `**` and fails here.
         case $SCENARIOS in *'**'*) shopt -s globstar ;; esac
         code=0
-        for scenario in $SCENARIOS; do
-          out=wavetank-runs/${scenario//\//-}
-          wavetank run "$scenario" $ARGUMENTS --out "$out" --format github || code=$?
-          # An invalid scenario has no report.
-          [ ! -e "$out/report.json" ] || wavetank report "$out" --format markdown >> "$GITHUB_STEP_SUMMARY" || true
-        done
+        wavetank run $SCENARIOS $ARGUMENTS --out "$OUT" --format github || code=$?
+        # There is no report if a scenario is invalid.
+        [ ! -e "$OUT/report.md" ] || cat "$OUT/report.md" >> "$GITHUB_STEP_SUMMARY"
         exit $code

@@ -1,4 +1,4 @@
-//! The arguments: every command and option with its help.
+//! Command-line definitions: the commands, shared options and value parsers.
 
 use std::ffi::OsStr;
 
@@ -10,26 +10,23 @@ use clap::{
 use wavetank::{
     protocol::Nanos,
     scenarios::{parse_duration, presets::PRESETS},
-    sim_core::units::size,
+    sim_core::{threshold::Threshold, units::size},
 };
 
 use crate::{commands, screen::Color};
 
-/// A debug build says in its version that it is slower.
+/// The version string. Debug builds note that they are slower.
 const VERSION: &str = if cfg!(debug_assertions) {
-    concat!(
-        env!("CARGO_PKG_VERSION"),
-        " (built quickly, for a first look: slower, with the same results)"
-    )
+    concat!(env!("CARGO_PKG_VERSION"), " (debug build: slower, same results)")
 } else {
     env!("CARGO_PKG_VERSION")
 };
 
-/// Simulates clusters that gossip with HashiCorp memberlist.
+/// Wavetank is a deterministic simulator for SWIM gossip clusters.
 ///
-/// A scenario file says who there is, what lies between them and what goes wrong. wavetank runs it
-/// over many seeds and reports how soon everybody knew, what it cost, and whether a healthy node
-/// was declared dead.
+/// It models HashiCorp's memberlist and Serf, as used by Consul, Nomad, Alertmanager, Mimir and
+/// Loki. Describe a cluster and its faults in YAML, and Wavetank reports convergence time,
+/// false-positive rate and bandwidth.
 #[derive(Debug, Parser)]
 #[command(
     name = "wavetank",
@@ -38,89 +35,95 @@ const VERSION: &str = if cfg!(debug_assertions) {
     arg_required_else_help = true,
     after_help = "\
 Examples:
-  wavetank run first-crash                     a built-in scenario
-  wavetank run --preset consul-lan --nodes 200 --loss 1%
-  wavetank run --config consul.hcl --nodes 3000   with a product's settings
-  wavetank scenarios new                       write one of your own
-  wavetank run my.yaml --seeds 50 --out out    fifty runs, out/report.html
-  wavetank play my.yaml                        turn its settings in a browser
+  wavetank run first-crash            Run a built-in scenario
+  wavetank init my.yaml               Create your own scenario
+  wavetank run my.yaml -o out         Run it and write out/report.html
+  wavetank play my.yaml               Explore it in a browser
+  wavetank run --config consul.hcl    Simulate your Consul configuration
 
-Exit codes: 0 passed, 1 could not run, 2 usage or invalid scenario,
-            99 a threshold failed, 130 interrupted"
+Exit codes:
+  0    Success
+  1    Runtime error
+  2    Usage error or invalid scenario
+  99   A threshold failed
+  130  Interrupted"
 )]
 pub struct Cli {
-    /// What to do.
+    /// The command to run.
     #[command(subcommand)]
     pub command: Command,
-    /// Options of all commands.
+    /// Options shared by all commands.
     #[command(flatten)]
     pub common: Common,
 }
 
-/// Options of all commands.
+/// Options shared by all commands.
 #[derive(Args, Debug)]
 pub struct Common {
-    /// Print no progress and no notes; warnings stay
+    /// Hide progress and notes (warnings are still shown)
     #[arg(long, global = true, display_order = 900)]
     pub quiet: bool,
-    /// When to use colours; `NO_COLOR` in the environment means never
+    /// When to use color
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto", display_order = 901)]
     pub color: Color,
 }
 
-/// The commands.
+/// The subcommands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Simulate a scenario, print the report, judge its thresholds
+    /// Run scenarios and check their thresholds
     Run(commands::run::Args),
-    /// Try scenarios in a browser: one HTML file with the simulator inside
+    /// Create a starter scenario file
+    Init(commands::init::Args),
+    /// Open the playground to explore scenarios in a browser
     Play(commands::play::Args),
-    /// Check scenarios and say what would run; simulates nothing
+    /// Validate and describe scenarios without running them
     Check(commands::check::Args),
-    /// The built-in scenarios: list, show, copy, or write a new one
+    /// List, show or copy the built-in scenarios
     Scenarios(commands::scenarios::Args),
-    /// Print the JSON Schema of the scenario file
+    /// List metrics with their units and aggregations
+    Metrics(commands::metrics::Args),
+    /// Print the JSON Schema for scenario files
     Schema,
-    /// What follows from settings and size by formula: limits, timers, packets, load
+    /// Calculate timeouts, limits and idle load from settings
     Formulas(commands::formulas::Args),
-    /// Read a product's configuration: what its members run with, and a scenario with these
-    /// settings
+    /// Convert a product's configuration to a scenario
     Import(commands::import::Args),
-    /// Write settings in the syntax of a product: only what differs from its defaults
+    /// Write settings in a product's configuration format
     Export(commands::export::Args),
-    /// Render a run folder again, in any format
+    /// Render saved results in any format
     Report(commands::report::Args),
-    /// Run a scenario with every combination of settings, over the same seeds
+    /// Run a scenario with every combination of the given values
     Sweep(commands::sweep::Args),
-    /// Join the shards of a sweep
+    /// Merge the shards of a sweep
     Merge(commands::merge::Args),
-    /// Compare two scenarios, configurations or reports: difference, interval, verdict
+    /// Compare two scenarios, configurations or reports
     Compare(commands::compare::Args),
-    /// Search the settings that pass the thresholds at the least cost
+    /// Find the lowest-cost settings that pass the thresholds
     Tune(commands::tune::Args),
-    /// Print every event of one run as JSON Lines
+    /// Print every event in a run as JSON Lines
     Trace(commands::trace::Args),
-    /// Print completions for a shell
+    /// Generate shell completions
     Completions(commands::completions::Args),
-    /// Print the man page
+    /// Generate the man page
     Man,
 }
 
-/// Seeds, and changes of the scenario.
+/// Options that override a scenario's seeds, size and keys.
 #[derive(Args, Clone, Debug, Default)]
 pub struct Changes {
-    /// One run with this seed
+    /// Run once with this seed
     #[arg(long, value_name = "N", conflicts_with = "seeds", value_parser = seed)]
     pub seed: Option<u64>,
-    /// Number of runs, from the scenario's first seed on; or a range of seeds such as 1..20 (both
-    /// included)
+    /// Number of runs, starting at the scenario's first seed, or an inclusive range of seeds such
+    /// as 1..20
     #[arg(long, value_name = "N|A..B", value_parser = seeds)]
     pub seeds: Option<Seeds>,
-    /// Total number of nodes; groups keep their proportions
+    /// Total number of nodes (groups are scaled proportionally)
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub nodes: Option<u32>,
-    /// Set a key of the scenario, such as gossip_interval=500ms, network.loss=1% or
-    /// timeline.ID.at=5s
+    /// Override a scenario key, such as GossipInterval=500ms, network.loss=1% or timeline.ID.at=5s
+    /// (repeatable)
     #[arg(long, value_name = "PATH=VALUE", value_parser = setting)]
     pub set: Vec<(String, String)>,
 }
@@ -128,14 +131,14 @@ pub struct Changes {
 /// The value of `--seeds`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Seeds {
-    /// How many, from the scenario's first seed on.
+    /// A number of runs, starting at the scenario's first seed.
     Count(u32),
-    /// The first seed, and how many.
+    /// The first seed and the number of runs.
     Range(u64, u32),
 }
 
 impl Seeds {
-    /// The first seed and how many, for a scenario whose first seed is `first`.
+    /// Returns the first seed and the number of runs, given the scenario's `first` seed.
     pub fn resolve(self, first: u64) -> (u64, u32) {
         match self {
             Self::Count(count) => (first, count),
@@ -144,16 +147,16 @@ impl Seeds {
     }
 }
 
-/// How a list of scenarios is printed.
+/// The output format for a list of scenarios.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum ListFormat {
-    /// For a terminal
+    /// Human-readable text
     Text,
-    /// A list with an object for each scenario
+    /// A JSON array with one object per scenario
     Json,
 }
 
-/// Parses one of these names; each comes with an optional help text and its value.
+/// Returns a parser that accepts one of `values`, each given as name, optional help text and value.
 pub fn one_of<T: Copy + Send + Sync + 'static>(
     values: impl IntoIterator<Item = (&'static str, Option<&'static str>, T)>,
 ) -> impl TypedValueParser<Value = T> {
@@ -163,29 +166,29 @@ pub fn one_of<T: Copy + Send + Sync + 'static>(
         .map(move |name| values.iter().find(|value| value.0 == name).expect("one of them").2)
 }
 
-/// Parses a time as in a scenario file.
+/// Parses a duration in scenario file syntax into nanoseconds.
 pub fn time(text: &str) -> Result<Nanos, String> {
     parse_duration(text.trim())
-        .map_err(|_| "expected a time with its unit, such as 10s or 250ms".to_owned())
+        .map_err(|_| "expected a duration with a unit, such as 10s or 250ms".to_owned())
 }
 
-/// Parses an amount of memory, at least 1 MB: `6GB`, `512MiB`.
+/// Parses a memory size such as `6GB` or `512MiB` into bytes. The minimum is 1 MB.
 pub fn memory(text: &str) -> Result<u64, String> {
     let text = text.trim();
     // `6G` means 6 GiB.
     let bytes = size(text).or_else(|_| size(&format!("{text}iB"))).ok();
     bytes
         .filter(|bytes| *bytes >= 1_000_000)
-        .ok_or_else(|| "expected an amount such as 6GB or 512MiB".to_owned())
+        .ok_or_else(|| "expected a size such as 6GB or 512MiB".to_owned())
 }
 
-/// Parses the name of a preset.
+/// Returns a parser for preset names.
 pub fn preset() -> impl TypedValueParser<Value = String> {
     PresetName(PossibleValuesParser::new(PRESETS.iter().map(|p| p.name)))
 }
 
-/// Parses the name of a preset. For an unknown name the error suggests the first preset that begins
-/// with it: `consul-lan` for `consul`.
+/// A parser for preset names. If a name is unknown, the error suggests the first preset with that
+/// prefix, such as `consul-lan` for `consul`.
 #[derive(Clone)]
 struct PresetName(PossibleValuesParser);
 
@@ -216,7 +219,7 @@ impl TypedValueParser for PresetName {
 
 fn seed(text: &str) -> Result<u64, String> {
     text.trim().parse().map_err(|_| match seeds(text) {
-        Ok(_) => format!("one number is expected; for several runs: --seeds {text}"),
+        Ok(_) => format!("expected a single seed; for several runs, use `--seeds {text}`"),
         Err(_) => "expected a number such as 17".to_owned(),
     })
 }
@@ -237,29 +240,43 @@ pub fn seeds(text: &str) -> Result<Seeds, String> {
     match count.and_then(|n| u32::try_from(n).ok()) {
         Some(count) => Ok(Seeds::Range(first, count)),
         None if last < first => Err(format!("the range is empty; did you mean {last}..{first}?")),
-        None => Err(format!("the range is too long; at most {} runs", u32::MAX)),
+        None => Err(format!("the range is too large; the maximum is {} runs", u32::MAX)),
     }
 }
 
-/// Parses `PATH=VALUE`; a name without a path is completed: `gossip_interval` is
+/// Parses `PATH=VALUE` and expands a bare setting name to its full path: `gossip_interval` becomes
 /// `cluster.config.gossip_interval`.
 pub fn setting(text: &str) -> Result<(String, String), String> {
     key_value(text).map(|(key, value)| (wavetank::scenarios::full_path(&key), value))
 }
 
-/// Parses `KEY=VALUE` without completing the key.
+/// Parses `KEY=VALUE` without expanding the key.
 pub fn key_value(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((path, value)) if !path.trim().is_empty() => {
             Ok((path.trim().to_owned(), value.to_owned()))
         }
-        _ => Err("expected PATH=VALUE, such as cluster.config.gossip_interval=500ms".to_owned()),
+        _ => Err("expected PATH=VALUE, such as gossip_interval=500ms".to_owned()),
     }
 }
 
-/// A SCENARIO argument's help, shared by the commands.
-pub const SCENARIO: &str =
-    "Path of a scenario file, `-` for standard input, or the name of a built-in scenario";
+/// Parses a `--require` value, `METRIC: EXPR`, into the metric name and the expression.
+pub fn requirement(text: &str) -> Result<(String, String), String> {
+    let Some((metric, expression)) = text.split_once(':') else {
+        return Err("expected `METRIC: EXPR`, such as 'detection.all: max < 15s'".to_owned());
+    };
+    let (metric, expression) = (metric.trim(), expression.trim());
+    Threshold::parse(metric, expression)
+        .map_err(|error| error.trim_start_matches("thresholds.").to_owned())?;
+    Ok((metric.to_owned(), expression.to_owned()))
+}
+
+/// The help text for a list of SCENARIO arguments.
+pub const SCENARIOS: &str =
+    "Scenario files, directories, built-in scenario names, or `-` for stdin";
+
+/// The help text for a SCENARIO argument.
+pub const SCENARIO: &str = "Scenario file, built-in scenario name, or `-` for stdin";
 
 #[cfg(test)]
 mod tests {

@@ -1,4 +1,4 @@
-//! Describes a plan in words, for `wavetank check`.
+//! Describes a plan in plain text for `wavetank check`.
 
 use wavetank::{
     Slot,
@@ -16,38 +16,34 @@ use wavetank::{
     },
 };
 
-/// A duration without insignificant zeros: `500 us`, `1.5 s`, `2 m 30 s`.
+/// Formats a duration without trailing zeros: `500us`, `1.5s`, `2m30s`.
 pub fn duration(ns: Nanos) -> String {
-    let text = human(ns as f64, Unit::Nanoseconds);
-    if let Some(whole) = text.strip_suffix(" m 0 s").or(text.strip_suffix(" h 0 m")) {
-        return format!("{whole} {}", &text[whole.len() + 1..whole.len() + 2]);
-    }
-    trim_zeros(&text)
+    trim_zeros(&human(ns as f64, Unit::Nanoseconds).replace("m0s", "m").replace("h0m", "h"))
 }
 
-/// Removes the zeros at the end of a fraction: `1.50 s` becomes `1.5 s`.
+/// Removes trailing zeros after the decimal point: `1.50s` becomes `1.5s`.
 fn trim_zeros(text: &str) -> String {
-    match text.split_once(' ') {
-        Some((number, unit)) if number.contains('.') => {
-            format!("{} {unit}", number.trim_end_matches('0').trim_end_matches('.'))
-        }
-        _ => text.to_owned(),
+    let (number, unit) = text.split_at(text.trim_end_matches(|c: char| !c.is_ascii_digit()).len());
+    if number.contains('.') && !number.contains('e') {
+        format!("{}{unit}", number.trim_end_matches('0').trim_end_matches('.'))
+    } else {
+        text.to_owned()
     }
 }
 
-/// A fraction as a percentage: `1 %`.
+/// Formats a fraction as a percentage: `1%`.
 fn percent(fraction: f64) -> String {
     trim_zeros(&human(fraction, Unit::Share))
 }
 
-/// A set of nodes, by names or groups.
+/// Describes a set of nodes by name or by group.
 fn slots(set: &SlotSet, cluster: &Cluster) -> String {
     if set.len() == cluster.slots() {
         return plural(set.len() as usize, "node");
     }
     if set.len() <= 2 {
         let names: Vec<String> = set.iter().map(|s| cluster.name(s)).collect();
-        return if names.is_empty() { "nobody".to_owned() } else { names.join(", ") };
+        return if names.is_empty() { "no nodes".to_owned() } else { names.join(", ") };
     }
     let mut first = 0;
     let mut groups = Vec::new();
@@ -61,22 +57,22 @@ fn slots(set: &SlotSet, cluster: &Cluster) -> String {
         first += group.nodes;
     }
     if covered == set.len() {
-        return format!("{} of {}", plural(covered as usize, "node"), groups.join(", "));
+        return format!("{} in {}", plural(covered as usize, "node"), groups.join(", "));
     }
     let start = set.iter().next().map(|s| cluster.name(s)).unwrap_or_default();
     format!("{} ({start}, ...)", plural(set.len() as usize, "node"))
 }
 
-/// The nodes of a selector.
+/// Describes the nodes that a selector matches.
 fn who(selector: &Selector, plan: &Plan) -> String {
     let candidates = match &selector.candidates {
         Candidates::Set(set) => slots(set, &plan.cluster),
         Candidates::Picked(entry) => {
             let id = plan.timeline.get(usize::from(*entry)).map_or("?", |e| e.id.as_str());
-            format!("those of {id}")
+            format!("the nodes from {id}")
         }
     };
-    let anew = if selector.repick { ", drawn anew each time" } else { "" };
+    let anew = if selector.repick { ", repicked each time" } else { "" };
     match selector.pick {
         None => candidates,
         Some(Pick::Count(n)) => format!("{n} of {candidates}{anew}"),
@@ -86,16 +82,16 @@ fn who(selector: &Selector, plan: &Plan) -> String {
     }
 }
 
-/// When an entry happens, how often, and how long its condition lasts.
+/// Describes when a timeline event occurs, how often it repeats and how long it lasts.
 pub fn when(entry: &Entry, plan: &Plan) -> String {
     let mut out = match entry.when {
         When::At(at) => duration(at),
         When::Between(from, to) => format!("{} to {}", duration(from), duration(to)),
         When::After { entry, known, delay: (from, to) } => {
             let id = plan.timeline.get(usize::from(entry)).map_or("?", |e| e.id.as_str());
-            let condition = if known { "is known" } else { "" };
+            let condition = if known { "has converged" } else { "" };
             let delay = match (from, to) {
-                (0, 0) => "once".to_owned(),
+                (0, 0) => "after".to_owned(),
                 (from, to) if from == to => format!("{} after", duration(from)),
                 (from, to) => format!("{} to {} after", duration(from), duration(to)),
             };
@@ -124,8 +120,8 @@ fn restart_options(options: RestartOptions) -> String {
     let parts = [
         (options.new_name, "a new name"),
         (options.new_address, "a new address"),
-        (options.keep_incarnation, "its old incarnation"),
-        (options.from_snapshot, "its snapshot"),
+        (options.keep_incarnation, "the same incarnation"),
+        (options.from_snapshot, "a snapshot"),
     ];
     let parts: Vec<&str> = parts.iter().filter(|(on, _)| *on).map(|(_, word)| *word).collect();
     if parts.is_empty() { String::new() } else { format!(" with {}", parts.join(", ")) }
@@ -134,24 +130,24 @@ fn restart_options(options: RestartOptions) -> String {
 fn direction(direction: Direction) -> &'static str {
     match direction {
         Direction::Both => "",
-        Direction::To => ", inward only",
-        Direction::From => ", outward only",
+        Direction::To => ", inbound only",
+        Direction::From => ", outbound only",
     }
 }
 
-/// What an entry of the timeline does.
+/// Describes a timeline event's action.
 pub fn what(entry: &Entry, plan: &Plan) -> String {
     let who = |selector: &Selector| who(selector, plan);
     match &entry.action {
         Action::Crash { who: w, kind } => {
-            let host = if *kind == CrashKind::Host { " with the host" } else { "" };
+            let host = if *kind == CrashKind::Host { " (host failure)" } else { "" };
             format!("crash {}{host}", who(w))
         }
         Action::Restart { who: w, delay, options, .. } => {
             format!("restart {} after {}{}", who(w), duration(*delay), restart_options(*options))
         }
         Action::RollingRestart { who: w, parallel, every, down, leave, options, .. } => format!(
-            "restart {} one after another: {parallel} every {}, down for {}{}{}",
+            "rolling restart of {}: {parallel} every {}, down for {}{}{}",
             who(w),
             duration(*every),
             duration(*down),
@@ -159,14 +155,14 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
             restart_options(*options)
         ),
         Action::Join { who: w, name_of, address_of, .. } => {
-            let taken = [("under the name", name_of), ("at the address", address_of)];
+            let taken = [("with the name", name_of), ("at the address", address_of)];
             let taken = taken.into_iter().filter_map(|(what, slot)| {
                 Some(format!(" {what} of {}", plan.cluster.name((*slot)?)))
             });
             format!("join {}{}", who(w), taken.collect::<String>())
         }
         Action::Leave { who: w, stop_after, .. } => {
-            format!("leave {}, stopped {} later", who(w), duration(*stop_after))
+            format!("leave {}, then stop after {}", who(w), duration(*stop_after))
         }
         Action::Scale { group, to } => {
             let name =
@@ -174,18 +170,18 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
             format!("scale {name} to {to}")
         }
         Action::Update { who: w, meta_bytes } => {
-            format!("update {} to {meta_bytes} B of metadata", who(w))
+            format!("update metadata on {} ({meta_bytes} B)", who(w))
         }
         Action::SetConfig { who: w, live, .. } => {
-            let how = if *live { "at once" } else { "with a restart" };
-            format!("new settings for {}, {how}", who(w))
+            let how = if *live { "without a restart" } else { "with a restart" };
+            format!("reconfigure {} {how}", who(w))
         }
         Action::Serf { who: w, what } => match what {
             SerfAction::UserEvent { name, payload, coalesce, .. } => format!(
                 "user event {name} from {}{}{}",
                 who(w),
                 payload_length(payload.as_deref()),
-                if *coalesce { "" } else { ", never coalesced" }
+                if *coalesce { "" } else { ", not coalesced" }
             ),
             SerfAction::Query(q) => format!("query {} from {}{}", q.name, who(w), query(q)),
             SerfAction::SetTags { set, delete } => {
@@ -194,61 +190,58 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
                     parts.push(tags(set));
                 }
                 if !delete.is_empty() {
-                    parts.push(format!("without {}", delete.join(", ")));
+                    parts.push(format!("delete {}", delete.join(", ")));
                 }
-                format!("tags of {}: {}", who(w), parts.join(", "))
+                format!("set tags on {}: {}", who(w), parts.join(", "))
             }
             SerfAction::ForceLeave { by, prune } => {
-                let by = by.as_ref().map_or(String::new(), |by| format!(", issued at {}", who(by)));
+                let by = by.as_ref().map_or(String::new(), |by| format!(", issued by {}", who(by)));
                 format!("force-leave {}{}{by}", if *prune { "and prune " } else { "" }, who(w))
             }
             SerfAction::RotateKey { key, operation, relay_factor } => {
                 let what = match operation {
                     KeyOperation::Rotate => format!("rotate all keyrings to key {key}"),
-                    KeyOperation::Install => format!("install key {key} everywhere"),
-                    KeyOperation::Use => format!("use key {key} everywhere"),
-                    KeyOperation::Remove => format!("remove key {key} everywhere"),
+                    KeyOperation::Install => format!("install key {key} on all nodes"),
+                    KeyOperation::Use => format!("use key {key} on all nodes"),
+                    KeyOperation::Remove => format!("remove key {key} on all nodes"),
                     KeyOperation::List => "list all keyrings".to_owned(),
                 };
                 format!("{what}, from {}{}", who(w), relayed(*relay_factor))
             }
         },
         Action::App { who: w, what } => match what {
-            AppAction::Broadcast { bytes, .. } => format!("{} broadcast {bytes} bytes", who(w)),
+            AppAction::Broadcast { bytes, .. } => format!("broadcast {bytes} B from {}", who(w)),
             AppAction::Send { to, bytes, .. } => {
-                format!("{} send {bytes} bytes to {}", who(w), who(to))
+                format!("send {bytes} B from {} to {}", who(w), who(to))
             }
-            AppAction::Silence { .. } => format!("a silence is set at {}", who(w)),
+            AppAction::Silence { .. } => format!("create a silence on {}", who(w)),
             AppAction::Alert(alerts) => {
-                format!("{} of alerts fire", plural(alerts.groups as usize, "group"))
+                format!("fire {}", plural(alerts.groups as usize, "alert group"))
             }
             AppAction::Network { name, change } => {
                 let did = match change {
                     NetworkChange::Start => "start a container in",
                     NetworkChange::Stop => "stop a container in",
-                    NetworkChange::Kill => "lose a container in",
+                    NetworkChange::Kill => "kill a container in",
                     NetworkChange::Join => "join",
                     NetworkChange::Leave => "leave",
                 };
-                format!("{} {did} `{name}`", who(w))
+                format!("{did} network `{name}` on {}", who(w))
             }
-            AppAction::RingChange => format!("{} change in the ring", who(w)),
+            AppAction::RingChange => format!("change the ring entry of {}", who(w)),
             AppAction::Forget => format!("forget {} in the ring", who(w)),
             AppAction::Receiver(receiver) => {
                 let fails = (!receiver.failure_probability.is_zero()).then(|| {
-                    format!(", and {} fail", percent(receiver.failure_probability.share()))
+                    format!(", {} failure rate", percent(receiver.failure_probability.share()))
                 });
                 let takes = duration(receiver.latency);
-                format!(
-                    "the receiver takes {takes} over a notification{}",
-                    fails.unwrap_or_default()
-                )
+                format!("set the receiver to {takes} per notification{}", fails.unwrap_or_default())
             }
         },
         Action::Pause { who: w } => format!("pause {}", who(w)),
         Action::Slow { who: w, service, cpu } => {
-            let service = (*service > 0).then(|| format!(" by {} a message", duration(*service)));
-            let cpu_share = || format!(" with {} of a processor", percent(f64::from(*cpu) / 1e6));
+            let service = (*service > 0).then(|| format!(" by {} per message", duration(*service)));
+            let cpu_share = || format!(" with {} of a CPU", percent(f64::from(*cpu) / 1e6));
             let cpu = (*cpu > 0).then(cpu_share).unwrap_or_default();
             format!("slow {}{}{cpu}", who(w), service.unwrap_or_default())
         }
@@ -256,7 +249,7 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
             let sign = if *offset < 0 { "-" } else { "" };
             let drift = drift.map(|ppb| format!(", drifting {} ppm", ppb as f64 / 1000.0));
             let offset = duration(offset.unsigned_abs());
-            format!("clock of {} off by {sign}{offset}{}", who(w), drift.unwrap_or_default())
+            format!("offset the clock on {} by {sign}{offset}{}", who(w), drift.unwrap_or_default())
         }
         Action::Fault { path, fault } => {
             let way = if path.both { "between" } else { "from" };
@@ -268,27 +261,27 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
             if *rest {
                 names.push("the rest".to_owned());
             }
-            let open = if *streams_open { ", streams stay open" } else { "" };
-            format!("cut {}{}{open}", names.join(" | "), direction(*d))
+            let open = if *streams_open { ", TCP connections stay open" } else { "" };
+            format!("partition {}{}{open}", names.join(" | "), direction(*d))
         }
         Action::Block { who: w, transport, direction: d, refused } => {
             let transport = match transport {
-                None => "all",
+                None => "all traffic",
                 Some(Transport::Udp) => "UDP",
                 Some(Transport::Tcp) => "TCP",
             };
-            let refused = if *refused { ", refused by its own host" } else { "" };
-            format!("block {transport} at {}{}{refused}", who(w), direction(*d))
+            let refused = if *refused { ", rejected by the local host" } else { "" };
+            format!("block {transport} on {}{}{refused}", who(w), direction(*d))
         }
     }
 }
 
-/// The length of a payload.
+/// Describes the size of a payload.
 fn payload_length(payload: Option<&[u8]>) -> String {
     payload.map_or(String::new(), |p| format!(" with {} B", p.len()))
 }
 
-/// Tags as `serf members` shows them.
+/// Formats tags the way `serf members` does.
 fn tags(tags: &[(String, String)]) -> String {
     let pairs: Vec<String> = tags.iter().map(|(k, v)| format!("{k}={v}")).collect();
     pairs.join(",")
@@ -297,11 +290,11 @@ fn tags(tags: &[(String, String)]) -> String {
 fn relayed(factor: u8) -> String {
     match factor {
         0 => String::new(),
-        n => format!(", answers relayed by {n}"),
+        n => format!(", relay factor {n}"),
     }
 }
 
-/// The parameters of a query, except for its name and origin.
+/// Describes a query's parameters other than its name and origin.
 fn query(query: &Query) -> String {
     let mut out = payload_length(query.payload.as_deref());
     if let Some(nodes) = &query.nodes {
@@ -311,21 +304,21 @@ fn query(query: &Query) -> String {
     }
     if !query.tags.is_empty() {
         let pairs: Vec<String> = query.tags.iter().map(|(k, e)| format!("{k} ~ {e}")).collect();
-        out.extend([", to those with ", &pairs.join(" and ")]);
+        out.extend([", to nodes with ", &pairs.join(" and ")]);
     }
     if !query.ack {
         out.push_str(", no acks");
     }
     out.push_str(&relayed(query.relay_factor));
     if query.timeout > 0 {
-        out.extend([", for ", &duration(query.timeout)]);
+        out.extend([", timeout ", &duration(query.timeout)]);
     }
     match &query.answer {
-        None => out.push_str(", nobody answers"),
+        None => out.push_str(", no responses"),
         Some(answer) if answer.after.1 > 0 => {
             let (from, to) = answer.after;
             let from = if from == to { String::new() } else { format!("{} to ", duration(from)) };
-            out.extend([", answered after ", &from, &duration(to)]);
+            out.extend([", responses after ", &from, &duration(to)]);
         }
         Some(_) => {}
     }
@@ -336,7 +329,7 @@ fn path_fault(fault: &PathFault) -> String {
     match fault {
         PathFault::Delay(delay) => {
             let jitter = (delay.jitter > 0).then(|| format!(" ± {}", duration(delay.jitter)));
-            format!("delay of {}{}", duration(delay.latency), jitter.unwrap_or_default())
+            format!("{}{} delay", duration(delay.latency), jitter.unwrap_or_default())
         }
         PathFault::Loss(model) => loss(model),
         PathFault::Duplicate(event) => format!("{} duplicated", percent(mean_share(*event))),
@@ -345,12 +338,12 @@ fn path_fault(fault: &PathFault) -> String {
         }
         PathFault::Corrupt(event) => format!("{} corrupted", percent(mean_share(*event))),
         PathFault::Bandwidth(b) => {
-            format!("at most {}", human(b.rate as f64, Unit::BytesPerSecond))
+            format!("limited to {}", human(b.rate as f64, Unit::BytesPerSecond))
         }
     }
 }
 
-/// What lies between nodes that no link of the scenario tells apart.
+/// Describes a link's latency, loss and other faults.
 pub fn link(spec: &LinkSpec) -> String {
     let event = |event: CorrelatedProbability| (!event.probability.is_zero()).then_some(event);
     let faults = [
@@ -365,19 +358,19 @@ pub fn link(spec: &LinkSpec) -> String {
     parts.join(", ")
 }
 
-/// A model of loss.
+/// Describes a loss model.
 fn loss(model: &Loss) -> String {
     match model {
         Loss::None => "no loss".to_owned(),
         Loss::Independent(_) | Loss::Correlated { .. } => {
             format!("{} loss", percent(mean_loss(model)))
         }
-        Loss::GilbertElliott { .. } => "loss in bursts (Gilbert-Elliott)".to_owned(),
-        Loss::FourState { .. } => "loss in bursts (four states)".to_owned(),
+        Loss::GilbertElliott { .. } => "burst loss (Gilbert-Elliott)".to_owned(),
+        Loss::FourState { .. } => "burst loss (four-state)".to_owned(),
     }
 }
 
-/// A distribution of latencies.
+/// Describes a latency distribution.
 fn latency(latency: &Latency) -> String {
     match &latency.shape {
         LatencyShape::Fixed(value) => duration(*value),
@@ -386,17 +379,17 @@ fn latency(latency: &Latency) -> String {
         LatencyShape::LogNormal { median, p99 } => {
             format!("median {}, p99 {}", duration(*median), duration(*p99))
         }
-        LatencyShape::Pareto { scale, .. } => format!("{} and a long tail", duration(*scale)),
+        LatencyShape::Pareto { scale, .. } => format!("{} with a long tail", duration(*scale)),
         LatencyShape::Exponential { mean } => format!("{} on average", duration(*mean)),
-        LatencyShape::Table(_) => "as measured".to_owned(),
+        LatencyShape::Table(_) => "measured latency".to_owned(),
     }
 }
 
-/// Tags with a longer key and value are not shown: they mostly pad the metadata to a realistic
-/// size.
+/// The maximum combined length of a displayed tag's key and value. Longer tags usually just pad the
+/// metadata to a realistic size.
 const MAX_SHOWN_TAG: usize = 24;
 
-/// The groups of a cluster with their labels and tags.
+/// Describes a cluster's groups with their labels and tags.
 pub fn groups(cluster: &Cluster) -> String {
     let group = |g: &wavetank::sim_core::plan::Group| {
         let labels = g.labels.iter().map(|(k, v)| format!("{k} {v}"));
@@ -405,8 +398,8 @@ pub fn groups(cluster: &Cluster) -> String {
         let labels: Vec<String> = labels.chain(tags).collect();
         let labels =
             if labels.is_empty() { String::new() } else { format!(" ({})", labels.join(", ")) };
-        let stopped = if g.stopped { ", not there at first" } else { "" };
-        format!("{} {}{labels}{stopped}", g.name, g.nodes)
+        let stopped = if g.stopped { " initially stopped" } else { "" };
+        format!("{}: {}{labels}{stopped}", g.name, g.nodes)
     };
     let all: Vec<String> = cluster.groups.iter().map(group).collect();
     all.join(", ")
@@ -425,31 +418,31 @@ mod tests {
         for (entry, words) in [
             (
                 "user-event: {nodes: a-03, name: log, payload: hello, coalesce: false}",
-                "user event log from a-03 with 5 B, never coalesced",
+                "user event log from a-03 with 5 B, not coalesced",
             ),
             ("query: {nodes: a-03, name: load}", "query load from a-03"),
             (
                 "query: {nodes: b-1, name: greet, filters: {nodes: {group: b}, tags: {role: ^ui$}}, ack: false, \
                  relay_factor: 2, timeout: 5s, answer: {after: {from: 1s, to: 2s}}}",
-                "query greet from b-1, to b-0, b-1, ..., to those with role ~ ^ui$, no acks, answers \
-                 relayed by 2, for 5 s, answered after 1 s to 2 s",
+                "query greet from b-1, to b-0, b-1, ..., to nodes with role ~ ^ui$, no acks, relay \
+                 factor 2, timeout 5s, responses after 1s to 2s",
             ),
             (
                 "set-tags: {nodes: {group: b}, tags: {role: db, v: 2}, delete: [dc]}",
-                "tags of 4 nodes of b: role=db,v=2, without dc",
+                "set tags on 4 nodes in b: role=db,v=2, delete dc",
             ),
             (
                 "force-leave: {nodes: b-0, by: a-03, prune: true}",
-                "force-leave and prune b-0, issued at a-03",
+                "force-leave and prune b-0, issued by a-03",
             ),
             ("rotate-key: {key: 1}", "rotate all keyrings to key 1, from 1 of 16 nodes"),
-            ("join: {nodes: b-0, name_of: a-03}", "join b-0 under the name of a-03"),
+            ("join: {nodes: b-0, name_of: a-03}", "join b-0 with the name of a-03"),
         ] {
             let text = format!("{HEAD}timeline: [{{at: 1s, {entry}}}]\n");
             let scenario = load(Source::new("t", &text), &Overrides::default());
             let plan = scenario.expect("a valid scenario").plan;
             assert_eq!(what(&plan.timeline[0], &plan), words);
-            assert_eq!(groups(&plan.cluster), "a 12 (role=web), b 4");
+            assert_eq!(groups(&plan.cluster), "a: 12 (role=web), b: 4");
         }
     }
 
@@ -459,7 +452,7 @@ mod tests {
             {latency: 1ms, delay: 100ms, corrupt: 20%, bandwidth: 1mbit}\n";
         let scenario = load(Source::new("t", text), &Overrides::default());
         let plan = scenario.expect("a valid scenario").plan;
-        let words = "1 ms, no loss, delay of 100 ms, 20 % corrupted, at most 125 kB/s";
+        let words = "1ms, no loss, 100ms delay, 20% corrupted, limited to 125 kB/s";
         assert_eq!(link(&plan.network.default), words);
     }
 
@@ -469,7 +462,7 @@ mod tests {
             timeline: [{at: 1s, receiver: {takes: 2s, fails: 10%}}]\n";
         let scenario = load(Source::new("t", text), &Overrides::default());
         let plan = scenario.expect("a valid scenario").plan;
-        let words = "the receiver takes 2 s over a notification, and 10 % fail";
+        let words = "set the receiver to 2s per notification, 10% failure rate";
         assert_eq!(what(&plan.timeline[0], &plan), words);
     }
 }

@@ -1,20 +1,20 @@
-//! The exit codes of the program.
+//! Exit codes.
 
 use std::process::ExitCode;
 
 pub use wavetank::Error as Failure;
 
-/// The result of a command that did its work.
+/// The outcome of a command that ran to completion or was interrupted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
-    /// Everything passed: 0.
+    /// Success (exit code 0).
     Passed,
-    /// Some scenario is invalid; its errors were printed: 2.
+    /// A scenario is invalid and its errors have been printed (exit code 2).
     Invalid,
-    /// A threshold failed, a comparison is worse than allowed, or a search found no settings that
-    /// pass: 99.
+    /// A threshold failed, a comparison regressed, or tuning found no passing settings (exit code
+    /// 99).
     Failed,
-    /// Stopped by the user: 130.
+    /// Interrupted by a signal (exit code 130).
     Interrupted,
 }
 
@@ -29,7 +29,7 @@ impl Exit {
     }
 }
 
-/// The exit code of a command that could not do its work.
+/// Returns the exit code for a command that failed with an error.
 pub fn failure_code(failure: &Failure) -> ExitCode {
     ExitCode::from(match failure {
         Failure::Runtime(_) => 1,

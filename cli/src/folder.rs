@@ -1,5 +1,5 @@
-//! The run folder: the report of a scenario's runs as HTML, Markdown, CSV, JUnit and JSON, its
-//! plots, and the resolved scenario.
+//! The results directory: a scenario's report as HTML, Markdown, CSV, JUnit and JSON, plus its
+//! plots and the resolved scenario.
 
 use std::path::Path;
 
@@ -16,18 +16,27 @@ pub use wavetank::output_folder::write_new;
 
 use crate::{exit::Failure, screen::Screen};
 
-/// The run folder.
+/// The layout of the results directory for one scenario.
 pub const RUN_FOLDER: FolderKind = FolderKind {
-    what: "run folder",
+    what: "results directory",
     marker: "report.json",
     schema: "wavetank.report/",
     files: &["report.html", "report.md", "samples.csv", "curves.csv", "junit.xml", SCENARIO],
 };
+/// The layout of the results directory for several scenarios. Each scenario has its own
+/// subdirectory.
+pub const SUITE_FOLDER: FolderKind = FolderKind {
+    what: "multi-scenario results directory",
+    marker: "suite.json",
+    schema: "wavetank.suite/",
+    files: &["junit.xml", "report.md"],
+};
+
 const SCENARIO: &str = "scenario.yaml";
-/// The most bytes of a report that is read.
+/// The maximum size of a report that can be read, in bytes.
 pub const MAX_REPORT_BYTES: u64 = 4 << 30;
 
-/// The name of the scenario whose report is in a folder, if there is one.
+/// Returns the name of the scenario whose results are in `folder`, if any.
 pub fn scenario_name(folder: &Path) -> Option<String> {
     let text = read_text(&folder.join(SCENARIO), MAX_FILE_BYTES).ok()?;
     text.lines()
@@ -35,7 +44,17 @@ pub fn scenario_name(folder: &Path) -> Option<String> {
         .map(|name| name.trim_matches('"').to_owned())
 }
 
-/// Writes a run folder, with the resolved scenario, which has every default written out.
+/// Converts `name` to a portable file name of at most 64 ASCII letters, digits, `-` and `_`.
+pub fn safe_name(name: &str) -> String {
+    let safe = |c: char| if c.is_ascii_alphanumeric() || c == '_' { c } else { '-' };
+    let name: String = name.chars().map(safe).take(64).collect();
+    match name.trim_matches('-') {
+        "" => "scenario".to_owned(),
+        name => name.to_owned(),
+    }
+}
+
+/// Writes a results directory. `resolved` is the scenario with every default filled in.
 pub fn write(
     output: &OutputFolder,
     report: &ScenarioReport,
@@ -56,52 +75,64 @@ pub fn write(
     results.commit(&["report.html", RUN_FOLDER.marker, "plots"])
 }
 
-/// The path of the resolved scenario in a run folder, or beside a `report.json`.
+/// Returns the path of the resolved scenario in a results directory or next to a `report.json`.
 pub fn scenario_path(path: &Path) -> String {
     let scenario = if path.is_file() { path.with_file_name(SCENARIO) } else { path.join(SCENARIO) };
     scenario.display().to_string()
 }
 
-/// What shows the results of another command that wrote this folder.
+/// Returns a hint for viewing `path` if it holds results other than a single scenario's report.
 fn other_results_hint(path: &Path) -> Option<String> {
     let pages = ["sweep.html", "compare.html", "answer.html"].map(|page| path.join(page));
     if let Some(page) = pages.iter().find(|page| page.is_file()) {
         return Some(format!("open {}", page.display()));
     }
+    if path.join(SUITE_FOLDER.marker).is_file() {
+        let path = path.display();
+        return Some(format!(
+            "each scenario has its own subdirectory; use `wavetank report {path}/NAME`"
+        ));
+    }
     let is_shard = path.join("shard.json").is_file();
-    is_shard.then(|| "`wavetank merge DIR... --out DIR` joins the shards of a sweep".to_owned())
+    is_shard.then(|| "merge the sweep's shards with `wavetank merge DIR... --out DIR`".to_owned())
 }
 
-/// Reads the report of a run folder, or a `report.json`. Warns if a later run into the folder was
-/// ended before its report.
+/// Returns a hint for viewing `path` if it is a results directory written by any command.
+pub fn results_hint(path: &Path) -> Option<String> {
+    let has_report = path.join(RUN_FOLDER.marker).is_file();
+    let report = || format!("view it with `wavetank report {}`", path.display());
+    other_results_hint(path).or_else(|| has_report.then(report))
+}
+
+/// Reads the report from a results directory or a `report.json` file. Warns if a later run into the
+/// same directory stopped before writing its report.
 pub fn read(path: &Path, screen: &Screen) -> Result<ScenarioReport, Failure> {
     let file = if path.is_dir() { path.join(RUN_FOLDER.marker) } else { path.to_owned() };
     let kept = if path.is_dir() { Store::new(path).count() } else { 0 };
     let text = read_text(&file, MAX_REPORT_BYTES).map_err(|why| {
         let file = file.display();
         Failure::Usage(match (other_results_hint(path), kept) {
-            (Some(instead), _) => format!("{} is no run folder: {instead}", path.display()),
-            (None, 0) => format!("cannot read {file}: {why}; `wavetank run SCENARIO --out DIR` writes a run folder"),
+            (Some(instead), _) => format!("{} does not contain a run report; {instead}", path.display()),
+            (None, 0) => format!("cannot read {file}: {why}; create a report with `wavetank run SCENARIO --out DIR`"),
             (None, _) => format!(
-                "there is no {file} yet: {kept} runs are finished, and the program ended before the others were; \
-                 the same command goes on"
+                "{file} not found: the command was interrupted after {kept} runs; rerun it to resume"
             ),
         })
     })?;
     let report = reports::Report::from_json(&text).map_err(|error| {
         Failure::Usage(format!(
-            "{}: {error}; write it again with `wavetank run SCENARIO --out DIR`",
+            "{}: {error}; regenerate it with `wavetank run SCENARIO --out DIR`",
             file.display()
         ))
     })?;
     if kept > 0 && report.unfinished.is_empty() {
         screen.warning(&format!(
-            "this is the report before the last one: a later run into {} has {kept} runs and was ended before it \
-             was done; the same command goes on",
+            "this report is out of date: a later command writing to {} was interrupted after {kept} runs; \
+             rerun it to resume",
             path.display()
         ));
     }
-    // The scenario may be written again, so control characters are replaced by visible symbols.
+    // The scenario may be written out again, so replace control characters with visible symbols.
     let scenario = read_text(&file.with_file_name(SCENARIO), MAX_FILE_BYTES).unwrap_or_default();
     Ok(ScenarioReport::read_back(report, sanitize_plain(&scenario).into_owned()))
 }

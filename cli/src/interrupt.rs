@@ -1,5 +1,5 @@
-//! Handles SIGINT (Ctrl-C) and SIGTERM: after the first signal the program finishes with the runs
-//! that it has, the second one ends it at once.
+//! Handles SIGINT (Ctrl-C) and SIGTERM. After the first signal, Wavetank reports the runs that have
+//! finished. A second signal exits immediately.
 
 use std::sync::{Arc, OnceLock, atomic::AtomicBool};
 
@@ -11,14 +11,14 @@ use signal_hook::{
 /// Whether a signal was received.
 static STOP: OnceLock<Arc<AtomicBool>> = OnceLock::new();
 
-/// Makes the first signal set the returned flag instead of ending the program. If the handler
-/// cannot be registered, a signal still ends it.
+/// Installs the signal handlers and returns a flag that the first signal sets. If a handler cannot
+/// be installed, the signal terminates the process as usual.
 pub fn listen() -> &'static AtomicBool {
     STOP.get_or_init(|| {
         let stop = Arc::new(AtomicBool::new(false));
         for signal in [SIGINT, SIGTERM] {
-            // Handlers run in this order, so the signal that sets the flag does not end the
-            // program.
+            // Handlers run in registration order, so the signal that sets the flag does not also
+            // terminate the process.
             let _ = flag::register_conditional_shutdown(signal, 130, stop.clone());
             let _ = flag::register(signal, stop.clone());
         }

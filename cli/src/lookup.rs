@@ -1,6 +1,6 @@
-//! Finds the scenario that an argument names: a path, `-`, or a built-in scenario.
+//! Resolves a scenario argument: a file, a directory, `-`, or a built-in scenario name.
 
-use std::path::Path;
+use std::{fs, path::Path};
 
 use wavetank::{
     Scenario,
@@ -11,63 +11,110 @@ use wavetank::{
     },
 };
 
-use crate::{exit::Failure, product, screen::Screen};
+use crate::{exit::Failure, folder, product, screen::Screen};
 
-/// The scenario that an argument names, not yet checked. An argument with `/` or `.` in it is a
-/// path; any other one is a file if that exists, and else a built-in scenario.
+/// Replaces each directory in `arguments` with the scenario files in it. A directory without
+/// scenarios is kept, so that `scenario` reports the error.
+pub fn expand_directories(arguments: &[String]) -> Vec<String> {
+    let expand = |argument: &String| {
+        let path = Path::new(argument);
+        let is_scenario_directory = argument != "-"
+            && path.is_dir()
+            && library::get(argument).is_none()
+            && folder::results_hint(path).is_none()
+            && product::guess_product(path).is_none();
+        let files = is_scenario_directory.then(|| yaml_files(path).ok()).flatten();
+        files.filter(|files| !files.is_empty()).unwrap_or_else(|| vec![argument.clone()])
+    };
+    arguments.iter().flat_map(expand).collect()
+}
+
+/// Returns the sorted paths of the `*.yaml` and `*.yml` files in a directory. Like a shell pattern,
+/// it skips hidden files and does not search subdirectories.
+fn yaml_files(directory: &Path) -> std::io::Result<Vec<String>> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let path = entry.path();
+        let is_yaml = path.extension().is_some_and(|e| e == "yaml" || e == "yml");
+        if is_yaml && !path.is_dir() && !entry.file_name().to_string_lossy().starts_with('.') {
+            files.push(path.display().to_string());
+        }
+    }
+    files.sort();
+    Ok(files)
+}
+
+/// Returns the error message for a directory that was passed where a scenario is expected.
+fn directory_error(argument: &str) -> String {
+    let path = Path::new(argument);
+    if let Some(hint) = folder::results_hint(path) {
+        return format!("`{argument}` is a results directory, not a scenario; {hint}");
+    }
+    match yaml_files(path) {
+        Err(error) => format!("cannot read directory `{argument}`: {error}"),
+        Ok(files) if files.is_empty() => {
+            format!("no scenario files (*.yaml, *.yml) found in `{argument}`")
+        }
+        Ok(files) => {
+            format!("`{argument}` is a directory; expected a scenario file such as `{}`", files[0])
+        }
+    }
+}
+
+/// Loads the scenario that `argument` refers to, without validating it. An argument that contains
+/// `/` or `.` is a path. Any other argument is a file if one exists, and otherwise a built-in
+/// scenario.
 pub fn scenario(argument: &str, screen: &Screen) -> Result<Scenario, Failure> {
     if argument == "-" {
-        let text = read_text_from(std::io::stdin(), MAX_FILE_BYTES).map_err(|why| {
-            Failure::Usage(format!("cannot read the scenario from standard input: {why}"))
-        })?;
+        let text = read_text_from(std::io::stdin(), MAX_FILE_BYTES)
+            .map_err(|why| Failure::Usage(format!("cannot read the scenario from stdin: {why}")))?;
         return Ok(Scenario::raw("<stdin>", &text));
     }
     let path = Path::new(argument);
     let builtin = library::get(argument);
-    // A pipe can be read only once, so only files and folders are looked into.
+    // A pipe can be read only once, so only inspect files and directories.
     let is_readable = path.is_file() || path.is_dir() && builtin.is_none();
     if let Some(product) = is_readable.then(|| product::guess_product(path)).flatten() {
         return Err(Failure::Usage(format!(
-            "{argument} is a configuration of {product} and no scenario; to simulate it: wavetank run --config {argument}"
+            "`{argument}` is a configuration for {product}, not a scenario; simulate it with `wavetank run --config {argument}`"
         )));
     }
     // Also true for the pipe that a shell passes for `<(command)`.
     if path.exists() && !path.is_dir() {
         if builtin.is_some() {
             screen.note(&format!(
-                "running the file `{argument}`, not the built-in scenario of that name; \
-                 rename the file to run the latter"
+                "using the file `{argument}` instead of the built-in scenario with the same name; \
+                 rename the file to use the built-in scenario"
             ));
         }
         let scenario = Scenario::open(path)?;
         if product::holds_results(scenario.text()) {
             return Err(Failure::Usage(format!(
-                "{argument} holds results and no scenario, which a run folder has as scenario.yaml"
+                "`{argument}` contains results, not a scenario; use the scenario.yaml in the results directory"
             )));
         }
         return Ok(scenario);
     }
     if builtin.is_none() && path.is_dir() {
-        return Err(Failure::Usage(format!(
-            "`{argument}` is a folder; name a scenario file in it (to render a run folder: wavetank report {argument})"
-        )));
+        return Err(Failure::Usage(directory_error(argument)));
     }
     if builtin.is_none() && argument.contains(['/', '.']) {
         let stem = path.file_stem().and_then(|s| s.to_str()).unwrap_or(argument);
         let hint = match library::get(stem) {
-            Some(builtin) => format!("the built-in scenario is called `{}`", builtin.name),
-            None => "`wavetank scenarios new` writes one".to_owned(),
+            Some(builtin) => format!("did you mean the built-in scenario `{}`?", builtin.name),
+            None => "create a scenario with `wavetank init`".to_owned(),
         };
-        return Err(Failure::Usage(format!("there is no file `{argument}`; {hint}")));
+        return Err(Failure::Usage(format!("file `{argument}` not found; {hint}")));
     }
     Scenario::builtin(argument)
-        .map_err(|error| Failure::Usage(format!("{error} (nor is there a file of that name)")))
 }
 
-/// Whether a text is a scenario, perhaps with errors. Compose files have a `version` too.
+/// Returns whether `text` looks like a scenario, valid or not. A `version` key alone is not enough,
+/// because Compose files have one too.
 pub fn is_scenario(text: &str) -> bool {
     let begins = |key: &str| text.lines().any(|line| line.starts_with(key));
-    // In JSON and in braces keys stand anywhere.
+    // In JSON and flow-style YAML, keys need not start a line.
     let has_key =
         |root: &yaml::Node| root.get("cluster").or_else(|| root.get("duration")).is_some();
     let is_parsed = || {
@@ -77,19 +124,21 @@ pub fn is_scenario(text: &str) -> bool {
     begins("version: 1") || begins("cluster:") || begins("duration:") || is_parsed()
 }
 
-/// Notes that a WAN preset without `--latency` runs with the latency of a LAN.
+/// Prints a note if a WAN preset is used without `--latency` and therefore runs with LAN latency.
 pub fn note_lan_latency(preset: &str, latency: Option<&str>, screen: &Screen) {
     if preset.ends_with("-wan") && latency.is_none() {
-        screen.note("messages take half a millisecond as in a LAN; say how far apart the sites are: --latency 40ms");
+        screen.note(
+            "using LAN latency (0.5ms); set the latency between datacenters with `--latency 40ms`",
+        );
     }
 }
 
-/// Number of nodes in the default scenario.
+/// Returns the default number of nodes for a preset.
 pub fn usual_nodes(preset: &str) -> u32 {
     presets::get(preset).map_or(1, presets::Preset::usual_nodes)
 }
 
-/// The scenario that runs without a file, not yet checked.
+/// Returns the scenario that runs when no file is given, without validating it.
 pub fn default_scenario(
     preset: &str,
     nodes: u32,

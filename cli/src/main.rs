@@ -1,7 +1,7 @@
-//! The program `wavetank`: a command line for the library, made for terminals and for CI.
+//! The `wavetank` binary: a command-line interface to the library, for terminals and CI.
 //!
-//! Results go to standard output, progress and diagnostics to standard error. The exit codes are in
-//! [`exit`], and each command has a file in [`commands`].
+//! Results go to stdout; progress and diagnostics go to stderr. [`exit`] defines the exit codes,
+//! and each command has its own module in [`commands`].
 
 mod args;
 mod commands;
@@ -22,7 +22,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use wavetank::sim_core::sanitize::sanitize_plain;
 
-/// Counts the allocated bytes, so that `--memory` can be enforced.
+/// Counts allocated bytes so that `--memory` can be enforced.
 #[global_allocator]
 static HEAP: wavetank::heap::Counting = wavetank::heap::Counting;
 

@@ -1,4 +1,4 @@
-//! Configuration files of products on the command line: `--config FILE`, `--product`, `--pool`.
+//! Options for reading product configuration files: `--config`, `--product` and `--pool`.
 
 use std::{
     fs,
@@ -28,22 +28,22 @@ use crate::{
 /// The product and pool that a configuration file belongs to.
 #[derive(clap::Args, Clone, Debug, Default)]
 pub struct ProductChoice {
-    /// Whose configuration it is; guessed from its keys if not given
+    /// Product that the configuration belongs to [default: auto-detect]
     #[arg(long, value_name = "PRODUCT", value_parser = product())]
     pub product: Option<Product>,
-    /// Which of Consul's pools: lan (all agents) or wan (the servers of all data centres)
+    /// Consul gossip pool
     #[arg(long, value_name = "POOL", value_parser = pool())]
     pub pool: Option<Pool>,
 }
 
-/// Parses the name of a product.
+/// Returns a parser for product names.
 pub fn product() -> impl TypedValueParser<Value = Product> {
     one_of(Product::ALL.map(|product| (product.name(), None, product)))
 }
 
-/// Parses the name of a pool.
+/// Returns a parser for pool names.
 pub fn pool() -> impl TypedValueParser<Value = Pool> {
-    let helps = ["All agents of a data centre", "The servers of all data centres"];
+    let helps = ["All agents in one datacenter", "The servers in all datacenters"];
     let pools = [Pool::Lan, Pool::Wan].into_iter().zip(helps);
     one_of(pools.map(|(pool, help)| (pool_name(pool), Some(help), pool)))
 }
@@ -55,11 +55,11 @@ pub const fn pool_name(pool: Pool) -> &'static str {
     }
 }
 
-/// Configuration files of a product whose settings are applied to a scenario.
+/// Product configuration files whose settings are applied to a scenario.
 #[derive(clap::Args, Clone, Debug, Default)]
 pub struct ConfigFiles {
-    /// Settings of a product's configuration file (or folder); several are laid over each other.
-    /// GROUP=FILE gives them to one group
+    /// Read settings from a product's configuration file or directory (repeatable; later files take
+    /// precedence). Use GROUP=FILE to apply a file to one group
     #[arg(long, value_name = "FILE|GROUP=FILE")]
     pub config: Vec<String>,
     #[command(flatten)]
@@ -67,7 +67,7 @@ pub struct ConfigFiles {
 }
 
 impl ConfigFiles {
-    /// The settings for all nodes, if a file was given for them. Prints the important notes.
+    /// Imports the files that apply to all nodes, if any, and prints the important notes.
     pub fn imported(&self, screen: &Screen) -> Result<Option<Imported>, Failure> {
         let files: Vec<PathBuf> =
             self.config.iter().filter(|c| split_group(c).is_none()).map(PathBuf::from).collect();
@@ -76,8 +76,7 @@ impl ConfigFiles {
                 && (self.product_choice.product.is_some() || self.product_choice.pool.is_some())
             {
                 return Err(Failure::Usage(
-                    "--product and --pool say whose file it is: name the file with --config"
-                        .to_owned(),
+                    "`--product` and `--pool` require `--config`".to_owned(),
                 ));
             }
             return Ok(None);
@@ -87,7 +86,8 @@ impl ConfigFiles {
         Ok(Some(imported))
     }
 
-    /// Applies the files of `GROUP=FILE` to the groups of a scenario, which is run with `changes`.
+    /// Applies each `GROUP=FILE` argument to its group. `changes` are the overrides that the
+    /// scenario will run with.
     pub fn with_group_configs(
         &self,
         mut scenario: Scenario,
@@ -111,7 +111,7 @@ impl ConfigFiles {
             let names: Vec<&str> = existing.map(|g| g.name.as_str()).collect();
             if !names.is_empty() && !names.contains(&group) {
                 return Err(Failure::Usage(format!(
-                    "--config {group}=...: no group of the scenario is called `{group}`; there is {}",
+                    "--config {group}=...: unknown group `{group}`; available groups: {}",
                     names.join(", ")
                 )));
             }
@@ -120,14 +120,15 @@ impl ConfigFiles {
             let preset = checked.as_ref().map(|checked| checked.preset);
             if let Some(preset) = preset.filter(|preset| !layers_match(&imported, &preset.config)) {
                 return Err(Failure::Usage(format!(
-                    "--config {group}=...: these are settings of {}, and the scenario's members are those of the \
-                     preset {}; add `--set cluster.preset={}`, or `--config FILE` for all groups",
+                    "--config {group}=...: the file configures {}, but the scenario uses preset `{}`; \
+                     add `--set cluster.preset={}`, or use `--config FILE` for all groups",
                     imported.title(),
                     preset.name,
                     imported.preset
                 )));
             }
-            // A group has all settings written out. Its files may be for it or for the cluster.
+            // A group's settings are all explicit. Its files may describe either the group or the
+            // whole cluster.
             let is_other_size = |cluster: &Cluster| {
                 let is_meant = |g: &Group| g.name == group && g.nodes == imported.nodes;
                 cluster.slots() != imported.nodes && !cluster.groups.iter().any(is_meant)
@@ -146,20 +147,21 @@ impl ConfigFiles {
     }
 }
 
-/// Whether `members` have every layer (Serf or an application) that the import has.
+/// Returns whether `members` has every layer (Serf or an application) that the imported
+/// configuration has.
 fn layers_match(imported: &Imported, members: &Config) -> bool {
     let layers = [Layer::Serf, Layer::Alertmanager, Layer::Ring, Layer::NetworkDb];
     layers.into_iter().all(|layer| !layer.is_in(&imported.config) || layer.is_in(members))
 }
 
-/// The group and the file of `GROUP=FILE`; nothing if the whole argument is an existing path.
+/// Splits `GROUP=FILE`. Returns `None` if the argument has no group or is itself an existing path.
 fn split_group(argument: &str) -> Option<(&str, &str)> {
     let (group, file) = argument.split_once('=')?;
     let is_group = !group.is_empty() && !group.contains(['/', '.', '\\']);
     (is_group && !Path::new(argument).exists()).then_some((group, file))
 }
 
-/// Imports the configuration files of a product and its flags.
+/// Imports a product's configuration files and command-line flags.
 pub fn read(
     paths: &[PathBuf],
     flags: Option<&str>,
@@ -172,7 +174,7 @@ pub fn read(
     import_texts(texts, flags, product_choice)
 }
 
-/// The same of files that [`load`] has read.
+/// Imports files that [`load`] has already read, plus the product's command-line flags.
 pub fn import_texts(
     mut texts: Vec<(String, String)>,
     flags: Option<&str>,
@@ -185,7 +187,8 @@ pub fn import_texts(
         .map_err(Failure::Invalid)
 }
 
-/// Refuses scenarios and results of this program, in which there are words of products too.
+/// Rejects Wavetank's own scenarios and results, which can contain product keywords and be
+/// misdetected.
 fn refuse_scenarios_and_results(
     texts: &[(String, String)],
     product_choice: &ProductChoice,
@@ -199,19 +202,20 @@ fn refuse_scenarios_and_results(
             continue;
         };
         return Err(Failure::Usage(format!(
-            "{name} holds {what} and no configuration of a product; `wavetank run` and \
-             `wavetank export` take a scenario, which a run folder has as scenario.yaml"
+            "`{name}` contains {what}, not a product configuration; pass a scenario (or the \
+             scenario.yaml in a results directory) to `wavetank run` or `wavetank export`"
         )));
     }
     Ok(())
 }
 
-/// Whether a text has results of this program in it, as its reports and their pages do.
+/// Returns whether `text` contains Wavetank results, as JSON and HTML reports do.
 pub fn holds_results(text: &str) -> bool {
     text.contains("\"schema\": \"wavetank.") || text.contains("\"schema\":\"wavetank.")
 }
 
-/// The product of a file or folder, if its content shows it. Scenarios and results have none.
+/// Detects the product from the contents of a file or directory. Returns `None` for scenarios,
+/// results and unrecognized files.
 pub fn guess_product(path: &Path) -> Option<Product> {
     if path.as_os_str() == "-" {
         return None;
@@ -225,14 +229,15 @@ pub fn guess_product(path: &Path) -> Option<Product> {
     Some(guess(&files).ok()?.product)
 }
 
-/// The name and text of a file, or of all configuration files in a folder, sorted by name.
+/// Returns the name and text of a file, or of every configuration file in a directory, sorted by
+/// name.
 pub fn load(path: &Path) -> Result<Vec<(String, String)>, Failure> {
     let unreadable = |path: &Path, why: &str| {
-        Failure::Usage(format!("cannot read the configuration {}: {why}", path.display()))
+        Failure::Usage(format!("cannot read configuration {}: {why}", path.display()))
     };
     if path.as_os_str() == "-" {
         let text = read_text_from(std::io::stdin(), MAX_FILE_BYTES)
-            .map_err(|why| unreadable(Path::new("from standard input"), &why))?;
+            .map_err(|why| unreadable(Path::new("from stdin"), &why))?;
         return Ok(vec![("<stdin>".to_owned(), text)]);
     }
     if !path.is_dir() {
@@ -244,7 +249,8 @@ pub fn load(path: &Path) -> Result<Vec<(String, String)>, Failure> {
         let extension = p.extension().and_then(|e| e.to_str());
         let name = p.file_name().and_then(|name| name.to_str());
         let flags = name == Some("flags");
-        // A report may be too long to read; the scenario beside it tells what the folder is.
+        // Skip reports, which can be too large to read. The scenario next to a report identifies
+        // the directory.
         p.is_file()
             && name != Some("report.json")
             && (flags || matches!(extension, Some("hcl" | "json" | "yaml" | "yml")))
@@ -256,19 +262,19 @@ pub fn load(path: &Path) -> Result<Vec<(String, String)>, Failure> {
     for path in &paths {
         texts.extend(load(path)?);
     }
-    // A search writes its answer beside the configuration that it found.
+    // `tune` writes its results next to the configuration that it found.
     texts.retain(|(_, text)| !holds_results(text));
     if texts.is_empty() {
         return Err(unreadable(
             path,
-            "the folder holds no .hcl, .json or .yaml file of a product, and none called flags",
+            "the directory has no .hcl, .json or .yaml configuration file and no `flags` file",
         ));
     }
     Ok(texts)
 }
 
-/// Prints the important notes; `wavetank import` lists all. Settings that were not understood or
-/// not read are warnings, which `--quiet` does not hide.
+/// Prints the important import notes; `wavetank import` lists all of them. Unknown and unread
+/// settings are warnings, so `--quiet` does not hide them.
 fn print_notes(imported: &Imported, screen: &Screen) {
     let mut others = 0;
     for note in &imported.notes {
@@ -282,11 +288,11 @@ fn print_notes(imported: &Imported, screen: &Screen) {
     }
     if others > 0 {
         let plural = if others == 1 { "key was" } else { "keys were" };
-        screen.note(&format!("{others} more {plural} not used; `wavetank import` lists them"));
+        screen.note(&format!("{others} other {plural} ignored; run `wavetank import` for details"));
     }
 }
 
-/// Warns of settings that were not understood or not read, and of nothing else.
+/// Prints only the warnings about unknown and unread settings.
 pub fn warn_of_unread(imported: &Imported, screen: &Screen) {
     for note in &imported.notes {
         if matches!(note.kind, NoteKind::Unknown | NoteKind::UnreadSource) {
@@ -295,8 +301,8 @@ pub fn warn_of_unread(imported: &Imported, screen: &Screen) {
     }
 }
 
-/// Warns if Alertmanager's `gossip_nodes` is that of the files in a cluster of another size than
-/// theirs.
+/// Warns if a cluster keeps the `gossip_nodes` derived from Alertmanager's peer list but has a
+/// different number of nodes.
 pub fn warn_of_other_size<'a>(
     imported: &Imported,
     clusters: impl IntoIterator<Item = &'a Cluster>,
@@ -312,23 +318,24 @@ pub fn warn_of_other_size<'a>(
     }
 }
 
-/// `path` is what `--set` needs before the name of a setting.
+/// Returns the warning about a mismatched peer list. `path` is the prefix that `--set` needs before
+/// the setting name.
 fn other_size_warning(imported: &Imported, path: &str) -> String {
     format!(
-        "gossip_nodes stays {}, as the peers named in the files make it, although there are not {} nodes; \
-         if you would name others, say half their number: --set {path}gossip_nodes=N",
+        "gossip_nodes stays at {}, derived from the configured peers, but the cluster does not have {} nodes; \
+         to model a different peer list, use `--set {path}gossip_nodes=N` with half the number of peers",
         imported.config.gossip_nodes, imported.nodes
     )
 }
 
-/// A note on one line, with its file and line.
+/// Formats a note on one line, prefixed with its file and line number.
 pub fn note_line(note: &wavetank::products::Note) -> String {
     let place = match (note.file.as_str(), note.line) {
         ("", _) => String::new(),
         (file, 0) => format!("{file}: "),
         (file, line) => format!("{file}:{line}: "),
     };
-    // Words that might be secrets were replaced by `***`; the line number suffices.
+    // Possible secrets were replaced with `***`; the line number is enough to find them.
     let key = match note.key.as_str() {
         "" | "***" => String::new(),
         key => format!("{key}: "),

@@ -1,4 +1,4 @@
-//! Progress bars on standard error, if it is a terminal.
+//! Progress bars, shown on stderr when it is a terminal.
 
 use std::{fmt::Write, time::Duration};
 
@@ -7,17 +7,17 @@ use wavetank::{Options, Progress};
 
 use crate::{interrupt, screen::Screen};
 
-/// A simulated millisecond in nanoseconds. Bars count simulated milliseconds.
+/// Nanoseconds per millisecond. Bars count simulated milliseconds.
 const MILLISECOND: u128 = 1_000_000;
 
-/// A progress bar with this template; a hidden one if progress is not shown.
+/// Returns a progress bar with the given template, or a hidden bar if progress is disabled.
 pub fn bar(screen: &Screen, template: &str) -> ProgressBar {
     if !screen.shows_progress() {
         return ProgressBar::hidden();
     }
     let bar = ProgressBar::with_draw_target(Some(1), ProgressDrawTarget::stderr_with_hz(8));
     let rate = |state: &ProgressState, out: &mut dyn Write| {
-        let _ = write!(out, "{:.0} simulated s/s", state.per_sec() / 1000.0);
+        let _ = write!(out, "{:.0}x real time", state.per_sec() / 1000.0);
     };
     if let Ok(style) = ProgressStyle::with_template(template) {
         bar.set_style(style.with_key("rate", rate).progress_chars("━━╌"));
@@ -27,8 +27,8 @@ pub fn bar(screen: &Screen, template: &str) -> ProgressBar {
     bar
 }
 
-/// Calls `run` and shows its progress. `run` may make up to `jobs` runs at once, each with up to
-/// `memory` bytes. An interrupt ends them early.
+/// Calls `run` and shows its progress. `run` may execute up to `jobs` runs in parallel, each
+/// limited to `memory` bytes. An interrupt stops the runs early.
 pub fn with_bar<T>(
     screen: &Screen,
     jobs: usize,

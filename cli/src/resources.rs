@@ -1,4 +1,4 @@
-//! Decides how many runs fit into the memory of this machine at once.
+//! Decides how many parallel runs fit in memory.
 
 use std::path::Path;
 
@@ -10,7 +10,8 @@ use wavetank::{
 
 use crate::{args, exit::Failure, screen::Screen};
 
-/// The available memory in bytes, on Linux: of the machine, or of the container or batch job.
+/// Returns the memory available to this process in bytes, respecting container and batch job
+/// limits. Linux only.
 fn available_memory() -> Option<u64> {
     let read = |path: &str| std::fs::read_to_string(path).ok();
     let text = read("/proc/meminfo")?;
@@ -19,8 +20,8 @@ fn available_memory() -> Option<u64> {
     Some(cgroup_memory_left(read).map_or(kib * 1024, |left| left.min(kib * 1024)))
 }
 
-/// What the limits of this process's control groups (version 2) leave, if there are any. Cached
-/// files do not count, since they make room.
+/// Returns the bytes left under this process's cgroup v2 limits, if any. The page cache is not
+/// counted, because it can be reclaimed.
 fn cgroup_memory_left(read: impl Fn(&str) -> Option<String>) -> Option<u64> {
     let groups = read("/proc/self/cgroup")?;
     let own = groups.lines().find_map(|line| line.strip_prefix("0::"))?;
@@ -34,36 +35,36 @@ fn cgroup_memory_left(read: impl Fn(&str) -> Option<String>) -> Option<u64> {
     Path::new(own).ancestors().filter_map(left).min()
 }
 
-/// A number of bytes as text.
+/// Formats a number of bytes.
 pub fn bytes(n: u64) -> String {
     human(n as f64, Unit::Bytes)
 }
 
-/// The estimated time of a run as text, rounded to one digit.
+/// Formats the estimated wall-clock time of one run, rounded to one significant digit.
 pub fn run_time(plan: &Plan) -> String {
     let time = estimate_time(plan).as_nanos() as f64;
     brief(format!("{time:.0e}").parse().unwrap_or(time), Unit::Nanoseconds)
 }
 
-/// The parts that take more than 5 % of the estimated memory, at most three, as text.
+/// Describes up to three components that each use more than 5% of the estimated memory.
 pub fn largest_parts(plan: &Plan) -> String {
     let parts = plan_memory(plan);
     let five_percent: u64 = parts.iter().map(|part| part.bytes / 20).sum();
     let largest = parts.iter().filter(|part| part.bytes > five_percent && part.count > 1).take(3);
     let text = |part: &wavetank::MemoryPart| {
-        format!("{} {} {}", human(part.count as f64, Unit::Count), part.what, bytes(part.bytes))
+        format!("{} for {} {}", bytes(part.bytes), human(part.count as f64, Unit::Count), part.what)
     };
     largest.map(text).collect::<Vec<_>>().join(", ")
 }
 
-/// The memory limit of all runs together, and where it comes from in a word: `--memory`, or else
-/// the available memory.
+/// Returns the total memory limit in bytes (`--memory`, or else the available memory) and a word
+/// that describes its source.
 fn memory_limit(memory: Option<u64>) -> Option<(u64, &'static str)> {
-    memory.map(|limit| (limit, "allowed")).or_else(|| Some((available_memory()?, "free here")))
+    memory.map(|limit| (limit, "allowed")).or_else(|| Some((available_memory()?, "available")))
 }
 
-/// A warning if one run needs more memory than the limit. Given the scenario, it names the number
-/// of nodes that would fit.
+/// Returns a warning if one run needs more memory than the limit. If `scenario` is given, the
+/// warning includes the number of nodes that would fit.
 pub fn memory_warning(
     scenario: Option<&Scenario>,
     plan: &Plan,
@@ -74,25 +75,25 @@ pub fn memory_warning(
     let fits = scenario.and_then(|scenario| nodes_that_fit(scenario, limit).ok().flatten());
     let remedy = match fits {
         Some(nodes) => format!("{nodes} nodes would fit (--nodes {nodes})"),
-        None => "take fewer nodes or let less happen at a time".to_owned(),
+        None => "use fewer nodes or fewer simultaneous events".to_owned(),
     };
-    Some(format!("more than the {} {basis}: it will not run; {remedy}", bytes(limit)))
+    Some(format!("which exceeds the {} {basis}; {remedy}", bytes(limit)))
 }
 
-/// Limits on processors and memory.
+/// CPU and memory limits.
 #[derive(clap::Args, Clone, Copy, Debug)]
 pub struct Resources {
-    /// Runs at once; as many as there are processors if not given
+    /// Number of parallel runs [default: number of CPUs]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     jobs: Option<u16>,
-    /// Refuse runs that need more memory than this, such as 6GB; what is free here if not given
+    /// Memory limit, such as 6GB [default: available memory]
     #[arg(long, value_name = "LIMIT", value_parser = args::memory)]
     memory: Option<u64>,
 }
 
 impl Resources {
-    /// How many runs of a plan fit into memory at once, and how many bytes each may use if there
-    /// are `runs` of them; 0 bytes if no limit is known. Errors: not even one run fits.
+    /// Returns the number of parallel jobs and the memory limit per job in bytes (0 if unknown) for
+    /// `runs` runs of `plan`. Fails if a single run does not fit in memory.
     pub fn jobs_and_memory(
         self,
         scenario: Option<&Scenario>,
@@ -113,7 +114,7 @@ impl Resources {
         }
         let jobs = wanted.min((limit / need.max(1)) as usize).max(1);
         if self.jobs.is_some() && jobs < wanted.min(runs) {
-            screen.note(&format!("memory is enough for {jobs} runs at once"));
+            screen.note(&format!("using `--jobs {jobs}` to stay within the memory limit"));
         }
         Ok((jobs, limit / jobs.min(runs).max(1) as u64))
     }

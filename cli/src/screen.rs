@@ -1,4 +1,4 @@
-//! The two streams of the program: results on standard output, everything else on standard error.
+//! Terminal output: results go to stdout and everything else to stderr.
 
 use std::{
     io::{self, ErrorKind, IsTerminal, Write},
@@ -16,29 +16,29 @@ use wavetank::{
 
 use crate::{args::Common, exit::Failure};
 
-/// When to colour.
+/// When to use color.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Color {
-    /// On a terminal, unless `NO_COLOR` is set
+    /// Use color on a terminal, unless `NO_COLOR` is set
     #[default]
     Auto,
-    /// Always
+    /// Always use color
     Always,
-    /// Never
+    /// Never use color
     Never,
 }
 
-/// The output streams, with what is known about the terminal.
+/// The output streams and their terminal capabilities.
 #[derive(Debug)]
 pub struct Screen {
-    /// Colours on standard output.
+    /// Whether stdout uses color.
     pub color: bool,
-    /// Columns of standard output; 80 if it is no terminal.
+    /// The width of stdout in columns, or 80 if it is not a terminal.
     pub width: usize,
-    /// Colours on standard error.
+    /// Whether stderr uses color.
     color_stderr: bool,
     quiet: bool,
-    /// Whether long lines on standard error are wrapped, as on a terminal.
+    /// Whether long lines on stderr are wrapped. True on a terminal.
     wraps: bool,
     out: io::Stdout,
 }
@@ -65,36 +65,36 @@ impl Screen {
         }
     }
 
-    /// Whether progress may be shown.
+    /// Returns whether progress should be shown.
     pub fn shows_progress(&self) -> bool {
         !self.quiet && io::stderr().is_terminal()
     }
 
-    /// Options to render a report for standard output.
+    /// Returns the options for rendering a report to stdout.
     pub fn render_options(&self, full: bool, folder: Option<&Path>) -> RenderOptions {
         let folder = folder.map(|folder| folder.display().to_string());
         let (color, width) = (self.color, self.width);
         RenderOptions { color, width, full, folder, ..RenderOptions::default() }
     }
 
-    /// Text in an ANSI style, if standard output has colours.
+    /// Applies an ANSI style to `text` if stdout uses color.
     pub fn style(&self, code: &str, text: &str) -> String {
         style(self.color, code, text)
     }
 
-    /// Prints a result to standard output. Control characters, which may come from names in files,
-    /// are replaced by visible symbols; in JSON they were escaped before.
+    /// Prints a result to stdout. Control characters, which can come from names in input files, are
+    /// replaced with visible symbols. JSON output has already escaped them.
     pub fn print(&self, text: &str) -> Result<(), Failure> {
         self.print_unsanitized(&sanitize(text, self.color))
     }
 
-    /// Prints text as it is: sanitized text, or the annotations for GitHub, which are commands to
-    /// the CI runner. A closed pipe is no error.
+    /// Prints `text` unchanged. Use it for text that is already sanitized and for GitHub
+    /// annotations, which are commands to the CI runner. A closed pipe is not an error.
     pub fn print_unsanitized(&self, text: &str) -> Result<(), Failure> {
         let mut out = self.out.lock();
         match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
             Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-                Err(Failure::Runtime(format!("cannot write to standard output: {error}")))
+                Err(Failure::Runtime(format!("cannot write to stdout: {error}")))
             }
             _ => Ok(()),
         }
@@ -105,58 +105,54 @@ impl Screen {
         if format == Format::Github { self.print_unsanitized(text) } else { self.print(text) }
     }
 
-    /// Prints a note to standard error, unless `--quiet` is given.
+    /// Prints a note to stderr, unless `--quiet` is set.
     pub fn note(&self, text: &str) {
         if !self.quiet {
             self.write_labelled(style::CYAN, "note", text);
         }
     }
 
-    /// Prints plain text to standard error, unless `--quiet` is given.
+    /// Prints plain text to stderr, unless `--quiet` is set.
     pub fn print_status(&self, text: &str) {
         if !self.quiet {
             let _ = writeln!(io::stderr(), "{}", sanitize(text, self.color_stderr));
         }
     }
 
-    /// Prints a question without a line break, so that the answer is typed on its line.
-    pub fn ask(&self, text: &str) {
-        let _ = write!(io::stderr(), "{}", sanitize(text, self.color_stderr));
-    }
-
-    /// Prints a warning to standard error.
+    /// Prints a warning to stderr.
     pub fn warning(&self, text: &str) {
         self.write_labelled(style::YELLOW, "warning", text);
     }
 
-    /// Warns of files that could not be replaced, and names those to open unless the result does.
+    /// Warns about files that were not overwritten, and lists the files worth opening unless the
+    /// result already does.
     pub fn note_written_files(&self, files: &WrittenFiles, result_names_them: bool) {
         for file in &files.foreign {
             self.warning(&format!(
-                "{} was not written by this program and stays as it is; the new picture is in the page",
+                "not overwriting {}: it was not created by Wavetank; the new plot is in the HTML report",
                 file.display()
             ));
         }
         if !result_names_them {
             let places = files.to_open.iter().map(|path| path.display().to_string());
-            self.print_status(&format!("to look at: {}", places.collect::<Vec<_>>().join(", ")));
+            self.print_status(&format!("Results: {}", places.collect::<Vec<_>>().join(", ")));
         }
     }
 
-    /// Prints the problems of a scenario, if there are any.
+    /// Prints a scenario's errors and warnings, if any.
     pub fn problems(&self, problems: &Problems) {
         if !problems.is_empty() {
             self.write(problems.render(self.color_stderr).trim_end());
         }
     }
 
-    /// Prints why the command failed.
+    /// Prints the error that a command failed with.
     pub fn failure(&self, failure: &Failure) {
         match failure {
             Failure::Invalid(problems) => {
                 self.problems(problems);
                 let errors = plural(problems.0.len(), "error");
-                let _ = writeln!(io::stderr(), "\n{errors}; nothing was simulated");
+                let _ = writeln!(io::stderr(), "\nfound {errors}; nothing was simulated");
             }
             Failure::Usage(text) | Failure::Runtime(text) => {
                 self.write_labelled(style::BOLD_RED, "error", text);
@@ -175,13 +171,13 @@ impl Screen {
     }
 }
 
-/// Pretty-printed JSON, with control characters escaped.
+/// Returns pretty-printed JSON with control characters escaped.
 pub fn pretty_json(value: &Value) -> String {
     sanitize_json(&format!("{value:#}\n")).into_owned()
 }
 
-/// Wraps long lines between words and indents their continuation. Quoted lines of a file are not
-/// wrapped, since the line below marks their columns.
+/// Wraps long lines at word boundaries and indents the continuation lines. Source excerpts are not
+/// wrapped, because the line below them marks columns.
 fn wrap_lines(text: &str) -> String {
     let mut out = String::new();
     for line in text.lines() {
@@ -208,7 +204,7 @@ fn wrap_lines(text: &str) -> String {
     out
 }
 
-/// Text in an ANSI style, if `on`.
+/// Applies an ANSI style to `text` if `on` is true.
 pub fn style(on: bool, code: &str, text: &str) -> String {
     if on { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text.to_owned() }
 }

@@ -1,12 +1,14 @@
-//! Commands as text for a shell, to be printed or written into job files.
+//! Builds shell command lines for printing and for job files.
 
 use wavetank::reports::answers::next_steps::quote;
 
-/// Options that say where and how to run rather than what, with the number of their values.
-const EXECUTION_OPTIONS: [(&str, usize); 8] = [
+/// Options that control where and how a command runs but not its results, each with its number of
+/// values.
+const EXECUTION_OPTIONS: [(&str, usize); 9] = [
     ("--shard", 1),
     ("--shards", 1),
     ("--out", 1),
+    ("-o", 1),
     ("--jobs", 1),
     ("--emit", 1),
     ("--emit-to", 1),
@@ -14,22 +16,22 @@ const EXECUTION_OPTIONS: [(&str, usize); 8] = [
     ("--quiet", 0),
 ];
 
-/// Options that say how results are printed, with the number of their values.
+/// Options that control how results are printed, each with its number of values.
 pub const OUTPUT_OPTIONS: [(&str, usize); 3] = [("--format", 1), ("--full", 0), ("--color", 1)];
 
-/// The command line of this process, with `wavetank` as the program's name.
+/// Returns this process's command line, with `wavetank` as the binary name.
 pub fn arguments() -> Vec<String> {
     let given = std::env::args_os().skip(1).map(|a| a.to_string_lossy().into_owned());
     std::iter::once("wavetank".to_owned()).chain(given).collect()
 }
 
-/// The command line without [`EXECUTION_OPTIONS`] and without `options`, each with the number of
-/// its values.
+/// Returns the command line without [`EXECUTION_OPTIONS`] and `options`. Each option is paired with
+/// its number of values.
 pub fn command_without(options: &[(&str, usize)]) -> Vec<String> {
     without_options(&without_options(&arguments(), &EXECUTION_OPTIONS), options)
 }
 
-/// Removes options, each given with the number of its values, from a command.
+/// Removes `options` from a command. Each option is paired with its number of values.
 pub fn without_options(arguments: &[String], options: &[(&str, usize)]) -> Vec<String> {
     let mut kept = Vec::new();
     let mut skip = 0;
@@ -38,7 +40,12 @@ pub fn without_options(arguments: &[String], options: &[(&str, usize)]) -> Vec<S
             skip -= 1;
             continue;
         }
-        let name = argument.split_once('=').map_or(argument.as_str(), |(name, _)| name);
+        let name = if argument.starts_with("--") {
+            argument.split_once('=').map_or(argument.as_str(), |(name, _)| name)
+        } else {
+            // A short option may have its value attached: `-oDIR`.
+            argument.get(..2).unwrap_or(argument)
+        };
         match options.iter().find(|(option, _)| *option == name) {
             Some((_, values)) if argument == name => skip = *values,
             Some(_) => {}
@@ -78,5 +85,9 @@ mod tests {
             "wavetank sweep a.yaml --vary nodes=1 --shard 0/2 --out=x --png --seeds 3 --jobs 2";
         let wanted = "wavetank sweep a.yaml --vary nodes=1 --seeds 3";
         assert_eq!(without_options(&words(given), &EXECUTION_OPTIONS), words(wanted));
+        for out in ["-o x", "-ox", "-o=x"] {
+            let given = words(&format!("wavetank sweep {out} a.yaml"));
+            assert_eq!(without_options(&given, &EXECUTION_OPTIONS), words("wavetank sweep a.yaml"));
+        }
     }
 }

@@ -1,6 +1,6 @@
-//! The scenario to run: that of the argument, or the default one, with the changes of the command
-//! line. All commands that simulate share these options, so the output of one can name the command
-//! that repeats the same run with another.
+//! Builds the scenario to run from its argument (or the default scenario) and the command-line
+//! overrides. All simulating commands share these options, so one command can print the command
+//! line that reproduces a run with another.
 
 use wavetank::{Overrides, Scenario, products::Imported, scenarios::full_path};
 
@@ -14,31 +14,34 @@ use crate::{
 
 pub const DEFAULT_PRESET: &str = "memberlist-lan";
 
-/// Options that change a scenario.
+/// Options that override parts of a scenario.
 #[derive(clap::Args, Clone, Debug)]
 pub struct Source {
     #[command(flatten)]
     pub changes: Changes,
-    /// Settings of a product or profile (`cluster.preset`)
+    /// Use a product's or profile's default settings (`cluster.preset`)
     #[arg(long, value_name = "NAME", value_parser = args::preset(), conflicts_with = "config")]
     pub preset: Option<String>,
     #[command(flatten)]
     pub config: ConfigFiles,
-    /// Share of datagrams lost, such as 1% (`network.loss`)
-    #[arg(long, value_name = "SHARE")]
+    /// UDP packet loss, such as 1% (`network.loss`)
+    #[arg(long, value_name = "PERCENT")]
     pub loss: Option<String>,
     /// One-way latency, such as 5ms (`network.latency`)
     #[arg(long, value_name = "DURATION")]
     pub latency: Option<String>,
+    /// Add a threshold, such as 'detection.all: p99 < 15s' (repeatable)
+    #[arg(long, value_name = "METRIC: EXPR", value_parser = args::requirement)]
+    pub require: Vec<(String, String)>,
 }
 
 impl Source {
-    /// Whether any of these options is given, except for the seeds.
+    /// Returns whether any option other than the seeds is set.
     pub fn has_any_option(&self) -> bool {
         self.command_words(Some("")).is_none_or(|words| words.len() > 1)
     }
 
-    /// The scenario of this argument, or else the default one, with all changes.
+    /// Returns the named scenario, or the default scenario, with all overrides applied.
     pub fn scenario(&self, name: Option<&str>, screen: &Screen) -> Result<Scenario, Failure> {
         let (scenario, imported) = self.scenario_and_import(name, screen)?;
         if let Some(imported) = imported
@@ -49,7 +52,8 @@ impl Source {
         Ok(scenario)
     }
 
-    /// The same with the imported settings, if there are any, and no warning about their size.
+    /// Returns the scenario with all overrides applied, and the settings imported by `--config`, if
+    /// any. Does not warn about a mismatched cluster size.
     pub fn scenario_and_import(
         &self,
         name: Option<&str>,
@@ -58,21 +62,18 @@ impl Source {
         let default = |preset: &str, nodes: u32, imported: Option<&Imported>| {
             let (loss, latency) = (self.loss.as_deref(), self.latency.as_deref());
             lookup::note_lan_latency(preset, latency, screen);
-            let settings = imported.map_or_else(
-                || preset.to_owned(),
-                |imported| format!("the settings of {}", imported.title()),
-            );
+            let settings = imported.map_or_else(|| preset.to_owned(), Imported::title);
             screen.note(&format!(
-                "no scenario named: the default one with {settings} and {nodes} nodes \
-                 (`wavetank scenarios` lists others)"
+                "using the default scenario ({settings}, {nodes} nodes); \
+                 run `wavetank scenarios` to list others"
             ));
             lookup::default_scenario(preset, nodes, loss, latency)
         };
         self.scenario_or(name, default, screen)
     }
 
-    /// The same, but `default` makes the default scenario from a preset, a number of nodes and the
-    /// imported settings.
+    /// Returns the scenario with all overrides applied, and the imported settings. If `name` is
+    /// `None`, `default` builds the scenario from a preset, a node count and the imported settings.
     pub fn scenario_or(
         &self,
         name: Option<&str>,
@@ -102,11 +103,11 @@ impl Source {
             scenario = scenario.with_config(imported);
         }
         let scenario = self.config.with_group_configs(scenario, &changes, screen)?;
-        Ok((with_changes(scenario, &changes), imported))
+        Ok((with_thresholds(with_changes(scenario, &changes), &self.require), imported))
     }
 
-    /// The arguments that make the same scenario again, without the seeds. Nothing where it was
-    /// read from a pipe, which can be read only once.
+    /// Returns the arguments that reproduce the scenario, without the seeds. Returns `None` if an
+    /// input came from a pipe, which can be read only once.
     pub fn command_words(&self, name: Option<&str>) -> Option<Vec<String>> {
         let files = self.config.config.iter().map(String::as_str).chain(name);
         // `/dev/fd/` is the pipe that a shell passes for `<(command)`.
@@ -136,11 +137,35 @@ impl Source {
             let short = path.rsplit('.').next().filter(|short| full_path(short) == *path);
             option("set", Some(format!("{}={value}", short.unwrap_or(path))));
         }
+        for (metric, expression) in &self.require {
+            option("require", Some(format!("{metric}: {expression}")));
+        }
         Some(words)
     }
 }
 
-/// Applies changes to a scenario. `--seeds N` counts from the scenario's first seed.
+/// Adds thresholds, given as metric and expression, to the scenario's own.
+fn with_thresholds(mut scenario: Scenario, added: &[(String, String)]) -> Scenario {
+    if added.is_empty() {
+        return scenario;
+    }
+    // An invalid scenario is reported later.
+    let existing = scenario.check().map(|checked| checked.thresholds).unwrap_or_default();
+    for (metric, _) in added {
+        let own = existing.iter().filter(|t| t.metric.name == *metric).map(|t| &t.expression);
+        let more = added.iter().filter(|(m, _)| m == metric).map(|(_, e)| e);
+        let mut all: Vec<String> = Vec::new();
+        for expression in own.chain(more).map(|expression| format!("\"{expression}\"")) {
+            if !all.contains(&expression) {
+                all.push(expression);
+            }
+        }
+        scenario = scenario.set(&format!("thresholds.{metric}"), format!("[{}]", all.join(", ")));
+    }
+    scenario
+}
+
+/// Applies overrides to a scenario. `--seeds N` counts from the scenario's first seed.
 pub fn with_changes(scenario: Scenario, changes: &Changes) -> Scenario {
     let Changes { seed, seeds, nodes, set } = changes.clone();
     let range = match seeds {

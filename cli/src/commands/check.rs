@@ -1,4 +1,4 @@
-//! `wavetank check`: validates scenarios and describes them, without simulating.
+//! `wavetank check`: validates and describes scenarios without running them.
 
 use std::fmt::Write;
 
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use wavetank::{
     Plan, Scenario, estimate_memory, estimate_time, plan_memory,
     protocol::formulas::{push_pull_scale, retransmit_limit, suspicion_limits},
-    reports::terminal::style,
+    reports::{terminal::style, units::plural},
     sim_core::plan::{Group, Start},
 };
 
@@ -19,26 +19,30 @@ use crate::{
     source::with_changes,
 };
 
-/// Check scenarios and say what would run; simulates nothing
+/// Validate and describe scenarios without running them
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
+Prints each scenario's nodes, timeline and thresholds, with time and memory
+estimates. Low available memory affects the exit code only with --memory.
+
 Examples:
   wavetank check my.yaml
-  wavetank check *.yaml --format json
-  wavetank check zone-cut --nodes 10000        does it fit into memory?
+  wavetank check scenarios/ --format json
+  wavetank check zone-cut --nodes 10000 --memory 6GB
 
-Exit codes: 0 all can run, 1 a run needs more than --memory, 2 a scenario is
-            invalid. Without --memory, what is free here is compared, and
-            too little of it changes no exit code.")]
+Exit codes:
+  0  All scenarios are valid
+  1  A run would exceed --memory
+  2  Usage error or invalid scenario")]
 pub struct Args {
-    #[arg(required = true, value_name = "SCENARIO", help = args::SCENARIO)]
+    #[arg(required = true, value_name = "SCENARIO", help = args::SCENARIOS)]
     scenarios: Vec<String>,
     #[command(flatten)]
     changes: Changes,
-    /// Fail if a run needs more memory than this, such as 6GB
+    /// Fail if a run would need more memory than this, such as 6GB
     #[arg(long, value_name = "LIMIT", value_parser = args::memory)]
     memory: Option<u64>,
-    /// What to print
+    /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: ListFormat,
 }
@@ -46,7 +50,8 @@ pub struct Args {
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let mut objects = Vec::new();
     let (mut invalid, mut too_large) = (0, 0);
-    for (i, name) in args.scenarios.iter().enumerate() {
+    let names = lookup::expand_directories(&args.scenarios);
+    for (i, name) in names.iter().enumerate() {
         let checked = lookup::scenario(name, screen).and_then(|s| {
             let scenario = with_changes(s, &args.changes);
             let checked = scenario.check()?;
@@ -79,12 +84,14 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         screen.print(&pretty_json(&Value::Array(objects)))?;
     }
     if invalid > 0 {
-        screen.print_status(&format!("\n{invalid} of {} invalid", args.scenarios.len()));
+        screen.print_status(&format!("\ninvalid scenarios: {invalid} of {}", names.len()));
         return Ok(Exit::Invalid);
     }
     if too_large > 0 {
-        let all = args.scenarios.len();
-        return Err(Failure::Runtime(format!("--memory is too little for {too_large} of {all}")));
+        let all = plural(names.len(), "scenario");
+        return Err(Failure::Runtime(format!(
+            "{too_large} of {all} would exceed the `--memory` limit"
+        )));
     }
     Ok(Exit::Passed)
 }
@@ -120,10 +127,11 @@ fn as_text(
             let _ = writeln!(out, "  {}{part}", if i == 0 { &key } else { "              " });
         }
     };
-    line("nodes", &format!("{}: {}", plan.cluster.slots(), describe::groups(&plan.cluster)));
+    line("nodes", &plan.cluster.slots().to_string());
+    line("groups", &describe::groups(&plan.cluster));
     line("start", start(&plan.cluster.start));
     if plan.cluster.configs.iter().any(|c| c.serf.is_some()) && !plan.cluster.coordinates {
-        line("coordinates", "off; `cluster.coordinates: true` has them");
+        line("coordinates", "off (enable with `cluster.coordinates: true`)");
     }
     line("runs", &runs(plan));
     line("network", &network(plan));
@@ -138,25 +146,23 @@ fn as_text(
             line(if i == 0 { key } else { "" }, text);
         }
     }
-    line("time", &format!("about {} a run", resources::run_time(plan)));
+    line("time", &format!("about {} per run", resources::run_time(plan)));
     let memory = estimate_memory(plan);
     let too_much = resources::memory_warning(Some(scenario), plan, limit);
     let remark = too_much.map_or_else(String::new, |r| format!(", {r}"));
     let parts = resources::largest_parts(plan);
     let parts = if parts.is_empty() { parts } else { format!("; {parts}") };
-    line("memory", &format!("about {} a run{remark}{parts}", resources::bytes(memory)));
+    line("memory", &format!("about {} per run{remark}{parts}", resources::bytes(memory)));
     line("blake3", checked.hash.trim_start_matches("blake3:"));
     out
 }
 
 fn start(start: &Start) -> &'static str {
     match start {
-        Start::Converged { together: false } => "converged: everybody knows everybody",
-        Start::Converged { together: true } => {
-            "converged: everybody knows everybody, started together"
-        }
-        Start::Empty => "empty: everybody knows only itself",
-        Start::Joining { .. } => "joining: one after another",
+        Start::Converged { together: false } => "converged (every node has the full member list)",
+        Start::Converged { together: true } => "converged (all nodes started at the same time)",
+        Start::Empty => "empty (each node knows only itself)",
+        Start::Joining { .. } => "joining (nodes join one at a time)",
     }
 }
 
@@ -167,20 +173,20 @@ fn runs(plan: &Plan) -> String {
     } else {
         format!("{} seeds ({} to {last})", plan.seeds, plan.seed)
     };
-    format!("{} of simulated time, {seeds}", duration(plan.duration))
+    format!("{} simulated, {seeds}", duration(plan.duration))
 }
 
 fn network(plan: &Plan) -> String {
     let links = match plan.network.links.len() {
         0 => String::new(),
-        1 => "; 1 link differs".to_owned(),
-        n => format!("; {n} links differ"),
+        1 => "; 1 link override".to_owned(),
+        n => format!("; {n} link overrides"),
     };
     format!("{}{links}", describe::link(&plan.network.default))
 }
 
-/// Values that follow from the settings and from the number of nodes: of those that run at first,
-/// and of all, if others may join. One line for all groups that have the same.
+/// Returns values derived from the settings and the cluster size, for both the initial and the full
+/// size if nodes can join later. Groups with identical values share a line.
 fn derived_values(plan: &Plan) -> Vec<String> {
     let (groups, all) = (&plan.cluster.groups, plan.cluster.slots());
     let running_at_start: u32 = groups.iter().filter(|g| !g.stopped).map(|g| g.nodes).sum();
@@ -197,7 +203,7 @@ fn derived_values(plan: &Plan) -> Vec<String> {
         };
         let size = if running_at_start == all { String::new() } else { format!("{n} running: ") };
         let text = format!(
-            "{size}{copies} copies of each message; suspicion {} to {} ({} confirmations); \
+            "{size}retransmit limit {copies}; suspicion timeout {} to {} ({} confirmations); \
              {push_pull}",
             duration(limits.min),
             duration(limits.longest()),
@@ -242,7 +248,7 @@ fn as_json(source: &str, checked: &wavetank::scenarios::CheckedScenario) -> Valu
     })
 }
 
-/// Breaks a text at spaces into lines of at most `width` characters.
+/// Wraps `text` at spaces into lines of at most `width` characters.
 pub fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split_whitespace() {

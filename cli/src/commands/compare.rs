@@ -1,4 +1,4 @@
-//! `wavetank compare`: two scenarios, configurations or reports side by side.
+//! `wavetank compare`: compares two scenarios, configurations or reports.
 
 mod folder;
 mod side;
@@ -25,89 +25,98 @@ use crate::{
 };
 use side::Side;
 
-/// The least number of seeds of a comparison without `--seeds`: enough to show a significant
-/// difference in one of a dozen figures.
+/// The minimum number of seeds when `--seeds` is not given. It is enough to detect a significant
+/// difference in one of a dozen metrics.
 const DEFAULT_SEEDS: u32 = 20;
 
-/// Compare two scenarios, configurations or reports, seed by seed: difference, interval, verdict
+/// Compare two scenarios, configurations or reports
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
-A and B are scenarios (path, built-in name, `-`), run folders or report.json
-files (nothing is simulated), or a product's configuration files.
+Compares A and B seed by seed and reports each difference with a confidence
+interval. Each side can be a scenario (file, built-in name or `-`), a product
+configuration, or saved results (a results directory or report.json). Saved
+results are not simulated again.
 
 Examples:
   wavetank compare before.yaml after.yaml
-  wavetank compare zone-cut --with cluster.config.gossip_nodes=4
+  wavetank compare zone-cut --with GossipNodes=4
   wavetank compare out/main out/branch --format markdown > comment.md
   wavetank compare old.hcl new.hcl --nodes 500 --seeds 40
   wavetank compare a.yaml b.yaml --fail-if-worse detection.all \\
-    --fail-if-worse 'bandwidth.node>5%'
+      --fail-if-worse 'bandwidth.node>5%'
 
-Exit codes: 0 compared, 1 could not run, 2 usage or invalid scenario, 99 worse
-            in what must not be worse, 130 interrupted (finished pairs count)")]
+Exit codes:
+  0    Comparison finished
+  1    Runtime error
+  2    Usage error or invalid scenario
+  99   A --fail-if-worse metric regressed
+  130  Interrupted (finished pairs of runs are still compared)")]
 pub struct Args {
-    /// What is compared with
+    /// Baseline
     #[arg(value_name = "A")]
     a: String,
-    /// What is compared; not needed with --with
+    /// Candidate to compare with the baseline (omit when using --with)
     #[arg(value_name = "B", required_unless_present = "with", conflicts_with = "with")]
     b: Option<String>,
-    /// B is A with this key changed; as --set takes it, several at once or repeated
+    /// Use A with these overrides as B, such as GossipNodes=4 (same syntax as --set; accepts
+    /// several values)
     #[arg(long, value_name = "PATH=VALUE", value_parser = args::setting, num_args = 1..)]
     with: Vec<(String, String)>,
-    /// Which runs: their number, or a range of seeds such as 1..20; if not given those of the
-    /// scenario, at least 20
+    /// Number of runs, or an inclusive range of seeds such as 1..20 [default: the scenario's seeds,
+    /// at least 20]
     #[arg(long, value_name = "N|A..B", value_parser = args::seeds)]
     seeds: Option<Seeds>,
-    /// Total number of nodes of both; groups keep their proportions
+    /// Total number of nodes on both sides (groups are scaled proportionally)
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     nodes: Option<u32>,
-    /// Set a key of both scenarios
+    /// Override a scenario key on both sides (repeatable)
     #[arg(long, value_name = "PATH=VALUE", value_parser = args::setting)]
     set: Vec<(String, String)>,
-    /// What products' configuration files run in; the other side's scenario or the default one if
-    /// not given
+    /// Scenario to run product configurations in [default: the other side's scenario, or the
+    /// default scenario]
     #[arg(long, value_name = "SCENARIO")]
     scenario: Option<String>,
     #[command(flatten)]
     product_choice: ProductChoice,
-    /// Compare this figure instead of the usual ones, such as detection.all:p(99); repeatable
-    #[arg(long, value_name = "METRIC:AGG", value_parser = Figure::parse)]
+    /// Metric to compare instead of the standard ones, such as detection.all:p99 (repeatable)
+    #[arg(long = "metric", value_name = "METRIC:AGG", value_parser = Figure::parse)]
     figure: Vec<Figure>,
-    /// Differences below this share of A count as none
-    #[arg(long, value_name = "SHARE", default_value = "0%", value_parser = compare::margin)]
+    /// Ignore differences smaller than this percentage of A
+    #[arg(long, value_name = "PERCENT", default_value = "0%", value_parser = compare::margin)]
     margin: f64,
-    /// Exit with 99 when this is worse, by more than the margin if one is given; repeatable
+    /// Exit with code 99 if B is worse on this metric, optionally by more than a margin
+    /// (repeatable)
     #[arg(long, value_name = "METRIC[:AGG][>MARGIN%]", value_parser = Condition::parse)]
     fail_if_worse: Vec<Condition>,
-    /// What to print
+    /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: Format,
-    /// As text: also every figure, all settings that differ, and what more seeds would show
+    /// Show all metrics, all changed settings and the effect of more seeds in text output
     #[arg(long)]
     full: bool,
-    /// Write a folder: compare.html, compare.json, CSV, a plot, and the reports of what was run
-    #[arg(long, value_name = "DIR")]
+    /// Write results to this directory: compare.html, compare.json, CSV, a plot and a report for
+    /// each simulated side
+    #[arg(short, long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// With --out: write the plot as PNG too
+    /// Also write the plot as PNG (requires --out)
     #[arg(long, requires = "out")]
     png: bool,
     #[command(flatten)]
     resources: Resources,
 }
 
-/// What to print.
+/// The output format for a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Format {
-    /// For a terminal
+    /// Human-readable text
     Text,
-    /// For the comment of a pull request
+    /// Markdown for a pull request comment
     Markdown,
-    /// Schema wavetank.compare/1
+    /// JSON with the wavetank.compare/1 schema
     Json,
-    /// A line for each figure
+    /// One row per metric
     Csv,
-    /// GitHub annotations
+    /// GitHub Actions annotations
     Github,
 }
 
@@ -121,7 +130,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let sides = side::read_sides(args, screen)?;
     if args.seeds.is_some() && sides.iter().all(|side| side.report.is_some()) {
         return Err(Failure::Usage(
-            "--seeds says which runs are made, and both sides are reports; run them again with it"
+            "`--seeds` has no effect when both sides are reports; rerun the scenarios with `--seeds`"
                 .to_owned(),
         ));
     }
@@ -134,7 +143,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         stop.load(Ordering::Relaxed) && reports.iter().any(|r| r.runs.len() < wanted_runs);
     if interrupted {
         let pairs = reports.iter().map(|r| r.runs.len()).min().unwrap_or(0);
-        screen.warning(&format!("interrupted: {pairs} of {wanted_runs} pairs of runs"));
+        screen.warning(&format!("interrupted after {pairs} of {wanted_runs} pairs of runs"));
         if pairs == 0 {
             return Ok(Exit::Interrupted);
         }
@@ -159,12 +168,12 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     if comparison.figures.is_empty() {
         let why = comparison.left_out.join("; ");
         return Err(Failure::Usage(format!(
-            "A and B have no figure in common{}{why}; name some with --figure",
+            "A and B have no metrics in common{}{why}; select metrics with `--metric`",
             if why.is_empty() { "" } else { ": " }
         )));
     }
-    // The folder is written first, so that the summary is the last output. That is printed even if
-    // writing failed.
+    // Write the directory first so that the summary is the last output. The summary is printed even
+    // if writing failed.
     let written =
         output.as_ref().map(|it| folder::write(it, &comparison, &sides, &reports, args.png));
     if let Some(Ok(written)) = &written {
@@ -187,24 +196,25 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     })
 }
 
-/// Notes where only one side encrypts gossip. Exported files lack the encryption keys, so comparing
-/// one with its source would measure the cost of encryption.
+/// Prints a note if only one side encrypts gossip. Exported files omit encryption keys, so
+/// comparing one with its source would measure the cost of encryption.
 fn note_encryption(sides: &[Side; 2], screen: &Screen) {
     let encrypts = |side: &Side| {
         let configs = side.checked.as_ref().map(|checked| &checked.plan.cluster.configs)?;
         Some(configs.iter().any(|c| c.encryption.is_some()))
     };
-    let other = match sides.each_ref().map(encrypts) {
-        [Some(true), Some(false)] => "B does not: its packets are shorter for that alone",
-        [Some(false), Some(true)] => "A does not: its packets are shorter for that alone",
+    let (encrypted, plain) = match sides.each_ref().map(encrypts) {
+        [Some(true), Some(false)] => ("A", "B"),
+        [Some(false), Some(true)] => ("B", "A"),
         _ => return,
     };
     screen.note(&format!(
-        "one side encrypts gossip, and {other}; --set cluster.encryption=v1 or a key in the file makes them equal"
+        "only {encrypted} encrypts gossip, so {plain} sends smaller packets; for a fair comparison, \
+         use `--set cluster.encryption=v1` or add a key to the file"
     ));
 }
 
-/// The settings in which the sides differ, where both are known.
+/// Returns the settings that differ between the sides, if both scenarios are known.
 fn setting_differences(sides: &[Side; 2]) -> Vec<SettingDifference> {
     match sides.each_ref().map(|side| &side.checked) {
         [Some(a), Some(b)] => compare::settings(a, b),
@@ -212,7 +222,7 @@ fn setting_differences(sides: &[Side; 2]) -> Vec<SettingDifference> {
     }
 }
 
-/// The reports of both sides; simulates those that are not reports yet.
+/// Returns the reports for both sides, simulating any side that is not already a report.
 fn reports(
     args: &Args,
     sides: &[Side; 2],

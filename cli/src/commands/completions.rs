@@ -1,4 +1,4 @@
-//! `wavetank completions`: scripts with which shells complete the arguments.
+//! `wavetank completions`: generates shell completion scripts.
 
 use clap::CommandFactory;
 use clap_complete::Shell;
@@ -9,14 +9,15 @@ use crate::{
     screen::Screen,
 };
 
-/// Print completions for a shell
+/// Generate shell completions
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
-  wavetank completions bash > ~/.local/share/bash-completion/completions/wavetank
+  wavetank completions bash \\
+      > ~/.local/share/bash-completion/completions/wavetank
   wavetank completions fish > ~/.config/fish/completions/wavetank.fish")]
 pub struct Args {
-    /// The shell
+    /// Shell to generate completions for
     shell: Shell,
 }
 

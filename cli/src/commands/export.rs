@@ -1,5 +1,5 @@
-//! `wavetank export`: the settings of a scenario, or of a product's file with changes, in a
-//! product's syntax.
+//! `wavetank export`: writes the settings from a scenario or configuration file in a product's
+//! format.
 
 use std::{fmt::Write, path::PathBuf};
 
@@ -23,66 +23,71 @@ use crate::{
     shell,
 };
 
-/// Write settings in the syntax of a product: only what differs from its defaults
+/// Write settings in a product's configuration format
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
+Only settings that differ from the product's defaults are written.
+
 Examples:
-  wavetank export mine.yaml --product consul
+  wavetank export my.yaml --product consul
   wavetank export consul.hcl --set suspicion_mult=6 --set gossip_interval=500ms
   wavetank export --preset consul-lan --set suspicion_mult=6
-  wavetank export consul.hcl --set suspicion_mult=6 --why '7 times fewer false deaths'
-  wavetank export mine.yaml --product nomad --inexpressible comment")]
+  wavetank export consul.hcl --set suspicion_mult=6 \\
+      --why '7x fewer false positives'
+  wavetank export my.yaml --product nomad --inexpressible comment")]
 pub struct Args {
-    /// A scenario (path or built-in), or a configuration file or folder of a product
+    /// Scenario file, built-in scenario name, or product configuration file or directory
     #[arg(value_name = "SCENARIO|FILE", required_unless_present = "preset")]
     from: Option<String>,
-    /// Instead: the settings of a product or profile
+    /// Start from a preset instead of a file
     #[arg(long, value_name = "NAME", value_parser = args::preset(), conflicts_with = "from")]
     preset: Option<String>,
-    /// The product to write for; that of the file or of the scenario's preset if not given
+    /// Target product [default: inferred from the file or preset]
     #[arg(long, value_name = "PRODUCT", value_parser = product::product())]
     product: Option<Product>,
-    /// Which of Consul's pools; that of the scenario's preset if not given
+    /// Consul gossip pool [default: inferred from the preset]
     #[arg(long, value_name = "POOL", value_parser = product::pool())]
     pool: Option<Pool>,
-    /// The product of the FILE; guessed from its keys if not given
+    /// Product that FILE belongs to [default: auto-detect]
     #[arg(long, value_name = "PRODUCT", value_parser = product::product())]
     from_product: Option<Product>,
-    /// The group of the scenario whose settings are meant; the first if not given
+    /// Scenario group to export [default: the first group]
     #[arg(long, value_name = "GROUP")]
     group: Option<String>,
-    /// Set a setting before, such as gossip_interval=500ms or cluster.encryption=v1
+    /// Override a setting before exporting, such as gossip_interval=500ms or cluster.encryption=v1
+    /// (repeatable)
     #[arg(long, value_name = "KEY=VALUE", value_parser = args::key_value)]
     set: Vec<(String, String)>,
-    /// What becomes of settings that the product has no key for
-    #[arg(long, value_name = "WHAT", default_value = "refuse", value_parser = inexpressible())]
+    /// How to handle settings that the product does not expose
+    #[arg(long, value_name = "MODE", default_value = "refuse", value_parser = inexpressible())]
     inexpressible: OnInexpressible,
-    /// In which of the product's syntaxes; in that of the file if not given
+    /// Configuration syntax [default: same as the input file]
     #[arg(long, value_name = "FORM", value_parser = form())]
     form: Option<Form>,
-    /// Why, to stand as a comment above the settings; `compare` ends in such a sentence
+    /// Reason for the change, written as a comment above the settings (for example, the conclusion
+    /// from `compare`)
     #[arg(long, value_name = "TEXT")]
     why: Option<String>,
-    /// Write to this file
-    #[arg(long, value_name = "FILE")]
+    /// Write to this file instead of stdout
+    #[arg(short, long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
 
-/// Parses `--inexpressible`.
+/// Returns the parser for `--inexpressible`.
 fn inexpressible() -> impl TypedValueParser<Value = OnInexpressible> {
-    let comments = "They become comments, or remarks on standard error";
+    let comments = "Write them as comments, or as notes on stderr";
     args::one_of([
-        ("refuse", Some("Nothing is written"), OnInexpressible::Refuse),
+        ("refuse", Some("Fail without writing anything"), OnInexpressible::Refuse),
         ("comment", Some(comments), OnInexpressible::Comment),
     ])
 }
 
-/// Parses `--form`.
+/// Returns the parser for `--form`.
 fn form() -> impl TypedValueParser<Value = Form> {
     args::one_of([
-        ("usual", Some("What its users mostly write: HCL, YAML, flags, Go"), Form::ProductDefault),
-        ("flags", Some("Flags of its command line, where it has them"), Form::Flags),
-        ("json", Some("JSON, where it reads that"), Form::Json),
+        ("usual", Some("The product's usual syntax: HCL, YAML, flags or Go"), Form::ProductDefault),
+        ("flags", Some("Command-line flags, if the product has them"), Form::Flags),
+        ("json", Some("JSON, if the product supports it"), Form::Json),
     ])
 }
 
@@ -103,7 +108,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
                 let names: Vec<&str> =
                     plan.cluster.groups.iter().map(|g| g.name.as_str()).collect();
                 let names = names.join(", ");
-                Failure::Usage(format!("no group is called `{name}`; there are {names}"))
+                Failure::Usage(format!("unknown group `{name}`; available groups: {names}"))
             })?
         }
     };
@@ -112,16 +117,16 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let default_target = of_file.or_else(|| product_of_preset(checked.preset.name));
     let Some(product) = args.product.or(default_target.map(|(product, _)| product)) else {
         return Err(Failure::Usage(
-            "for which product? name it, as in --product consul".to_owned(),
+            "cannot infer the target product; specify one, such as `--product consul`".to_owned(),
         ));
     };
     let pool = args.pool.or(default_target.map(|(_, pool)| pool)).unwrap_or_default();
     let inexpressible = args.inexpressible;
-    // The file, if its own product is written.
+    // The input file, if it is for the target product.
     let file_of_same_product = imported.as_ref().filter(|_| of_file == Some((product, pool)));
     let form = args.form.or(file_of_same_product.map(|file| file.form)).unwrap_or_default();
     let label = checked.labels.get(usize::from(config.label.id)).map_or("", String::as_str);
-    // Fails if the product has no key for a setting.
+    // The strict options fail on any setting that the product does not expose.
     let defaults = file_of_same_product.map(|file| &file.defaults);
     let strict = ExportOptions { form, label, defaults, ..ExportOptions::default() };
     let header = header_lines(args.why.as_deref(), &shell::command_without(&[("--why", 1)]));
@@ -136,33 +141,34 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     exported.notes.iter().for_each(|note| screen.note(note));
     // Settings that were written as comments differ from the defaults too.
     if sets_nothing(&exported.text) && export(product, pool, config, strict).is_ok() {
-        screen.note(&format!("all is as {product}'s own defaults: there is nothing to set"));
+        screen.note(&format!("nothing to export: all settings match the {product} defaults"));
     }
     let Some(out) = &args.out else {
         screen.print(&exported.text)?;
         return Ok(Exit::Passed);
     };
     folder::write_new(out, exported.text.as_bytes())?;
-    screen.print_status(&format!("wrote {}", out.display()));
+    screen.print_status(&format!("Wrote {}", out.display()));
     Ok(Exit::Passed)
 }
 
-/// The comment above exported settings: the reason, and the command that writes them.
+/// Returns the comment lines above exported settings: the reason and the command that generated
+/// them.
 pub fn header_lines(why: Option<&str>, command: &[String]) -> Vec<String> {
     let mut header = why.map_or_else(Vec::new, |why| wrap(why, 78));
     header.extend(shell_words(command).map(|words| words.join(" ")));
     header
 }
 
-/// Whether a text holds no setting in any of the products' syntaxes.
+/// Returns whether `text` contains no settings, in any product's syntax.
 fn sets_nothing(text: &str) -> bool {
     let nothing =
         |line: &str| matches!(line, "" | "{}" | "memberlist: {}") || line.starts_with('#');
     text.lines().map(str::trim).all(nothing)
 }
 
-/// The scenario whose settings are written: that of the argument, or the default one with the
-/// settings of a configuration file or of `--preset`. For a configuration file also the import.
+/// Returns the scenario to export: the argument, or the default scenario with settings from a
+/// configuration file or `--preset`. For a configuration file, also returns the import.
 fn source(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), Failure> {
     let Some(from) = &args.from else {
         let preset = args.preset.as_deref().unwrap_or_default();
@@ -198,8 +204,8 @@ fn source(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), 
     Ok((scenario, Some(imported)))
 }
 
-/// The path of a setting in a scenario; a name without a path belongs to the group, or else to the
-/// cluster.
+/// Returns a setting's path in the scenario. A bare name refers to `group` if given, and otherwise
+/// to the cluster.
 fn setting_path(key: &str, group: Option<&str>) -> String {
     match (key.contains('.'), group) {
         (true, _) => key.to_owned(),
@@ -208,7 +214,7 @@ fn setting_path(key: &str, group: Option<&str>) -> String {
     }
 }
 
-/// The product and pool of a preset; nothing for memberlist's own profiles.
+/// Returns a preset's product and pool, or `None` for memberlist's own profiles.
 pub fn product_of_preset(preset: &str) -> Option<(Product, Pool)> {
     Some(match preset {
         "consul-lan" | "consul-dev" => (Product::Consul, Pool::Lan),
@@ -222,14 +228,14 @@ pub fn product_of_preset(preset: &str) -> Option<(Product, Pool)> {
     })
 }
 
-/// The error message for settings that the product has no key for.
+/// Returns the error message for settings that the product does not expose.
 pub fn inexpressible_error(product: Product, all: &[Inexpressible]) -> String {
-    let mut out = format!("{product} has no way to say {}:\n", plural(all.len(), "setting"));
+    let mut out = format!("{product} cannot express {}:\n", plural(all.len(), "setting"));
     for Inexpressible { name, value, instead, why } in all {
-        let line = format!("{name}: {value} is wanted, {instead} would stay in force; {why}");
+        let line = format!("{name}: requested {value}, but {instead} would apply; {why}");
         for (i, line) in wrap(&line, 76).iter().enumerate() {
             let _ = writeln!(out, "  {}{line}", if i == 0 { "" } else { "  " });
         }
     }
-    out + "set them to what stays in force, or write them as comments: --inexpressible comment"
+    out + "use the values that would apply, or pass `--inexpressible comment`"
 }

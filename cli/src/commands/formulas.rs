@@ -1,7 +1,7 @@
-//! `wavetank formulas`: values that follow from settings and size by formula, without a simulation.
+//! `wavetank formulas`: calculates values from the settings and cluster size, without simulating.
 //!
-//! Every value is a row with a key, a label, the value and its formula; text, Markdown and JSON
-//! show the same rows.
+//! Each value is a row with a key, a label and a formula. Text, Markdown and JSON output show the
+//! same rows.
 
 mod rows;
 
@@ -29,57 +29,59 @@ use crate::{
 use super::check::wrap;
 use rows::Section;
 
-/// Parses a number of nodes.
+/// Returns a parser for node counts.
 fn nodes() -> impl clap::builder::TypedValueParser<Value = u32> {
     clap::value_parser!(u32).range(1..=MAX_NODES.cast_signed())
 }
 
-/// What follows from settings and size by formula: limits, timers, packets, load
+/// Calculate timeouts, limits and idle load from settings
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
+The formulas ignore latency, queueing, retries and randomness. Use
+`wavetank run` to simulate those. Packet loss affects only the Serf convergence
+simulator estimate.
+
 Examples:
   wavetank formulas --nodes 200
   wavetank formulas --preset consul-wan --nodes 12
   wavetank formulas --config consul.hcl --nodes 3000
-  wavetank formulas --nodes 1000 --set cluster.config.retransmit_mult=2
-  wavetank formulas --set network.loss=5%      for the formula of Serf's simulator
-
-What these formulas leave out (latency, queues, retries, chance) is what `wavetank run` is for.")]
+  wavetank formulas --nodes 1000 --set RetransmitMult=2
+  wavetank formulas --set network.loss=5%")]
 pub struct Args {
-    /// Settings of a product or profile
+    /// Use a product's or profile's default settings
     #[arg(long, value_name = "NAME", default_value = "memberlist-lan", value_parser = args::preset(), conflicts_with = "config")]
     preset: String,
     #[command(flatten)]
     config: product::ConfigFiles,
-    /// Number of nodes; otherwise as many as the files name, or a usual number
+    /// Number of nodes [default: inferred from --config, or the preset's typical size]
     #[arg(long, value_name = "N", value_parser = nodes())]
     nodes: Option<u32>,
-    /// Set a key of a scenario, such as cluster.config.gossip_interval=500ms
+    /// Override a scenario key, such as GossipInterval=500ms (repeatable)
     #[arg(long, value_name = "PATH=VALUE", value_parser = args::setting)]
     set: Vec<(String, String)>,
-    /// Length of a node's name, for sizes of messages
+    /// Node name length in bytes, used for message sizes
     #[arg(long, value_name = "N", default_value = "10", value_parser = clap::value_parser!(u16).range(1..=512))]
     name_bytes: u16,
-    /// What to print
+    /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: Format,
 }
 
-/// Formats of this command.
+/// The output format for `formulas`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Format {
-    /// For a terminal
+    /// Human-readable text
     Text,
-    /// One object; times are nanoseconds
+    /// One JSON object, with times in nanoseconds
     Json,
-    /// Tables
+    /// Markdown tables
     Markdown,
 }
 
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let imported = args.config.imported(screen)?;
     if imported.is_none() && !args.config.config.is_empty() {
-        let text = "formulas are of one configuration; GROUP=FILE is for `wavetank run`";
+        let text = "`formulas` does not support `--config GROUP=FILE`; use `--config FILE`";
         return Err(Failure::Usage(text.to_owned()));
     }
     let usual = || lookup::usual_nodes(&args.preset);
@@ -88,7 +90,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         "version: 1\nname: formulas\nduration: 1s\ncluster: {{preset: {}, nodes: {nodes}}}\n",
         args.preset
     );
-    let mut scenario = Scenario::raw("formulas", &text).with_product_metadata();
+    let mut scenario = Scenario::raw("formulas", &text);
     if let Some(imported) = &imported {
         scenario = scenario.with_config(imported);
     }
@@ -121,11 +123,11 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
 struct SettingsSource {
     /// The preset that the settings are based on.
     preset: String,
-    /// The name of the preset, or of the product of the file.
+    /// The preset name, or the product name for a configuration file.
     name: String,
     /// One sentence about the settings; may be empty.
     description: String,
-    /// The changes of the command line, as given.
+    /// The command-line overrides.
     changes: String,
 }
 
@@ -137,7 +139,7 @@ impl SettingsSource {
                 imported.preset_overrides().map(|s| format!("{} {}", s.name, s.value)).collect();
             let with =
                 if own.is_empty() { String::new() } else { format!(", with {}", own.join(", ")) };
-            let description = format!("As the preset {}{with}.", imported.preset);
+            let description = format!("Based on preset {}{with}.", imported.preset);
             let preset = imported.preset.to_owned();
             return Self { preset, name: imported.title(), description, changes };
         }
@@ -147,8 +149,8 @@ impl SettingsSource {
     }
 }
 
-/// The title of the last table, which has a row for each of several cluster sizes.
-const OTHER_SIZES: &str = "The same settings at other sizes";
+/// The title of the last table, which has one row per cluster size.
+const OTHER_SIZES: &str = "Other cluster sizes";
 
 fn as_text(
     title: &str,
@@ -185,7 +187,7 @@ fn as_markdown(title: &str, sections: &[Section], size_table: &Table) -> String 
         let rows = section.rows.iter().map(|row| {
             [&row.label, &row.text, &row.formula].map(|text| Cell::from(text.as_str())).to_vec()
         });
-        (section.title, Table::new(&["figure", ">value", "from"], rows))
+        (section.title, Table::new(&["quantity", ">value", "formula"], rows))
     };
     let tables = sections.iter().map(table).chain([(OTHER_SIZES, size_table.clone())]);
     let parts = tables.map(|(title, table)| format!("\n## {title}\n\n{}", table.markdown()));

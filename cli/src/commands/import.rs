@@ -1,4 +1,4 @@
-//! `wavetank import`: what a product's members run with, and a scenario with these settings.
+//! `wavetank import`: shows a product's effective gossip settings and converts them to a scenario.
 
 use std::{fmt::Write, path::PathBuf};
 
@@ -16,54 +16,60 @@ use crate::{
     screen::{Screen, pretty_json},
 };
 
-/// Read a product's configuration: what its members run with, and a scenario with these settings
+/// Convert a product's configuration to a scenario
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
-Products: Consul (HCL, JSON, flags), Serf (JSON), Nomad (HCL, JSON), Mimir,
-Loki and Tempo (YAML, flags), Alertmanager (flags), Docker (daemon.json,
-flags), memberlist (JSON).
-Secrets are seen and never read.
+Shows the effective gossip settings and the source of each value. Secret values
+are never imported. To simulate a configuration without creating a scenario
+file, use `wavetank run --config FILE`.
+
+Supported formats:
+  Consul              HCL, JSON, flags
+  Nomad               HCL, JSON
+  Serf, memberlist    JSON
+  Mimir, Loki, Tempo  YAML, flags
+  Alertmanager        flags
+  Docker              daemon.json, flags
 
 Examples:
   wavetank import /etc/consul.d --pool wan
-  wavetank import consul.hcl --nodes 3000 --out mine.yaml
-  wavetank import --flags '--cluster.probe-interval=2s' --product alertmanager
-  wavetank run --config consul.hcl --nodes 3000       without a scenario file")]
+  wavetank import consul.hcl --nodes 3000 -o my.yaml
+  wavetank import --flags '--cluster.probe-interval=2s' --product alertmanager")]
 pub struct Args {
-    /// Configuration files, or folders of them, laid over each other in this order; `-` is standard
-    /// input
+    /// Configuration files or directories, or `-` for stdin (later files take precedence)
     #[arg(value_name = "FILE", required_unless_present = "flags")]
     files: Vec<PathBuf>,
     #[command(flatten)]
     product_choice: ProductChoice,
-    /// Flags of the product's command line, laid over the files
+    /// The product's command-line flags, which take precedence over the files
     #[arg(long, value_name = "FLAGS", allow_hyphen_values = true)]
     flags: Option<String>,
-    /// Nodes of the scenario; otherwise as many as the files name, or a usual number
+    /// Number of nodes in the scenario [default: inferred from the files, or the product's typical
+    /// size]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     nodes: Option<u32>,
-    /// Share of datagrams that the scenario loses, such as 1%
-    #[arg(long, value_name = "SHARE")]
+    /// UDP packet loss in the scenario, such as 1%
+    #[arg(long, value_name = "PERCENT")]
     loss: Option<String>,
     /// One-way latency in the scenario, such as 5ms
     #[arg(long, value_name = "DURATION")]
     latency: Option<String>,
     /// Write the scenario to this file
-    #[arg(long, value_name = "SCENARIO")]
+    #[arg(short, long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// What to print
+    /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: Format,
 }
 
-/// Formats of this command.
+/// The output format for `import`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Format {
-    /// Every setting, its value and where that came from
+    /// Every setting with its value and source
     Text,
-    /// The scenario
+    /// The generated scenario
     Yaml,
-    /// Settings and remarks in one object
+    /// Settings and notes as one JSON object
     Json,
 }
 
@@ -71,7 +77,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let imported = product::read(&args.files, args.flags.as_deref(), &args.product_choice)?;
     let nodes = args.nodes.unwrap_or(imported.nodes);
     let scenario = imported.scenario(nodes, args.loss.as_deref(), args.latency.as_deref());
-    // An invalid scenario is reported now, and not only when the file is run.
+    // Report an invalid scenario now rather than when the file is run.
     let checked = wavetank::Scenario::raw("the imported scenario", &scenario).check()?;
     product::warn_of_other_size(&imported, [&checked.plan.cluster], screen);
     if let Some(out) = &args.out {
@@ -86,30 +92,29 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         }
     }
     if let Some(out) = &args.out {
-        let out = out.display();
-        screen.print_status(&format!("\nwrote {out}; run it with: wavetank run {out}"));
+        screen.print_status(&format!("\n{}", super::init::created(out)));
     }
     Ok(Exit::Passed)
 }
 
-/// Width of a plain terminal.
+/// The output width in columns.
 const WIDTH: usize = 80;
 
-/// Every setting by where its value came from, then the notes.
+/// Renders the settings grouped by source, followed by the notes.
 fn as_text(imported: &Imported, screen: &Screen) -> String {
     let title = screen.style(style::BOLD, &imported.title());
-    let mut out = format!("{title}, on the preset {}\n", imported.preset);
-    // `handler_time` is a setting of the simulation and not of the product.
+    let mut out = format!("{title} (based on preset {})\n", imported.preset);
+    // `handler_time` is a simulator setting, not a product setting.
     let all = || imported.settings.iter().filter(|s| s.name != "handler_time");
     let with_origin = |wanted: &dyn Fn(&Origin) -> bool| -> Vec<&Setting> {
         all().filter(|s| wanted(&s.origin)).collect()
     };
     let sections = [
-        ("FROM THE FILES", with_origin(&|o| matches!(o, Origin::File { .. }))),
-        ("WHAT FOLLOWS FROM THEM", with_origin(&|o| matches!(o, Origin::Derived { .. }))),
-        ("DEFAULTS OF THE PRODUCT", with_origin(&|o| *o == Origin::Product)),
-        ("FIXED BY THE PRODUCT", with_origin(&|o| *o == Origin::Fixed)),
-        ("DEFAULTS OF MEMBERLIST AND SERF", with_origin(&|o| *o == Origin::Profile)),
+        ("CONFIGURED SETTINGS", with_origin(&|o| matches!(o, Origin::File { .. }))),
+        ("DERIVED SETTINGS", with_origin(&|o| matches!(o, Origin::Derived { .. }))),
+        ("PRODUCT DEFAULTS", with_origin(&|o| *o == Origin::Product)),
+        ("HARD-CODED SETTINGS", with_origin(&|o| *o == Origin::Fixed)),
+        ("MEMBERLIST AND SERF DEFAULTS", with_origin(&|o| *o == Origin::Profile)),
     ];
     let name_width = all().map(|s| shown_name(s).chars().count()).max().unwrap_or(0);
     let value_width = all().map(|s| s.value.chars().count()).max().unwrap_or(0);
@@ -127,7 +132,7 @@ fn as_text(imported: &Imported, screen: &Screen) -> String {
         }
     }
     if !imported.cluster.is_empty() {
-        let _ = writeln!(out, "\n{}", screen.style(style::BOLD, "FURTHER KEYS OF THE CLUSTER"));
+        let _ = writeln!(out, "\n{}", screen.style(style::BOLD, "OTHER CLUSTER KEYS"));
         for (key, value) in &imported.cluster {
             paragraph(&mut out, &format!("{key}: {value}"));
         }
@@ -136,14 +141,14 @@ fn as_text(imported: &Imported, screen: &Screen) -> String {
     out
 }
 
-/// Writes the notes by kind. Keys that have nothing to do with gossip are only named.
+/// Writes the notes grouped by kind. Keys unrelated to gossip are listed by name only.
 fn write_notes(out: &mut String, notes: &[Note], screen: &Screen) {
     let kinds = [
-        (NoteKind::Guess, "TAKEN FOR"),
-        (NoteKind::Quirk, "SURPRISES"),
+        (NoteKind::Guess, "ASSUMPTIONS"),
+        (NoteKind::Quirk, "CAVEATS"),
         (NoteKind::Unknown, "UNKNOWN KEYS"),
-        (NoteKind::UnreadSource, "MATTER, BUT ARE NOT READ"),
-        (NoteKind::Secret, "SECRETS, NOT READ"),
+        (NoteKind::UnreadSource, "RELEVANT BUT NOT IMPORTED"),
+        (NoteKind::Secret, "SECRETS (NOT READ)"),
     ];
     for (kind, title) in kinds {
         let section =
@@ -163,27 +168,28 @@ fn write_notes(out: &mut String, notes: &[Note], screen: &Screen) {
         .map(|n| format!("{} ({}:{})", n.key, n.file, n.line))
         .collect();
     if !ignored.is_empty() {
-        let _ = writeln!(out, "\n{}", screen.style(style::BOLD, "NOTHING TO DO WITH GOSSIP"));
+        let _ = writeln!(out, "\n{}", screen.style(style::BOLD, "UNRELATED TO GOSSIP"));
         paragraph(out, &ignored.join(", "));
     }
 }
 
-/// A text within the width, indented from its second line on.
+/// Appends `text` as a wrapped paragraph with a hanging indent.
 fn paragraph(out: &mut String, text: &str) {
     for (i, line) in wrap(text, WIDTH - 4).iter().enumerate() {
         let _ = writeln!(out, "  {}{line}", if i == 0 { "" } else { "  " });
     }
 }
 
-/// The product's key if it has the same name as the scenario's setting. Otherwise the name of the
-/// setting, since the value is that of the scenario.
+/// Returns the product's key if it matches the scenario's setting name. Otherwise returns the
+/// setting name, because the value shown is the scenario's.
 fn shown_name(setting: &Setting) -> &str {
     let last = setting.key.rsplit(['.', ' ']).next().unwrap_or_default();
     let same = last.trim_start_matches('-').replace('-', "_") == setting.name;
     if same { &setting.key } else { setting.name }
 }
 
-/// Where a value comes from and, if it differs from the shown name and fits, the product's key.
+/// Describes a value's source, adding the product's key if it differs from the displayed name and
+/// fits in `width`.
 fn origin_text(setting: &Setting, width: usize) -> String {
     let other = if shown_name(setting) == setting.key { "" } else { setting.key.as_str() };
     let place = match &setting.origin {
@@ -200,7 +206,7 @@ fn origin_text(setting: &Setting, width: usize) -> String {
     }
 }
 
-/// Shortens a text to its end, where file names differ.
+/// Truncates `text` to `width`, keeping the end, where file names differ.
 fn keep_end(text: &str, width: usize) -> String {
     let len = text.chars().count();
     if len <= width {
@@ -210,7 +216,7 @@ fn keep_end(text: &str, width: usize) -> String {
     format!("...{}", text.chars().skip(skip).collect::<String>())
 }
 
-/// Shortens a text to its start.
+/// Truncates `text` to `width`, keeping the start.
 fn keep_start(text: &str, width: usize) -> String {
     if text.chars().count() <= width {
         return text.to_owned();

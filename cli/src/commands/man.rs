@@ -1,4 +1,4 @@
-//! `wavetank man`: one page for the program and all its commands.
+//! `wavetank man`: generates a single man page that covers every command.
 
 use std::{fmt::Write, io};
 
@@ -12,8 +12,8 @@ use crate::{
 };
 
 pub fn perform(screen: &Screen) -> Result<Exit, Failure> {
-    let page =
-        page().map_err(|error| Failure::Runtime(format!("cannot write the page: {error}")))?;
+    let page = page()
+        .map_err(|error| Failure::Runtime(format!("cannot generate the man page: {error}")))?;
     screen.print(&page)?;
     Ok(Exit::Passed)
 }
@@ -34,7 +34,7 @@ fn page() -> io::Result<String> {
     Ok(text)
 }
 
-/// A section for each subcommand, with its own parts as subsections.
+/// Appends a section for each subcommand, with its headings demoted to subsections.
 fn subcommands(command: &Command, path: &str, text: &mut String) -> io::Result<()> {
     for sub in command.get_subcommands().filter(|s| s.get_name() != "help") {
         let name = format!("{path} {}", sub.get_name());

@@ -1,4 +1,5 @@
-//! `wavetank merge`: joins the shards of a sweep into the folder that a single machine would write.
+//! `wavetank merge`: combines a sweep's shards into the results that a single machine would
+//! produce.
 
 use std::path::PathBuf;
 
@@ -10,29 +11,32 @@ use crate::{
     screen::Screen,
 };
 
-/// Join the shards of a sweep
+/// Merge the shards of a sweep
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
-The result is what one machine would have written, byte for byte, in whatever
-order the folders come. A run that is in two folders must be the same in both.
-Where runs are missing, the commands that make them are printed.
+The merged results are byte-for-byte identical to an unsharded sweep, regardless
+of argument order. A run that appears in two directories must be identical in
+both. If runs are missing, Wavetank prints the commands that produce them.
 
-Example:
-  wavetank merge shard-0 shard-1 shard-2 --out sweep
+Examples:
+  wavetank merge shard-0 shard-1 shard-2 -o sweep
 
-Exit codes: 0 merged, 1 runs are missing or disagree, 2 no such folders,
-            99 with --strict where a threshold failed")]
+Exit codes:
+  0   Success
+  1   Runs are missing or conflict
+  2   Usage error or invalid shard directory
+  99  A threshold failed (with --strict)")]
 pub struct Args {
-    /// Folders that `wavetank sweep --out` wrote
+    /// Shard directories written by `wavetank sweep --out`
     #[arg(value_name = "DIR", required = true)]
     folders: Vec<PathBuf>,
-    /// The folder of the whole sweep
-    #[arg(long, value_name = "DIR")]
+    /// Write the merged results to this directory
+    #[arg(short, long, value_name = "DIR")]
     out: PathBuf,
-    /// Write plots as PNG too
+    /// Also write plots as PNG
     #[arg(long)]
     png: bool,
-    /// End with 99 where any combination fails a threshold
+    /// Exit with code 99 if any combination fails a threshold
     #[arg(long)]
     strict: bool,
     #[command(flatten)]
@@ -42,7 +46,7 @@ pub struct Args {
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let merged = merge_folders(&args.folders)?;
     for words in &merged.sweep_runs.damaged {
-        screen.warning(&format!("{words}; another folder has this run"));
+        screen.warning(&format!("{words}; using the copy from another directory"));
     }
     let folder = merged.write(&args.out)?;
     let study = merged.sweep.study(merged.sweep_runs.runs);

@@ -1,4 +1,4 @@
-//! The commands, one in each file.
+//! The subcommands, one per module.
 
 pub mod check;
 pub mod compare;
@@ -6,8 +6,10 @@ pub mod completions;
 pub mod export;
 pub mod formulas;
 pub mod import;
+pub mod init;
 mod man;
 pub mod merge;
+pub mod metrics;
 pub mod play;
 pub mod report;
 pub mod run;
@@ -22,13 +24,15 @@ use crate::{
     screen::Screen,
 };
 
-/// Performs a command.
+/// Runs a command.
 pub fn perform(command: Command, screen: &Screen) -> Result<Exit, Failure> {
     match command {
         Command::Run(args) => run::perform(&args, screen),
+        Command::Init(args) => init::perform(&args, screen),
         Command::Play(args) => play::perform(&args, screen),
         Command::Check(args) => check::perform(&args, screen),
         Command::Scenarios(args) => scenarios::perform(args, screen),
+        Command::Metrics(args) => metrics::perform(&args, screen),
         Command::Schema => {
             screen.print(&wavetank::scenarios::schema())?;
             Ok(Exit::Passed)

@@ -1,4 +1,4 @@
-//! `wavetank play`: the simulator in a page, with a scenario to begin with.
+//! `wavetank play`: writes the playground, optionally preloaded with a scenario.
 
 use std::{
     env, fs,
@@ -17,27 +17,28 @@ use crate::{
     source::Source,
 };
 
-/// The simulator for a browser; `make engine` writes it.
+/// The simulator compiled to WebAssembly. Regenerate it with `make engine`.
 const ENGINE: &[u8] = include_bytes!("../../../page/engine.wasm.gz");
 
-/// Try scenarios in a browser: one HTML file with the simulator inside
+/// Open the playground to explore scenarios in a browser
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
-The file needs no network and no server. Send it to somebody, or the link that it makes.
+The playground is a single HTML file with the simulator built in. It works
+offline and needs no server, so you can share the file or a link from it.
 
 Examples:
   wavetank play
-  wavetank play my.yaml --out question.html --no-open
+  wavetank play my.yaml -o playground.html --no-open
   wavetank play --preset consul-lan --nodes 40")]
 pub struct Args {
     #[arg(help = args::SCENARIO)]
     scenario: Option<String>,
     #[command(flatten)]
     source: Source,
-    /// The file to write
-    #[arg(long, value_name = "FILE", default_value = "wavetank.html")]
+    /// HTML file to write
+    #[arg(short, long, value_name = "FILE", default_value = "wavetank.html")]
     out: PathBuf,
-    /// Only write it
+    /// Write the file without opening a browser
     #[arg(long)]
     no_open: bool,
 }
@@ -50,27 +51,28 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     write(&args.out, &play(&base64(ENGINE), &stories))?;
     let path = args.out.display();
     if args.no_open || !open(&args.out) {
-        screen.print(&format!("wrote {path}; open it in a browser\n"))?;
+        screen.print(&format!("Wrote {path}. Open it in a browser.\n"))?;
     } else {
-        screen.print(&format!("wrote {path} and opened it\n"))?;
+        screen.print(&format!("Wrote {path} and opened it in your browser.\n"))?;
     }
     Ok(Exit::Passed)
 }
 
-/// The scenario of the arguments as a story: so the page calls the scenarios that it offers.
+/// Returns the requested scenario as a story, the playground's term for an entry in its scenario
+/// menu.
 fn story(args: &Args, screen: &Screen) -> Result<Story, Failure> {
     let scenario = args.source.scenario(args.scenario.as_deref(), screen)?;
     let plan = scenario.check()?.plan;
     let members = plan.cluster.slots();
     if members > MAX_MEMBERS {
         return Err(Failure::Usage(format!(
-            "a page shows at most {MAX_MEMBERS} members, and these are {members}; --nodes 300 would do"
+            "the playground supports at most {MAX_MEMBERS} nodes, but the scenario has {members}; try `--nodes 300`"
         )));
     }
     Ok(Story { name: plan.name.clone(), title: plan.name, text: scenario.file() })
 }
 
-/// Writes the page, also over an older one, but not over what somebody else wrote.
+/// Writes the playground. Overwrites an earlier playground file, but never any other file.
 fn write(path: &Path, page: &str) -> Result<(), Failure> {
     let ours = fs::read(path).is_ok_and(|old| {
         let head = &old[..old.len().min(1000)];
@@ -82,8 +84,7 @@ fn write(path: &Path, page: &str) -> Result<(), Failure> {
     write_atomically(path, page.as_bytes()).map_err(|error| Failure::write_error(path, &error))
 }
 
-/// Opens a file as a double click would. Returns false if there is no screen, or no program that
-/// opens files.
+/// Opens a file in its default application. Returns false if there is no display or no opener.
 fn open(path: &Path) -> bool {
     let opener = if cfg!(target_os = "macos") {
         "open"

@@ -1,4 +1,4 @@
-//! `wavetank report`: renders a run folder again.
+//! `wavetank report`: renders saved results.
 
 use std::path::PathBuf;
 
@@ -10,29 +10,29 @@ use crate::{
     screen::Screen,
 };
 
-/// Render a run folder again, in any format
+/// Render saved results in any format
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
+Failed thresholds do not affect this command's exit code.
+
 Examples:
   wavetank report out
   wavetank report out --format markdown > comment.md
-  wavetank report out --out again --png        the whole folder anew, with PNG plots
-
-The exit code is 0 whatever the verdict: it was given when the scenario ran.")]
+  wavetank report out -o out-png --png")]
 pub struct Args {
-    /// A run folder, or a report.json
+    /// Results directory or report.json file
     #[arg(value_name = "DIR")]
     folder: PathBuf,
-    /// What to print: text, json, markdown, csv, junit, github or openmetrics
+    /// Output format: text, json, markdown, csv, junit, github or openmetrics
     #[arg(long, value_name = "FORMAT")]
     format: Option<Format>,
-    /// As text: also every metric, what happened, and all cases of trouble
+    /// Show all metrics, events and findings in text output
     #[arg(long)]
     full: bool,
-    /// Write a run folder anew, HTML and plots too
-    #[arg(long, value_name = "DIR")]
+    /// Write a new results directory, including the HTML report and plots
+    #[arg(short, long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// With --out: write plots as PNG too
+    /// Also write plots as PNG (requires --out)
     #[arg(long, requires = "out")]
     png: bool,
 }

@@ -1,5 +1,6 @@
-//! `wavetank run`: simulates a scenario over its seeds, prints the report, judges the thresholds.
+//! `wavetank run`: simulates scenarios, prints their reports and checks their thresholds.
 
+mod suite;
 mod view;
 
 use std::{
@@ -9,10 +10,11 @@ use std::{
 };
 
 use wavetank::{
-    Format, RenderOptions, ScenarioReport, TOO_MANY_QUEUED, estimate_time,
+    Format, RenderOptions, Scenario, ScenarioReport, TOO_MANY_QUEUED, estimate_time,
     operator::Level,
     output_folder::{OutputFolder, WrittenFiles},
     protocol::Nanos,
+    reports::units::plural,
     scenarios::CheckedScenario,
     study::Store,
 };
@@ -20,109 +22,104 @@ use wavetank::{
 use crate::{
     args,
     exit::{Exit, Failure},
-    folder, interrupt, progress,
+    folder, interrupt, lookup, progress,
     resources::{self, Resources},
     screen::Screen,
     source::Source,
 };
 
-/// The expected time of a run above which it is announced.
+/// Runs that are expected to take longer than this print a time estimate first.
 const ANNOUNCE_ABOVE: Duration = Duration::from_secs(2);
 
-/// Simulate a scenario, print the report, judge its thresholds
+/// Run scenarios and check their thresholds
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
-Without a SCENARIO a default one runs: ten quiet minutes, a crash, a change.
-Without --nodes it has as many as the --config file names, or else 64; of
-Nomad and Alertmanager 3, of Consul's servers (consul-wan) 6 in two sites.
+A directory expands to its *.yaml and *.yml files. Multiple scenarios are all
+validated first, then reported in one summary. With --out, each gets its own
+subdirectory next to a combined junit.xml.
+
+Without a SCENARIO, Wavetank runs a default one: up to 10 idle minutes, a crash
+and a metadata update. Its size comes from --nodes or the --config file, and is
+otherwise 64 nodes (3 for Nomad and Alertmanager, 6 for consul-wan).
 
 Examples:
   wavetank run first-crash
-  wavetank run my.yaml --seeds 50 --out out
-  wavetank run my.yaml --set cluster.config.suspicion_mult=6 --seed 17
-  wavetank run --preset consul-lan --nodes 200 --loss 1% --latency 5ms
+  wavetank run my.yaml --seeds 50 -o out
+  wavetank run a.yaml b.yaml scenarios/ --format junit > junit.xml
+  wavetank run my.yaml --set SuspicionMult=6 --seed 17
+  wavetank run --preset consul-lan --nodes 200 --loss 1% \\
+      --require 'detection.all: p99 < 30s'
   wavetank run --config consul.hcl --nodes 3000
-  wavetank run rollout.yaml --config new=new.hcl     that group's settings
-  wavetank run my.yaml --format github         annotations for a pull request
-  wavetank run my.yaml --view n-07 --at 30s    that agent's log, members and info
+  wavetank run rollout.yaml --config new=new.hcl
+  wavetank run my.yaml --view n-07 --at 30s
 
-Exit codes: 0 passed, 1 could not run, 2 usage or invalid scenario,
-            99 a threshold failed, 130 interrupted (finished runs are kept)")]
+Exit codes:
+  0    All thresholds passed
+  1    Runtime error
+  2    Usage error or invalid scenario
+  99   A threshold failed
+  130  Interrupted (with --out, rerun the command to resume)")]
 pub struct Args {
-    #[arg(help = args::SCENARIO)]
-    scenario: Option<String>,
+    #[arg(value_name = "SCENARIO", help = args::SCENARIOS)]
+    scenarios: Vec<String>,
     #[command(flatten)]
     source: Source,
-    /// Write a run folder: report.html, report.json, CSV, JUnit, plots, the resolved scenario
-    #[arg(long, value_name = "DIR")]
+    /// Write results to this directory: report.html, report.json, CSV, JUnit, plots and the
+    /// resolved scenario
+    #[arg(short, long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// With --out: write plots as PNG too
+    /// Also write plots as PNG (requires --out)
     #[arg(long, requires = "out")]
     png: bool,
-    /// What to print: text, json, markdown, csv, junit, github or openmetrics
+    /// Output format: text, json, markdown, csv, junit, github or openmetrics (csv and openmetrics
+    /// require a single scenario)
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: Format,
-    /// As text: also every metric, what happened, and all cases of trouble
+    /// Show all metrics, events and findings in text output
     #[arg(long)]
     full: bool,
     #[command(flatten)]
     resources: Resources,
-    /// Instead of a report: this agent's log (from 2000/01/01 on), `serf members` and `serf info`,
-    /// for one seed
+    /// Print this node's log, `serf members` and `serf info` for one seed instead of a report. Log
+    /// timestamps start at 2000/01/01
     #[arg(long, value_name = "NODE", conflicts_with_all = ["out", "format", "full", "jobs"])]
     view: Option<String>,
-    /// With --view: at this simulated time, such as 30s; at the end if not given
-    #[arg(long, value_name = "T", requires = "view", value_parser = args::time)]
+    /// Simulated time for --view, such as 30s [default: end of the run]
+    #[arg(long, value_name = "TIME", requires = "view", value_parser = args::time)]
     at: Option<Nanos>,
-    /// With --view: how much of the log, debug, info, warn or err; info if not given
+    /// Log level for --view: debug, info, warn or err [default: info]
     #[arg(long, value_name = "LEVEL", requires = "view")]
     log_level: Option<Level>,
 }
 
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
-    if let Some(node) = &args.view {
-        return view::perform(args, node, screen);
+    let sources = lookup::expand_directories(&args.scenarios);
+    // A directory always runs as a suite, so the output layout does not depend on its file count.
+    if sources.len() > 1 || sources != args.scenarios {
+        return suite::perform(args, &sources, screen);
     }
-    let stop = interrupt::listen();
-    let scenario = args.source.scenario(args.scenario.as_deref(), screen)?;
+    let name = sources.first().map(String::as_str);
+    if let Some(node) = &args.view {
+        return view::perform(args, name, node, screen);
+    }
+    interrupt::listen();
+    let scenario = args.source.scenario(name, screen)?;
     let checked = scenario.check()?;
     screen.problems(&checked.warnings);
     let (plan, total_runs) = (&checked.plan, checked.plan.seeds as usize);
-    let (jobs, memory) =
-        args.resources.jobs_and_memory(Some(&scenario), plan, total_runs, screen)?;
-    let claimed = args.out.as_deref().map(|out| claim(out, &checked, screen)).transpose()?;
-    if screen.shows_progress() && estimate_time(plan) > ANNOUNCE_ABOVE {
-        let time = resources::run_time(plan);
-        screen.note(&format!("a run takes about {time}; {total_runs} to do, {jobs} at once"));
-    }
-    let store = claimed.as_ref().map(|(_, store)| store);
-    let report =
-        progress::with_bar(screen, jobs, memory, |options| scenario.run_resumable(options, store))?;
-
-    let finished = report.runs.len();
-    let interrupted = stop.load(Ordering::Relaxed) && finished < total_runs;
+    let limits = args.resources.jobs_and_memory(Some(&scenario), plan, total_runs, screen)?;
+    let Simulated { report, interrupted, written } =
+        simulate(args, &scenario, &checked, limits, args.out.as_deref(), screen)?;
     if interrupted {
-        screen.warning(&format!("interrupted: {finished} of {total_runs} runs"));
+        let finished = report.runs.len();
+        screen.warning(&format!("interrupted after {finished} of {total_runs} runs"));
         if finished == 0 {
             return Ok(Exit::Interrupted);
         }
     }
-    // The folder is written first, so that the verdict is the last output. The report is printed
-    // even if writing failed.
-    let written =
-        claimed.as_ref().map(|(output, store)| write(output, store, &report, &checked, args.png));
+    // The report is printed even if writing the results directory failed.
     let out = args.out.as_deref().filter(|_| matches!(written, Some(Ok(_))));
-    let resolved = || Some(vec![folder::scenario_path(out?)]);
-    let options = RenderOptions {
-        scenario: args
-            .source
-            .command_words(args.scenario.as_deref())
-            .or_else(resolved)
-            .or(Some(Vec::new())),
-        file: args.scenario.clone().filter(|name| Path::new(name).is_file()),
-        lines: scenario.threshold_lines(&checked.thresholds),
-        ..screen.render_options(args.full, out)
-    };
+    let options = render_options(args, name, &scenario, &checked, out, screen);
     if let Some(Ok(written)) = &written {
         screen.note_written_files(written, args.format == Format::Text);
     }
@@ -130,22 +127,80 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     written.transpose()?;
     match (interrupted, report.passed()) {
         (true, _) => Ok(Exit::Interrupted),
-        // A run that was cut short has no verdict.
-        _ if !report.unfinished.is_empty() => {
-            let by_queues = report.unfinished.iter().any(|why| why.contains(TOO_MANY_QUEUED));
-            let remedy = if by_queues {
-                "raise most_queued, or let less happen at a time"
-            } else {
-                "allow more with --memory, or take fewer nodes or seeds"
-            };
-            Err(Failure::Runtime(format!("{}; {remedy}", report.unfinished.join("; "))))
-        }
+        // A run that stopped early neither passes nor fails.
+        _ if !report.unfinished.is_empty() => Err(Failure::Runtime(unfinished_error(&report))),
         (_, true) => Ok(Exit::Passed),
         (_, false) => Ok(Exit::Failed),
     }
 }
 
-/// Locks the run folder. Its store may hold finished runs of this scenario from an earlier attempt.
+/// The result of simulating one scenario.
+struct Simulated {
+    report: ScenarioReport,
+    /// Whether a signal stopped the scenario before all runs finished.
+    interrupted: bool,
+    /// The result of writing the results directory, or `None` if nothing was to be written.
+    written: Option<Result<WrittenFiles, Failure>>,
+}
+
+/// Runs all seeds of a scenario with `jobs` parallel runs of up to `memory` bytes each, and writes
+/// the results to `out`.
+fn simulate(
+    args: &Args,
+    scenario: &Scenario,
+    checked: &CheckedScenario,
+    (jobs, memory): (usize, u64),
+    out: Option<&Path>,
+    screen: &Screen,
+) -> Result<Simulated, Failure> {
+    let (plan, stop) = (&checked.plan, interrupt::listen());
+    let claimed = out.map(|out| claim(out, checked, screen)).transpose()?;
+    let is_slow = estimate_time(plan) > ANNOUNCE_ABOVE;
+    if screen.shows_progress() && is_slow && !stop.load(Ordering::Relaxed) {
+        let (runs, time) = (plural(plan.seeds, "run"), resources::run_time(plan));
+        screen.note(&format!("{runs} at about {time} per run, {jobs} at a time"));
+    }
+    let store = claimed.as_ref().map(|(_, store)| store);
+    let report =
+        progress::with_bar(screen, jobs, memory, |options| scenario.run_resumable(options, store))?;
+    let interrupted = stop.load(Ordering::Relaxed) && report.runs.len() < plan.seeds as usize;
+    let written = claimed
+        .filter(|_| !(interrupted && report.runs.is_empty()))
+        .map(|(output, store)| write(&output, &store, &report, checked, args.png));
+    Ok(Simulated { report, interrupted, written })
+}
+
+/// Returns the options for printing a report. `name` is the scenario argument, and `out` is the
+/// results directory if one was written.
+fn render_options(
+    args: &Args,
+    name: Option<&str>,
+    scenario: &Scenario,
+    checked: &CheckedScenario,
+    out: Option<&Path>,
+    screen: &Screen,
+) -> RenderOptions {
+    let resolved = || Some(vec![folder::scenario_path(out?)]);
+    RenderOptions {
+        scenario: args.source.command_words(name).or_else(resolved).or(Some(Vec::new())),
+        file: name.filter(|name| Path::new(name).is_file()).map(str::to_owned),
+        lines: scenario.threshold_lines(&checked.thresholds),
+        ..screen.render_options(args.full, out)
+    }
+}
+
+/// Returns the error message for runs that hit the memory or queue limit.
+fn unfinished_error(report: &ScenarioReport) -> String {
+    let by_queues = report.unfinished.iter().any(|why| why.contains(TOO_MANY_QUEUED));
+    let remedy = if by_queues {
+        "raise `most_queued`, or use fewer simultaneous events"
+    } else {
+        "raise `--memory`, or use fewer nodes or seeds"
+    };
+    format!("{}; {remedy}", report.unfinished.join("; "))
+}
+
+/// Locks the results directory. Its store may contain finished runs from an earlier attempt.
 fn claim(
     out: &Path,
     checked: &CheckedScenario,
@@ -155,17 +210,21 @@ fn claim(
     let store = Store::new(out).unsynced();
     if let Some(old) = folder::scenario_name(out).filter(|old| *old != checked.plan.name) {
         let out = out.display();
-        screen.note(&format!("{out} holds a report of `{old}`, which this one will replace"));
+        screen.note(&format!("replacing the results for `{old}` in {out}"));
     }
     let kept = store.count_in(Store::folder_of(&checked.hash));
     if kept > 0 {
-        screen.note(&format!("going on: {kept} runs are in {} already", out.display()));
+        screen.note(&format!(
+            "resuming: found {} in {}",
+            plural(kept, "finished run"),
+            out.display()
+        ));
     }
     Ok((output, store))
 }
 
-/// Writes the run folder. If all runs are finished the store is cleared afterwards, since the
-/// report holds them.
+/// Writes the results directory. If all runs finished, clears the store, because the report now
+/// contains them.
 fn write(
     output: &OutputFolder,
     store: &Store,

@@ -1,6 +1,4 @@
-//! `wavetank scenarios`: the built-in library, and a new scenario from a few questions.
-
-mod new;
+//! `wavetank scenarios`: lists, shows and copies the built-in scenarios.
 
 use std::{fmt::Write, path::PathBuf};
 
@@ -8,22 +6,20 @@ use clap::Subcommand;
 use serde_json::{Value, json};
 use wavetank::{Scenario, reports::terminal::style, scenarios::library};
 
-use super::check::wrap;
+use super::init::save;
 use crate::{
     args::ListFormat,
     exit::{Exit, Failure},
-    folder,
     screen::{Screen, pretty_json},
 };
 
-/// The built-in scenarios: list, show, copy, or write a new one
+/// List, show or copy the built-in scenarios
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
   wavetank scenarios
   wavetank scenarios show zone-cut
-  wavetank scenarios copy zone-cut my.yaml
-  wavetank scenarios new")]
+  wavetank scenarios copy zone-cut my.yaml")]
 pub struct Args {
     #[command(subcommand)]
     what: Option<ScenariosCommand>,
@@ -31,29 +27,22 @@ pub struct Args {
 
 #[derive(Debug, Subcommand)]
 enum ScenariosCommand {
-    /// List them
+    /// List the built-in scenarios (default)
     List {
-        /// What to print
+        /// Output format
         #[arg(long, value_name = "FORMAT", default_value = "text")]
         format: ListFormat,
     },
-    /// Print one
+    /// Print a built-in scenario's YAML
     Show {
-        /// Its name
+        /// Scenario name
         name: String,
     },
-    /// Write one to a file, to change it
+    /// Copy a built-in scenario to a file for editing
     Copy {
-        /// Its name
+        /// Scenario name
         name: String,
-        /// The file; NAME.yaml if not given
-        path: Option<PathBuf>,
-    },
-    /// Ask a few questions and write a commented scenario file
-    ///
-    /// Answers are read from standard input, one a line; an empty one takes the default.
-    New {
-        /// The file; named after the scenario if not given
+        /// File to create [default: NAME.yaml]
         path: Option<PathBuf>,
     },
 }
@@ -72,11 +61,6 @@ pub fn perform(args: Args, screen: &Screen) -> Result<Exit, Failure> {
             let path = path.unwrap_or_else(|| format!("{name}.yaml").into());
             save(&path, scenario.text(), screen)?;
         }
-        ScenariosCommand::New { path } => {
-            let (name, text) = new::ask(screen)?;
-            let path = path.unwrap_or_else(|| format!("{name}.yaml").into());
-            save(&path, &text, screen)?;
-        }
     }
     Ok(Exit::Passed)
 }
@@ -86,32 +70,16 @@ fn list(screen: &Screen) -> String {
     let width = library::list().iter().map(|b| b.name.len()).max().unwrap_or(0);
     for builtin in library::list() {
         let name = screen.style(style::BOLD, &format!("{:<width$}", builtin.name));
-        for (i, line) in wrap(&builtin.summary(), 78 - width).iter().enumerate() {
-            let _ = if i == 0 {
-                writeln!(out, "{name}  {line}")
-            } else {
-                writeln!(out, "{:width$}  {line}", "")
-            };
-        }
+        let _ = writeln!(out, "{name}  {}", builtin.summary());
     }
     let first = library::list().first().map_or("", |b| b.name);
-    let hint = |text: &str| screen.style(style::FAINT, text);
-    let _ = writeln!(
-        out,
-        "
-{}",
-        hint(&format!("run one:   wavetank run {first}"))
-    );
-    let _ = writeln!(out, "{}", hint(&format!("read it:   wavetank scenarios show {first}")));
-    let _ = writeln!(out, "{}", hint("your own:  wavetank scenarios new"));
+    out.push('\n');
+    for hint in [
+        format!("Run a scenario:   wavetank run {first}"),
+        format!("View its YAML:    wavetank scenarios show {first}"),
+        "Create your own:  wavetank init".to_owned(),
+    ] {
+        let _ = writeln!(out, "{}", screen.style(style::FAINT, &hint));
+    }
     out
-}
-
-/// Writes a new file and says what to do with it.
-fn save(path: &std::path::Path, text: &str, screen: &Screen) -> Result<(), Failure> {
-    let shown = path.display();
-    folder::write_new(path, text.as_bytes())?;
-    let prefix =
-        if path.components().count() == 1 && path.extension().is_none() { "./" } else { "" };
-    screen.print(&format!("wrote {shown}; run it with: wavetank run {prefix}{shown}\n"))
 }

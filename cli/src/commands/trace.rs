@@ -1,7 +1,7 @@
-//! `wavetank trace`: writes every event of one run as JSON Lines.
+//! `wavetank trace`: writes every event in one run as JSON Lines.
 //!
-//! Each line is written when its event happens, so a trace may be larger than memory. The run ends
-//! when the reader closes the pipe.
+//! Lines are streamed as events occur, so a trace can be larger than memory. The run stops when the
+//! reader closes the pipe.
 
 use std::{
     cell::Cell,
@@ -23,35 +23,38 @@ use crate::{
     source::Source,
 };
 
-/// Print every event of one run as JSON Lines
+/// Print every event in a run as JSON Lines
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
-Each line is an object with time_ns (simulated), kind, node, and what belongs to
-the kind: to or from, what a packet carried, how a belief changed. docs/trace.md
-explains every one.
+Each line is a JSON object with time_ns (simulated time), kind, node and fields
+specific to the kind, such as a packet's destination or a member's new state.
+See docs/trace.md for all fields.
 
 Examples:
   wavetank trace zone-cut --seed 3 > trace.jsonl
   wavetank trace zone-cut --about a-03 --kinds state,suspicion
   wavetank trace my.yaml --node n-07 --from 10s --to 20s")]
+// Thresholds do not affect a trace, but the commands that `run` suggests may include them.
+#[command(mut_arg("require", |arg| arg.hide(true)))]
 pub struct Args {
     #[arg(help = args::SCENARIO, required_unless_present_any = ["preset", "config"])]
     scenario: Option<String>,
     #[command(flatten)]
     source: Source,
-    /// Only what happens at this node
+    /// Show only events that occur on this node
     #[arg(long, value_name = "NAME")]
     node: Option<String>,
-    /// Only what is about this node: its own doings and what others send, hear or believe about it
+    /// Show only events about this node: its own activity, and other nodes' messages and state
+    /// changes that concern it
     #[arg(long, value_name = "NAME")]
     about: Option<String>,
-    /// Only from this simulated time on, such as 10s
-    #[arg(long, value_name = "T", value_parser = args::time)]
+    /// Start at this simulated time, such as 10s
+    #[arg(long, value_name = "TIME", value_parser = args::time)]
     from: Option<Nanos>,
-    /// Only up to this simulated time, where the run ends
-    #[arg(long, value_name = "T", value_parser = args::time)]
+    /// Stop at this simulated time
+    #[arg(long, value_name = "TIME", value_parser = args::time)]
     to: Option<Nanos>,
-    /// Only these kinds, with commas
+    /// Show only these event kinds (comma-separated)
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = args::one_of(LineKind::ALL.map(|(kind, name, help)| (name, Some(help), kind))))]
     kinds: Vec<LineKind>,
 }
@@ -63,10 +66,13 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     if args.source.changes.seeds.is_some() || (plan.seeds > 1 && args.source.changes.seed.is_none())
     {
         let (seed, seeds) = (plan.seed, plan.seeds);
-        screen.note(&format!("tracing seed {seed}, the first of {seeds}; choose with --seed"));
+        screen.note(&format!(
+            "tracing seed {seed}, the first of {seeds}; use `--seed` to pick another"
+        ));
     }
     for name in args.node.iter().chain(&args.about) {
-        // A restart under a new name adds `-life` and a number to the one in the scenario.
+        // A node that restarts with a new name gets `-life` and a number appended to its original
+        // name.
         let first = name.rsplit_once("-life").map_or(name.as_str(), |(first, _)| first);
         slot_of(plan, name)
             .or_else(|why| slot_of(plan, first).or(Err(why)))
@@ -74,7 +80,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     }
     if args.from.is_some_and(|from| from > plan.duration.min(args.to.unwrap_or(Nanos::MAX))) {
         let end = duration(plan.duration);
-        let text = format!("nothing lies between --from and --to; the run goes from 0 to {end}");
+        let text = format!("`--from` is after `--to` or after the end of the run ({end})");
         return Err(Failure::Usage(text));
     }
     let filter = Filter {
@@ -89,7 +95,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let writer = TraceWriter::new(out, plan, plan.seed, filter, &write_error);
     let mut sim = Simulation::new(plan, plan.seed, writer);
     let end = Time(plan.duration.min(args.to.unwrap_or(Nanos::MAX).saturating_add(1)));
-    // Small steps, so that a closed pipe is noticed soon.
+    // Advance in small steps to notice a closed pipe quickly.
     let step = (plan.duration / 1000).max(1);
     while sim.now() < end && write_error.get().is_none() {
         sim.advance((sim.now() + step).min(end));

@@ -109,6 +109,8 @@ fn the_library_is_listed_shown_and_copied() {
     let list = shell.run("scenarios").out;
     assert_fits(&list);
     assert_eq!(list, shell.run("scenarios list").out);
+    let lines = list.lines().take_while(|line| !line.is_empty()).count();
+    assert_eq!(lines, wavetank::scenarios::library::list().len(), "one line per scenario");
     let all = json(&shell.run("scenarios list --format json").out);
     for entry in all.as_array().expect("a list") {
         let name = entry["name"].as_str().expect("a name");
@@ -127,42 +129,106 @@ fn the_library_is_listed_shown_and_copied() {
 }
 
 #[test]
-fn a_new_scenario_is_written_from_answers() {
+fn init_writes_a_scenario_that_passes_with_every_preset() {
     let shell = Shell::new();
-    let done = shell.run("scenarios new first.yaml");
-    assert_eq!(done.code, 0, "all defaults: {}", done.err);
-    let answers = "pool\nconsul-wan\n9\n3\n2%\ncrash update restart partition pause\n";
-    let done = shell.run_with("scenarios new", answers);
-    assert_eq!(done.code, 0, "{}", done.err);
-    assert!(done.out.contains("wavetank run pool.yaml"), "{}", done.out);
-    let text = shell.read("pool.yaml");
-    for part in ["preset: consul-wan", "loss: 2%", "{name: c, nodes: 3", "partition:", "pause:"] {
-        assert!(text.contains(part), "{part}: {text}");
+    for preset in wavetank::scenarios::presets::PRESETS {
+        for nodes in [2, 12] {
+            let file = format!("{}-{nodes}.yaml", preset.name);
+            let done = shell.run(&format!("init {file} --preset {} --nodes {nodes}", preset.name));
+            assert_eq!(done.code, 0, "{file}: {}", done.err);
+            let text = shell.read(&file);
+            assert!(
+                text.contains(&format!("preset: {}\n  nodes: {nodes}\n", preset.name)),
+                "{text}"
+            );
+            assert_fits(&text);
+            let done = shell.run(&format!("run {file}"));
+            assert_eq!((done.code, done.err.as_str()), (0, ""), "{file}: {}", done.out);
+        }
     }
-    // Each zone is as far from each other one.
-    for pair in ["[{zone: a}, {zone: [b, c]}]", "[{zone: b}, {zone: c}]"] {
-        assert!(text.contains(pair), "{pair}: {text}");
-    }
-    shell.run_with("scenarios new share.yaml", "x\n\n\n\n0.05\n");
-    assert!(shell.run("check share.yaml").out.contains("5 % loss"));
-    shell.run_with("scenarios new servers.yaml", "x\nnomad\n");
+}
+
+#[test]
+fn init_prints_the_next_command_and_never_overwrites() {
+    let shell = Shell::new();
+    let done = shell.run("init");
+    assert_eq!((done.code, done.err.as_str()), (0, ""));
+    assert!(done.out.ends_with("  wavetank run scenario.yaml\n"), "{}", done.out);
+    assert_eq!(shell.run("run scenario.yaml").code, 0);
+    assert_eq!(shell.run("init small.yaml").code, 2);
+    assert_eq!(shell.read("small.yaml"), SMALL);
+    assert!(shell.run("init quiet").out.ends_with("run ./quiet\n"));
+    let spaced = shell.run_words(&["init".to_owned(), "my: test.yaml".to_owned()]);
+    assert!(spaced.out.ends_with("run 'my: test.yaml'\n"), "{}", spaced.err);
+    shell.run("init servers.yaml --preset nomad");
     assert!(shell.read("servers.yaml").contains("\n  nodes: 3\n"));
-    for file in ["first.yaml", "pool.yaml"] {
-        let done = shell.run(&format!("run {file} --seeds 2"));
-        assert_eq!((done.code, done.err.as_str()), (0, ""), "{file}: {}", done.out);
+    for invalid in ["init x.yaml --nodes 1", "init x.yaml --preset consul", "scenarios new"] {
+        assert_eq!(shell.run(invalid).code, 2, "{invalid}");
     }
-    for (answers, says) in [
-        ("a b\n", "letters, digits"),
-        ("x\nconsul\n", "no preset is called `consul`"),
-        ("x\n\n1\n", "from 2 on"),
-        ("x\n\n3\n4\n", "cannot fill 4 zones"),
-        ("x\n\n\n\nlots\n", "a share such as 1%"),
-        ("x\n\n\n\n\nflood\n", "`flood` is none of crash"),
+}
+
+#[test]
+fn metrics_lists_every_metric_with_its_unit_and_aggregations() {
+    let shell = Shell::new();
+    let all = shell.run("metrics").out;
+    assert_fits(&all);
+    for metric in wavetank::sim_core::metrics::METRICS.iter() {
+        assert!(
+            all.lines().any(|l| l.starts_with(&format!("{} (", metric.name))),
+            "{}",
+            metric.name
+        );
+    }
+    let one = shell.run("metrics Detection.ALL").out;
+    assert!(one.starts_with("detection.all (duration)\n"), "{one}");
+    assert!(one.contains("Aggregations: min, max") && !one.contains("bandwidth"), "{one}");
+    assert!(
+        shell.run("metrics false_positives.episodes").out.contains("Aggregations: count, rate")
+    );
+    let none = shell.run("metrics detecton.all");
+    assert_eq!(none.code, 2);
+    assert!(none.err.contains("did you mean `detection.all`?"), "{}", none.err);
+}
+
+#[test]
+fn every_out_option_has_a_short_form() {
+    let shell = Shell::new();
+    for command in "run play import export report sweep merge compare tune".split(' ') {
+        assert!(shell.run(&format!("{command} -h")).out.contains("-o, --out <"), "{command}");
+    }
+    assert_eq!(shell.run("run small.yaml -o out").code, 0);
+    assert!(shell.folder.join("out/report.html").is_file());
+    let job = shell.run("sweep small.yaml --vary nodes=4,8 --emit slurm -o shards").out;
+    assert!(job.contains("--out shards/shard-") && !job.contains(" -o "), "{job}");
+}
+
+#[test]
+fn go_field_names_and_p99_work_in_every_command() {
+    let shell = Shell::new();
+    for command in [
+        "run small.yaml --format csv --set GossipInterval=50ms --require detection.all:p99<25s",
+        "sweep small.yaml --format csv --vary RetransmitMult=2,4 --metric detection.all:p99",
+        "compare small.yaml --format csv --with GossipInterval=50ms --metric detection.all:p99",
+        "formulas --set GossipInterval=50ms --set RetransmitMult=2",
+        "export --preset consul-lan --set GossipInterval=50ms --form json",
     ] {
-        let done = shell.run_with("scenarios new other.yaml", answers);
-        assert_eq!(done.code, 2, "{answers}");
-        assert!(done.err.contains(says), "{answers}: {}", done.err);
+        let canonical = command
+            .replace("GossipInterval", "gossip_interval")
+            .replace("RetransmitMult", "retransmit_mult")
+            .replace("p99", "p(99)");
+        let (done, expected) = (shell.run(command), shell.run(&canonical));
+        assert_eq!((done.code, expected.code), (0, 0), "{command}: {}", done.err);
+        assert_eq!(done.out, expected.out, "{command}");
     }
+}
+
+#[test]
+fn a_preset_means_the_same_in_a_file_and_on_the_command_line() {
+    let shell = Shell::new();
+    shell.write("consul.yaml", &SMALL.replace("memberlist-local", "consul-lan"));
+    let samples = |arguments: &str| shell.run(&format!("run {arguments} --format csv")).out;
+    assert_eq!(samples("consul.yaml"), samples("small.yaml --preset consul-lan"));
+    assert_ne!(samples("consul.yaml"), samples("small.yaml"));
 }
 
 /// The values follow from memberlist 3.4 (push/pull), 5.1 (suspicion) and 8.2 (copies).
@@ -308,7 +374,7 @@ fn schema_completions_and_man_page_are_complete() {
 fn help_has_examples() {
     let shell = Shell::new();
     let commands = "run check scenarios formulas report trace completions play import export sweep \
-                    compare tune";
+                    compare tune init metrics merge";
     for command in iter::once("").chain(commands.split(' ')) {
         let done = shell.run(&format!("{command} --help"));
         assert_eq!(done.code, 0, "{command}");

@@ -158,17 +158,17 @@ fn impossible_comparisons_are_explained() {
         ("compare small.yaml --with gossip", "PATH=VALUE"),
         ("compare small.yaml --with cluster.config.gosip_nodes=1", "did you mean `gossip_nodes`?"),
         (
-            "compare small.yaml small.yaml --figure detection.al:max",
+            "compare small.yaml small.yaml --metric detection.al:max",
             "did you mean `detection.all`?",
         ),
-        ("compare small.yaml small.yaml --figure detection.all", "perhaps `detection.all:med`"),
+        ("compare small.yaml small.yaml --metric detection.all", "perhaps `detection.all:med`"),
         (
             "compare small.yaml small.yaml --fail-if-worse bandwith.node",
             "did you mean `bandwidth.node`?",
         ),
         ("compare small.yaml small.yaml --fail-if-worse bandwidth.node>x", "such as `2%`"),
         ("compare small.yaml small.yaml --margin two", "such as `2%`"),
-        ("compare small.yaml small.yaml --figure heal:med --seeds 1", "neither side has it"),
+        ("compare small.yaml small.yaml --metric heal:med --seeds 1", "neither side has it"),
         ("compare - -", "not both"),
         ("compare small.yaml small.yaml --png", "--out"),
     ] {
@@ -184,7 +184,7 @@ fn a_folder_whose_last_run_was_killed_draws_a_warning() {
     let shell = Shell::new();
     assert_eq!(shell.run("run small.yaml --out out").code, 0);
     shell.write("out/runs/0123456789abcdef/1.json", "");
-    let done = shell.run("compare out small.yaml --figure bandwidth.node:avg");
+    let done = shell.run("compare out small.yaml --metric bandwidth.node:avg");
     assert_eq!(done.code, 0, "{}", done.err);
     assert!(done.err.contains("this is the report before the last one"), "{}", done.err);
 }
@@ -192,7 +192,7 @@ fn a_folder_whose_last_run_was_killed_draws_a_warning() {
 #[test]
 fn a_side_may_come_from_standard_input() {
     let shell = Shell::new();
-    let done = shell.run_with("compare - small.yaml --seeds 2 --figure bandwidth.node:avg", SMALL);
+    let done = shell.run_with("compare - small.yaml --seeds 2 --metric bandwidth.node:avg", SMALL);
     assert_eq!(done.code, 0, "{}", done.err);
     assert!(done.out.contains(SAME), "{}", done.out);
 }

@@ -1,4 +1,4 @@
-//! Tests of the program as a process: its output, exit codes and files.
+//! End-to-end tests of the `wavetank` binary: its output, exit codes and files.
 
 mod commands;
 mod compare;
@@ -10,6 +10,7 @@ mod ownership;
 mod play;
 mod products;
 mod run;
+mod suite;
 mod sweep;
 mod trace;
 #[cfg(unix)]

@@ -105,7 +105,8 @@ fn the_action_runs_scenarios_of_all_subfolders() {
     bash.args(["--noprofile", "--norc", "-eo", "pipefail", "-c", script])
         .current_dir(&shell.folder)
         .envs([("PATH", path.as_str()), ("GITHUB_STEP_SUMMARY", "summary.md")])
-        .envs([("SCENARIOS", "clusters/**/*.yaml"), ("ARGUMENTS", "--seeds 2")]);
+        .envs([("SCENARIOS", "clusters/**/*.yaml"), ("ARGUMENTS", "--seeds 2")])
+        .env("OUT", "wavetank-runs");
     let output = bash.output().expect("bash");
     let out = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(99), "{out}");
@@ -144,6 +145,7 @@ fn every_command_that_a_report_suggests_works() {
         ("run small.yaml --set loss=30%", true),
         ("run first-crash --nodes 8 --seeds 2", true),
         ("run --nodes 8 --seeds 2", true),
+        ("run small.yaml --require detection.all:max<1ms", true),
         ("run - --seeds 2", false),
     ] {
         let json = shell.run_with(&format!("{arguments} --format json"), SMALL).out;

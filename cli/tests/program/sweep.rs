@@ -51,7 +51,7 @@ pub(crate) fn kept(folder: &Path) -> usize {
 #[test]
 fn a_sweep_prints_a_table_and_writes_its_folder() {
     let shell = Shell::new();
-    let done = shell.run(&format!("{SWEEP} --out a --figure detection.all:max --seeds 2"));
+    let done = shell.run(&format!("{SWEEP} --out a --metric detection.all:max --seeds 2"));
     assert_eq!(done.code, 0, "{}", done.err);
     assert_fits(&done.out);
     assert!(done.out.contains("gossip_nodes") && done.out.contains("5%"), "{}", done.out);
@@ -68,10 +68,10 @@ fn a_sweep_prints_a_table_and_writes_its_folder() {
     assert_eq!(kept(&shell.folder.join("a")), 12);
     // Neither the number of threads nor the name of the folder changes a byte.
     let other =
-        shell.run(&format!("{SWEEP} --out b --figure detection.all:max --seeds 2 --jobs 1"));
+        shell.run(&format!("{SWEEP} --out b --metric detection.all:max --seeds 2 --jobs 1"));
     assert_eq!(other.out.replace("b/sweep.html", "a/sweep.html"), done.out);
     assert_same_files(&shell.folder.join("a"), &shell.folder.join("b"));
-    let again = shell.run(&format!("{SWEEP} --out b --figure detection.all:max --seeds 2"));
+    let again = shell.run(&format!("{SWEEP} --out b --metric detection.all:max --seeds 2"));
     assert!(again.err.contains("going on: 12 runs are in b already"), "{}", again.err);
     assert_same_files(&shell.folder.join("a"), &shell.folder.join("b"));
     // The scenario beside the stored runs of a point reproduces them.
@@ -128,7 +128,7 @@ fn invalid_sweeps_are_refused_before_anything_runs() {
         ("sweep small.yaml --vary preset=memberlist-lan,consul-len", "consul-lan"),
         ("sweep small.yaml --vary nodes=8,many", "expected a number of nodes"),
         (
-            "sweep small.yaml --vary nodes=8 --figure detection.al:max",
+            "sweep small.yaml --vary nodes=8 --metric detection.al:max",
             "did you mean `detection.all`?",
         ),
         ("sweep small.yaml --vary nodes=1..9000 --seeds 100", "900000 runs, more than 100000"),
@@ -214,7 +214,7 @@ fn run_and_kill(shell: &Shell, arguments: &str, folder: &Path, runs: usize) -> b
 fn killed_resumed_and_merged_shards_equal_a_sweep_on_one_machine() {
     let shell = Shell::new();
     let folder = |name: &str| shell.folder.join(name);
-    let sweep = format!("{SWEEP} --seeds 6 --figure detection.all:max --quiet");
+    let sweep = format!("{SWEEP} --seeds 6 --metric detection.all:max --quiet");
     assert_eq!(shell.run(&format!("{sweep} --out whole")).code, 0);
     let mut state = 7;
     for count in [1, 2, 3] {

@@ -5,6 +5,8 @@
 
 use std::fmt::Write;
 
+use wavetank_sim_core::sanitize::sanitize;
+
 use crate::{
     answers::blame,
     report::{Number, Report, ThresholdVerdict},
@@ -19,7 +21,33 @@ struct TestCase {
 }
 
 pub(super) fn render(report: &Report) -> String {
-    let scenario = escape(&report.scenario.name);
+    suites(&[(&report.scenario.name, report)])
+}
+
+/// Renders one JUnit document with a test suite for each report, given with its suite name.
+pub fn suites(reports: &[(&str, &Report)]) -> String {
+    let (mut body, mut totals) = (String::new(), [0; 4]);
+    for (name, report) in reports {
+        let (xml, counts) = suite(name, report);
+        body += &xml;
+        totals = std::array::from_fn(|i| totals[i] + counts[i]);
+    }
+    format!(
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
+         <testsuites name=\"wavetank\" {}>\n{}</testsuites>\n",
+        attributes(totals),
+        sanitize(&body, false)
+    )
+}
+
+/// Formats the test counts of a `<testsuite>` or `<testsuites>` element.
+fn attributes([tests, failures, errors, skipped]: [usize; 4]) -> String {
+    format!("tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\" skipped=\"{skipped}\"")
+}
+
+/// Returns a report's `<testsuite>` element and its test, failure, error and skip counts.
+fn suite(name: &str, report: &Report) -> (String, [usize; 4]) {
+    let scenario = escape(name);
     let suites: Vec<(String, Vec<TestCase>)> = report
         .thresholds
         .iter()
@@ -29,15 +57,13 @@ pub(super) fn render(report: &Report) -> String {
     // Missing runs are an error, not a failed threshold.
     let missing = escape(&report.unfinished.join("; "));
     let errors = usize::from(!missing.is_empty());
-    let totals = format!(
-        "tests=\"{}\" failures=\"{}\" errors=\"{errors}\" skipped=\"{}\"",
+    let counts = [
         all().count() + errors,
         all().filter(|c| c.body.starts_with("<failure")).count(),
-        all().filter(|c| c.body.starts_with("<skipped")).count()
-    );
-    let mut out = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
-    let _ = writeln!(out, "<testsuites name=\"wavetank\" {totals}>");
-    let _ = writeln!(out, "  <testsuite name=\"{scenario}\" {totals}>");
+        errors,
+        all().filter(|c| c.body.starts_with("<skipped")).count(),
+    ];
+    let mut out = format!("  <testsuite name=\"{scenario}\" {}>\n", attributes(counts));
     let _ = writeln!(out, "    <properties>");
     for (name, value) in [
         ("scenario.hash", &report.scenario.hash),
@@ -64,8 +90,8 @@ pub(super) fn render(report: &Report) -> String {
             }
         }
     }
-    out.push_str("  </testsuite>\n</testsuites>\n");
-    out
+    out.push_str("  </testsuite>\n");
+    (out, counts)
 }
 
 fn cases(report: &Report, verdict: &ThresholdVerdict) -> Vec<TestCase> {

@@ -1,5 +1,5 @@
-//! The folder of a comparison: the comparison in several formats, its plot, and the report of each
-//! side that was simulated.
+//! The results directory for a comparison: the comparison in several formats, its plot, and a
+//! report for each simulated side.
 
 use wavetank::{
     Format, RenderOptions,
@@ -11,9 +11,9 @@ use wavetank::{
 use super::side::Side;
 use crate::exit::Failure;
 
-/// The folder of a comparison.
+/// The layout of a comparison's results directory.
 pub const COMPARE_FOLDER: FolderKind = FolderKind {
-    what: "comparison's",
+    what: "comparison directory",
     marker: "compare.json",
     schema: "wavetank.compare/",
     files: &[
@@ -30,7 +30,7 @@ pub const COMPARE_FOLDER: FolderKind = FolderKind {
     ],
 };
 
-/// Writes the folder.
+/// Writes the results directory.
 pub fn write(
     output: &OutputFolder,
     comparison: &Comparison,

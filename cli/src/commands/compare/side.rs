@@ -1,4 +1,4 @@
-//! Reads an argument of `compare`, which is a scenario, a report, or a product's configuration.
+//! Reads a `compare` argument: a scenario, a report or a product configuration.
 
 use std::path::Path;
 
@@ -19,15 +19,15 @@ use crate::{
 /// One side of a comparison.
 #[derive(Debug)]
 pub struct Side {
-    /// As the user named it; for the second side of `--with`, the first and the changes.
+    /// The argument as given. With `--with`, B's label is A's label plus the overrides.
     pub label: String,
-    /// The report, if the argument is one, so that nothing needs to be simulated.
+    /// The saved report, if the argument is one. Such a side is not simulated.
     pub report: Option<ScenarioReport>,
-    /// The scenario, where it is known.
+    /// The scenario, if known.
     pub checked: Option<scenarios::CheckedScenario>,
 }
 
-/// The content of an argument, not yet checked.
+/// The contents of an argument, before validation.
 #[derive(Clone)]
 enum Input {
     Report(Box<ScenarioReport>),
@@ -35,10 +35,10 @@ enum Input {
     Scenario(Box<Scenario>),
 }
 
-/// Both sides, checked.
+/// Reads and validates both sides.
 pub fn read_sides(args: &Args, screen: &Screen) -> Result<[Side; 2], Failure> {
     if args.a == "-" && args.b.as_deref() == Some("-") {
-        return Err(Failure::Usage("standard input can be A or B, not both".to_owned()));
+        return Err(Failure::Usage("only one of A and B can be read from stdin".to_owned()));
     }
     let a = read_input(&args.a, args.b.as_deref(), &args.product_choice, screen)?;
     let b = args
@@ -49,10 +49,10 @@ pub fn read_sides(args: &Args, screen: &Screen) -> Result<[Side; 2], Failure> {
     let is_product = |side: &Input| matches!(side, Input::Product(_));
     if args.scenario.is_some() && !is_product(&a) && !b.as_ref().is_some_and(is_product) {
         return Err(Failure::Usage(
-            "--scenario says what a product's configuration runs in, and none was named".to_owned(),
+            "`--scenario` requires A or B to be a product configuration".to_owned(),
         ));
     }
-    // A product's settings are applied to the scenario of `--scenario`, or to the other side's.
+    // Product settings are applied to the `--scenario` scenario, or else to the other side's.
     let base = match (&args.scenario, &a, &b) {
         (Some(name), ..) => Some(lookup::scenario(name, screen)?),
         (None, Input::Scenario(s), _) | (None, _, Some(Input::Scenario(s))) => {
@@ -69,7 +69,7 @@ pub fn read_sides(args: &Args, screen: &Screen) -> Result<[Side; 2], Failure> {
     }
     if matches!(a, Input::Report(..)) {
         return Err(Failure::Usage(format!(
-            "--with changes a scenario, and {} is a report; name a scenario",
+            "`--with` requires a scenario, but {} is a report",
             args.a
         )));
     }
@@ -81,8 +81,8 @@ pub fn read_sides(args: &Args, screen: &Screen) -> Result<[Side; 2], Failure> {
     ])
 }
 
-/// Finds out what an argument is, and reads it. If a file could belong to several products, the
-/// product of the `other` argument is assumed.
+/// Detects an argument's type and reads it. If a file could belong to several products, the `other`
+/// argument's product is assumed.
 fn read_input(
     argument: &str,
     other: Option<&str>,
@@ -98,8 +98,8 @@ fn read_input(
         } else {
             String::new()
         };
-        // A folder with a report is a run folder, and so is any other unless it is a product's; for
-        // a file its content decides.
+        // A directory is a results directory if it has a report or is not a product configuration.
+        // Files are classified by content.
         let is_of_product =
             || product_choice.product.is_some() || product::guess_product(path).is_some();
         if is_run_folder
@@ -109,7 +109,7 @@ fn read_input(
             let report = folder::read(path, screen)?;
             if report.runs.is_empty() {
                 return Err(Failure::Usage(format!(
-                    "{argument} holds no runs, so there is nothing to compare"
+                    "cannot compare {argument}: it contains no runs"
                 )));
             }
             return Ok(Input::Report(Box::new(report)));
@@ -128,7 +128,7 @@ fn read_input(
             if product_choice.product.is_none() && product::guess_product(path).is_none() {
                 product_choice.product = other.and_then(product_of);
                 if let (Some(product), Some(other)) = (product_choice.product, other) {
-                    screen.note(&format!("{argument}: taken for {product}, as {other} is"));
+                    screen.note(&format!("{argument}: assuming {product}, to match {other}"));
                 }
             }
             let imported = product::read(&[path.to_owned()], None, &product_choice)?;
@@ -139,7 +139,7 @@ fn read_input(
     Ok(Input::Scenario(Box::new(lookup::scenario(argument, screen)?)))
 }
 
-/// The product of an argument, if it is a configuration from which the product can be guessed.
+/// Returns the argument's product, if it is a configuration whose product can be detected.
 fn product_of(argument: &str) -> Option<Product> {
     let path = Path::new(argument);
     let is_configuration = if path.is_dir() {
@@ -154,7 +154,7 @@ fn product_of(argument: &str) -> Option<Product> {
     is_configuration.then(|| product::guess_product(path)).flatten()
 }
 
-/// Applies all changes to a side, and checks it.
+/// Applies all overrides to a side and validates it.
 fn side(
     label: String,
     input: Input,
@@ -167,7 +167,7 @@ fn side(
         Input::Report(report) => {
             if args.nodes.is_some() || !args.set.is_empty() {
                 return Err(Failure::Usage(format!(
-                    "--nodes and --set change a scenario, and {label} is a report; run it again with them"
+                    "`--nodes` and `--set` require a scenario, but {label} is a report; rerun its scenario with these options"
                 )));
             }
             let checked = Scenario::raw(&label, &report.file).check().ok();
@@ -191,8 +191,9 @@ fn side(
     Ok(Side { label, report: None, checked: Some(checked) })
 }
 
-/// The seeds of each side: those of its own report, else of `--seeds`, else of the other side's
-/// report, else of the first side's scenario, of which there are at least [`DEFAULT_SEEDS`].
+/// Returns the seeds for each side. In order of precedence, they come from the side's own report,
+/// `--seeds`, the other side's report, or the first scenario (extended to at least
+/// [`DEFAULT_SEEDS`]).
 pub fn seeds(args: &Args, sides: &[Side; 2]) -> [Vec<u64>; 2] {
     let of_report = |side: &Side| -> Option<Vec<u64>> {
         side.report.as_ref().map(|r| r.runs.iter().map(|run| run.seed).collect())

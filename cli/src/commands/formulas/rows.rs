@@ -1,4 +1,4 @@
-//! The values of `wavetank formulas`.
+//! The rows that `wavetank formulas` prints.
 
 mod app;
 mod serf;
@@ -31,13 +31,13 @@ use crate::describe::duration;
 
 /// A value with its formula.
 pub struct Row {
-    /// The key in JSON.
+    /// The JSON key.
     pub key: &'static str,
-    /// What it is.
+    /// The display label.
     pub label: String,
-    /// The value as text.
+    /// The formatted value.
     pub text: String,
-    /// The value in JSON.
+    /// The JSON value.
     pub value: Value,
     /// The formula, or a remark.
     pub formula: String,
@@ -53,12 +53,12 @@ fn row(key: &'static str, label: &str, text: String, value: Value, formula: &str
     Row { key, label: label.to_owned(), text, value, formula: formula.to_owned() }
 }
 
-/// A whole number.
+/// Returns a row for an integer.
 fn count_row(key: &'static str, label: &str, n: u32, formula: &str) -> Row {
     row(key, label, n.to_string(), json!(n), formula)
 }
 
-/// A number in its unit; the text has three significant digits.
+/// Returns a row for a value with a unit, formatted to three significant digits.
 fn measure_row(key: &'static str, label: &str, value: f64, unit: Unit, formula: &str) -> Row {
     row(key, label, human(value, unit), json!(value), formula)
 }
@@ -67,7 +67,7 @@ fn duration_row(key: &'static str, label: &str, ns: Nanos, formula: &str) -> Row
     row(key, label, duration(ns), json!(ns), formula)
 }
 
-/// All sections, for the settings of the first group and names of `name_bytes`.
+/// Returns all sections, using the first group's settings and node names of `name_bytes` bytes.
 pub fn sections(plan: &Plan, name_bytes: u32) -> Vec<Section> {
     let group = &plan.cluster.groups[0];
     let config = plan.cluster.config(Slot(0));
@@ -79,7 +79,7 @@ pub fn sections(plan: &Plan, name_bytes: u32) -> Vec<Section> {
         Section { title: "Suspicion", rows: suspicion(config, n) },
         Section { title: "Packets", rows: packets(config, address_bytes, meta_bytes, name_bytes) },
         Section {
-            title: "Idle load, per node",
+            title: "Idle load per node",
             rows: load(config, n, address_bytes, group.meta_bytes, name_bytes),
         },
     ];
@@ -88,7 +88,7 @@ pub fn sections(plan: &Plan, name_bytes: u32) -> Vec<Section> {
     }
     if let Some(curve) = PlanFacts::from_plan(plan).convergence_formula {
         all.push(Section {
-            title: "Closed formula of Serf's simulator",
+            title: "Serf convergence simulator estimate",
             rows: convergence_curve(&curve),
         });
     }
@@ -98,25 +98,24 @@ pub fn sections(plan: &Plan, name_bytes: u32) -> Vec<Section> {
 fn broadcasts(config: &Config, n: u32) -> Vec<Row> {
     let copies = retransmit_limit(config.retransmit_mult, n);
     let formula = "retransmit_mult x ceil(log10(N+1))";
-    let mut rows =
-        vec![count_row("retransmit_limit", "copies of a message per node", copies, formula)];
+    let mut rows = vec![count_row("retransmit_limit", "retransmit limit", copies, formula)];
     if let Some(after) = time_to_send_all(config, n) {
         // Each tick sends one copy to each of its targets.
         let ticks = ticks_to_send_all(config, n);
-        let formula = "copies / gossip_nodes, queue idle";
-        rows.push(count_row("ticks", "gossip ticks to send them", ticks, formula));
-        rows.push(duration_row("ticks_ns", "  that is", after, "ticks x gossip_interval"));
+        let formula = "limit / gossip_nodes, empty queue";
+        rows.push(count_row("ticks", "gossip rounds per broadcast", ticks, formula));
+        rows.push(duration_row("ticks_ns", "  duration", after, "rounds x gossip_interval"));
     }
     rows
 }
 
-/// Gossip ticks until a message was sent as often as its retransmit limit allows.
+/// Returns the number of gossip ticks until a message reaches its retransmit limit.
 fn ticks_to_send_all(config: &Config, n: u32) -> u32 {
     let targets = config.gossip_nodes.min(n.saturating_sub(1)).max(1);
     retransmit_limit(config.retransmit_mult, n).div_ceil(targets)
 }
 
-/// How long these ticks take; none if the node does not gossip.
+/// Returns the time until a message reaches its retransmit limit, or `None` if gossip is disabled.
 fn time_to_send_all(config: &Config, n: u32) -> Option<Nanos> {
     let gossips = config.gossip_nodes > 0 && config.gossip_interval > 0;
     gossips.then(|| u64::from(ticks_to_send_all(config, n)) * config.gossip_interval)
@@ -127,21 +126,21 @@ fn suspicion(config: &Config, n: u32) -> Vec<Row> {
     let mut rows = vec![
         duration_row(
             "suspicion_min_ns",
-            "least time-out",
+            "min timeout",
             limits.min,
             "mult x log10(N) x probe_interval",
         ),
         duration_row(
             "suspicion_max_ns",
-            "greatest time-out",
+            "max timeout",
             limits.longest(),
-            if limits.expected == 0 { "the least" } else { "max_timeout_mult x least" },
+            if limits.expected == 0 { "same as min" } else { "max_timeout_mult x min" },
         ),
         count_row(
             "confirmations",
-            "confirmations expected",
+            "expected confirmations",
             limits.expected,
-            "suspicion_mult - 2, if N allows it",
+            "suspicion_mult - 2, if N allows",
         ),
     ];
     let times: Vec<Nanos> = (0..=limits.expected)
@@ -149,13 +148,16 @@ fn suspicion(config: &Config, n: u32) -> Vec<Row> {
         .collect();
     for (confirmations, &after) in times.iter().enumerate() {
         let label = match confirmations {
-            0 => "time-out without confirmation".to_owned(),
+            0 => "timeout with 0 confirmations".to_owned(),
             1 => "  with 1".to_owned(),
             n => format!("  with {n}"),
         };
         // One key holds the whole list.
-        let formula =
-            if confirmations == 0 && limits.expected == 0 { "nobody can confirm" } else { "" };
+        let formula = if confirmations == 0 && limits.expected == 0 {
+            "no confirmations expected"
+        } else {
+            ""
+        };
         rows.push(row("suspicion_timeouts_ns", &label, duration(after), json!(times), formula));
     }
     rows
@@ -171,24 +173,24 @@ fn packets(config: &Config, address_bytes: u8, meta_bytes: u32, name_bytes: u32)
     );
     let fit = |len: u32| budget / (len + 2);
     let count = |key, label: &str, n: u32, len: u32| {
-        count_row(key, label, n, &format!("of {len} B and 2 B each"))
+        count_row(key, label, n, &format!("{len} B + 2 B overhead each"))
     };
     let mut rows = vec![
         row(
             "packet_budget_bytes",
-            "room for messages",
+            "payload budget",
             format!("{budget} B"),
             json!(budget),
             "udp_buffer_size - headers",
         ),
-        count("alives_per_packet", "alive messages a packet", fit(alive), alive),
-        count("suspects_per_packet", "suspect or dead messages", fit(suspect), suspect),
+        count("alives_per_packet", "alive messages per packet", fit(alive), alive),
+        count("suspects_per_packet", "suspect/dead per packet", fit(suspect), suspect),
     ];
     if config.gossip_interval > 0 {
         let rate = f64::from(config.gossip_nodes) * SECOND as f64 / config.gossip_interval as f64;
         rows.push(measure_row(
             "gossip_packets_per_second",
-            "gossip packets, at most",
+            "max gossip packet rate",
             rate,
             Unit::PacketsPerSecond,
             "gossip_nodes / gossip_interval",
@@ -197,14 +199,15 @@ fn packets(config: &Config, address_bytes: u8, meta_bytes: u32, name_bytes: u32)
     rows
 }
 
-/// A typical sequence number of a ping.
+/// A typical ping sequence number.
 const TYPICAL_SEQ_NO: u32 = 1000;
 
 fn load(config: &Config, n: u32, address_bytes: u8, meta_bytes: u16, name_bytes: u32) -> Vec<Row> {
     let mut rows = Vec::new();
     if config.probe_interval > 0 {
-        // The share of ticks with a probe. A tick checks at most as many entries as the list has,
-        // and in a small cluster the node itself and the end of the list may use these up.
+        // The fraction of ticks that send a probe. A tick checks at most as many entries as the
+        // member list has, and in a small cluster the node itself and the wraparound can use them
+        // all up.
         let probing_share = match n {
             0 | 1 => 0.0,
             2 => 4.0 / 7.0,
@@ -220,14 +223,14 @@ fn load(config: &Config, n: u32, address_bytes: u8, meta_bytes: u16, name_bytes:
         let sent = probes * f64::from(ping + ack);
         rows.push(measure_row(
             "packets_per_second",
-            "packets of probes",
+            "probe packets",
             2.0 * probes,
             Unit::PacketsPerSecond,
-            "a ping, an ack per probe_interval",
+            "ping + ack per probe_interval",
         ));
         rows.push(measure_row(
             "probe_bytes_per_second",
-            "bytes sent in them",
+            "probe bandwidth",
             sent,
             Unit::BytesPerSecond,
             &format!("payload: ping {ping} B, ack {ack} B"),
@@ -238,25 +241,31 @@ fn load(config: &Config, n: u32, address_bytes: u8, meta_bytes: u16, name_bytes:
         let period = config.push_pull_interval * push_pull_scale(n);
         rows.push(duration_row(
             "push_pull_period_ns",
-            "push/pull period",
+            "push/pull interval",
             period,
-            "push_pull_interval x scale of N",
+            "push_pull_interval, scaled by N",
         ));
         rows.push(row(
             "state_bytes",
-            "length of a state list",
+            "push/pull state size",
             human(state as f64, Unit::Bytes),
             json!(state),
             match (&config.serf, &config.app) {
-                (Some(_), _) => "one entry per member, Serf's state",
+                (Some(_), _) => "one entry per member + Serf state",
                 (_, Some(app)) if app::state_len(app, n) > 0 => "two entries per member",
                 _ => "one entry per member",
             },
         ));
         let lists = if n > 1 { 2.0 } else { 0.0 };
         let sent = lists * state as f64 * SECOND as f64 / period as f64;
-        let (key, label) = ("push_pull_bytes_per_second", "bytes sent in push/pull");
-        rows.push(measure_row(key, label, sent, Unit::BytesPerSecond, "two lists per period"));
+        let (key, label) = ("push_pull_bytes_per_second", "push/pull bandwidth");
+        rows.push(measure_row(
+            key,
+            label,
+            sent,
+            Unit::BytesPerSecond,
+            "2 x state size per interval",
+        ));
     }
     if let Some(app) = &config.app {
         rows.extend(app::rows(config, app, n, state));
@@ -264,13 +273,13 @@ fn load(config: &Config, n: u32, address_bytes: u8, meta_bytes: u16, name_bytes:
     rows
 }
 
-/// Length of the state that a node sends in a push/pull: its member list, and the state of Serf or
-/// another application.
+/// Returns the size in bytes of the state that a node sends in a push/pull sync: its member list
+/// plus any Serf or application state.
 fn state_len(config: &Config, n: u32, address_bytes: u8, meta_bytes: u16, name_bytes: u32) -> u64 {
     let mut interner = Interner::new(address_bytes);
     let width = name_bytes as usize;
     for i in 0..n {
-        // Names with a common prefix and a number, as is usual.
+        // Use typical names: a common prefix and a number.
         let digits = format!("{i:05}");
         let prefix = &"node-node-node-node-"[..width.saturating_sub(digits.len()).min(20)];
         let text = format!("{prefix}{digits:0>w$}", w = width.saturating_sub(prefix.len()));
@@ -298,14 +307,15 @@ fn state_len(config: &Config, n: u32, address_bytes: u8, meta_bytes: u16, name_b
         sizes::Contents { interner: &interner, delegates: &serf_layer::Shared::default() };
     let mut app_state = config.app.map_or(0, |app| app::state_len(&app, n));
     if config.app.is_some_and(|app| app.kind == Kind::Ring) {
-        // Its tokens are random bytes, which compression makes longer.
+        // Ring tokens are random bytes, which grow when compressed.
         let sample = app_state.clamp(1, 1 << 16);
         app_state = app_state * u64::from(sizes.random_bytes(config, sample as u32)) / sample;
     }
     sizes.state(contents, config, n, entries, serf_state.as_ref()) + app_state
 }
 
-/// Serf's part of a push/pull, in a cluster whose members joined one by one and that had no events.
+/// Returns Serf's part of the push/pull state, for a cluster whose nodes joined one by one and sent
+/// no events.
 fn serf_state(serf: &serf_layer::Config, n: u32, name_bytes: u32) -> StateLen {
     let member_bytes =
         (0..n).map(|member| u64::from(status_entry(name_bytes, member.into()))).sum();
@@ -321,27 +331,29 @@ fn serf_state(serf: &serf_layer::Config, n: u32, name_bytes: u32) -> StateLen {
 }
 
 fn convergence_curve(curve: &ConvergenceFormula) -> Vec<Row> {
-    let shares =
-        [(0.5, "50 %"), (0.9, "90 %"), (0.99, "99 %"), (0.999, "99.9 %"), (0.9999, "99.99 %")];
+    let shares = [(0.5, "50%"), (0.9, "90%"), (0.99, "99%"), (0.999, "99.9%"), (0.9999, "99.99%")];
     let times: Vec<Nanos> =
         shares.iter().map(|(share, _)| curve.time(*share).max(0.0) as Nanos).collect();
     let rows = shares.iter().zip(&times).enumerate().map(|(i, ((_, name), &after))| {
-        let label = if i == 0 { format!("{name} know after") } else { format!("  {name}") };
-        let formula = if i == 0 { "knows no latency and no limits" } else { "" };
+        let label =
+            if i == 0 { format!("time to reach {name} of nodes") } else { format!("  {name}") };
+        let formula = if i == 0 { "ignores latency and limits" } else { "" };
         row("old_curve_ns", &label, duration(after), json!(times), formula)
     });
     rows.collect()
 }
 
-/// Cluster sizes of the table, chosen around the steps of the formulas.
+/// The cluster sizes in the table, chosen around the points where the formulas step.
 const TABLE_SIZES: [u32; 9] = [3, 4, 10, 30, 100, 300, 1_000, 10_000, 100_000];
 
-/// The same scenario at other cluster sizes, as a table and as JSON. `plan` is its plan.
+/// Returns the scenario's values at other cluster sizes, as a table and as JSON. `plan` is the
+/// scenario's plan at its own size.
 pub fn at_other_sizes(scenario: &Scenario, plan: &Plan) -> (Table, Vec<Value>) {
-    let head = [">nodes", ">copies", ">all sent in", ">suspicion min", ">max", ">push/pull"];
+    let head = [">nodes", ">retransmits", ">send time", ">suspicion min", ">max", ">push/pull"];
     let (mut rows, mut values) = (Vec::<Vec<Cell>>::new(), Vec::new());
     for n in TABLE_SIZES {
-        // Some settings depend on the size. With changes it may be valid at its own size only.
+        // Some settings depend on the size. With overrides, the scenario may be valid only at its
+        // own size.
         let resized = scenario.clone().nodes(n).check().ok();
         let config = resized.as_ref().map_or(plan, |checked| &checked.plan).cluster.config(Slot(0));
         let limits = suspicion_limits(config, n);

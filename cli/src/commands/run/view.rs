@@ -1,4 +1,4 @@
-//! `wavetank run --view`: prints what the operator of one agent sees, instead of the report.
+//! `wavetank run --view`: prints one node's log, member list and stats instead of the report.
 
 use wavetank::{
     operator::{Level, OperatorView, slot_of},
@@ -11,18 +11,25 @@ use crate::{
     screen::Screen,
 };
 
-pub(super) fn perform(args: &Args, node: &str, screen: &Screen) -> Result<Exit, Failure> {
-    let checked = args.source.scenario(args.scenario.as_deref(), screen)?.check()?;
+pub(super) fn perform(
+    args: &Args,
+    name: Option<&str>,
+    node: &str,
+    screen: &Screen,
+) -> Result<Exit, Failure> {
+    let checked = args.source.scenario(name, screen)?.check()?;
     screen.problems(&checked.warnings);
     let plan = &checked.plan;
     let slot = slot_of(plan, node).map_err(Failure::Usage)?;
     if args.source.changes.seeds.is_some() || plan.seeds > 1 {
         let (seed, seeds) = (plan.seed, plan.seeds);
-        screen.note(&format!("the run of seed {seed}, the first of {seeds}; choose with --seed"));
+        screen.note(&format!(
+            "showing seed {seed}, the first of {seeds}; use `--seed` to pick another"
+        ));
     }
     let at = args.at.unwrap_or(Nanos::MAX);
     if args.at.is_some_and(|at| at > plan.duration) {
-        screen.note("the run ends before that time; this is its end");
+        screen.note("`--at` is after the end of the run; showing the final state");
     }
     let level = args.log_level.unwrap_or(Level::Info);
     let view = OperatorView::new(&checked, plan.seed, slot, at, level);

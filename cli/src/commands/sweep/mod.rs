@@ -1,5 +1,5 @@
-//! `wavetank sweep`: runs every combination of settings over the same seeds, on all processors or
-//! in shards.
+//! `wavetank sweep`: runs every combination of settings with the same seeds, on all CPUs or in
+//! shards.
 
 mod emit;
 mod warnings;
@@ -24,98 +24,102 @@ use crate::{
     source::Source,
 };
 
-/// A sweep of more runs is probably a mistake.
+/// The default for `--max-runs`. A larger sweep is probably a mistake.
 const DEFAULT_MAX_RUNS: &str = "100000";
 
-/// Run a scenario with every combination of settings, over the same seeds
+/// Run a scenario with every combination of the given values
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
-Every combination runs over the same seeds, so that chance differs between
-seeds and not between settings. With --out, finished runs are kept: the same
-command goes on where it was interrupted or killed.
+Every combination uses the same seeds, so results are directly comparable. With
+--out, finished runs are saved, and rerunning the command resumes the sweep.
 
 Examples:
-  wavetank sweep first-crash --vary cluster.config.suspicion_mult=2,4,6
+  wavetank sweep first-crash --vary SuspicionMult=2,4,6
   wavetank sweep my.yaml --vary nodes=100..500:100 --vary network.loss=0%,2% \\
-      --figure detection.all:p(99) --seeds 20 --out sweep
+      --metric detection.all:p99 --seeds 20 -o sweep
   wavetank sweep my.yaml --vary preset=memberlist-lan,memberlist-wan
   wavetank sweep --config consul.hcl --vary nodes=500,1000,3000
 
-On several machines (docs/sweeps.md):
-  wavetank sweep my.yaml --vary ... --shard 0/4 --out shard-0
+Sharding across machines (see docs/sweeps.md):
+  wavetank sweep my.yaml --vary ... --shard 0/4 -o shard-0
   wavetank sweep my.yaml --vary ... --emit slurm --shards 8 --emit-to job.sh
-  wavetank merge shard-* --out sweep
+  wavetank merge shard-* -o sweep
 
-Exit codes: 0 swept (whatever the thresholds say), 1 could not run,
-            2 usage or invalid scenario, 99 with --strict where a threshold
-            failed, 130 interrupted (finished runs are kept with --out)")]
+Exit codes:
+  0    Sweep finished (thresholds count only with --strict)
+  1    Runtime error
+  2    Usage error or invalid scenario
+  99   A threshold failed (with --strict)
+  130  Interrupted")]
 pub struct Args {
     #[arg(help = args::SCENARIO, required_unless_present_any = ["preset", "config"])]
     scenario: Option<String>,
-    /// A key and its values, such as nodes=64,128 or network.loss=0%..5%:1%; `preset` is
-    /// cluster.preset
+    /// Key to vary and its values, such as RetransmitMult=2,4, nodes=64,128 or
+    /// network.loss=0%..5%:1% (repeatable). `preset` is short for `cluster.preset`
     #[arg(long, value_name = "KEY=V1,V2,...", required = true, value_parser = Knob::parse_list)]
     vary: Vec<Knob>,
-    /// What to tabulate and plot, such as detection.all:p(99); thresholds and the usual if not
-    /// given
-    #[arg(long, value_name = "METRIC:AGG", value_parser = Figure::parse)]
+    /// Metric to tabulate and plot, such as detection.all:p99 (repeatable) [default: the thresholds
+    /// and the standard metrics]
+    #[arg(long = "metric", value_name = "METRIC:AGG", value_parser = Figure::parse)]
     figure: Vec<Figure>,
     #[command(flatten)]
     source: Source,
-    /// Keep runs and results in this folder; what is there already is not run again
-    #[arg(long, value_name = "DIR")]
+    /// Write results to this directory, reusing any runs already in it
+    #[arg(short, long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// With --out: write plots as PNG too
+    /// Also write plots as PNG (requires --out)
     #[arg(long, requires = "out")]
     png: bool,
     #[command(flatten)]
     print_options: PrintOptions,
     #[command(flatten)]
     resources: Resources,
-    /// End with 99 where any combination fails a threshold; for shards, `merge` has it
+    /// Exit with code 99 if any combination fails a threshold. For a sharded sweep, pass this to
+    /// `merge` instead
     #[arg(long)]
     strict: bool,
-    /// Run only part i of n, from 0; without it, what a batch system's variables say
+    /// Run only shard i of n, counting from 0 [default: detected from the batch system's
+    /// environment variables]
     #[arg(long, value_name = "i/n", value_parser = Shard::parse, requires = "out")]
     shard: Option<Shard>,
-    /// How many shards there are, where the batch system does not say (or WAVETANK_SHARDS); or how
-    /// many to emit
+    /// Number of shards to emit, or the total if the batch system does not provide it [env:
+    /// WAVETANK_SHARDS]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     shards: Option<u32>,
-    /// Run nothing; print a job for a batch system
+    /// Print a job file for a batch system instead of running the sweep
     #[arg(long, value_name = "SYSTEM", conflicts_with_all = ["shard", "strict", "png"])]
     emit: Option<emit::BatchSystem>,
-    /// With --emit: write the job into this file
+    /// Write the job to this file (requires --emit)
     #[arg(long, value_name = "FILE", requires = "emit")]
     emit_to: Option<PathBuf>,
-    /// Refuse sweeps of more runs than this
+    /// Maximum number of runs in the sweep
     #[arg(long, value_name = "N", default_value = DEFAULT_MAX_RUNS)]
     max_runs: u64,
 }
 
-/// How the results of a sweep are printed.
+/// Options for printing a sweep's results.
 #[derive(clap::Args, Clone, Copy, Debug)]
 pub struct PrintOptions {
-    /// What to print: text, json, markdown, csv (every result) or jsonl
+    /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: Format,
-    /// As text: also every figure of every point, and what each key does
+    /// Show all metrics for every combination, and each key's effect, in text output
     #[arg(long)]
     full: bool,
 }
 
-/// An output format of a sweep.
+/// The output format for a sweep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Format {
-    /// For a terminal
+    /// Human-readable text
     Text,
-    /// Figures and pooled metrics of every point
+    /// Selected and pooled metrics for every combination
     Json,
-    /// Tables that fit a pull-request comment
+    /// Tables for a pull request comment
     Markdown,
-    /// Every result in long form
+    /// Every result, one per row
     Csv,
-    /// Every result in long form, an object a line
+    /// Every result, one JSON object per line
     Jsonl,
 }
 
@@ -127,8 +131,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let shard = shard(args, screen)?;
     if args.strict && shard.is_some() {
         return Err(Failure::Usage(
-            "--strict judges all runs together, and a shard has only some; \
-             give it to `wavetank merge`, or run everything with --shard 0/1"
+            "`--strict` cannot be used with a single shard; pass it to `wavetank merge`, \
+             or run the whole sweep with `--shard 0/1`"
                 .to_owned(),
         ));
     }
@@ -142,29 +146,29 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         sweep.run(shard.unwrap_or(Shard::WHOLE), options, folder.as_ref())
     })?;
     for words in &sweep_runs.damaged {
-        screen.warning(&format!("{words}; its run was made again"));
+        screen.warning(&format!("{words}; the run was repeated"));
     }
 
     let (finished, all) = (sweep_runs.finished(), sweep_runs.wanted);
     if stop.load(Ordering::Relaxed) && finished < all {
         let kept = match &args.out {
             Some(out) => format!(
-                "those are kept in {}; to go on:\n  {}",
+                "finished runs are saved in {}. To resume:\n  {}",
                 out.display(),
                 shell::command_line(&shell::arguments())
             ),
-            None => "nothing is kept without --out DIR".to_owned(),
+            None => "use `--out DIR` to save finished runs".to_owned(),
         };
-        screen.warning(&format!("interrupted: {finished} of {all} runs; {kept}"));
+        screen.warning(&format!("interrupted after {finished} of {all} runs; {kept}"));
         if shard.is_none() && finished > 0 {
             let study = sweep.study_so_far(sweep_runs.runs);
             let (shown, points) = (study.points.len(), sweep.points.len());
             let seeds = study.points.iter().map(|point| point.report.runs.len()).min().unwrap_or(0);
             let seeds = plural(seeds, "seed");
             screen.print_status(&if shown == points {
-                format!("what {seeds} of each setting say so far:")
+                format!("Partial results ({seeds} per combination):")
             } else {
-                format!("what {shown} of {points} settings say so far, and the others have no run:")
+                format!("Partial results ({shown} of {points} combinations):")
             });
             args.print_options.print(&study, None, screen)?;
         }
@@ -173,7 +177,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     if !sweep_runs.is_complete() {
         if let (Some(shard), Some(out)) = (shard, &args.out) {
             screen.print_status(&format!(
-                "shard {shard}: {all} runs in {}; join all shards with: wavetank merge DIR... --out DIR",
+                "shard {shard}: {all} runs saved in {}; merge all shards with `wavetank merge DIR... --out DIR`",
                 out.display()
             ));
         }
@@ -190,20 +194,20 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     Ok(exit_status(&study, args.strict))
 }
 
-/// The exit code after all runs; thresholds count only with `--strict`.
+/// Returns the outcome of a finished sweep. Thresholds affect it only with `--strict`.
 pub(super) fn exit_status(study: &Study, strict: bool) -> Exit {
     let failed = study.points.iter().any(|p| p.passed == Some(false));
     if strict && failed { Exit::Failed } else { Exit::Passed }
 }
 
-/// Checks the scenarios of all points and returns the sweep.
+/// Validates the scenario for every combination and returns the sweep.
 fn sweep(args: &Args, screen: &Screen) -> Result<Sweep, Failure> {
     let (base, imported) = args.source.scenario_and_import(args.scenario.as_deref(), screen)?;
     let points = args.vary.iter().try_fold(1_u64, |n, v| n.checked_mul(v.values.len() as u64));
     let seeds = base.check().map_or(1, |c| u64::from(c.plan.seeds));
     check_run_count(points.and_then(|points| points.checked_mul(seeds)), args.max_runs)?;
     let sweep = Sweep::new(&base, &args.vary)?.with_figures(args.figure.clone());
-    // Counted again: the scenario may be valid only with the values of `--vary`.
+    // Count again, because the scenario may be valid only with the `--vary` values.
     check_run_count(Some(sweep.run_count() as u64), args.max_runs)?;
     screen.problems(&warnings::collect_warnings(&sweep.points));
     if let Some(imported) = &imported {
@@ -218,14 +222,14 @@ fn check_run_count(runs: Option<u64>, most: u64) -> Result<(), Failure> {
     if runs.is_some_and(|runs| runs <= most) {
         return Ok(());
     }
-    let number = runs.map_or("far too many".to_owned(), |n| n.to_string());
+    let number = runs.map_or("too many".to_owned(), |n| n.to_string());
     Err(Failure::Usage(format!(
-        "this sweep is {number} runs, more than {most}; take fewer values or seeds, or allow it with \
-         --max-runs N"
+        "the sweep has {number} runs (the limit is {most}); use fewer values or seeds, or raise \
+         `--max-runs`"
     )))
 }
 
-/// The number of shards, from `--shards` or the environment.
+/// Returns the number of shards from `--shards` or the environment.
 fn shards(args: &Args) -> Result<Option<u32>, Failure> {
     const NAME: &str = "WAVETANK_SHARDS";
     let from_environment = std::env::var(NAME).ok().filter(|text| !text.trim().is_empty());
@@ -236,8 +240,8 @@ fn shards(args: &Args) -> Result<Option<u32>, Failure> {
     }
 }
 
-/// The shard to run, from `--shard` or the variables of a batch system; nothing for the whole
-/// sweep.
+/// Returns the shard to run, from `--shard` or a batch system's environment variables. `None` means
+/// the whole sweep.
 fn shard(args: &Args, screen: &Screen) -> Result<Option<Shard>, Failure> {
     if let Some(shard) = args.shard {
         return Ok(Some(shard).filter(|s| s.count > 1));
@@ -248,8 +252,8 @@ fn shard(args: &Args, screen: &Screen) -> Result<Option<Shard>, Failure> {
         return match shards {
             None | Some(1) => Ok(None),
             Some(n) => Err(Failure::Usage(format!(
-                "{n} shards, and nothing says which one this is; add --shard i/{n}, with i from 0 to {}, \
-                 or run everything without --shards and WAVETANK_SHARDS",
+                "cannot determine which of the {n} shards to run; add `--shard i/{n}` (i from 0 to {}), \
+                 or remove `--shards` and WAVETANK_SHARDS to run the whole sweep",
                 n - 1
             ))),
         };
@@ -257,18 +261,18 @@ fn shard(args: &Args, screen: &Screen) -> Result<Option<Shard>, Failure> {
     if found.shard.count == 1 {
         return Ok(None);
     }
-    let shard_name = format!("shard {} of {} ({})", found.shard, found.system, found.variable);
+    let shard_name = format!("shard {} on {} ({})", found.shard, found.system, found.variable);
     if args.out.is_none() {
         return Err(Failure::Usage(format!(
-            "this is {shard_name}, which needs a folder of its own to be merged later: \
-             add --out DIR; or run everything with --shard 0/1 --out DIR"
+            "{shard_name} needs its own results directory; add `--out DIR`, \
+             or run the whole sweep with `--shard 0/1 --out DIR`"
         )));
     }
     screen.note(&format!("running {shard_name}"));
     Ok(Some(found.shard))
 }
 
-/// Locks the folder and notes how many runs of the sweep are already there.
+/// Locks the results directory and notes how many of the sweep's runs it already contains.
 fn claim(
     out: &Path,
     sweep: &Sweep,
@@ -279,7 +283,11 @@ fn claim(
     folder.set_shard(shard, &shell::command_line(&shell::command_without(&[])))?;
     let kept = folder.stored_run_count(sweep, shard.unwrap_or(Shard::WHOLE));
     if kept > 0 {
-        screen.note(&format!("going on: {kept} runs are in {} already", out.display()));
+        screen.note(&format!(
+            "resuming: found {} in {}",
+            plural(kept, "finished run"),
+            out.display()
+        ));
     }
     Ok(folder)
 }
@@ -296,8 +304,8 @@ impl PrintOptions {
     }
 }
 
-/// Writes the results of a whole sweep into its folder, if there is one, and then prints them, even
-/// if writing failed.
+/// Writes a complete sweep's results to its directory, if any, then prints them even if writing
+/// failed.
 pub(super) fn show_results(
     study: &Study,
     print_options: PrintOptions,

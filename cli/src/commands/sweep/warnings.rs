@@ -1,4 +1,4 @@
-//! Warnings of a sweep's scenarios, each reported once, with the values or the point that cause it.
+//! Collects a sweep's scenario warnings. Each is reported once, with the values that cause it.
 
 use wavetank::{
     Problems,
@@ -7,7 +7,7 @@ use wavetank::{
     study::Point,
 };
 
-/// The warnings of all points, in the order in which they first appear.
+/// Returns the warnings from all points, in order of first appearance.
 pub fn collect_warnings(points: &[Point]) -> Problems {
     let mut found: Vec<(&Problem, Vec<&Point>)> = Vec::new();
     for point in points {
@@ -29,8 +29,9 @@ pub fn collect_warnings(points: &[Point]) -> Problems {
     Problems(warnings.collect())
 }
 
-/// The cause of a warning: the values that only the affected points have in common, or else the
-/// first of these points. `None` if all points are affected, or if the warning quotes the value.
+/// Returns the cause of a warning: the values unique to the affected points, or else the first
+/// affected point. Returns `None` if all points are affected or the warning already quotes the
+/// value.
 fn origin(warning: &Problem, affected: &[&Point], all: &[Point]) -> Option<String> {
     let (first, rest) = affected.split_first()?;
     if affected.len() == all.len() {
@@ -46,7 +47,7 @@ fn origin(warning: &Problem, affected: &[&Point], all: &[Point]) -> Option<Strin
         varied.iter().copied().filter(|s| rest.iter().all(|p| p.settings.contains(s))).collect();
     let has_shared = |p: &&Point| shared.iter().all(|s| p.settings.contains(s));
     if shared.is_empty() || all.iter().filter(has_shared).count() > affected.len() {
-        return Some(format!("{} and {}", write(varied), plural(rest.len(), "more point")));
+        return Some(format!("{} and {}", write(varied), plural(rest.len(), "more combination")));
     }
     let is_quoted = |(k, v): &(String, String)| warning.quoted == format!("{k}={v}");
     let further: Vec<&(String, String)> = shared.into_iter().filter(|s| !is_quoted(s)).collect();

@@ -1,5 +1,5 @@
-//! The answer of a search: settings, goals and thresholds before and after, the Pareto front, other
-//! environments, and the configuration.
+//! The result of a search, prepared for display: settings, goals and thresholds before and after,
+//! the Pareto front, robustness checks and the configuration.
 
 use wavetank::{
     products::{Exported, Form, Product},
@@ -38,8 +38,8 @@ pub struct GoalChange {
     pub figure: Figure,
     pub before: f64,
     pub after: f64,
-    /// Relative change, with its 95 % interval over the seeds that both ran with; nothing where a
-    /// value is infinite or the first one is 0.
+    /// The relative change and its 95% CI over the common seeds. `None` if a value is infinite or
+    /// `before` is 0.
     pub change: Option<(f64, [Option<f64>; 2])>,
 }
 
@@ -48,18 +48,18 @@ pub struct GoalChange {
 pub struct ThresholdChange {
     pub before: ThresholdResult,
     pub after: ThresholdResult,
-    /// `after` on fresh seeds, where the settings ran with these.
+    /// The `after` result on fresh seeds, if available.
     pub fresh: Option<ThresholdResult>,
     /// `before` on the same fresh seeds.
     pub fresh_before: Option<ThresholdResult>,
-    /// Whether it has the least margin of all thresholds.
+    /// Whether this threshold has the smallest margin.
     pub is_binding: bool,
 }
 
 impl ThresholdChange {
-    /// The values that were judged, before and after, and their unit where the text has none.
-    /// Events that must not happen are told by their rate, since the runs may be more after than
-    /// before.
+    /// Returns the values before and after, and their unit if the values do not include it.
+    /// Zero-event thresholds are shown as rates, because the two sides may have different numbers
+    /// of runs.
     pub fn values(&self) -> ([String; 2], &'static str) {
         let before_and_after = self.before_and_after();
         match before_and_after.map(|result| result.event_rate) {
@@ -71,7 +71,8 @@ impl ThresholdChange {
         }
     }
 
-    /// Before and after. On fresh seeds if both ran with them, else only the latter if it did.
+    /// Returns the results before and after, preferring fresh seeds. The `before` result uses fresh
+    /// seeds only if both sides ran with them.
     pub fn before_and_after(&self) -> [&ThresholdResult; 2] {
         match (&self.fresh_before, &self.fresh) {
             (Some(before), Some(after)) => [before, after],
@@ -84,25 +85,26 @@ impl ThresholdChange {
 pub struct Answer<'a> {
     pub tuned: &'a TuneResult,
     pub request: &'a TuneRequest,
-    /// The plan with today's settings, those of the scenario.
+    /// The plan with the scenario's current settings.
     pub plan: &'a Plan,
-    /// The words of the command that repeats the search.
+    /// The arguments of the command that reproduces the search.
     pub command: Vec<String>,
-    /// The words of the command that writes today's configuration; empty if there is none.
+    /// The arguments of the command that exports the current configuration. Empty if there is no
+    /// such command.
     pub export_command: Vec<String>,
     pub target: Target<'a>,
-    /// The recommended settings, or those that miss the thresholds least.
+    /// The recommended settings, or the settings closest to passing.
     pub best: Option<&'a TrialResult>,
     /// All varied settings, changed or not.
     pub settings: Vec<SettingChange>,
-    /// The effect of the changed settings; nothing if none changes.
+    /// The effect of the changed settings, or `None` if no setting changes.
     pub effect: Option<Effect>,
     pub goals: Vec<GoalChange>,
     pub thresholds: Vec<ThresholdChange>,
     pub front: ParetoFront,
     pub robustness: Vec<RobustnessTable>,
     pub configuration: Option<Exported>,
-    /// The configuration with reasons as comments, where the syntax has them.
+    /// The configuration with explanatory comments, if its syntax supports comments.
     pub commented_configuration: Option<String>,
 }
 
@@ -149,14 +151,14 @@ impl<'a> Answer<'a> {
         answer
     }
 
-    /// Comments for the configuration: the header, and one for each setting by its name.
+    /// Returns the comments for the configuration: the header lines, and one comment per setting.
     pub fn reasons(&self) -> (Vec<String>, Vec<(String, String)>) {
         let (_, summary) = effect::sentence(self);
         let alone = |key: &str| self.effect.as_ref().and_then(|effect| effect.single_change(key));
         let reason = |t: &SettingChange| match alone(&t.key) {
-            _ if t.before == t.after => "as before".to_owned(),
-            Some(alone) => format!("instead of {}; alone: {alone}", t.before),
-            None => format!("instead of {}", t.before),
+            _ if t.before == t.after => "unchanged".to_owned(),
+            Some(alone) => format!("was {}; effect in isolation: {alone}", t.before),
+            None => format!("was {}", t.before),
         };
         let each = self.settings.iter().map(|t| (show::short_key(&t.key), reason(t)));
         (export::header_lines(Some(&summary), &self.command), each.collect())
@@ -174,19 +176,19 @@ impl<'a> Answer<'a> {
         }
     }
 
-    /// The name of the configuration file in the folder of a search.
+    /// Returns the name of the configuration file in the results directory.
     pub fn file_name(&self) -> String {
         format!("configuration.{}", self.file_extension())
     }
 
-    /// A sentence about runs of the answer's settings that ended before their time.
+    /// Describes any runs of the best settings that ended early.
     pub fn ended_early(&self) -> Option<&str> {
         let best = self.best?;
         let evaluations = best.fresh_evaluation.iter().chain([&best.evaluation]);
         evaluations.into_iter().find_map(|evaluation| evaluation.ended_early.as_deref())
     }
 
-    /// The threshold with the least margin.
+    /// Returns the threshold with the smallest margin.
     pub fn binding_threshold(&self) -> Option<&ThresholdResult> {
         self.thresholds.iter().find(|t| t.is_binding).map(|t| &t.after)
     }
@@ -227,7 +229,7 @@ fn threshold_changes(
 ) -> Vec<ThresholdChange> {
     let confirmed = tuned.confirmation.as_ref().filter(|c| tuned.winner.is_some() && c.passed);
     let fresh = confirmed.map(|c| &c.evaluation).or(best.fresh_evaluation.as_ref());
-    // If today's settings won, the fresh runs are theirs.
+    // If the current settings won, the fresh runs belong to them.
     let fresh_before = tuned.today_on_fresh_seeds.as_ref();
     let fresh_before = fresh_before.or(fresh.filter(|_| tuned.winner == Some(0)));
     let result = |evaluation: Option<&Evaluation>, i: usize| {
@@ -257,8 +259,8 @@ fn threshold_changes(
     changes
 }
 
-/// The Pareto front of the goals; for a single goal, that of the goal and the binding threshold's
-/// figure.
+/// Builds the Pareto front of the goals. With a single goal, the tightest threshold's metric is the
+/// second axis.
 fn front(tuned: &TuneResult, binding: Option<&ThresholdResult>) -> ParetoFront {
     let mut goals = tuned.goals.clone();
     let mut limits: Vec<Option<f64>> = goals
@@ -298,8 +300,8 @@ fn front(tuned: &TuneResult, binding: Option<&ThresholdResult>) -> ParetoFront {
         });
     }
     if adds_threshold {
-        // For a single goal the search returns one best trial, so the front is computed here: it
-        // shows what the goal costs in the threshold's figure.
+        // With a single goal, the search returns one best trial. Compute the Pareto front here to
+        // show the trade-off between the goal and the threshold's metric.
         let no_worse = |b: &Candidate, a: &Candidate| {
             let mut pairs = goals.iter().zip(b.values.iter().zip(&a.values));
             pairs.all(|(goal, (b, a))| goal.objective(*b) <= goal.objective(*a))
@@ -321,7 +323,8 @@ fn front(tuned: &TuneResult, binding: Option<&ThresholdResult>) -> ParetoFront {
 /// An environment, the evaluation there, and the intervals of the goals.
 type EnvironmentRow<'a> = (String, &'a Evaluation, &'a [[Option<f64>; 2]]);
 
-/// In other environments: each goal, the binding threshold, and the thresholds that fail in some.
+/// Builds a robustness table for each goal, the tightest threshold, and each threshold that fails
+/// in some environment.
 fn robustness(
     tuned: &TuneResult,
     best: &TrialResult,
@@ -330,7 +333,7 @@ fn robustness(
     if tuned.robustness.is_empty() {
         return Vec::new();
     }
-    let given = || ("as given".to_owned(), &best.evaluation, &best.intervals[..]);
+    let given = || ("baseline".to_owned(), &best.evaluation, &best.intervals[..]);
     let others =
         || tuned.robustness.iter().map(|e| (e.change.name(), &e.evaluation, &e.intervals[..]));
     let mut all = Vec::new();
@@ -363,12 +366,12 @@ fn robustness(
     all
 }
 
-/// A threshold as in a scenario.
+/// Formats a threshold as it appears in a scenario.
 pub fn threshold_text(result: &ThresholdResult) -> String {
     format!("{}: {}", result.threshold.metric.name, result.threshold.expression)
 }
 
-/// The value that a threshold was judged by, as text.
+/// Formats the value that a threshold was checked against.
 pub fn judged_value(result: &ThresholdResult) -> String {
     if let Some(rate) = result.event_rate {
         return rate.count.to_string();
@@ -379,10 +382,10 @@ pub fn judged_value(result: &ThresholdResult) -> String {
     }
 }
 
-/// How far a failing threshold is from its limit, as text.
+/// Describes how far a failing threshold is from its limit.
 pub fn missed_by(result: &ThresholdResult) -> String {
     let Some(actual) = result.actual.filter(|a| a.is_finite()) else {
-        return "it never happens everywhere".to_owned();
+        return "some samples never completed".to_owned();
     };
     if let Some(rate) = result.event_rate {
         return format!("{} in {:.0} node-hours", rate.count, rate.exposure);
@@ -391,11 +394,11 @@ pub fn missed_by(result: &ThresholdResult) -> String {
     let share = if result.threshold.value == 0.0 {
         String::new()
     } else {
-        format!(" ({:.0} %)", 100.0 * by / result.threshold.value.abs())
+        format!(" ({:.0}%)", 100.0 * by / result.threshold.value.abs())
     };
     let much = match result.threshold.op {
-        Op::Greater | Op::GreaterOrEqual => "too little",
-        _ => "too much",
+        Op::Greater | Op::GreaterOrEqual => "below the limit",
+        _ => "over the limit",
     };
     format!("{}{share} {much}", units::human(by, result.figure().unit()))
 }

@@ -1,5 +1,5 @@
-//! Shows the progress of a search on standard error: a bar on a terminal, a line for the fresh runs
-//! elsewhere.
+//! Reports search progress on stderr: a progress bar on a terminal, and one line per validation
+//! otherwise.
 
 use std::{
     cell::Cell,
@@ -14,9 +14,9 @@ use wavetank::{
 
 use crate::{progress, screen::Screen};
 
-/// The total time of the fresh runs is estimated after they have run for this long.
+/// How long validation runs before its total time is estimated.
 const ESTIMATE_AFTER: Duration = Duration::from_secs(4);
-/// The least estimate that is reported.
+/// The shortest estimate that is reported.
 const MIN_ESTIMATE: Duration = Duration::from_secs(45);
 
 /// The progress bar of a search.
@@ -24,8 +24,8 @@ pub struct Bar<'a> {
     progress: ProgressBar,
     screen: &'a Screen,
     request: &'a TuneRequest,
-    /// When the fresh runs began, how many suffice if no forbidden event happens, and the rate of
-    /// such events that they can show. `None` once their time was estimated.
+    /// The start time of validation, the expected number of runs and the event rate that they can
+    /// bound. `None` after the total time has been estimated.
     confirmation_start: Cell<Option<(Instant, usize, f64)>>,
 }
 
@@ -39,7 +39,7 @@ impl<'a> Bar<'a> {
         }
     }
 
-    /// A handle for the threads that make the runs.
+    /// Returns a handle for the worker threads.
     pub fn handle(&self) -> ProgressBar {
         self.progress.clone()
     }
@@ -55,12 +55,13 @@ impl<'a> Bar<'a> {
                 };
                 self.progress.set_length(self.request.budget as u64);
                 self.progress.set_position(*runs as u64);
-                self.progress.set_message(format!("{tried} settings, up to {seeds} seeds, {best}"));
+                self.progress
+                    .set_message(format!("{tried} candidates, up to {seeds} seeds, {best}"));
             }
             TuneProgress::Confirming { attempt, expected_runs, max_event_rate } => {
                 if self.progress.is_hidden() {
                     self.screen.note(&format!(
-                        "favourite {attempt} runs with about {expected_runs} seeds that the search never saw"
+                        "validating finalist {attempt} on about {expected_runs} fresh seeds"
                     ));
                 }
                 self.confirmation_start.set(Some((
@@ -70,22 +71,22 @@ impl<'a> Bar<'a> {
                 )));
                 self.progress.set_length(*expected_runs as u64);
                 self.progress.set_position(0);
-                self.progress.set_message(format!("favourite {attempt} on fresh seeds"));
+                self.progress.set_message(format!("validating finalist {attempt}"));
             }
             TuneProgress::Fresh { runs_done } => {
                 self.progress.set_position(*runs_done as u64);
                 self.note_if_long(*runs_done);
             }
             TuneProgress::Environments => {
-                self.progress.set_message("trying the answer in other environments");
+                self.progress.set_message("checking other network conditions");
             }
             TuneProgress::MeasuringChanges => {
-                self.progress.set_message("measuring each change alone");
+                self.progress.set_message("measuring each change in isolation");
             }
         }
     }
 
-    /// Estimates once how long the fresh runs take, and notes it if that is long.
+    /// Estimates the validation time once, and prints a note if it is long.
     fn note_if_long(&self, runs_done: usize) {
         let Some((begun, expected_runs, max_event_rate)) =
             self.confirmation_start.get().filter(|(begun, ..)| begun.elapsed() >= ESTIMATE_AFTER)
@@ -96,8 +97,8 @@ impl<'a> Bar<'a> {
         let total = begun.elapsed().mul_f64(expected_runs as f64 / runs_done as f64);
         if total >= MIN_ESTIMATE {
             self.note(&format!(
-                "the fresh runs take about {} min, to show that forbidden events, such as false deaths, are rarer \
-                 than {}; a higher --fp-rate takes less, and so do more nodes",
+                "validation will take about {} min to show that events such as false positives are rarer \
+                 than {}; to speed it up, raise --fp-rate or add nodes",
                 total.as_secs().div_ceil(60),
                 rate_in_words(max_event_rate)
             ));

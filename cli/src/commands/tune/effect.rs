@@ -1,4 +1,4 @@
-//! Sentences about the effect of the recommended changes, all together and each by itself.
+//! Describes the effect of the recommended changes, both combined and individually.
 
 use wavetank::{
     reports::{
@@ -12,7 +12,7 @@ use wavetank::{
 
 use super::answer::{Answer, SettingChange, judged_value, threshold_text};
 
-/// The most differences that are named for a single change, or as side effects of all together.
+/// The maximum number of differences named for a single change or as side effects.
 const MAX_NAMED_DIFFERENCES: usize = 2;
 
 /// The effect of changes, measured on the same seeds with and without them.
@@ -20,14 +20,14 @@ const MAX_NAMED_DIFFERENCES: usize = 2;
 pub struct Effect {
     /// All changes together.
     pub combined: Comparison,
-    /// What they make worse that neither a goal nor a threshold is about.
+    /// Regressions in metrics that no goal or threshold covers.
     pub side_effects: Option<String>,
-    /// By key, the effect of that change by itself; empty where there is only one.
+    /// The effect of each change in isolation, by key. Empty if there is only one change.
     pub single_changes: Vec<(String, String)>,
 }
 
 impl Effect {
-    /// Describes the measured effects; nothing if no setting changes.
+    /// Describes the measured effects. Returns `None` if no setting changes.
     pub fn of(tuned: &TuneResult, changes: &[SettingChange]) -> Option<Self> {
         let effects = tuned.change_effects.as_ref()?;
         let changed: Vec<&SettingChange> = changes.iter().filter(|t| t.before != t.after).collect();
@@ -42,7 +42,7 @@ impl Effect {
                 figures: effects.figures(&tuned.goals, &tuned.thresholds),
                 by_topic: true,
                 settings: changes.iter().map(setting).collect(),
-                labels: ["today", "today with other settings"].map(str::to_owned),
+                labels: ["current", "current with other settings"].map(str::to_owned),
                 other_comparisons: effects.single_changes.len(),
                 ..CompareOptions::default()
             };
@@ -51,7 +51,7 @@ impl Effect {
         let single_changes = effects.single_changes.iter().map(|change| {
             let text = match &change.report {
                 Some(report) => compared(report, &[]).briefly(MAX_NAMED_DIFFERENCES),
-                None => "impossible without the others".to_owned(),
+                None => "invalid without the other changes".to_owned(),
             };
             (change.key.clone(), text)
         });
@@ -64,7 +64,7 @@ impl Effect {
         })
     }
 
-    /// The effect of a key's change by itself.
+    /// Returns the effect of changing only this key.
     pub fn single_change(&self, key: &str) -> Option<&str> {
         self.single_changes
             .iter()
@@ -73,16 +73,16 @@ impl Effect {
     }
 }
 
-/// The answer in a sentence, without a full stop.
+/// Summarizes the result in one sentence, without a final period.
 pub fn sentence(answer: &Answer<'_>) -> (Tone, String) {
     let tuned = answer.tuned;
     let tried = tuned.tried.len();
     let summary = answer.effect.as_ref().map_or_else(
-        || format!("today's settings are the best of {tried} that were tried"),
+        || format!("the current settings are the best of {tried} candidates"),
         |effect| {
             let side_effects = effect.side_effects.as_ref();
             let side_effects = side_effects
-                .map_or_else(String::new, |side_effects| format!("; the price: {side_effects}"));
+                .map_or_else(String::new, |side_effects| format!("; trade-off: {side_effects}"));
             effect.combined.summary.clone() + &side_effects
         },
     );
@@ -91,19 +91,19 @@ pub fn sentence(answer: &Answer<'_>) -> (Tone, String) {
         (None, EndReason::Stopped) if answer.effect.is_none() => (
             Tone::Plain,
             format!(
-                "interrupted after {tried} settings, of which none is known to be better than today's"
+                "interrupted after {tried} candidates; none is known to beat the current settings"
             ),
         ),
         (None, EndReason::Stopped) => (
             Tone::Plain,
-            format!("interrupted; the best so far, not confirmed on fresh seeds: {summary}"),
+            format!("interrupted; best so far (not validated on fresh seeds): {summary}"),
         ),
-        (None, _) => (Tone::Bad, format!("no settings pass; {}", worst_threshold(answer))),
+        (None, _) => (Tone::Bad, format!("no candidate passes; {}", worst_threshold(answer))),
     }
 }
 
-/// For the first threshold of zero events, the bound on their rate: `; no false deaths in 3000
-/// runs, fewer than one in 57 node-hours`. If any of them happened, how often.
+/// Describes the rate bound for the first zero-event threshold: `; no false positives in 3000 runs,
+/// fewer than one in 57 node-hours`. If any events occurred, reports their rate instead.
 fn rare_events(answer: &Answer<'_>) -> String {
     let runs = answer.tuned.confirmation.as_ref().map_or(0, |fresh| fresh.runs);
     let fresh = answer.thresholds.iter().filter_map(|threshold| threshold.fresh.as_ref());
@@ -118,14 +118,15 @@ fn rare_events(answer: &Answer<'_>) -> String {
     }
 }
 
-/// Names the threshold that the nearest settings miss by most, or says that their runs ended early.
+/// Names the threshold that the closest candidate misses by the most, or reports that its runs
+/// ended early.
 fn worst_threshold(answer: &Answer<'_>) -> String {
     if let Some(why) = answer.ended_early() {
-        return format!("with the nearest, {why}");
+        return format!("for the closest candidate, {why}");
     }
     let thresholds = answer.thresholds.iter().map(|t| t.fresh.as_ref().unwrap_or(&t.after));
     let worst = thresholds.max_by(|a, b| a.shortfall.total_cmp(&b.shortfall));
     worst.map_or_else(String::new, |worst| {
-        format!("the nearest have {} for {}", judged_value(worst), threshold_text(worst))
+        format!("the closest has {} for {}", judged_value(worst), threshold_text(worst))
     })
 }

@@ -1,4 +1,4 @@
-//! The folder of a search: answer, plots, configuration.
+//! Writes the results directory of a search: the report, plots and configuration.
 
 use wavetank::{
     output_folder::{OutputFolder, WrittenFiles},
@@ -8,7 +8,7 @@ use wavetank::{
 use super::{answer::Answer, show};
 use crate::exit::Failure;
 
-/// Writes all files of the answer; they replace older ones together.
+/// Writes all result files, replacing any earlier ones as a set.
 pub fn write(
     output: &OutputFolder,
     answer: &Answer<'_>,

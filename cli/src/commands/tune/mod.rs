@@ -1,4 +1,4 @@
-//! `wavetank tune`: searches the settings that pass the thresholds at the least cost.
+//! `wavetank tune`: finds the best settings that pass the thresholds.
 
 mod answer;
 mod bar;
@@ -18,7 +18,7 @@ use wavetank::{
     protocol::{Config, time::SECOND},
     reports::Figure,
     scenarios::{presets, tuning_text},
-    sim_core::{plan::Plan, threshold::Threshold},
+    sim_core::plan::Plan,
     tune::{
         EndReason, Knob, MAX_EVENT_RATE, MAX_PROOF_RUNS, MIN_SEEDS, TuneRequest, TuneResult,
         knobs_of, tune,
@@ -40,24 +40,26 @@ use crate::{
 use answer::Answer;
 use bar::Bar;
 
-/// The goal without `--goal`.
+/// The default for `--goal`.
 const DEFAULT_GOAL: &str = "bandwidth.node:avg";
-/// The least number of seeds without `--seeds`.
+/// The minimum number of seeds if `--seeds` is not given.
 const DEFAULT_SEEDS: usize = 8;
-/// The same for clusters of 1000 nodes or more, whose runs have more samples and take longer.
+/// The minimum number of seeds for clusters of 1,000 nodes or more, whose runs take longer and
+/// yield more samples.
 const DEFAULT_SEEDS_LARGE: usize = 5;
-/// The share of `--time` for the search; the rest is for fresh seeds and other environments.
+/// The fraction of `--time` spent searching. The rest is for validation and robustness checks.
 const SEARCH_TIME_SHARE: f64 = 0.6;
 
-/// Search the settings that pass the thresholds at the least cost
+/// Find the best settings that pass the thresholds
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
-Thresholds (of the scenario, and --require) are hard; goals are made as good as
-they get, the first one first. Without --vary the settings that the product has
-keys for are searched around those in force. A threshold of zero events holds
-when the upper bound of its rate is below --fp-rate; the winner is confirmed on
-seeds that the search never saw. With --out the same command goes on where it
-was interrupted.
+Thresholds from the scenario and --require are hard constraints. Goals are
+optimized in the order given. Without --vary, Wavetank searches the settings
+that the product exposes, around their current values.
+
+A `count == 0` threshold passes when the upper bound of the event rate is below
+--fp-rate. The best candidate is validated on fresh seeds that the search did
+not use. To resume an interrupted search, rerun it with the same --out.
 
 Examples:
   wavetank tune --config consul.hcl --nodes 3000 --loss 2% \\
@@ -73,43 +75,40 @@ Exit codes: 0 found, 1 could not run, 2 usage or invalid scenario, 99 no
 pub struct Args {
     #[arg(help = args::SCENARIO)]
     scenario: Option<String>,
-    /// What is to be good, such as bandwidth.node:avg or detection.all:p(99); repeat for a
-    /// trade-off
+    /// Metric to minimize, such as bandwidth.node:avg or detection.all:p99 (maximized if higher is
+    /// better); repeat to explore a trade-off
     #[arg(long, value_name = "METRIC:AGG", value_parser = Figure::parse)]
     goal: Vec<Figure>,
-    /// A key and its range or values, such as cluster.config.gossip_interval=100ms..1s
+    /// Setting to search and its range or values, such as gossip_interval=100ms..1s
     #[arg(long, value_name = "KEY=LO..HI", value_parser = Knob::parse)]
     vary: Vec<Knob>,
-    /// Another range for a key that is searched anyway
+    /// Replace the range of a setting that is already being searched
     #[arg(long, value_name = "KEY=LO..HI", value_parser = Knob::parse)]
     widen: Vec<Knob>,
-    /// One more threshold, such as 'detection.all: max < 15s'
-    #[arg(long, value_name = "METRIC: EXPRESSION", value_parser = requirement)]
-    require: Vec<(String, String)>,
     #[command(flatten)]
     source: Source,
-    /// Runs that the search may make; fresh seeds and other environments come on top
+    /// Maximum number of search runs, excluding validation and robustness checks
     #[arg(long, value_name = "N", default_value = "500", value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
-    /// Stop searching after six tenths of this time and confirm what is best by then, such as 10m;
-    /// the answer then depends on the machine's speed
+    /// Time budget, such as 10m; the search stops at 60% of it and validates the best candidate, so
+    /// the result depends on machine speed
     #[arg(long, value_name = "T", value_parser = args::time)]
     time: Option<u64>,
-    /// Events per node-hour that a threshold of zero events allows, at the upper 95 % bound,
-    /// however many runs that takes; if not given 0.0001, or what 3000 runs can show
+    /// Maximum events per node-hour (95% upper bound) for a `count == 0` threshold, however many
+    /// runs that takes [default: 0.0001, or the bound that 3,000 runs can show]
     #[arg(long, value_name = "RATE", value_parser = rate)]
     fp_rate: Option<f64>,
-    /// Keep runs, tables, plots and the configuration in this folder; what is there already is not
-    /// run again
-    #[arg(long, value_name = "DIR")]
+    /// Write runs, reports, plots and the configuration to this directory, reusing any runs already
+    /// there
+    #[arg(short, long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// With --out: write plots as PNG too
+    /// Also write plots as PNG (requires --out)
     #[arg(long, requires = "out")]
     png: bool,
-    /// With text: also how it was found, the front, other environments
+    /// Also show search details, the Pareto front and robustness checks
     #[arg(long)]
     full: bool,
-    /// What to print: text, json, markdown, or the product's configuration alone
+    /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: Format,
     #[command(flatten)]
@@ -119,13 +118,13 @@ pub struct Args {
 /// An output format of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Format {
-    /// For a terminal
+    /// Terminal summary
     Text,
-    /// One object
+    /// A single JSON object
     Json,
-    /// Tables that fit a pull-request comment
+    /// Markdown for a pull request comment
     Markdown,
-    /// The recommended configuration in the product's syntax, and nothing else
+    /// Only the recommended configuration, in the product's syntax
     Config,
 }
 
@@ -135,7 +134,7 @@ pub struct Target<'a> {
     pub product: Product,
     pub pool: Pool,
     pub form: Form,
-    /// What the program of the configuration file has if the file says nothing.
+    /// The product's defaults for settings that the configuration file omits.
     pub defaults: Option<&'a Config>,
 }
 
@@ -155,7 +154,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     for wider in &args.widen {
         let Some(knob) = knobs.iter_mut().find(|knob| knob.path == wider.path) else {
             return Err(Failure::Usage(format!(
-                "--widen {}: the key is not searched; name it with --vary",
+                "--widen {}: this setting is not being searched; add it with --vary",
                 wider.path
             )));
         };
@@ -174,7 +173,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let seeds = (checked.plan.seeds as usize).max(least);
     if seeds < MIN_SEEDS {
         return Err(Failure::Usage(format!(
-            "a race needs at least {MIN_SEEDS} seeds; {seeds} cannot tell settings apart"
+            "tuning requires at least {MIN_SEEDS} seeds to compare candidates, found {seeds}"
         )));
     }
     let request = TuneRequest {
@@ -206,9 +205,9 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     if stopped {
         let kept = match &args.out {
             Some(out) => {
-                format!("finished runs are kept in {}; the same command goes on", out.display())
+                format!("finished runs are saved in {}; rerun the command to resume", out.display())
             }
-            None => "nothing is kept without --out DIR".to_owned(),
+            None => "use --out DIR to save runs and resume later".to_owned(),
         };
         screen.warning(&format!("interrupted after {} runs; {kept}", tuned.runs));
         if tuned.tried.is_empty() {
@@ -227,8 +226,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let (header, per_setting) = answer.reasons();
     answer.commented_configuration =
         write(Some(Remarks { header: &header, per_setting: &per_setting }))?.map(|it| it.text);
-    // The folder is written first, so that the summary is the last output. The answer is printed
-    // even if writing failed.
+    // Write the files first so that the summary is the last output. The result is printed even if
+    // writing failed.
     let written = tuned.folder.as_ref().map(|output| files::write(output, &answer, args.png));
     if let Some(Ok(written)) = &written {
         screen.note_written_files(written, args.format == Format::Text);
@@ -237,7 +236,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         configuration.notes.iter().for_each(|note| screen.note(note));
     }
     if args.format == Format::Config && tuned.winner.is_none() {
-        screen.warning("no settings pass; run it with --format text to see what is missing");
+        screen.warning("no candidate passes; use --format text to see which thresholds fail");
     }
     let out = args.out.as_deref().filter(|_| matches!(written, Some(Ok(_))));
     let options = screen.render_options(args.full, out);
@@ -254,25 +253,26 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     Ok(if tuned.winner.is_some() { Exit::Passed } else { Exit::Failed })
 }
 
-/// The scenario with today's settings and all thresholds.
+/// Loads the scenario with its current settings and all thresholds.
 fn base(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), Failure> {
     let default = |preset: &str, nodes: u32, imported: Option<&Imported>| {
         let (loss, latency) = (args.source.loss.as_deref(), args.source.latency.as_deref());
         let config = imported.map(|i| &i.config).or(presets::get(preset).map(|p| &p.config));
         let time_scale = config.map_or(1, |c| c.probe_interval.div_ceil(SECOND));
         screen.note(&format!(
-            "no scenario named: {nodes} nodes, of which some crash and some change their metadata"
+            "no scenario given; simulating {nodes} nodes with crashes and metadata updates"
         ));
         lookup::note_lan_latency(preset, latency, screen);
         if loss.is_none() {
-            screen.note("no datagram is lost; for settings that stand some: --loss 1%");
+            screen.note("assuming no packet loss; add --loss 1% to tune for a lossy network");
         }
         let text = tuning_text(preset, nodes, loss, latency, time_scale);
         let scenario = Scenario::raw("tuning", &text);
         // Coordinates take a fifth of the run time of a Serf cluster, so they are on only if a goal
         // or threshold needs them.
         let goals = args.goal.iter().map(|goal| goal.metric.name);
-        let mut metrics = goals.chain(args.require.iter().map(|(metric, _)| metric.as_str()));
+        let mut metrics =
+            goals.chain(args.source.require.iter().map(|(metric, _)| metric.as_str()));
         let needs_coordinates = metrics.any(|metric| metric.starts_with("coordinate"));
         let serf = config.is_some_and(|c| c.serf.is_some());
         if serf && !needs_coordinates {
@@ -281,25 +281,11 @@ fn base(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), Fa
             scenario
         }
     };
-    let (mut scenario, imported) =
+    let (scenario, imported) =
         args.source.scenario_or(args.scenario.as_deref(), default, screen)?;
     let checked = scenario.check().ok();
     if let (Some(imported), Some(checked)) = (&imported, &checked) {
         product::warn_of_other_size(imported, [&checked.plan.cluster], screen);
-    }
-    let existing_thresholds = checked.map(|checked| checked.thresholds).unwrap_or_default();
-    for (metric, _) in &args.require {
-        // The scenario's own thresholds stay.
-        let own =
-            existing_thresholds.iter().filter(|t| t.metric.name == *metric).map(|t| &t.expression);
-        let more = args.require.iter().filter(|(m, _)| m == metric).map(|(_, e)| e);
-        let mut all: Vec<String> = Vec::new();
-        for expression in own.chain(more).map(|expression| format!("\"{expression}\"")) {
-            if !all.contains(&expression) {
-                all.push(expression);
-            }
-        }
-        scenario = scenario.set(&format!("thresholds.{metric}"), format!("[{}]", all.join(", ")));
     }
     Ok((scenario, imported))
 }
@@ -310,7 +296,7 @@ fn settings(plan: &Plan) -> &Config {
     &plan.cluster.configs[usize::from(group)]
 }
 
-/// The target of the answer: that of the configuration file, of `--product`, or of the preset.
+/// Determines the output product from the configuration file, `--product` or the preset.
 fn target<'a>(args: &Args, imported: Option<&'a Imported>, preset: &str) -> Target<'a> {
     if let Some(Imported { product, pool, form, defaults, .. }) = imported {
         return Target { product: *product, pool: *pool, form: *form, defaults: Some(defaults) };
@@ -326,8 +312,8 @@ fn target<'a>(args: &Args, imported: Option<&'a Imported>, preset: &str) -> Targ
     }
 }
 
-/// The settings that the product has keys for, with ranges around the present values; those of
-/// notifications only if one of these metrics is about them.
+/// Returns the settings that the product exposes, with ranges around their current values.
+/// Notification settings are included only if one of `metrics` is a notification metric.
 fn default_knobs<'a>(
     target: Target<'_>,
     config: &Config,
@@ -335,19 +321,22 @@ fn default_knobs<'a>(
     screen: &Screen,
 ) -> Result<Vec<Knob>, Failure> {
     let mut knobs = knobs_of(target.product, config).map_err(|why| {
-        Failure::Usage(format!("{why}; name a key with --vary, or another --product"))
+        Failure::Usage(format!("{why}; choose a setting with --vary, or use another --product"))
     })?;
     if !metrics.any(|metric| metric.starts_with("notifications.")) {
         knobs.retain(|knob| !knob.path.ends_with(".peer_timeout"));
     }
     let names: Vec<&str> =
         knobs.iter().map(|k| k.path.rsplit('.').next().unwrap_or(&k.path)).collect();
-    screen.note(&format!("searching what {} has keys for: {}", target.product, names.join(", ")));
+    screen.note(&format!(
+        "searching the settings that {} exposes: {}",
+        target.product,
+        names.join(", ")
+    ));
     Ok(knobs)
 }
 
-/// Warns of knobs that the product has no key for: its configuration cannot hold the values that
-/// the search finds for them.
+/// Warns about searched settings that the product's configuration cannot express.
 fn warn_inexpressible(target: Target<'_>, base: &Scenario, knobs: &[Knob], screen: &Screen) {
     for knob in knobs {
         let Some(name) = knob.path.strip_prefix("cluster.config.") else { continue };
@@ -359,7 +348,7 @@ fn warn_inexpressible(target: Target<'_>, base: &Scenario, knobs: &[Knob], scree
         });
         if let Some(refused) = refused {
             screen.warning(&format!(
-                "{} cannot be given another {name}, so an answer that changes it cannot be pasted: {}",
+                "{} cannot configure {name}, so a recommended change to it cannot be exported: {}",
                 target.product, refused.why
             ));
         }
@@ -370,13 +359,12 @@ fn goals(args: &Args, screen: &Screen) -> Vec<Figure> {
     if !args.goal.is_empty() {
         return args.goal.clone();
     }
-    screen.note(&format!(
-        "no goal named: as little as possible of {DEFAULT_GOAL} (--goal METRIC:AGG)"
-    ));
+    screen
+        .note(&format!("no goal given; minimizing {DEFAULT_GOAL} (change with --goal METRIC:AGG)"));
     Figure::parse(DEFAULT_GOAL).into_iter().collect()
 }
 
-/// The scenario with the product's defaults, if today's settings differ from them.
+/// Returns the scenario with the product's defaults, if they differ from the current settings.
 fn defaults(base: &Scenario) -> Option<Scenario> {
     let defaults = base.clone().set("cluster.config", "{}");
     let differs = defaults.check().ok()?.hash != base.check().ok()?.hash;
@@ -411,8 +399,8 @@ fn configuration(
         .map_err(|all| Failure::Usage(export::inexpressible_error(target.product, &all)))
 }
 
-/// The words of the command that writes today's settings in the syntax of the answer. Empty if the
-/// settings come from several places.
+/// Returns the arguments of the command that exports the current settings in the target syntax.
+/// Empty if the settings come from several sources.
 fn export_command(args: &Args, target: Target<'_>) -> Vec<String> {
     let source = &args.source;
     let mut words = vec!["wavetank".to_owned(), "export".to_owned()];
@@ -446,32 +434,19 @@ fn export_command(args: &Args, target: Target<'_>) -> Vec<String> {
     words
 }
 
-/// Parses `METRIC: EXPRESSION`.
-fn requirement(text: &str) -> Result<(String, String), String> {
-    let Some((metric, expression)) = text.split_once(':') else {
-        return Err(format!(
-            "`{text}`: expected METRIC: EXPRESSION such as 'detection.all: max < 15s'"
-        ));
-    };
-    let (metric, expression) = (metric.trim(), expression.trim());
-    Threshold::parse(metric, expression)
-        .map_err(|error| error.trim_start_matches("thresholds.").to_owned())?;
-    Ok((metric.to_owned(), expression.to_owned()))
-}
-
 fn rate(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(rate) if rate > 0.0 && rate.is_finite() => Ok(rate),
-        _ => Err(format!("`{text}`: expected events per node-hour above 0, such as 0.0001")),
+        _ => Err(format!("`{text}`: expected a positive rate per node-hour, such as 0.0001")),
     }
 }
 
-/// Why a search ended, in words.
+/// Describes why a search ended.
 pub fn end_reason(tuned: &TuneResult) -> &'static str {
     match tuned.ended {
-        EndReason::Exhausted => "nothing promising was left to try",
-        EndReason::Runs => "the budget of runs was spent (--runs)",
-        EndReason::Time => "the time for searching was over (--time)",
-        EndReason::Stopped => "it was stopped",
+        EndReason::Exhausted => "no promising candidates remained",
+        EndReason::Runs => "the run budget was used up (--runs)",
+        EndReason::Time => "the time budget was used up (--time)",
+        EndReason::Stopped => "the search was interrupted",
     }
 }

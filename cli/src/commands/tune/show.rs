@@ -1,4 +1,4 @@
-//! Shows the answer of a search as text, as a document, and as JSON.
+//! Renders the result of a search as text, as a document and as JSON.
 
 use serde_json::{Map, Value, json};
 use wavetank::{
@@ -19,7 +19,7 @@ use super::{
 };
 use crate::screen::pretty_json;
 
-/// The answer as on a small terminal; with `full`, preceded by the whole document.
+/// Renders the terminal summary. With `full`, the whole document is printed first.
 pub fn text(answer: &Answer<'_>, options: &RenderOptions) -> String {
     let mut page = TextPage::new(options.width, options.color);
     if options.full {
@@ -29,7 +29,7 @@ pub fn text(answer: &Answer<'_>, options: &RenderOptions) -> String {
     page.out
 }
 
-/// The answer with all details.
+/// Builds the full report.
 pub fn document(answer: &Answer<'_>) -> Document {
     let tuned = answer.tuned;
     let (tone, verdict) = effect::sentence(answer);
@@ -44,7 +44,7 @@ pub fn document(answer: &Answer<'_>) -> Document {
     };
     if tuned.winner.is_none() && tuned.ended != EndReason::Stopped {
         let lines = failing_thresholds(answer);
-        document.add(Visibility::Everywhere, "What is in the way", vec![Block::Notes(lines)]);
+        document.add(Visibility::Everywhere, "Failing thresholds", vec![Block::Notes(lines)]);
     }
     let settings = answer.settings.iter().map(|t| {
         let alone = answer.effect.as_ref().and_then(|effect| effect.single_change(&t.key));
@@ -52,7 +52,7 @@ pub fn document(answer: &Answer<'_>) -> Document {
         let (before, after) = (t.before.as_str().into(), Cell::new(&t.after, tone));
         vec![t.key.as_str().into(), before, after, alone.unwrap_or_default().into()]
     });
-    let settings = Table::new(&["setting", "today", label, "this change alone"], settings);
+    let settings = Table::new(&["setting", "current", label, "effect in isolation"], settings);
     let ends = terminal::range_ends(answer).into_iter().collect();
     document.add(
         Visibility::NotInText,
@@ -64,7 +64,7 @@ pub fn document(answer: &Answer<'_>) -> Document {
         vec![c.figure.to_string().into(), value(c.before), value(c.after), change(c).into()]
     });
     let heads = [format!(">{label}"), ">fresh seeds".to_owned()];
-    let goals = Table::new(&["", ">today", &heads[0], ">change (95 %)"], goals);
+    let goals = Table::new(&["", ">current", &heads[0], ">change (95% CI)"], goals);
     document.add(
         Visibility::Everywhere,
         "Goals",
@@ -84,7 +84,7 @@ pub fn document(answer: &Answer<'_>) -> Document {
             margin(t).into(),
         ]
     });
-    let head = ["", ">today", heads[0].as_str(), heads[1].as_str(), ">margin"];
+    let head = ["", ">current", heads[0].as_str(), heads[1].as_str(), ">margin"];
     let thresholds = Block::Table(Table::new(&head, thresholds));
     let blocks = vec![thresholds, Block::Notes(rare_event_bounds(answer))];
     document.add(Visibility::Everywhere, "Thresholds", blocks);
@@ -93,37 +93,39 @@ pub fn document(answer: &Answer<'_>) -> Document {
         document.add(Visibility::NotInText, "Configuration", vec![code]);
     }
     let environments = answer.robustness.iter().flat_map(|rows| {
-        let wanted = rows.limit.as_ref().map(|(_, words)| format!(", wanted {words}"));
+        let wanted = rows.limit.as_ref().map(|(_, words)| format!(", threshold {words}"));
         let figure = format!("{}{}", rows.figure, wanted.unwrap_or_default());
         [Block::Text(figure), Block::Table(rows.table())]
     });
     let weak = Block::Notes(failing_environments(answer).into_iter().collect());
     let environments = environments.chain([weak]).collect();
-    document.add(Visibility::Folded, "If the environment changes", environments);
+    document.add(Visibility::Folded, "Robustness", environments);
     let candidates = &answer.front.candidates;
     let on_front = candidates.iter().filter(|c| c.on_front).count();
-    let front = format!("{on_front} of {} candidates are on the front.", candidates.len());
+    let front = format!("{on_front} of {} candidates are on the Pareto front.", candidates.len());
     let blocks = vec![Block::Text(front), Block::Table(answer.front.table())];
-    document.add(Visibility::Folded, "Front", blocks);
-    document.add(Visibility::Folded, "How it was found", vec![Block::Notes(search_effort(answer))]);
+    document.add(Visibility::Folded, "Pareto front", blocks);
+    document.add(Visibility::Folded, "Search details", vec![Block::Notes(search_effort(answer))]);
     document
 }
 
-/// The name of the answer's settings in tables.
+/// Returns the column label for the best settings.
 pub fn answer_label(answer: &Answer<'_>) -> &'static str {
     match (answer.tuned.winner, answer.tuned.ended) {
         (Some(_), _) => "recommended",
-        (None, EndReason::Stopped) => "so far",
-        (None, _) => "nearest",
+        (None, EndReason::Stopped) => "best so far",
+        (None, _) => "closest",
     }
 }
 
-/// Remarks about the winner that its figures do not show.
+/// Returns caveats about the winner that its metrics do not show.
 pub fn caveats(answer: &Answer<'_>) -> Vec<String> {
     let (tuned, mut lines) = (answer.tuned, Vec::new());
     let Some(winner) = tuned.winner.map(|i| &tuned.tried[i]) else { return lines };
     if tuned.winner != Some(0) && tuned.tried[0].rejected && tuned.tried[0].evaluation.holds() {
-        lines.push("today's settings hold on the search's seeds, and not on fresh ones".to_owned());
+        lines.push(
+            "the current settings pass on the search seeds but fail on fresh seeds".to_owned(),
+        );
     }
     let cheaper = |t: &&TrialResult| {
         let cost =
@@ -134,7 +136,7 @@ pub fn caveats(answer: &Answer<'_>) -> Vec<String> {
     if let Some(defaults) = tuned.defaults.map(|i| &tuned.tried[i]).filter(cheaper) {
         let goal = &tuned.goals[0];
         lines.push(format!(
-            "{}'s own settings come to {} {} and hold the thresholds here; some of them are outside \
+            "the {} defaults reach {} {} and pass the thresholds, but some of them are outside \
              the searched ranges (--vary)",
             answer.target.product,
             goal,
@@ -144,7 +146,7 @@ pub fn caveats(answer: &Answer<'_>) -> Vec<String> {
     lines
 }
 
-/// Why there is no winner: the thresholds that fail, by how much, and what to do.
+/// Explains why there is no winner: which thresholds fail, by how much, and what to try.
 fn failing_thresholds(answer: &Answer<'_>) -> Vec<String> {
     let tuned = answer.tuned;
     let mut lines = Vec::new();
@@ -153,18 +155,18 @@ fn failing_thresholds(answer: &Answer<'_>) -> Vec<String> {
         let nearest = all().min_by(|a, b| a.shortfall.total_cmp(&b.shortfall));
         match (all().any(|r| r.passed), nearest, answer.thresholds.get(j)) {
             (false, Some(nearest), _) => lines.push(format!(
-                "{} holds nowhere: the best found is {}, {}",
+                "{} fails for every candidate: the best value is {}, {}",
                 threshold_text(nearest),
                 judged_value(nearest),
                 missed_by(nearest)
             )),
             (true, _, Some(threshold)) if !threshold.after.passed => lines.push(format!(
-                "{} holds {}: {}, {}",
+                "{} passes {}: {}, {}",
                 threshold_text(&threshold.after),
                 if tuned.tried.iter().any(|t| t.evaluation.holds()) {
-                    "on the search's seeds alone, and not on fresh ones"
+                    "on the search seeds but fails on fresh seeds"
                 } else {
-                    "with other settings, and not together with the rest"
+                    "only for candidates that fail another threshold"
                 },
                 judged_value(&threshold.after),
                 missed_by(&threshold.after)
@@ -180,35 +182,35 @@ fn failing_thresholds(answer: &Answer<'_>) -> Vec<String> {
         }
         let what = match result.event_rate {
             Some(rate) => format!(
-                "{} in {:.0} node-hours, a rate of up to {:.1e} per node-hour where {:.0e} is allowed",
+                "{} in {:.0} node-hours, a rate of up to {:.1e} per node-hour (limit {:.0e})",
                 rate.count, rate.exposure, rate.interval[1], tuned.max_event_rate
             ),
             None => format!("{}, {}", judged_value(result), missed_by(result)),
         };
         lines.push(format!(
-            "the last favourite failed on fresh seeds: {}: {what}",
+            "the last finalist failed on fresh seeds: {}: {what}",
             threshold_text(result)
         ));
     }
     if let Some(why) = answer.ended_early() {
         lines.push(format!("with the settings below, {why}"));
     }
-    let advice = "loosen a threshold, widen a range (--vary) or search longer (--runs); below are the settings \
-                  that miss least";
+    let advice = "loosen a threshold, widen a range (--vary) or search longer (--runs); the closest candidate \
+                  is shown below";
     lines.push(advice.to_owned());
     lines
 }
 
-/// For thresholds of zero events: the upper bound of the rate that the runs show.
+/// Describes the upper bound on the event rate for each zero-event threshold.
 fn rare_event_bounds(answer: &Answer<'_>) -> Vec<String> {
     let tuned = answer.tuned;
     let line = |t: &ThresholdChange| {
         let result = t.fresh.as_ref().unwrap_or(&t.after);
         let (rate, fresh) =
             (result.event_rate?, tuned.confirmation.as_ref().filter(|_| t.fresh.is_some()));
-        let runs = fresh.map_or_else(String::new, |c| format!(", {} runs of fresh seeds", c.runs));
+        let runs = fresh.map_or_else(String::new, |c| format!(" ({} runs on fresh seeds)", c.runs));
         Some(format!(
-            "{}: {} in {} node-hours{runs}: at most {} with 95 % certainty",
+            "{}: {} in {} node-hours{runs}: at most {} with 95% confidence",
             result.threshold.metric.name,
             rate.count,
             human(rate.exposure, Unit::Count),
@@ -218,7 +220,7 @@ fn rare_event_bounds(answer: &Answer<'_>) -> Vec<String> {
     answer.thresholds.iter().filter_map(line).collect()
 }
 
-/// Names the environments in which thresholds fail; nothing if there are none.
+/// Names the environments in which thresholds fail, or returns `None` if there are none.
 pub fn failing_environments(answer: &Answer<'_>) -> Option<String> {
     let environments = &answer.tuned.robustness;
     let failing = |holds: &dyn Fn(usize) -> bool| -> Vec<String> {
@@ -229,9 +231,9 @@ pub fn failing_environments(answer: &Answer<'_>) -> Option<String> {
     };
     let recommended = failing(&|i| environments[i].evaluation.holds());
     let today = failing(&|i| environments[i].today.holds());
-    let same = if recommended == today { "; today's settings fail there too" } else { "" };
+    let same = if recommended == today { "; the current settings also fail" } else { "" };
     (!recommended.is_empty())
-        .then(|| format!("with {} thresholds fail{same}", recommended.join(" or ")))
+        .then(|| format!("thresholds fail with {}{same}", recommended.join(" or ")))
 }
 
 /// How many settings and runs the search needed.
@@ -239,15 +241,15 @@ fn search_effort(answer: &Answer<'_>) -> Vec<String> {
     let tuned = answer.tuned;
     let (tried, knobs) = (tuned.tried.len() as u128, &answer.request.knobs);
     let combinations: u128 = knobs.iter().map(|knob| knob.values.len() as u128).product();
-    // Today's settings and the product's defaults may lie outside the ranges.
+    // The current settings and the product's defaults may be outside the ranges.
     let outside = match tried.saturating_sub(combinations) {
         0 => String::new(),
-        n => format!(", and {n} of today or of the product,"),
+        n => format!(", plus {n} outside the ranges (current or default settings),"),
     };
     let mut lines = vec![format!(
-        "{} of {combinations} combinations of {}{outside} in {} runs ({} simulated); {}",
+        "tried {} of {combinations} combinations of {}{outside} in {} runs ({} simulated); {}",
         tried.min(combinations),
-        plural(knobs.len(), "key"),
+        plural(knobs.len(), "setting"),
         tuned.search_runs,
         human(tuned.search_simulated_ns as f64, Unit::Nanoseconds),
         end_reason(tuned)
@@ -255,15 +257,15 @@ fn search_effort(answer: &Answer<'_>) -> Vec<String> {
     if let Some(c) = tuned.confirmation.as_ref().filter(|c| c.passed) {
         let last = c.first_seed + c.runs as u64 - 1;
         lines.push(format!(
-            "confirmed with the seeds {}..{last} ({} runs), which the search never saw",
+            "validated on seeds {}..{last} ({} runs), which the search did not use",
             c.first_seed, c.runs
         ));
     }
     match tuned.tried.iter().filter(|t| t.rejected).count() {
         0 => {}
         n => lines.push(format!(
-            "{} failed on fresh seeds; from then on the search aimed below the limits",
-            plural(n, "earlier favourite")
+            "{} failed on fresh seeds; the search then added a safety margin to the thresholds",
+            plural(n, "earlier finalist")
         )),
     }
     lines
@@ -366,16 +368,16 @@ pub fn json(answer: &Answer<'_>) -> String {
     pretty_json(&value)
 }
 
-/// The name of a setting without the path of the cluster's settings.
+/// Strips the `cluster.config.` prefix from a key.
 pub fn short_key(key: &str) -> String {
     key.strip_prefix("cluster.config.").unwrap_or(key).to_owned()
 }
 
-/// A relative change with its sign: `+4.5 %`.
+/// Formats a relative change with its sign: `+4.5%`.
 pub fn percent(share: f64) -> String {
     let sign = if share < 0.0 { "−" } else { "+" };
     let size = 100.0 * share.abs();
-    if size < 9.95 { format!("{sign}{size:.1} %") } else { format!("{sign}{size:.0} %") }
+    if size < 9.95 { format!("{sign}{size:.1}%") } else { format!("{sign}{size:.0}%") }
 }
 
 fn change(goal: &GoalChange) -> String {
@@ -391,5 +393,5 @@ fn change(goal: &GoalChange) -> String {
 fn margin(threshold: &ThresholdChange) -> String {
     let result = threshold.fresh.as_ref().unwrap_or(&threshold.after);
     let margin = result.margin().map(percent).unwrap_or_default();
-    if threshold.is_binding { format!("{margin} binds") } else { margin }
+    if threshold.is_binding { format!("{margin} (tightest)") } else { margin }
 }

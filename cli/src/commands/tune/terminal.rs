@@ -1,6 +1,6 @@
-//! The answer of a search on a small terminal: the changes and their effects, goals and thresholds,
-//! the configuration, ranges to widen, and the summary last. What does not fit into 24 lines is
-//! shown with `--full`.
+//! Renders the result of a search for a terminal: the changes and their effects, goals, thresholds,
+//! the configuration, ranges to widen and the summary. Anything that does not fit in 24 lines
+//! requires `--full`.
 
 use wavetank::{
     RenderOptions,
@@ -20,7 +20,7 @@ use super::{
     show::{self, answer_label, percent, short_key},
 };
 
-/// The longest name of a figure or threshold.
+/// The maximum length of the name of a metric or threshold.
 const MAX_NAME: usize = 44;
 
 /// The order in which parts are shortened, by their index on the screen.
@@ -65,42 +65,42 @@ pub fn write(page: &mut TextPage, answer: &Answer<'_>, options: &RenderOptions) 
     page.out.extend(parts.iter().map(|part| part[0].as_str()));
 }
 
-/// `first-crash: 64 nodes, 2 keys, 17 settings tried, 750 runs`.
+/// Returns the title: `first-crash: 64 nodes, 2 settings, 17 candidates, 750 runs`.
 fn title(answer: &Answer<'_>) -> String {
     format!(
-        "{}: {}, {}, {} settings tried, {}",
+        "{}: {}, {}, {}, {}",
         answer.plan.name,
         plural(answer.plan.cluster.slots(), "node"),
-        plural(answer.request.knobs.len(), "key"),
-        answer.tuned.tried.len(),
+        plural(answer.request.knobs.len(), "setting"),
+        plural(answer.tuned.tried.len(), "candidate"),
         plural(answer.tuned.runs, "run")
     )
 }
 
-/// Each changed setting with the effect of that change by itself, and with `all` also the unchanged
-/// ones.
+/// Writes each changed setting with its effect in isolation. With `all`, also lists the unchanged
+/// settings.
 fn changes(page: &mut TextPage, answer: &Answer<'_>, all: bool) {
     let (changed, same): (Vec<_>, Vec<_>) =
         answer.settings.iter().partition(|t| t.before != t.after);
     let alone = |key: &str| answer.effect.as_ref().and_then(|effect| effect.single_change(key));
     let head =
-        if changed.iter().any(|t| alone(&t.key).is_some()) { "this change alone" } else { "" };
+        if changed.iter().any(|t| alone(&t.key).is_some()) { "effect in isolation" } else { "" };
     let rows = changed.iter().map(|t| {
         let alone = alone(&t.key).unwrap_or_default();
         [short_key(&t.key), t.before.clone(), t.after.clone(), alone.to_owned()]
     });
     if !changed.is_empty() {
-        table(page, ["", ">today", &format!(">{}", answer_label(answer)), head], rows);
+        table(page, ["", ">current", &format!(">{}", answer_label(answer)), head], rows);
     }
     if all && !same.is_empty() {
         let same: Vec<String> =
             same.iter().map(|t| format!("{} {}", short_key(&t.key), t.after)).collect();
-        page.paragraph(2, style::FAINT, &format!("as today: {}", same.join(", ")));
+        page.paragraph(2, style::FAINT, &format!("unchanged: {}", same.join(", ")));
     }
 }
 
-/// The goals, then up to `most` thresholds: failing ones first, all of them if they are more, then
-/// the one with the least margin and those of zero events.
+/// Writes the goals and up to `most` thresholds. Failing thresholds come first and are always
+/// shown, followed by the tightest threshold and the zero-event thresholds.
 fn results(page: &mut TextPage, answer: &Answer<'_>, most: usize) {
     let changed = answer.effect.is_some();
     let goals = answer.goals.iter().map(|c| {
@@ -122,7 +122,7 @@ fn results(page: &mut TextPage, answer: &Answer<'_>, most: usize) {
         let mark = if now.passed { "✓" } else { "✗" };
         let margin = now.margin().filter(|_| t.is_binding && now.passed);
         let ([before, after], unit) = t.values();
-        let note = margin.map(|margin| format!("{:.0} % left", 100.0 * margin));
+        let note = margin.map(|margin| format!("{:.0}% margin", 100.0 * margin));
         [
             format!("{mark} {}", clip(&threshold_text(&now), MAX_NAME)),
             before,
@@ -131,47 +131,46 @@ fn results(page: &mut TextPage, answer: &Answer<'_>, most: usize) {
         ]
     });
     let answer = format!(">{}", answer_label(answer));
-    table(page, ["", ">today", &answer, ""], goals.chain(thresholds));
+    table(page, ["", ">current", &answer, ""], goals.chain(thresholds));
     match (more.len(), shown.len()) {
         (0, _) => {}
-        (1, 0) => page.line("  ✓ the threshold holds"),
-        (n, 0) => page.line(&format!("  ✓ all {n} thresholds hold")),
-        (1, _) => page.line("  and 1 more threshold that holds"),
-        (n, _) => page.line(&format!("  and {n} more thresholds that hold")),
+        (1, 0) => page.line("  ✓ the threshold passes"),
+        (n, 0) => page.line(&format!("  ✓ all {n} thresholds pass")),
+        (1, _) => page.line("  and 1 more passing threshold"),
+        (n, _) => page.line(&format!("  and {n} more passing thresholds")),
     }
 }
 
-/// Warnings about the answer.
+/// Writes warnings about the result.
 fn remarks(page: &mut TextPage, answer: &Answer<'_>) {
     for line in show::caveats(answer).into_iter().chain(show::failing_environments(answer)) {
         page.paragraph(0, style::YELLOW, &format!("! {line}"));
     }
 }
 
-/// Names the settings whose value is at an end of the searched range; nothing if there are none.
+/// Names the settings whose best value is at the edge of the searched range, or returns `None`.
 pub fn range_ends(answer: &Answer<'_>) -> Option<String> {
     let end = |least: bool| {
         let named = answer.tuned.edges.iter().filter(|e| e.is_lowest == least);
         let named: Vec<String> =
             named.map(|e| format!("{} {}", short_key(&e.key), e.value)).collect();
-        let end = if least { "least" } else { "greatest" };
+        let end = if least { "bottom" } else { "top" };
         let is = if named.len() == 1 { "is" } else { "are" };
-        (!named.is_empty()).then(|| format!("{} {is} the {end}", named.join(", ")))
+        (!named.is_empty()).then(|| format!("{} {is} at the {end}", named.join(", ")))
     };
     let ends: Vec<String> = [end(true), end(false)].into_iter().flatten().collect();
-    let were = if answer.tuned.edges.len() == 1 { "was" } else { "were" };
-    (!ends.is_empty()).then(|| format!("{} that {were} searched", ends.join(", ")))
+    (!ends.is_empty()).then(|| format!("{} of the searched range", ends.join(" and ")))
 }
 
-/// The command that searches beyond the ends of ranges at which the answer lies; only its
-/// additional options unless `whole`.
+/// Writes the command that searches wider ranges. Unless `whole` is set, writes only the additional
+/// options.
 fn widen_command(page: &mut TextPage, answer: &Answer<'_>, whole: bool) {
     let Some(ends) = range_ends(answer) else { return };
     let widened = answer.tuned.edges.iter();
     let widened =
         widened.flat_map(|e| ["--widen".to_owned(), format!("{}={}", short_key(&e.key), e.wider)]);
     let before = if whole { answer.command.clone() } else { Vec::new() };
-    let why = if whole { format!("{ends}. To go on there:") } else { format!("{ends}:") };
+    let why = if whole { format!("{ends}. Widen it:") } else { format!("{ends}:") };
     let step = Step { why, command: before.into_iter().chain(widened).collect() };
     match &page.step(&step)[..] {
         [line] => page.line(line),
@@ -183,16 +182,16 @@ fn widen_command(page: &mut TextPage, answer: &Answer<'_>, whole: bool) {
     }
 }
 
-/// The configuration, if something changes.
+/// Writes the configuration, if any setting changes.
 fn configuration(page: &mut TextPage, answer: &Answer<'_>) {
     let text = answer.configuration.as_ref().filter(|_| answer.effect.is_some());
     text.iter().flat_map(|c| c.text.lines()).for_each(|line| page.line(line));
 }
 
-/// The path of the configuration, or the command that writes it; for screens without room for the
-/// configuration itself.
+/// Writes the path of the configuration file or the command that exports it. Used when the
+/// configuration itself does not fit.
 fn configuration_file(page: &mut TextPage, answer: &Answer<'_>, options: &RenderOptions) {
-    const WHY: &str = "The file to paste:";
+    const WHY: &str = "Configuration:";
     let changed = answer.settings.iter().filter(|t| t.before != t.after);
     let set =
         changed.flat_map(|t| ["--set".to_owned(), format!("{}={}", short_key(&t.key), t.after)]);
@@ -209,15 +208,15 @@ fn configuration_file(page: &mut TextPage, answer: &Answer<'_>, options: &Render
     }
 }
 
-/// How to see more.
+/// Returns a hint about where to find more detail.
 fn hint(answer: &Answer<'_>, options: &RenderOptions) -> String {
-    let all = if options.full { "" } else { "How it was found, and all tables: --full. " };
+    let all = if options.full { "" } else { "Details: --full. " };
     if answer.tuned.winner.is_none() && answer.tuned.ended != EndReason::Stopped {
         return format!(
             "{all}Loosen a threshold, widen a range (--vary) or search longer (--runs)"
         );
     }
-    format!("{all}Pictures: {}", options.pictures("plots"))
+    format!("{all}Plots: {}", options.pictures("plots"))
 }
 
 /// A table with numbers in all columns but the first and the last.

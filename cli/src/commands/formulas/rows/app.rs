@@ -1,4 +1,4 @@
-//! The load of applications other than Serf in an idle cluster (applications 4, 5).
+//! Idle load from applications other than Serf (applications 4, 5).
 
 use wavetank::{
     protocol::{
@@ -12,7 +12,7 @@ use wavetank::{
 
 use super::{Row, measure_row};
 
-/// What the application adds to a state list, in bytes.
+/// Returns the bytes that the application adds to the push/pull state.
 pub fn state_len(app: &app::Config, n: u32) -> u64 {
     match app.kind {
         Kind::Ring => ring::idle_load(app, n).0,
@@ -21,8 +21,8 @@ pub fn state_len(app: &app::Config, n: u32) -> u64 {
     }
 }
 
-/// What the application sends beside probes and periodic push/pulls. `state` is the length of a
-/// state list.
+/// Returns rows for the application's traffic other than probes and periodic push/pull syncs.
+/// `state` is the push/pull state size in bytes.
 pub fn rows(config: &Config, app: &app::Config, n: u32, state: u64) -> Vec<Row> {
     let mut rows = Vec::new();
     let mut row = |key, label, rate, formula| {
@@ -31,21 +31,21 @@ pub fn rows(config: &Config, app: &app::Config, n: u32, state: u64) -> Vec<Row> 
     };
     if app.kind == Kind::Ring {
         let copies = f64::from(retransmit_limit(config.retransmit_mult, n));
-        let (key, label) = ("heartbeat_bytes_per_second", "bytes sent in heartbeats");
-        row(key, label, copies * ring::idle_load(app, n).1, "all copies of every instance's");
+        let (key, label) = ("heartbeat_bytes_per_second", "heartbeat bandwidth");
+        row(key, label, copies * ring::idle_load(app, n).1, "all instances x retransmit limit");
     }
     let others = f64::from(n) - 1.0;
     let (joins, every, formula) = match app.kind {
-        Kind::Ring => (others, app.rejoin_all_interval, "to all, each rejoin_interval"),
+        Kind::Ring => (others, app.rejoin_all_interval, "all nodes, every rejoin_interval"),
         Kind::NetworkDb if !app.keep_failed && !app.before_29 => {
             let managers = f64::from(app.managers.min(n));
-            (managers * others / f64::from(n), MINUTE, "to the managers, each minute")
+            (managers * others / f64::from(n), MINUTE, "managers, every minute")
         }
         _ => return rows,
     };
     if every > 0 {
         let rate = joins * 2.0 * state as f64 * SECOND as f64 / every as f64;
-        row("join_bytes_per_second", "bytes sent in joins", rate, formula);
+        row("join_bytes_per_second", "rejoin bandwidth", rate, formula);
     }
     rows
 }

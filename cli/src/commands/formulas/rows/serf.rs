@@ -1,4 +1,4 @@
-//! Values that follow from Serf's settings (serf 3.6, 3.8, 3.10, 5.3, 6).
+//! Values derived from Serf's settings (serf 3.6, 3.8, 3.10, 5.3, 6).
 
 use serde_json::json;
 use wavetank::{
@@ -19,7 +19,7 @@ const INTERRUPT_TIMEOUT: Nanos = 3 * SECOND;
 pub fn rows(config: &Config, serf: &serf::Config, n: u32) -> Vec<Row> {
     let mut rows = vec![duration_row(
         "query_timeout_ns",
-        "default time of a query",
+        "default query timeout",
         config.gossip_interval * u64::from(retransmit_limit(serf.query_timeout_mult, n)),
         "interval x mult x ceil(log10(N+1))",
     )];
@@ -27,26 +27,26 @@ pub fn rows(config: &Config, serf: &serf::Config, n: u32) -> Vec<Row> {
     rows.extend(reaping(serf, n));
     let (limit, formula) = match serf.min_queue_depth {
         0 => (serf.max_queue_depth, "max_queue_depth"),
-        least => (least.max(n.saturating_mul(2)), "2 N, at least min_queue_depth"),
+        least => (least.max(n.saturating_mul(2)), "max(2 x N, min_queue_depth)"),
     };
-    rows.push(count_row("queue_limit", "messages a queue keeps", limit, formula));
+    rows.push(count_row("queue_limit", "max queue depth", limit, formula));
     let bytes = |key, label: &str, limit: u32, what: &str| {
         row(key, label, format!("{limit} B"), json!(limit), what)
     };
     rows.extend([
         bytes(
             "user_event_bytes",
-            "user event, at most",
+            "max user event size",
             serf.user_event_size_limit,
-            "encoded, some 30 B of it framing",
+            "encoded, with about 30 B framing",
         ),
-        bytes("query_bytes", "query, at most", serf.query_size_limit, "encoded"),
-        bytes("response_bytes", "response, at most", serf.query_response_size_limit, "encoded"),
+        bytes("query_bytes", "max query size", serf.query_size_limit, "encoded"),
+        bytes("response_bytes", "max response size", serf.query_response_size_limit, "encoded"),
     ]);
     rows
 }
 
-/// How long a graceful leave takes: usually, and at most.
+/// Returns rows for the typical and maximum duration of a graceful leave.
 fn leave(config: &Config, serf: &serf::Config, n: u32) -> Vec<Row> {
     // A single node has no broadcasts to wait for.
     let waits = if n > 1 { broadcast_waits(config, serf.broadcast_timeout, n) } else { 0 };
@@ -55,21 +55,24 @@ fn leave(config: &Config, serf: &serf::Config, n: u32) -> Vec<Row> {
     let mut rows = vec![
         duration_row(
             "leave_ns",
-            "a leave takes about",
+            "typical leave duration",
             expected,
-            "2 x all copies + propagate delay",
+            "2 broadcasts + propagate delay",
         ),
-        duration_row("leave_longest_ns", "  at most", most, "2 x broadcast_timeout + the same"),
+        duration_row("leave_longest_ns", "  max", most, "2 x broadcast_timeout + delay"),
     ];
-    // Shown for Serf's own agent only; others have limits of their own, such as Nomad's 5 s. It is
-    // recognized by `dead_config`, a defect of that agent: the quirk is off for products that use
-    // Serf as a library.
+    // Shown only for the Serf agent; other products have their own limits, such as Nomad's 5s. The
+    // `dead_config` quirk identifies the agent, because it is off for products that use Serf as a
+    // library.
     if config.quirks.dead_config {
-        let remark =
-            if expected > INTERRUPT_TIMEOUT { "cuts the leave short" } else { "is enough" };
+        let remark = if expected > INTERRUPT_TIMEOUT {
+            "too short to finish leaving"
+        } else {
+            "long enough to leave"
+        };
         rows.push(duration_row(
             "interrupt_ns",
-            "  interrupted, the agent waits",
+            "  grace period on interrupt",
             INTERRUPT_TIMEOUT,
             remark,
         ));
@@ -77,8 +80,8 @@ fn leave(config: &Config, serf: &serf::Config, n: u32) -> Vec<Row> {
     rows
 }
 
-/// How long a leave usually waits for its two broadcasts, which follow one another. Pings and acks
-/// carry copies too, and the first gossip tick comes after half an interval on average.
+/// Returns how long a leave typically waits for its two consecutive broadcasts. Pings and acks also
+/// carry the broadcasts, and the first gossip tick occurs after half an interval on average.
 fn broadcast_waits(config: &Config, timeout: Nanos, n: u32) -> Nanos {
     let interval = config.gossip_interval;
     if interval == 0 || config.gossip_nodes == 0 {
@@ -94,33 +97,34 @@ fn broadcast_waits(config: &Config, timeout: Nanos, n: u32) -> Nanos {
     (ticks * interval - interval / 2).min(timeout) + (ticks * interval).min(timeout)
 }
 
-/// How long failed and left members are kept, and how often reconnects are tried.
+/// Returns rows for how long failed and left members are kept and how often reconnects are
+/// attempted.
 fn reaping(serf: &serf::Config, n: u32) -> Vec<Row> {
     let others = n.saturating_sub(1).max(1);
     let probability = 1.0 / f64::from(others);
     vec![
         duration_row(
             "forget_failed_ns",
-            "a failed member is kept",
+            "failed member retention",
             serf.reconnect_timeout,
             "reconnect_timeout",
         ),
         duration_row(
             "forget_left_ns",
-            "a member that left",
+            "left member retention",
             serf.tombstone_timeout,
             "tombstone_timeout",
         ),
-        duration_row("reap_interval_ns", "  looked at every", serf.reap_interval, "reap_interval"),
+        duration_row("reap_interval_ns", "  checked every", serf.reap_interval, "reap_interval"),
         duration_row(
             "reconnect_ns",
-            "a failed one is dialled every",
+            "reconnect attempt every",
             serf.reconnect_interval,
-            "by somebody, on average",
+            "cluster-wide, on average",
         ),
         measure_row(
             "reconnect_chance",
-            "  by a given member",
+            "  probability per node",
             probability,
             Unit::Share,
             "failed / alive, with one failed",

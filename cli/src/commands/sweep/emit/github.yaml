@@ -1,10 +1,10 @@
-# A sweep in @{shards} shards, and their merge: an artifact called @{name}-sweep.
+# Runs a sweep in @{shards} shards and merges the results into the @{name}-sweep artifact.
 name: @{name}-sweep
 on: workflow_dispatch
 permissions:
   contents: read
 env:
-  # OWNER/NAME of the repository with wavetank's releases.
+  # The repository that hosts Wavetank's releases, as OWNER/NAME.
   WAVETANK: @{releases}
   GH_TOKEN: ${{ github.token }}
 jobs:

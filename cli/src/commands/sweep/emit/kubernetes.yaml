@@ -1,5 +1,5 @@
-# A sweep in @{shards} shards. Put in an image that has wavetank and a shell (the released one has none),
-# and a claim that all pods can write (ReadWriteMany). When the job is complete, in a pod with the same claim:
+# Runs a sweep in @{shards} shards. Set an image that includes wavetank and a shell (the release image has no
+# shell) and a ReadWriteMany volume claim. When the Job completes, run this in a pod with the same claim:
 #   wavetank merge /results/shard-* --out /results/merged
 @{file}apiVersion: v1
 @{file}kind: ConfigMap

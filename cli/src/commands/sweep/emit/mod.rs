@@ -1,9 +1,9 @@
-//! Job files that run the shards of a sweep on a batch system.
+//! Generates job files that run a sweep's shards on a batch system.
 //!
-//! A job runs the same command for each shard, with a folder of its own, and says how to merge the
-//! folders. Shards do not communicate, so all a system has to provide is the index of the shard.
-//! The template of each system is a file beside this one; `@{name}` is replaced by a value of the
-//! job.
+//! A job runs the same command for every shard, each with its own results directory, and includes
+//! the merge command. Shards do not communicate, so the batch system only has to provide the shard
+//! index. The templates are in this directory; `@{name}` placeholders are replaced with the job's
+//! values.
 
 #[cfg(test)]
 mod tests;
@@ -17,31 +17,31 @@ use crate::{
     shell,
 };
 
-/// The default number of shards: every batch system handles few long tasks well.
+/// The default number of shards. Every batch system copes well with a few long tasks.
 const DEFAULT_SHARDS: u32 = 8;
-/// The most tasks that run at once with Slurm and Kubernetes: many sites limit how many start in a
-/// minute.
+/// The maximum number of parallel tasks on Slurm and Kubernetes. Many sites limit how many tasks
+/// can start per minute.
 const MAX_PARALLEL: u32 = 10;
 
 /// A batch system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum BatchSystem {
-    /// A Slurm job array, for sbatch
+    /// Slurm job array, for `sbatch`
     Slurm,
-    /// An indexed job with its scenario, for kubectl
+    /// Indexed Job with the scenario embedded, for `kubectl`
     Kubernetes,
-    /// A batch job in JSON, for nomad job run -json
+    /// Batch job, for `nomad job run -json`
     Nomad,
-    /// A workflow with a matrix and a merge, for .github/workflows
+    /// GitHub Actions matrix workflow with a merge job
     Github,
-    /// A parallel job and a merge, for .gitlab-ci.yml
+    /// Parallel job and merge job, for .gitlab-ci.yml
     Gitlab,
-    /// A script for GNU parallel, on this machine or by ssh
+    /// GNU parallel script, to run locally or over SSH
     Parallel,
 }
 
 impl BatchSystem {
-    /// The most shards that the system runs in one job.
+    /// Returns the maximum number of shards that the system allows in one job.
     fn max_shards(self) -> u32 {
         match self {
             Self::Slurm => 1001,
@@ -63,25 +63,25 @@ impl BatchSystem {
     }
 }
 
-/// The values of a job file.
+/// The values substituted into a job template.
 #[derive(Clone, Debug)]
 struct Job {
-    /// Name of the scenario, of letters, digits and hyphens.
+    /// The scenario name, reduced to letters, digits and hyphens.
     name: String,
-    /// The command, without the options that say where and how to run.
+    /// The command, without the options that control where and how it runs.
     command: Vec<String>,
-    /// The index of the scenario among the words of the command.
+    /// The index of the scenario argument in `command`.
     scenario_index: Option<usize>,
-    /// The text of the scenario; nothing for a built-in one.
+    /// The scenario text, or `None` for a built-in scenario.
     scenario: Option<String>,
     shards: u32,
-    /// The folder that holds a folder for each shard.
+    /// The parent directory of the shard directories.
     out: String,
-    /// Memory to request for each processor, which makes one run at a time, in MiB.
+    /// The memory to request per CPU, in MiB. Each CPU executes one run at a time.
     mebibytes: u64,
 }
 
-/// Makes a job file, and prints it or writes it to the file of `--emit-to`.
+/// Generates a job file and prints it, or writes it to the `--emit-to` path.
 pub fn perform(
     args: &Args,
     system: BatchSystem,
@@ -90,16 +90,15 @@ pub fn perform(
 ) -> Result<Exit, Failure> {
     if args.scenario.as_deref() == Some("-") {
         return Err(Failure::Usage(
-            "a job cannot read a scenario from standard input; save it in a file and name that"
-                .to_owned(),
+            "`--emit` cannot read the scenario from stdin; save it to a file first".to_owned(),
         ));
     }
     if matches!(system, BatchSystem::Kubernetes | BatchSystem::Nomad)
         && !args.source.config.config.is_empty()
     {
         return Err(Failure::Usage(
-            "the job takes one scenario along and no other file; write the settings of --config into the \
-             scenario first (`wavetank import FILE`)"
+            "Kubernetes and Nomad jobs embed only the scenario, so `--config` is not supported; convert \
+             the configuration to a scenario with `wavetank import FILE`"
                 .to_owned(),
         ));
     }
@@ -107,8 +106,8 @@ pub fn perform(
     let shards = super::shards(args)?.unwrap_or(DEFAULT_SHARDS).min(runs);
     if shards > system.max_shards() {
         return Err(Failure::Usage(format!(
-            "{shards} shards are more than the {} that the system takes in one job; take fewer with \
-             --shards N (a shard runs many points one after another)",
+            "{shards} shards exceed the batch system's limit of {} per job; lower `--shards` (each shard \
+             can run many combinations)",
             system.max_shards()
         )));
     }
@@ -131,28 +130,28 @@ pub fn perform(
         shards,
         out: args.out.as_ref().map_or_else(|| format!("{name}-sweep"), |o| o.display().to_string()),
         name,
-        // Twice the estimate, and 64 MiB for the program and the results.
+        // Twice the estimate, plus 64 MiB for the binary and the results.
         mebibytes: 64 + 2 * estimate_memory(plan).div_ceil(1 << 20),
     };
     let text = job.text(system);
     match &args.emit_to {
         None => screen.print(&text)?,
-        // An existing file is not overwritten, since somebody may have edited it.
+        // Never overwrite an existing file, because it may have been edited.
         Some(file) => {
             if !std::fs::read(file).is_ok_and(|existing| existing == text.as_bytes()) {
                 crate::folder::write_new(file, text.as_bytes())?;
             }
-            screen.print_status(&format!("wrote {} ({shards} shards)", file.display()));
+            screen.print_status(&format!("Wrote {} ({shards} shards)", file.display()));
         }
     }
     Ok(Exit::Passed)
 }
 
 impl Job {
-    /// The job file.
+    /// Renders the job file.
     fn text(&self, system: BatchSystem) -> String {
         let template = system.template().split_inclusive('\n');
-        // Lines that begin with `@{file}` are for scenarios in files only.
+        // Lines that start with `@{file}` apply only when the scenario is a file.
         let lines = template.filter(|l| self.scenario.is_some() || !l.starts_with("@{file}"));
         let template = lines.collect::<String>();
         let mut parts = template.split("@{");
@@ -162,7 +161,7 @@ impl Job {
             text += rest;
         }
         match (system, self.shards) {
-            // GitLab accepts `parallel` only from 2 on.
+            // GitLab requires `parallel` to be at least 2.
             (BatchSystem::Gitlab, 1) => {
                 text.replace("  parallel: 1\n", "").replace("$CI_NODE_INDEX", "1")
             }
@@ -170,7 +169,7 @@ impl Job {
         }
     }
 
-    /// The value of a name in a template.
+    /// Returns the value of a template placeholder.
     fn value(&self, name: &str, system: BatchSystem) -> String {
         let shards = self.shards;
         let out = quote(&self.out);
@@ -202,8 +201,7 @@ impl Job {
         };
         match system {
             BatchSystem::Slurm | BatchSystem::Parallel => text,
-            // Where a value may need escapes, these templates have it between quotation marks, as JSON
-            // or YAML.
+            // These templates put values that may need escaping inside JSON or YAML double quotes.
             _ => {
                 let quoted = json(&text);
                 quoted[1..quoted.len() - 1].to_owned()
@@ -211,7 +209,7 @@ impl Job {
         }
     }
 
-    /// The command, with the path at which the system provides the scenario.
+    /// Returns the command, using the path where the system mounts the scenario.
     fn command(&self, system: BatchSystem) -> String {
         let mut command = self.command.clone();
         let provided = match system {
@@ -227,7 +225,8 @@ impl Job {
     }
 }
 
-/// A job name that every system accepts: at most 40 lower-case letters, digits and single hyphens.
+/// Returns a job name that every system accepts: at most 40 lowercase letters, digits and single
+/// hyphens.
 fn job_name(name: &str) -> String {
     let mut label = String::new();
     for c in name.chars().map(|c| c.to_ascii_lowercase()) {
@@ -242,13 +241,13 @@ fn job_name(name: &str) -> String {
     if label.is_empty() { "sweep".to_owned() } else { label.to_owned() }
 }
 
-/// A text as a JSON string.
+/// Quotes `text` as a JSON string.
 fn json(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 
-/// A text as a YAML block below a key indented by `indent`; as a quoted string where a block would
-/// not preserve it.
+/// Formats `text` as a YAML block scalar under a key indented by `indent`. Falls back to a quoted
+/// string if a block would not preserve the text.
 fn yaml_block(text: &str, indent: usize) -> String {
     let needs_escapes =
         |line: &str| line.contains(['\t', '\r']) || line.chars().any(char::is_control);

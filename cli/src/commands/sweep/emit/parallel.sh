@@ -1,7 +1,7 @@
 #!/bin/sh
-# A sweep in @{shards} shards with GNU parallel, one for each processor at a time. Run it again after an
-# interrupt: finished shards are skipped, others go on with what they had finished. For other machines that
-# see the same folder: parallel --sshlogin HOST1,HOST2 --workdir "$PWD" ...
+# Runs a sweep in @{shards} shards with GNU parallel, one shard per CPU. If interrupted, rerun the script:
+# finished shards are skipped and the rest resume. To use other machines that share this
+# directory: parallel --sshlogin HOST1,HOST2 --workdir "$PWD" ...
 set -e
 mkdir -p @{out}
 seq 0 @{last} | parallel --joblog @{out}/joblog --resume --resume-failed @{quoted_command}

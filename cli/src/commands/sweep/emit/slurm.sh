@@ -1,6 +1,6 @@
 #!/bin/sh
-# A sweep in @{shards} shards. Submit with sbatch; tasks that failed or ran out of time can be submitted again
-# with sbatch --array=3,7 THIS: each goes on with what it had finished. When all are done:
+# Runs a sweep in @{shards} shards. Submit it with sbatch. To resume tasks that failed or timed out, resubmit
+# them with sbatch --array=3,7 FILE. When all tasks have finished, run:
 #   wavetank merge @{out}/shard-* --out @{out}/merged
 #SBATCH --job-name=@{name}
 #SBATCH --array=0-@{last}%@{at_once}

@@ -1,0 +1,73 @@
+//! `wavetank metrics`: lists each metric's name, unit, meaning and aggregations.
+
+use std::fmt::Write;
+
+use wavetank::{
+    reports::terminal::style,
+    sim_core::{
+        metrics::METRICS,
+        outcome::{Metric, Unit},
+        threshold::{Aggregate, nearest},
+    },
+};
+
+use super::check::wrap;
+use crate::{
+    exit::{Exit, Failure},
+    screen::Screen,
+};
+
+/// List metrics with their units and aggregations
+#[derive(clap::Args, Debug)]
+#[command(after_help = "\
+Use a metric and one of its aggregations in a threshold
+(--require 'detection.all: p99 < 20s') or with --metric detection.all:p99.
+p(N) is any percentile, such as p(99.9) or p99.
+
+Examples:
+  wavetank metrics
+  wavetank metrics detection")]
+pub struct Args {
+    /// Show only metrics whose name or description contains this text
+    filter: Option<String>,
+}
+
+pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
+    let filter = args.filter.as_deref().unwrap_or_default().to_lowercase();
+    let matches = |m: &&Metric| m.name.contains(&filter) || m.help.to_lowercase().contains(&filter);
+    let mut found: Vec<&Metric> = METRICS.iter().filter(matches).collect();
+    if found.is_empty() {
+        let names: Vec<&str> = METRICS.iter().map(|metric| metric.name).collect();
+        let hint = match nearest(&filter, &names) {
+            Some(name) => format!("did you mean `{name}`?"),
+            None => "run `wavetank metrics` to list all metrics".to_owned(),
+        };
+        return Err(Failure::Usage(format!("no metric matches `{filter}`; {hint}")));
+    }
+    // Group by family, and keep the catalog's order within each family.
+    found.sort_by_key(|metric| metric.name.split('.').next());
+    let entries: Vec<String> = found.iter().map(|metric| entry(metric, screen)).collect();
+    screen.print(&entries.join("\n"))?;
+    Ok(Exit::Passed)
+}
+
+fn entry(metric: &Metric, screen: &Screen) -> String {
+    let mut out = format!("{} ({})\n", screen.style(style::BOLD, metric.name), unit(metric.unit));
+    for line in wrap(metric.help, 78) {
+        let _ = writeln!(out, "  {line}");
+    }
+    let aggregations = format!("Aggregations: {}", Aggregate::spellings(metric).join(", "));
+    let _ = writeln!(out, "  {}", screen.style(style::FAINT, &aggregations));
+    out
+}
+
+const fn unit(unit: Unit) -> &'static str {
+    match unit {
+        Unit::Nanoseconds => "duration",
+        Unit::BytesPerSecond => "B/s",
+        Unit::PacketsPerSecond => "packets/s",
+        Unit::Bytes => "bytes",
+        Unit::Count => "count",
+        Unit::Share => "percent",
+    }
+}

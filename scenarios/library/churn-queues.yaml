@@ -1,14 +1,15 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# One of 128 nodes restarts every second. A joining node rebroadcasts every member it learns
+# about, so the cost of a restart grows with cluster size, but gossip capacity (gossip_nodes
+# packets per gossip_interval) does not.
+#
+# Watch queue.depth and queue.depth.max. Four times the restart rate, four times the nodes or
+# slower gossip fills the queues. That delays failure detection most, because the largest unsent
+# messages go first and suspicions are small.
 version: 1
 name: churn-queues
-description: >-
-  How large may one pool be for its churn before the broadcast queues grow without end?
-  Each second one of 128 nodes restarts and joins again.
-  The news of it is one message, but a joiner broadcasts every member that it learned, so the work of a restart grows
-  with the number of members while a node's sending capacity, gossip_nodes packets per gossip_interval, does not.
-  Look at queue.depth (mean over time) and queue.depth.max. A fourfold rate of restarts, a fourfold pool or a slower
-  gossip fill the queues; long queues delay all news, those of crashes first, since the longest of unsent messages go
-  first and a suspicion is short.
+description: Broadcast queue depth with one restart per second
 seeds: 5
 duration: 2m
 cluster:
@@ -23,5 +24,5 @@ timeline:
   - {at: 10s, every: {mean: 1s}, id: churn, restart: {nodes: {pick: 1, repick: true}, delay: 1s}}
   - {at: 60s, every: 5s, id: change, update: {nodes: {pick: 1, repick: true}, meta_bytes: 64}}
 thresholds:
-  # About 9 messages on average with these settings; three times as many when churn outruns gossip.
+  # About 9 messages with these settings, and three times that when churn outruns gossip.
   queue.depth: ["avg < 15"]

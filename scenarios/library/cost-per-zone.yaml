@@ -1,13 +1,14 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# Two zones have 50 nodes each, with 64 bytes of metadata per node and an update every 30s. An
+# idle cluster sends two probe packets per node per probe interval. Push/pull syncs cost about as
+# much again, and grow with cluster size, metadata size and sync frequency.
+#
+# Peers are chosen at random, so half of all traffic crosses zones (bandwidth.zone). Sizes are
+# payload only: add 28 bytes per packet for UDP and IP headers when estimating cost.
 version: 1
 name: cost-per-zone
-description: >-
-  What does the tuning cost in packets and bytes per node, and how much of it crosses zones?
-  Two zones of 50 nodes with 64 bytes of metadata each, and an update every half minute.
-  A quiet cluster gossips nothing: its packets are probes, two per node and probe interval. Exchanges of the whole
-  state weigh as much again; they grow with members and metadata, and with a shorter push/pull interval.
-  Nobody prefers neighbours, so half of all bytes cross between two equal zones (bandwidth.zone).
-  Sizes are payload; add 28 bytes per datagram for UDP and IP before comparing with a bill.
+description: Per-node and cross-zone bandwidth in two zones
 seeds: 5
 duration: 10m
 cluster:

@@ -1,10 +1,10 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# Compare how long a crash takes to detect with how fast an update spreads. A probe must first
+# reach the crashed node, and then the suspicion must time out before any node declares it dead.
 version: 1
 name: first-crash
-description: >-
-  One of 64 nodes crashes, and a little later another one changes its metadata.
-  Look at how long the crash stays unnoticed (a probe must hit the victim), how long the suspicion runs
-  before anybody declares the victim dead, and how much faster plain news travels than bad news.
+description: A crash and a metadata update in a 64-node cluster
 seeds: 20
 duration: 60s
 cluster:
@@ -16,9 +16,9 @@ timeline:
   - {at: {from: 5s, to: 6s}, id: crash, crash: {nodes: {pick: 1, as: victim}}}
   - {at: {from: 40s, to: 41s}, id: change, update: {nodes: {pick: 1}, meta_bytes: 64}}
 thresholds:
-  # 7.2 s of suspicion (suspicion_mult 4 x log10(64) x 1 s), and the time until a probe hits the victim.
+  # 7.2s of suspicion (suspicion_mult 4 * log10(64) * 1s), plus the time until a probe fails.
   detection.first: ["med < 12s"]
   detection.all: ["p(99) < 20s"]
-  # Not t100: with 8 copies of a message, one update in thirty misses somebody (see update-straggler).
+  # t90, not t100: with 8 retransmits, about 1 update in 30 misses a node (see update-straggler).
   dissemination.t90: ["p(99) < 2s"]
   false_positives.episodes: ["count == 0"]

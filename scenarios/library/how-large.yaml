@@ -1,12 +1,14 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# One node crashes, and later another updates its metadata. Compare cluster sizes with:
+#
+#   wavetank sweep how-large --vary cluster.nodes=100,1000,10000,100000 --out sizes
+#
+# Detection and dissemination times grow logarithmically. Bandwidth per node grows with cluster
+# size, because each push/pull sync carries the full member list.
 version: 1
 name: how-large
-description: >-
-  How large may one pool be? Run it with several sizes and compare:
-  wavetank sweep how-large --vary cluster.nodes=100,1000,10000,100000 --out sizes.
-  One member crashes, a little later another one changes its metadata.
-  Detection grows with the logarithm of the size, and so does the time that news takes; bytes per node grow with the size
-  itself, because each state exchange carries the whole list.
+description: How detection time and bandwidth scale with size
 duration: 90s
 cluster:
   preset: memberlist-lan         # push_pull_interval: 1s fails bandwidth.node

@@ -1,12 +1,12 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# Forty hosts fail silently at 1% packet loss. Two seconds later, a node updates its metadata.
+#
+# Compare detection.all with detection.first, and check dissemination.t999. The update competes
+# with four million suspicions, but the largest unsent messages go first.
 version: 1
 name: hundred-thousand
-description: >-
-  Does one pool of a hundred thousand members notice that a rack is gone, and does it still pass on news meanwhile?
-  Forty hosts die at once and silently, on a network that loses one datagram in a hundred; two seconds later a node
-  changes its metadata.
-  Look at detection.all against detection.first, and at dissemination.t999 of the change: it travels among four million
-  accusations, and the longest unsent messages go first.
+description: A rack failure in a 100,000-node cluster
 duration: 60s
 cluster:
   preset: memberlist-lan         # suspicion_mult: 20 fails detection.all

@@ -1,14 +1,15 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# Five of 100 nodes leave, and each exits as soon as its leave returns. A leave returns after 12
+# transmissions, which take four gossip rounds (800ms), but one round is enough for the cluster to
+# spread it.
+#
+# If the process exits before that first round, it is declared dead about 10s later and every node
+# records a failure (left_as_failed). Allow at least one gossip interval, plus time to drain the
+# node's broadcast queue.
 version: 1
 name: leaver-grace
-description: >-
-  How long must a leaving node stay up so that it counts as left and not as failed?
-  Five of 100 nodes leave, and each stops as soon as its leave returned.
-  A leave returns when its broadcast has been sent as often as any message is: 12 copies, three per gossip tick, so
-  after four ticks or 0.8 s. But a single tick is enough: what three others have heard, the cluster carries on alone.
-  If the process ends before that first tick, nobody has heard anything; the node is
-  probed, suspected and declared dead ten seconds later, and every observer records a failure (left_as_failed).
-  So the grace has to be one gossip interval and not a number of seconds, plus what waits in the leaver's queue.
+description: Shutdown grace period needed for a clean leave
 seeds: 10
 duration: 60s
 cluster:

@@ -1,12 +1,13 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# Dissemination stays fast: each tenfold increase in size adds 100-200ms. Detection slows down
+# more, because the minimum suspicion timeout is suspicion_mult * log10(nodes) * probe_interval,
+# or 24s here.
+#
+# This scenario takes about 2 minutes and 1.4 GB of memory.
 version: 1
 name: million
-description: >-
-  How far does one gossip pool go? A million members, one crash, one update.
-  Nobody has built such a pool. Its news would be quick all the same: each tenfold size costs one or two tenths of a second.
-  Detection is what grows: the least suspicion is suspicion_mult x log10(nodes) x probe_interval, 24 s here, and each member
-  asks one of a million others a second.
-  It takes about two minutes and 1.4 GB.
+description: A crash and an update in a 1,000,000-node cluster
 duration: 60s
 cluster:
   preset: memberlist-lan
@@ -17,5 +18,5 @@ timeline:
   - {at: 2s, id: crash, crash: {nodes: {pick: 1}, kind: host}}
   - {at: 40s, id: change, update: {nodes: {pick: 1}, meta_bytes: 64}}
 thresholds:
-  detection.all: ["max < 45s"]   # suspicion_mult: 20 fails it
+  detection.all: ["max < 45s"]   # fails with suspicion_mult: 20
   dissemination.t999: ["max < 5s"]

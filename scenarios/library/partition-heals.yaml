@@ -1,22 +1,22 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# memberlist heals a partition only while some nodes are still suspect, because suspects are
+# probed and can refute. Once each side has marked the other dead and finished gossiping that, the
+# split is permanent.
+#
+# The outcome depends on the suspicion timeout. With suspicion_mult: 12 the minimum is 22s, and
+# enough suspects remain after 30s. With the default of 4 it is 7s, and the cluster stays split.
+# Watch heal, the plot of dead records, and refutation.time.
 version: 1
 name: partition-heals
-description: >-
-  Does the cluster become one again by itself after a partition of thirty seconds?
-  Only as long as some accusation is still on its way: a node that is merely suspected is still probed, hears of it
-  and refutes. Once both sides hold each other dead and have told so retransmit-limit times, nobody probes the dead
-  and there is nothing to gossip, so two clusters stay two for good.
-  What decides is therefore the suspicion against the length of the cut: with suspicion_mult 12 its shortest time is
-  22 s, and 30 s of cut leave enough suspects over; with the usual 4 it is 7 s and all is lost.
-  Look at heal (never is infinite), at the curve of dead records, and at refutation.time, which is the storm after
-  the heal.
+description: Recovery from a 30-second partition
 seeds: 10
 duration: 5m
 cluster:
   preset: memberlist-lan
   config:
-    suspicion_mult: 12           # 4 fails heal; so does cut.for: 60s
-    retransmit_mult: 6           # many refute at once: copies enough that nobody misses one
+    suspicion_mult: 12           # 4 fails heal, as does a 60s partition
+    retransmit_mult: 6           # extra retransmits, because many nodes refute together
   groups:
     - {name: a, nodes: 40, labels: {zone: east}}
     - {name: b, nodes: 24, labels: {zone: west}}
@@ -27,5 +27,5 @@ network:
 timeline:
   - {at: 10s, for: 30s, id: cut, partition: {groups: [{zone: west}, rest]}}
 thresholds:
-  # One round of probes (63 s) asks every suspect; some seconds more until the refutations are known.
+  # One probe round (63s) reaches every suspect, and refutations take a few more seconds.
   heal: ["max < 90s"]

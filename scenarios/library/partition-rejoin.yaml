@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# After a one-minute partition, each side has marked the other dead (see partition-heals).
+# memberlist cannot recover on its own, so the application must join again, as Serf's reconnect,
+# Consul's retry-join and dskit's rejoin interval do.
+#
+# One join is not enough. A node ignores an alive record for a dead member with the same
+# incarnation, until that member refutes or the dead record expires (gossip_to_the_dead_time plus
+# up to one probe round). The join therefore repeats every 30s. Watch heal and via_pushpull.
 version: 1
 name: partition-rejoin
-description: >-
-  What brings two halves together that no longer know each other?
-  A cut of one minute is too long to heal by itself (see partition-heals): both sides have buried the other.
-  memberlist has no remedy of its own; the application must join again, as Serf's reconnect, Consul's
-  retry-join and dskit's rejoin interval do. Half a minute after the cut one node of one side joins one of the other.
-  Look at heal and via_pushpull. The exchange does not help at once: whom a node holds dead it does not believe
-  alive under the same incarnation. Either the accused hears of it and refutes, or the record is dropped,
-  gossip_to_the_dead_time and up to a round of probes after the death, and then the joined list counts as new.
-  Hence the join is repeated: those who still held a dead record at the first one take it from the next.
+description: Healing a long partition by joining again
 seeds: 10
 duration: 4m
 cluster:
@@ -22,6 +22,6 @@ network:
   latency: 500us
 timeline:
   - {at: 10s, for: 60s, id: cut, partition: {groups: [{zone: west}, rest]}}
-  - {at: 90s, every: 30s, id: rejoin, join: {nodes: b-00, via: [a-00]}}   # only from 235s on: fails heal
+  - {at: 90s, every: 30s, id: rejoin, join: {nodes: b-00, via: [a-00]}}   # at: 235s fails heal
 thresholds:
   heal: ["max < 150s"]

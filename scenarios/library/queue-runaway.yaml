@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# Operators have reported intent queues of 160,000 messages in a 20,000-agent pool with heavy
+# churn. Each restart produces four messages that every node transmits 20 times, and gossip
+# carries only a few hundred messages per second. Serf's intents wait behind all memberlist
+# broadcasts.
+#
+# Check whether queue.depth levels off or keeps rising. The run stops early if the average reaches
+# 2,000 messages per node. Try --nodes 66000, or split the pool.
 version: 1
 name: queue-runaway
-description: >-
-  When do the queues of a large Serf pool run away? Operators have reported intent queues of 160 000 messages in a pool
-  of 20 000 agents with heavy churn.
-  Each restart is four messages that everybody has to tell retransmit_mult x digits(N) = 20 times, and gossip has room for
-  some hundred messages a second. What comes in faster than it goes out stays, and Serf's intents wait behind all of
-  memberlist's.
-  Look at queue.depth and the queues over time: they level off, or they rise for as long as the churn lasts. The run ends
-  early once a node's queues hold 2000 messages on average, and says so.
-  Try --nodes 66000, or split the pool.
+description: Queue growth under churn with 20,000 Serf agents
 duration: 60s
 cluster:
   preset: serf-lan               # churn.every.mean: 50ms fails queue.depth

@@ -1,10 +1,10 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# No node fails for ten minutes, so every suspicion is a mistake. Check that each one is refuted
+# in time. The upper bound on the false-positive rate shows what this many node-hours can prove.
 version: 1
 name: quiet
-description: >-
-  Nothing happens for ten minutes on a network that loses one datagram in a hundred.
-  Every accusation is a mistake here. Look at how many suspicions there are, that each is refuted in time,
-  and at the upper bound of the rate of false positives, which says what so many node-hours can promise.
+description: Baseline bandwidth and false positives at 1% loss
 seeds: 10
 duration: 10m
 cluster:
@@ -16,6 +16,6 @@ network:
 timeline: []
 thresholds:
   false_positives.episodes: ["count == 0"]
-  # About 155 B/s: 120 for probes and their answers, the rest for exchanges of state, which push_pull_interval 5s
-  # makes six times as many.
+  # About 155 B/s: 120 for probes and acks, and the rest for push/pull syncs.
+  # push_pull_interval: 5s makes syncs six times as frequent and fails this threshold.
   bandwidth.node: ["mean < 250B/s"]

@@ -1,13 +1,14 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# Each agent forwards the event to three others every 200ms until it has sent 12 copies, so
+# dissemination time grows logarithmically with cluster size. Handlers see the event 1s later
+# because of coalescing, which the event.t50 to event.t100 metrics exclude.
+#
+# Compare event.t999 with event.t50, and check event.pushpull. An agent that misses every copy
+# gets the event in its next push/pull sync, up to two minutes later.
 version: 1
 name: serf-event
-description: >-
-  How long does a user event take through 200 agents, and does it reach all of them?
-  Each agent that hears it passes it on to three others per gossip tick (200 ms), until it has sent it
-  retransmit_mult x the digits of N = 12 times, so the time grows with the logarithm of the number of agents.
-  Handlers of a stock agent see it a second later, when the coalescer has had its quiet (not part of event.t50 to t100).
-  Look at the curve, at event.t999 against event.t50, and at event.pushpull: who missed every copy gets the event with
-  the next state exchange, up to two minutes later.
+description: A Serf user event spreads to 200 agents
 seeds: 20
 duration: 60s
 cluster:

@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# Serf retries a failed agent for a day. force-leave marks it as left on all agents in about a
+# second, which stops the retries. A live agent refutes a force-leave with a newer join intent and
+# is alive again within two gossip exchanges.
+#
+# With prune, the mistake cannot be refuted: the other agents erase the member, and it keeps
+# running without appearing in their lists. Both stuck_leaving and serf.member.reap should be 0.
 version: 1
 name: serf-force-leave
-description: >-
-  What does force-leave do to a crashed agent, and to one that is alive after all?
-  A crashed one is failed and would be tried again for a day; force-leave makes it left in all lists within a second or so, and
-  nobody tries it any more. Told of a live agent, the others hold it leaving until it hears of that and refutes with a
-  join intent of a later Lamport time: back to alive within two gossip exchanges.
-  With prune the same mistake is beyond refutation: the others erase the member from their lists, and it goes on among
-  them without being in any list but its own.
-  Look at stuck_leaving (nobody) and at serf.member.reap (nobody forgotten).
+description: force-leave on a crashed agent and on a live one
 seeds: 10
 duration: 90s
 cluster:

@@ -1,17 +1,18 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# One of ten agents leaves, and another crashes 30s later. The first broadcasts a Serf leave
+# intent and a memberlist leave, waits leave_propagate_delay, and is never suspected. The second
+# is probed, suspected and marked failed within seconds.
+#
+# Serf retries a failed member every reconnect_interval until reconnect_timeout. It keeps a left
+# member for tombstone_timeout, and during that time push/pull syncs keep advancing the Lamport
+# clocks (clock.member.skew).
+#
+# Watch serf.member.left, serf.member.failed, leave.time and detection.all. left_as_failed is not
+# always 0, because a push/pull sync can make the leave intent look stale.
 version: 1
 name: serf-leave-and-crash
-description: >-
-  How does an agent that left differ from one that crashed, and for how long?
-  One of ten agents leaves, half a minute later another one crashes.
-  The leaver tells twice: an intent of Serf's, which makes it leaving in all lists, then memberlist's own farewell,
-  which makes it left. It is done after two broadcasts and one second of leave_propagate_delay, and nobody ever suspects it.
-  The crashed one says nothing; it is probed, suspected, and failed in all lists after some seconds.
-  What follows differs too: a failed member is tried again every reconnect_interval and kept for reconnect_timeout, a
-  left one is not tried and kept for tombstone_timeout; and while it is kept, state exchanges make the members'
-  clocks run on their own (clock.member.skew), though nothing happens any more.
-  Look at serf.member.left and serf.member.failed, the leaver's own list included, at leave.time, at detection.all, and
-  at left_as_failed: now and then a state exchange outdates the intent at somebody, who then notes a failure.
+description: A graceful leave compared with a crash in Serf
 seeds: 10
 duration: 90s
 cluster:
@@ -23,7 +24,7 @@ timeline:
   - {at: 10s, id: goodbye, leave: {nodes: node-7}}
   - {at: 40s, id: kill, crash: {nodes: node-8}}
 thresholds:
-  left_as_failed: ["count <= 5"]   # of 10 leaves
-  leave.time: ["max < 3s"]      # leave_propagate_delay: 3s, as Consul has it, fails
+  left_as_failed: ["count <= 5"]   # across 10 leaves
+  leave.time: ["max < 3s"]      # fails with Consul's leave_propagate_delay of 3s
   detection.all: ["max < 20s"]
   false_positives.episodes: ["count == 0"]

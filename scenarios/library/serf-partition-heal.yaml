@@ -1,13 +1,15 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# This partition would split a plain memberlist cluster permanently (see partition-heals). In
+# Serf, each agent may try one failed member every reconnect_interval, with a probability that
+# grows with the fraction of failed members. One success triggers a push/pull sync, and gossip
+# does the rest.
+#
+# With 16 agents per side, an attempt occurs about every 2s. Watch heal, reconnect.time and
+# member.flap (failed members that return within a minute).
 version: 1
 name: serf-partition-heal
-description: >-
-  Does a Serf cluster become one again after a cut of a minute, which is for ever in memberlist (see partition-heals)?
-  Yes: every reconnect_interval each agent tries one of its failed members, with a chance that is the share of the failed
-  among its members, and one success is a join: both sides exchange their states and gossip does the rest.
-  With halves of sixteen and the agents' timers out of step somebody tries somebody every two seconds or so, and whoever
-  is reached passes on what it learned; waiting for one's own turn would take half a minute.
-  Look at heal, at reconnect.time and at member.flap: those who were failed and are back within a minute.
+description: Serf reconnects after a one-minute partition
 seeds: 10
 duration: 5m
 cluster:

@@ -1,13 +1,14 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# A query is gossiped and reaches nearly all 100 agents, but each ack and response is a single UDP
+# packet, so 1% are lost. With relay_factor: 3, each is also relayed through three other agents,
+# and is lost only if all four copies are.
+#
+# Watch query.acks.missing, query.responses.missing and query.duplicates (the cost of relaying).
+# Compare query.response.time with the 9.6s query timeout.
 version: 1
 name: serf-query
-description: >-
-  How many acks and answers of a query get back when 1 % of the datagrams are lost, and what does relaying help?
-  A hundred agents are asked. The question is gossiped and reaches practically everybody; each ack and each
-  answer is one datagram, sent once, straight to the asker: one in a hundred is lost for good.
-  With relay_factor 3 each of them travels over three other agents as well, and all four copies must be lost.
-  Look at query.acks.missing and query.responses.missing, at query.duplicates (the price), and at
-  query.response.time against the 9.6 s that a query of a hundred members stays open.
+description: Serf query responses at 1% loss, with relays
 seeds: 10
 duration: 2m
 cluster:
@@ -21,7 +22,7 @@ timeline:
     every: 20s
     times: 5
     id: ask
-    # relay_factor: 0 fails both
+    # relay_factor: 0 fails both *.missing thresholds
     query: {nodes: {pick: 1, repick: true}, name: load, relay_factor: 3, answer: {payload: "0.42", after: {from: 1ms, to: 20ms}}}
 thresholds:
   query.acks.missing: ["count <= 5"]

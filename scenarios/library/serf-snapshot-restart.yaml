@@ -1,15 +1,14 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# Thirty agents leave and restart, 10s apart. A restarted agent tries the members in its snapshot
+# in random order until one responds. A leave clears the snapshot unless rejoin_after_leave is
+# set, so without that setting the agent never rejoins.
+#
+# Watch convergence and left_as_failed. A few agents record a failure because memberlist's leave
+# message reaches them before Serf's leave intent.
 version: 1
 name: serf-snapshot-restart
-description: >-
-  Do agents that leave, stop and start again find their cluster by themselves?
-  From their snapshot: it holds who was alive and the three Lamport clocks, and a restarted agent tries the former members
-  in random order until one answers. But a leave ends what the snapshot remembers, unless rejoin_after_leave is set;
-  without it an agent that left comes back alone and stays alone.
-  Thirty agents restart one after another, ten seconds apart.
-  Look at convergence, and at how few of the others hold a leaver failed (left_as_failed): those whom the farewell of
-  memberlist reached before the intent of Serf, because a message is sent a limited number of times and some of these go
-  to agents that are down.
+description: Serf agents rejoin from snapshots after a restart
 seeds: 5
 duration: 8m
 cluster:
@@ -22,4 +21,4 @@ timeline:
   - {at: 20s, id: rollout, rolling-restart: {nodes: all, every: 10s, down: 2s, leave: true, state: snapshot}}
 thresholds:
   convergence: ["max < 30s"]
-  left_as_failed: ["count < 100"]   # of 5 x 30 x 29
+  left_as_failed: ["count < 100"]   # out of 5 runs * 30 leaves * 29 observers

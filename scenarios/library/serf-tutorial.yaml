@@ -1,16 +1,16 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# Agent 2 joins agent 1, and then agent 1 joins agent 3. All member lists are complete within two
+# gossip rounds. All three agents handle the `log` event 1s after it arrives
+# (user_quiescent_period). The `greet` query filters on role=ui, so only agent 2 acks and
+# responds.
+#
+# Watch query.acks, query.responses and serf.handler.user (two events on three agents). The
+# response arrives immediately, although `serf query` waits for its full 3.2s timeout.
 version: 1
 name: serf-tutorial
-description: >-
-  What do three Serf agents do in the tutorial: join, an event, a query to one of them?
-  Agent 2 joins agent 1, then agent 1 joins agent 3: a join goes both ways, and whoever was not there learns of the
-  rest by gossip, so every list is complete within two gossip ticks.
-  The event log, sent at agent 1, is handled once by all three; handlers see it a second after it arrived, because the
-  agent waits for one second of quiet (user_quiescent_period) in case more events of that name follow.
-  The query greet asks those whose tag role matches ui: all three hear it and pass it on, agent 2 alone acks and answers.
-  Look at query.acks and query.responses (one each), at serf.handler.user (two events at three agents), and
-  note that the answer is there at once although `serf query` returns only when its time is over, after 3.2 s.
-seeds: 1                         # the counts below are those of one run
+description: "The Serf tutorial: join, user events and a query"
+seeds: 1                         # the counts in `thresholds` assume a single run
 duration: 60s
 cluster:
   preset: serf-lan
@@ -28,7 +28,7 @@ timeline:
   - {at: 15s, id: log, user-event: {nodes: node1, name: log, payload: payload}}
   - at: 25s
     id: greet
-    query: {nodes: node1, name: greet, payload: payload, filters: {tags: {role: ui}}, answer: {payload: "hello,node2"}}   # role: apiserver fails both counts
+    query: {nodes: node1, name: greet, payload: payload, filters: {tags: {role: ui}}, answer: {payload: "hello,node2"}}   # role: apiserver fails both query counts
   - {at: 35s, id: memresponse, user-event: {nodes: node1, name: memresponse, payload: xcxx}}
 thresholds:
   convergence: ["max < 1s"]

@@ -1,21 +1,23 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# Eight of 100 nodes repeatedly freeze for 16s and resume briefly, as on an overcommitted host.
+# When one resumes, its timers fire before it reads any acks, so it suspects the nodes it probed
+# and marks its suspects dead.
+#
+# Lifeguard gives unconfirmed suspicions six times as long (suspicion_max_timeout_mult), which
+# leaves time for the refutation to arrive. A value of 1 behaves like plain SWIM. Compare
+# false_positives.episodes for both values. false_positives.records.unimpaired excludes the paused
+# nodes.
 version: 1
 name: starved-nodes
-description: >-
-  What do nodes that get hardly any processor time do to the others?
-  Eight of 100 nodes freeze for 16 s, wake for a moment and freeze again, as on an overcommitted host.
-  When such a node wakes, all its timers have run out and none of the answers has been read yet: it suspects whom it
-  had probed, and buries whom it had suspected. Lifeguard's answer is to give an unconfirmed
-  suspicion six times as long (suspicion_max_timeout_mult): an accuser that nobody joins waits, and hears the
-  refutation at one of its next wakings. With 1 every suspicion has the short time, as in plain SWIM.
-  Look at false_positives.episodes with both values; false_positives.records.unimpaired leaves out what involves the frozen nodes.
+description: False positives caused by CPU-starved nodes
 seeds: 5
 duration: 3m
 cluster:
   preset: memberlist-lan
   nodes: 100
   config:
-    suspicion_max_timeout_mult: 6    # 1 fails
+    suspicion_max_timeout_mult: 6    # 1 fails false_positives.episodes
 network:
   latency: {distribution: lognormal, median: 500us, p99: 3ms}
 timeline:

@@ -1,13 +1,15 @@
 # yaml-language-server: $schema=./scenario.schema.json
+#
+# This scenario also shows the most common keys in a scenario file.
 version: 1
 name: zone-cut
-description: One node crashes; later a zone is cut off for four seconds; then a node changes its metadata.
+description: A crash, a 4-second zone partition and an update
 seed: 1                        # optional, default 1
-seeds: 20                      # optional, default 1: runs seed .. seed + seeds - 1
+seeds: 20                      # optional, default 1: number of runs, starting at `seed`
 duration: 90s                  # simulated time
 cluster:
   preset: memberlist-lan       # memberlist-{lan,wan,local}, serf-{lan,wan,local}, consul-{lan,wan,dev}, nomad, ...
-  config:                      # overrides, snake_case of the Go field names
+  config:                      # overrides; Go field names such as GossipInterval also work
     gossip_interval: 200ms
     retransmit_mult: 4
   start: converged             # converged | empty | joining

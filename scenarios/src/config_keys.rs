@@ -1,8 +1,7 @@
-//! The settings of a node that are a plain value, one line each.
+//! The table of scalar node settings.
 //!
-//! This table is used to read and write scenarios, to make the schema and the reference page, and
-//! to import and export configurations of products: a new setting needs its line here, and its use
-//! in the protocol.
+//! Scenario loading, the JSON Schema, the reference tables and product config import and export all
+//! use this table. To add a setting, add a line here and use the field in the protocol crate.
 
 use std::fmt;
 
@@ -10,18 +9,18 @@ use wavetank_protocol::{Config, Nanos, app, serf};
 
 use crate::{keys::ValueType, parse_duration, write_duration};
 
-/// A value of a setting.
+/// A setting's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfigValue {
-    /// A span of time, in nanoseconds.
+    /// A duration in nanoseconds.
     Duration(Nanos),
-    /// A whole number.
+    /// An integer.
     Number(u64),
-    /// On or off.
+    /// A boolean.
     Flag(bool),
 }
 
-/// As a scenario writes it.
+/// Formats the value in scenario file syntax.
 impl fmt::Display for ConfigValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -32,26 +31,26 @@ impl fmt::Display for ConfigValue {
     }
 }
 
-/// The part of a node's software that a setting or a verb is about.
+/// The software layer that a setting or action belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Layer {
-    /// memberlist, which every node has.
+    /// memberlist, which every node runs.
     Memberlist,
-    /// Serf above it.
+    /// Serf.
     Serf,
-    /// The user's own program above it (`app::Kind::UserProgram`).
+    /// A custom application on memberlist (`app::Kind::UserProgram`).
     UserProgram,
-    /// Alertmanager above it.
+    /// Alertmanager.
     Alertmanager,
-    /// dskit's ring above it.
+    /// dskit's ring.
     Ring,
-    /// Docker's NetworkDB above it.
+    /// Docker's NetworkDB.
     NetworkDb,
 }
 
 impl Layer {
-    /// Whether nodes with these settings have it; those without any other application may have a
-    /// program of the user's own.
+    /// Returns whether nodes with `config` run this layer. Plain memberlist nodes count as able to
+    /// run a custom application.
     pub const fn is_in(self, config: &Config) -> bool {
         match (self, &config.app) {
             (Self::Memberlist, _) => true,
@@ -66,44 +65,50 @@ impl Layer {
     }
 }
 
-/// A key below `cluster.config`, named after the field of [`Config`].
+/// A key under `cluster.config`, named after its [`Config`] field.
 pub struct ConfigKey {
-    /// Its name.
+    /// The canonical snake_case name.
     pub name: &'static str,
-    /// What it is, in a few words.
+    /// The description shown in the schema and the reference.
     pub help: &'static str,
-    /// Least and greatest value of a number or a duration, both included.
+    /// The inclusive minimum and maximum for an integer or duration.
     pub bounds: (u64, u64),
-    /// What it is a setting of.
+    /// The layer that the setting belongs to.
     pub layer: Layer,
     get: fn(&Config) -> Option<ConfigValue>,
     set: fn(&mut Config, ConfigValue),
 }
 
 impl ConfigKey {
-    /// The key of a name.
+    /// Returns the setting with this canonical name.
     ///
     /// # Panics
     ///
-    /// If no key has this name: callers name keys in code.
+    /// Panics if the name is unknown. Do not pass user input.
     pub fn named(name: &str) -> &'static Self {
         let found = CONFIG_KEYS.iter().find(|key| key.name == name);
-        found.unwrap_or_else(|| panic!("`{name}` is no setting"))
+        found.unwrap_or_else(|| panic!("unknown setting `{name}`"))
     }
 
-    /// Its value; `None` if the configuration is without its layer.
+    /// Returns the setting's value, or `None` if `config` lacks its layer.
     pub fn get(&self, config: &Config) -> Option<ConfigValue> {
         (self.get)(config)
     }
 
-    /// Changes it, unless the configuration is without its layer. Errors: it is out of bounds.
+    /// Sets the value. Does nothing if `config` lacks the setting's layer.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the value is out of range.
     pub fn set(&self, config: &mut Config, value: ConfigValue) -> Result<(), String> {
         let (least, most) = self.bounds;
         match value {
             ConfigValue::Number(number) if !(least..=most).contains(&number) => {
-                Err(format!("the simulator takes {least} to {most}, not {number}"))
+                Err(format!("expected a number from {least} to {most}, found {number}"))
             }
-            ConfigValue::Duration(span) if span < least => Err("it must be more than 0".to_owned()),
+            ConfigValue::Duration(span) if span < least => {
+                Err("expected a duration greater than 0".to_owned())
+            }
             _ => {
                 (self.set)(config, value);
                 Ok(())
@@ -111,7 +116,8 @@ impl ConfigKey {
         }
     }
 
-    /// Its value with the preset `serf-lan`, or the default of the application that has it.
+    /// Returns the value in the `serf-lan` preset or, for an application setting, the application's
+    /// default.
     pub fn default(&self) -> ConfigValue {
         static DEFAULTS: [Config; 5] = [
             Config::lan().with_serf(),
@@ -123,7 +129,20 @@ impl ConfigKey {
         DEFAULTS.iter().find_map(|config| self.get(config)).unwrap_or(ConfigValue::Flag(false))
     }
 
-    /// What a scenario may set it to.
+    /// Returns the name of the memberlist or Serf config field, or `None` if no field corresponds
+    /// exactly.
+    pub(crate) fn go_name(&self) -> Option<String> {
+        let is_field = matches!(self.layer, Layer::Memberlist | Layer::Serf)
+            && !["processors", "handler_time", "snapshot", "serf_protocol_version"]
+                .contains(&self.name);
+        let capitalize = |(i, word): (usize, &str)| match (i, word) {
+            (0, "tcp" | "udp") => word.to_uppercase(),
+            _ => word[..1].to_uppercase() + &word[1..],
+        };
+        is_field.then(|| self.name.split('_').enumerate().map(capitalize).collect())
+    }
+
+    /// Returns the type and range of valid values.
     pub(crate) fn value_type(&self) -> ValueType {
         match (self.default(), self.bounds) {
             (ConfigValue::Duration(_), _) => ValueType::Definition("duration"),
@@ -132,22 +151,26 @@ impl ConfigKey {
         }
     }
 
-    /// Parses a value of its type. Errors: what is wrong, and what to write instead (may be empty).
+    /// Parses a value for this setting.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message and a suggested fix, which may be empty.
     pub fn parse(&self, text: &str) -> Result<ConfigValue, (String, String)> {
         let wrong = |what: &str| (format!("expected {what}"), String::new());
         match self.default() {
             ConfigValue::Duration(_) => parse_duration(text).map(ConfigValue::Duration),
             ConfigValue::Flag(_) => {
-                text.parse().map(ConfigValue::Flag).map_err(|_| wrong("true or false"))
+                text.parse().map(ConfigValue::Flag).map_err(|_| wrong("`true` or `false`"))
             }
             ConfigValue::Number(_) => {
-                text.parse().map(ConfigValue::Number).map_err(|_| wrong("a whole number"))
+                text.parse().map(ConfigValue::Number).map_err(|_| wrong("an integer"))
             }
         }
     }
 }
 
-/// A field of a configuration that is a plain value.
+/// A scalar config field.
 trait Field: Copy {
     fn value(self) -> ConfigValue;
     fn set_value(&mut self, value: ConfigValue);
@@ -171,10 +194,10 @@ macro_rules! fields {
 
 fields! { Nanos: Duration; u32: Number; u8: Number; bool: Flag; }
 
-/// The settings of each layer: name, bounds of a number, help.
+/// Defines each layer's settings: name, optional bounds and description.
 macro_rules! config_keys {
     ($($layer:ident { $($name:ident $([$least:expr, $most:expr])? $help:literal;)* })*) => {
-        /// All plain settings, in the order of a resolved scenario.
+        /// All scalar settings, in the order that a resolved scenario lists them.
         pub static CONFIG_KEYS: &[ConfigKey] = &[$($(ConfigKey {
             name: stringify!($name),
             help: $help,
@@ -204,111 +227,111 @@ macro_rules! config_keys {
     };
 }
 
-/// Largest limit for messages of Serf: they travel in one datagram.
+/// Upper bound for Serf's message size limits: a message must fit in one UDP packet.
 const MAX_MESSAGE_SIZE: u64 = 65_000;
 const MAX_EVENT_SIZE: u64 = serf::Config::MAX_USER_EVENT_SIZE as u64;
-/// A setting without an upper bound.
+/// The upper bound of an unbounded setting.
 const NO_MAX: u64 = u64::MAX;
 
 config_keys! {
     Memberlist {
-        tcp_timeout "time-out of dialling, and of each phase of a stream";
-        push_pull_interval "between two state exchanges with a random member; 0: none";
-        probe_interval "between two probes, and the time that one has in all; 0: none";
-        probe_timeout "wait for a direct ack before others are asked";
-        gossip_interval "between two rounds of gossip; 0: none";
-        gossip_to_the_dead_time "how long the dead are gossiped to";
-        dead_node_reclaim_time "after which a dead name may come back at another address; 0: never";
-        indirect_checks [0, 1000] "members that are asked to probe in one's place";
-        retransmit_mult [0, 1000] "how often news is passed on, times the digits of the number of members";
-        suspicion_mult [0, 1000] "how long a suspicion lasts at least, times probe_interval and log10 of the members, which counts 1 at least";
-        suspicion_max_timeout_mult [1, 1000] "how long it lasts without confirmation, times the least";
-        awareness_max_multiplier [1, 1000] "how far a node's own bad health stretches its probes";
-        gossip_nodes [0, 1000] "members that a round of gossip goes to";
-        handoff_queue_depth [1, 1_000_000] "messages that may wait to be handled";
-        udp_buffer_size [512, 67_108_864] "bytes that a packet is filled up to";
-        protocol_version [1, 5] "of memberlist's protocol";
-        processors [1, 1024] "that the process may use (GOMAXPROCS); 1 matters where datagrams have piled up";
-        disable_tcp_pings "no ping by stream beside the indirect ones";
-        enable_compression "messages are compressed";
-        gossip_verify_incoming "with a key, what is not encrypted is refused";
-        gossip_verify_outgoing "with a key, what is sent is encrypted";
-        skip_inbound_label_check "packets without a label are taken, and none with one";
+        tcp_timeout "Timeout for opening a TCP connection, and for each later phase of the exchange.";
+        push_pull_interval "Time between push/pull syncs with a random node. 0 disables them.";
+        probe_interval "Time between probes, and the deadline for each probe. 0 disables probing.";
+        probe_timeout "Time to wait for a direct ack before sending indirect probes.";
+        gossip_interval "Time between gossip rounds. 0 disables gossip.";
+        gossip_to_the_dead_time "How long a node keeps gossiping to dead members.";
+        dead_node_reclaim_time "Time until a dead node's name can be reused at another address. 0 means never.";
+        indirect_checks [0, 1000] "Number of nodes asked to send an indirect probe.";
+        retransmit_mult [0, 1000] "Each node sends a broadcast `retransmit_mult * ceil(log10(N+1))` times, for N members.";
+        suspicion_mult [0, 1000] "The minimum suspicion timeout is `suspicion_mult * max(1, log10(N)) * probe_interval`.";
+        suspicion_max_timeout_mult [1, 1000] "Timeout of an unconfirmed suspicion, as a multiple of the minimum timeout.";
+        awareness_max_multiplier [1, 1000] "Maximum factor by which an unhealthy node lengthens its probe interval.";
+        gossip_nodes [0, 1000] "Number of nodes to gossip to in each round.";
+        handoff_queue_depth [1, 1_000_000] "Maximum number of received messages waiting to be handled.";
+        udp_buffer_size [512, 67_108_864] "Maximum UDP packet size in bytes.";
+        protocol_version [1, 5] "memberlist protocol version.";
+        processors [1, 1024] "CPUs available to the process (`GOMAXPROCS`). A value of 1 changes how a packet backlog is handled.";
+        disable_tcp_pings "Disables the TCP fallback ping that accompanies indirect probes.";
+        enable_compression "Compresses messages.";
+        gossip_verify_incoming "Rejects unencrypted messages when a key is configured.";
+        gossip_verify_outgoing "Encrypts outgoing messages when a key is configured.";
+        skip_inbound_label_check "Accepts unlabeled packets and rejects labeled ones.";
     }
     Serf {
-        broadcast_timeout "how long leave, force-leave and set-tags wait for their message to be sent out";
-        leave_propagate_delay "the wait at the end of a leave";
-        coalesce_period "member events reach handlers together, at the latest after this time";
-        quiescent_period "and as soon as it has been quiet for this time";
-        user_coalesce_period "the same for user events";
-        user_quiescent_period "the same for user events";
-        reap_interval [1, NO_MAX] "between two looks for members to be forgotten";
-        reconnect_interval [1, NO_MAX] "between two attempts to reach a failed member";
-        reconnect_timeout "how long a failed member is kept";
-        tombstone_timeout "how long a left member is kept";
-        flap_timeout "a failed member that returns sooner is a flap";
-        recent_intent_timeout "how long intents about unknown names are kept";
-        queue_check_interval [1, NO_MAX] "between two looks at the queues' depth";
-        handler_time "how long the application takes over each event that reaches it; no field of Serf's";
-        queue_depth_warning [0, 1_000_000_000] "warn from this depth on";
-        max_queue_depth [0, 1_000_000_000] "prune above this depth";
-        min_queue_depth [0, 1_000_000_000] "above 0: the limit is the greater of this and twice the number of members instead";
-        event_buffer [1, 65_536] "slots of the ring that knows which events were heard";
-        query_buffer [1, 65_536] "the same for queries";
-        query_timeout_mult [1, 100_000] "a query's default time is gossip_interval times this times the digits of the number of members";
-        query_response_size_limit [0, MAX_MESSAGE_SIZE] "encoded bytes";
-        query_size_limit [0, MAX_MESSAGE_SIZE] "encoded bytes";
-        user_event_size_limit [0, MAX_EVENT_SIZE] "encoded bytes";
-        serf_protocol_version [2, 5] "of Serf's protocol; queries need 4";
-        snapshot "members keep a snapshot (`SnapshotPath` is set), from which `restart` may bring them back";
-        rejoin_after_leave "a leave does not end what the snapshot remembers";
-        replay_on_join "a join takes old user events too";
-        enable_name_conflict_resolution "two members of one name put it to the vote";
-        disable_coordinates "no effect on the agent, which forgets the key; `quirks: {dead_config: false}` lets it act";
+        broadcast_timeout "How long `leave`, `force-leave` and `set-tags` wait for their broadcast to be sent.";
+        leave_propagate_delay "Extra wait at the end of a leave.";
+        coalesce_period "Maximum time that member events are batched before they reach handlers.";
+        quiescent_period "Idle time after which batched member events are delivered early.";
+        user_coalesce_period "Maximum time that user events are batched before they reach handlers.";
+        user_quiescent_period "Idle time after which batched user events are delivered early.";
+        reap_interval [1, NO_MAX] "Time between checks for members to reap.";
+        reconnect_interval [1, NO_MAX] "Time between attempts to reconnect to a failed member.";
+        reconnect_timeout "How long a failed member is kept before it is reaped.";
+        tombstone_timeout "How long a member that left is kept before it is reaped.";
+        flap_timeout "A failed member that returns within this time counts as a flap.";
+        recent_intent_timeout "How long join and leave intents for unknown nodes are buffered.";
+        queue_check_interval [1, NO_MAX] "Time between queue depth checks.";
+        handler_time "Time the application spends on each event. Not a Serf setting.";
+        queue_depth_warning [0, 1_000_000_000] "Queue depth at which Serf logs a warning.";
+        max_queue_depth [0, 1_000_000_000] "Queue depth above which Serf drops messages.";
+        min_queue_depth [0, 1_000_000_000] "If above 0, replaces `max_queue_depth` with `max(min_queue_depth, 2 * N)`, for N members.";
+        event_buffer [1, 65_536] "Size of the ring buffer that deduplicates user events.";
+        query_buffer [1, 65_536] "Size of the ring buffer that deduplicates queries.";
+        query_timeout_mult [1, 100_000] "The default query timeout is `gossip_interval * query_timeout_mult * ceil(log10(N+1))`.";
+        query_response_size_limit [0, MAX_MESSAGE_SIZE] "Maximum size of an encoded query response in bytes.";
+        query_size_limit [0, MAX_MESSAGE_SIZE] "Maximum size of an encoded query in bytes.";
+        user_event_size_limit [0, MAX_EVENT_SIZE] "Maximum size of an encoded user event in bytes.";
+        serf_protocol_version [2, 5] "Serf protocol version. Queries require 4 or later.";
+        snapshot "Keeps a snapshot (as if `SnapshotPath` were set) that `restart` can restore.";
+        rejoin_after_leave "Keeps the snapshot's member list after a leave, so that the node rejoins on restart.";
+        replay_on_join "Replays past user events when joining.";
+        enable_name_conflict_resolution "Resolves a name conflict between two nodes by majority vote.";
+        disable_coordinates "Disables network coordinates. The Serf agent ignores this setting unless you set `quirks: {dead_config: false}`.";
     }
     UserProgram {
-        broadcast_mult [0, 1000] "how often each node sends a broadcast, times the digits of the number of members (`RetransmitMult` of the program's own queue)";
-        pass_on "who gets a broadcast queues it too";
-        exchange_all "a state exchange carries all that a node has";
-        stream_above [0, 8_388_608] "bytes above which a broadcast goes to each member by stream; 0: none does";
-        stream_queue [0, 1_000_000] "such broadcasts that may wait for the one before; more are dropped";
-        handling_time "how long the program takes over each message that it gets";
-        handling_queue [1, 1_000_000] "messages that may wait for it; more are dropped";
-        max_broadcasts [0, 1_000_000_000] "queued broadcasts above which the rest is dropped";
-        broadcast_check_interval "between two looks at the queue's length";
+        broadcast_mult [0, 1000] "`RetransmitMult` for the application's own broadcast queue.";
+        pass_on "Nodes rebroadcast the messages they receive.";
+        exchange_all "Push/pull syncs include all of a node's application state.";
+        stream_above [0, 8_388_608] "Broadcasts larger than this many bytes are sent to each member over TCP. 0 disables this.";
+        stream_queue [0, 1_000_000] "Maximum number of oversized broadcasts waiting to be sent. The rest are dropped.";
+        handling_time "Time the application spends on each received message.";
+        handling_queue [1, 1_000_000] "Maximum number of messages waiting for the application. The rest are dropped.";
+        max_broadcasts [0, 1_000_000_000] "Maximum number of queued broadcasts. The rest are dropped.";
+        broadcast_check_interval "Time between checks of the broadcast queue length.";
     }
     Alertmanager {
-        peer_timeout "how long a peer waits for each one before it by name";
-        settle_timeout "when a peer notifies at the latest after its start";
-        rejoin_interval "between two attempts to join failed peers (`--cluster.reconnect-interval`)";
-        rejoin_timeout "how long they are tried (`--cluster.reconnect-timeout`)";
-        group_wait "from the first alert of a group to its notification";
-        group_interval [1, NO_MAX] "between two looks at a group";
-        repeat_interval "after which a notification is repeated";
+        peer_timeout "How long a peer waits before notifying, for each peer that sorts before it by name.";
+        settle_timeout "Maximum time after startup that a peer waits before it sends notifications.";
+        rejoin_interval "Time between attempts to reconnect to failed peers (`--cluster.reconnect-interval`).";
+        rejoin_timeout "How long to keep trying to reconnect to a failed peer (`--cluster.reconnect-timeout`).";
+        group_wait "Time from a group's first alert to its first notification.";
+        group_interval [1, NO_MAX] "Time between flushes of an alert group.";
+        repeat_interval "Time after which a notification is sent again.";
     }
     Ring {
-        tokens [0, 100_000] "tokens of each instance, some 5 bytes each in every heartbeat";
-        heartbeat_period [1, NO_MAX] "between two heartbeats of an instance";
-        heartbeat_timeout [1, NO_MAX] "an instance without a heartbeat for so long is unhealthy";
-        left_ingesters_timeout "how long an instance that is gone stays as a tombstone; 0: for ever";
-        unregister "an instance goes from the ring when its process leaves (`unregister_on_shutdown`)";
-        auto_forget "an instance without a heartbeat for so long is written out of the ring; 0: never";
-        max_concurrent_writes [0, 10_000] "packets of gossip that a node sends at once, each over a connection of its own; at least one";
-        packet_dial_timeout "how long such a connection is waited for; 0: as long as the kernel does";
-        rejoin_all_interval "between two joins to all that DNS gives (`rejoin_interval`); 0: none";
-        min_join_backoff [1, NO_MAX] "the wait after a join at the start that reached nobody; it doubles with each attempt";
-        max_join_backoff "the longest such wait";
-        max_join_retries [0, 1_000_000] "such joins in all; 0: no limit";
-        zone_aware "gossip and state exchanges stay within the label `zone`, but for bridges (`zone_aware_routing`)";
-        bridge "these nodes are bridges between zones";
-        ha_pairs [0, 1_000_000] "pairs of Prometheus servers for which the HA tracker keeps an entry";
-        ha_update_timeout [1, NO_MAX] "between two updates of such an entry";
+        tokens [0, 100_000] "Tokens per instance. Each token adds about 5 bytes to every heartbeat.";
+        heartbeat_period [1, NO_MAX] "Time between an instance's heartbeats.";
+        heartbeat_timeout [1, NO_MAX] "Time without a heartbeat after which an instance is unhealthy.";
+        left_ingesters_timeout "How long the tombstone of a removed instance is kept. 0 means forever.";
+        unregister "Removes an instance from the ring when it leaves (`unregister_on_shutdown`).";
+        auto_forget "Time without a heartbeat after which an instance is removed from the ring. 0 means never.";
+        max_concurrent_writes [0, 10_000] "Gossip packets that a node sends concurrently, each on its own TCP connection. 0 is treated as 1.";
+        packet_dial_timeout "Timeout for opening a packet's TCP connection. 0 uses the kernel's timeout.";
+        rejoin_all_interval "Time between rejoins to all addresses in DNS (`rejoin_interval`). 0 disables them.";
+        min_join_backoff [1, NO_MAX] "Initial backoff after a failed join at startup. Doubles with each attempt.";
+        max_join_backoff "Maximum backoff between join attempts.";
+        max_join_retries [0, 1_000_000] "Maximum number of join attempts. 0 means unlimited.";
+        zone_aware "Keeps gossip and push/pull syncs within each `zone` label, except for bridges (`zone_aware_routing`).";
+        bridge "Makes the node a bridge between zones.";
+        ha_pairs [0, 1_000_000] "Number of Prometheus HA pairs in the HA tracker.";
+        ha_update_timeout [1, NO_MAX] "Time between updates of an HA tracker entry.";
     }
     NetworkDb {
-        bulk_sync_interval "between two exchanges of all endpoints with a random node of each network; 0: none";
-        stop_delay "how long a container that stops still serves when it is gone from DNS";
-        managers [0, 1000] "so many nodes, the first, are managers, whom the others join anew each minute";
-        keep_failed "what is on a failed node is hidden and comes back with it, as in Docker's master since August 2026; else it is deleted";
-        before_29 "as Docker up to 28: news passed on delays a node's own, deletions may be missed or hide what is there, and joining a network may take half a minute for each member";
+        bulk_sync_interval "Time between bulk syncs of all endpoints with a random node in each network. 0 disables them.";
+        stop_delay "How long a stopping container keeps serving after it is removed from DNS.";
+        managers [0, 1000] "Number of manager nodes, counted from the first node. Other nodes rejoin the managers every minute.";
+        keep_failed "Hides a failed node's entries and restores them when it returns, as Docker master does since August 2026. Otherwise they are deleted.";
+        before_29 "Emulates Docker 28 and earlier: rebroadcasts delay a node's own updates, deletions can be missed or hide live entries, and joining a network can take 30s per member.";
     }
 }

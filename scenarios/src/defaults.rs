@@ -1,28 +1,26 @@
-//! The scenario that runs when no file is named.
+//! Generated scenarios for commands that are run without a scenario file.
 
 use crate::presets;
 
-/// Length of the quiet stretch of all runs together, in node-minutes: enough for a useful bound on
-/// the rate of false positives.
+/// Total length of the quiet period across all runs, in node-minutes. This is enough for a useful
+/// upper bound on the false-positive rate.
 const QUIET_NODE_MINUTES: u64 = 6_400;
 
-/// The text of a scenario for a preset and a number of nodes: a quiet stretch in which
-/// every accusation is a false positive, then a crash, then a change of metadata. `loss` and
-/// `latency` are written as in a file's `network`.
+/// Returns the default scenario as YAML: a quiet period, a crash and a metadata update. `loss` and
+/// `latency` use the syntax of the `network` section.
 ///
-/// The quiet stretch is the shorter the more nodes there are, from ten minutes to one.
+/// The quiet period shrinks from ten minutes to one as the cluster grows.
 pub fn default_text(preset: &str, nodes: u32, loss: Option<&str>, latency: Option<&str>) -> String {
     const SEEDS: u64 = 10;
     let quiet = (QUIET_NODE_MINUTES / SEEDS / u64::from(nodes.max(1))).clamp(1, 10);
-    // With the slowest profile it takes two and a half minutes until all hold the crashed node
-    // dead.
+    // With the slowest profile, all nodes mark the crashed node dead within 2m30s.
     let (change, end) = (quiet + 4, quiet + 5);
     let (sections, meta) = sections(preset, nodes, loss, latency);
     let workload = workload(preset, quiet);
     format!(
         "version: 1
 name: default
-description: A quiet stretch, then one node crashes, then another changes its metadata.
+description: A quiet period, then a crash, then a metadata update
 seeds: {SEEDS}
 duration: {end}m
 {sections}timeline:
@@ -32,8 +30,7 @@ duration: {end}m
     )
 }
 
-/// What the users of a product do during the quiet stretch of `quiet` minutes, as lines of the
-/// timeline.
+/// Returns timeline lines for the product's typical workload during the first `quiet` minutes.
 fn workload(preset: &str, quiet: u64) -> String {
     match preset {
         "alertmanager" => format!(
@@ -54,13 +51,14 @@ fn workload(preset: &str, quiet: u64) -> String {
     }
 }
 
-/// From this number of nodes on, searches take the scenario for large clusters.
+/// Cluster size at which tuning switches to the large-cluster schedule.
 const LARGE_CLUSTER_NODES: u32 = 500;
 
-/// The text of a scenario for searches: as many crashes and updates as fit into little simulated
-/// time without overlapping. Every accusation of a running node is a false positive. All times are
-/// multiplied by `time_scale`, the period of the slowest timers in seconds: 1 for the LAN profile's
-/// probes.
+/// Returns the tuning scenario as YAML: non-overlapping crashes and updates packed into a short
+/// run.
+///
+/// All times are multiplied by `time_scale`, the period of the slowest timer in seconds (1 for the
+/// LAN profile).
 pub fn tuning_text(
     preset: &str,
     nodes: u32,
@@ -70,9 +68,9 @@ pub fn tuning_text(
 ) -> String {
     let (sections, meta) = sections(preset, nodes, loss, latency);
     let scaled = |seconds: u64| seconds * time_scale.clamp(1, 60);
-    // One node in eight crashes at most, or a single one, so that the cluster keeps its size. In a
-    // large cluster an update takes as long to simulate as minutes without one, and only those
-    // bound the rate of false positives.
+    // Crash at most one node in eight (but at least one), so that the cluster size stays about the
+    // same. In a large cluster, one update costs as much to simulate as several quiet minutes, and
+    // only quiet time bounds the false-positive rate.
     let large = nodes >= LARGE_CLUSTER_NODES;
     let (crashes, updates) = if large { (2, 3) } else { ((nodes / 8).clamp(1, 3), 6) };
     let (crash_every, update_every, end) = if large { (60, 60, 240) } else { (30, 15, 120) };
@@ -83,7 +81,7 @@ pub fn tuning_text(
     format!(
         "version: 1
 name: tuning
-description: Nodes crash and others change their metadata, one after another.
+description: A series of crashes and metadata updates
 duration: {end}s
 {sections}timeline:
   - {{at: {{from: {crash_from}s, to: {crash_to}s}}, every: {crash_every}s, times: {crashes}, id: crash, crash: {{nodes: {{pick: 1, repick: true}}}}}}
@@ -92,11 +90,10 @@ duration: {end}s
     )
 }
 
-/// The sections `cluster` and `network`, and the length of updated metadata in bytes.
+/// Returns the `cluster` and `network` sections, and the metadata size in bytes to use for updates.
 fn sections(preset: &str, nodes: u32, loss: Option<&str>, latency: Option<&str>) -> (String, u16) {
     let sizes = presets::get(preset).map(|preset| preset.announced_sizes);
     let mut text = format!("cluster:\n  preset: {}\n  nodes: {nodes}\n", one_line(preset));
-    text.extend(sizes.map(presets::AnnouncedSizes::lines));
     if loss.or(latency).is_some() {
         text += "network:\n";
     }
@@ -106,7 +103,7 @@ fn sections(preset: &str, nodes: u32, loss: Option<&str>, latency: Option<&str>)
     (text, sizes.map(|sizes| sizes.meta_bytes).filter(|bytes| *bytes > 0).unwrap_or(64))
 }
 
-/// A value from the command line without line breaks, so that it cannot add lines to the scenario.
+/// Replaces line breaks, so that a command-line value cannot inject lines into the scenario.
 fn one_line(value: &str) -> String {
     value.replace(['\n', '\r'], " ")
 }

@@ -1,23 +1,25 @@
-//! Writes changes into the text of a scenario, where a person would write them; comments and all
-//! other lines stay as they are.
+//! Edits a scenario's YAML in place, preserving comments and unrelated lines.
 //!
-//! [`load`] with [`Overrides`] decides what a change means; here it is only put into its place. The
-//! edited text is checked: it must give the same scenario as the overrides do.
+//! [`load`] with [`Overrides`] defines what a change means. An edit is accepted only if the edited
+//! text loads to the same scenario.
 
 use std::ops::Range;
 
 use crate::{
-    CheckedScenario, Overrides, Problems, Source, load,
+    CheckedScenario, Overrides, Problems, Source, SourceMap, go_names, load,
     overrides::{index_of, path_parts},
     yaml::{Node, NodeKind, documents},
 };
 
-/// The error where the text has no place for a change.
-const NO_PLACE: &str = "there is no place for this in the text as it is written; change it by hand";
+/// The error for YAML whose layout does not allow an in-place edit.
+const NO_PLACE: &str = "cannot apply this change automatically; edit the YAML by hand";
 
-/// The text with the overrides `set` and `nodes` in it. If the text has no place for one of them,
-/// it is replaced by the resolved scenario, with every default written out. Errors: all problems of
-/// the text and the changes.
+/// Returns `text` with the `set` and `nodes` overrides written into it. Falls back to the resolved
+/// scenario if an override cannot be applied in place.
+///
+/// # Errors
+///
+/// Returns all problems in the text and the overrides.
 pub fn change(text: &str, changes: &Overrides) -> Result<String, Problems> {
     let wanted = load(Source::new("scenario", text), changes)?;
     let edited = || {
@@ -34,8 +36,11 @@ pub fn change(text: &str, changes: &Overrides) -> Result<String, Problems> {
     Ok(edited().unwrap_or_else(|| wanted.resolved()))
 }
 
-/// The text with one more entry at the end of its timeline. Errors: a problem of the result, in
-/// words.
+/// Appends an event to the timeline and returns the new text.
+///
+/// # Errors
+///
+/// Fails if the text cannot be edited in place or the result is invalid.
 pub fn add_entry(text: &str, entry: &str) -> Result<String, String> {
     let root = tree(text).ok_or(NO_PLACE)?;
     let timeline = root.pair("timeline");
@@ -58,8 +63,12 @@ pub fn add_entry(text: &str, entry: &str) -> Result<String, String> {
     validated(new)
 }
 
-/// The text without an entry of its timeline, counted from 0. Errors: a problem of the result, in
-/// words: another entry may need it.
+/// Removes the timeline event at a zero-based index and returns the new text.
+///
+/// # Errors
+///
+/// Fails if the text cannot be edited in place or the result is invalid, for example because
+/// another event refers to the removed one.
 pub fn remove_entry(text: &str, index: usize) -> Result<String, String> {
     let root = tree(text).ok_or(NO_PLACE)?;
     let timeline = root.pair("timeline").ok_or(NO_PLACE)?;
@@ -74,7 +83,7 @@ pub fn remove_entry(text: &str, index: usize) -> Result<String, String> {
     validated(format!("{}{}", &text[..line_start(text, from)], &text[end..]))
 }
 
-/// Returns the text if it is a valid scenario. Errors: its problems, in short.
+/// Returns `text` if it is a valid scenario, or its problems on one line.
 fn validated(text: String) -> Result<String, String> {
     match load(Source::new("scenario", &text), &Overrides::default()) {
         Ok(_) => Ok(text),
@@ -82,13 +91,16 @@ fn validated(text: String) -> Result<String, String> {
     }
 }
 
-/// The tree of a scenario's text; `None` if the text is empty or no YAML.
+/// Parses a scenario and normalizes its setting names. Returns `None` for empty or invalid YAML.
 fn tree(text: &str) -> Option<Node> {
     let allows_tags_and_documents = false;
-    documents(text, 0, 0..text.len(), allows_tags_and_documents).0?.pop()
+    let mut root = documents(text, 0, 0..text.len(), allows_tags_and_documents).0?.pop()?;
+    // Duplicate keys are reported when the text is loaded.
+    go_names::normalize(&mut root, &SourceMap::default(), &mut Vec::new());
+    Some(root)
 }
 
-/// Whether a list or map stands in brackets.
+/// Returns whether a list or map is in flow style (in brackets).
 fn is_flow(text: &str, node: &Node) -> bool {
     text[node.span.from..].starts_with(['{', '['])
 }
@@ -101,17 +113,18 @@ fn line_end(text: &str, at: usize) -> usize {
     text[at..].find('\n').map_or(text.len(), |end| at + end)
 }
 
-/// The dash before an item of a block list: its byte in the text, and its column.
+/// Returns the byte offset and column of the dash before a block list item.
 fn item_dash(text: &str, item: &Node) -> Option<(usize, usize)> {
     let start = line_start(text, item.span.from);
     let column = text[start..item.span.from].find('-')?;
     Some((start + column, column))
 }
 
-/// The text with the value at a path replaced or added; `None` if there is no place for it.
+/// Replaces or adds the value at `path`. Returns `None` if that cannot be done in place.
 fn set(text: &str, path: &str, value: &str) -> Option<String> {
     let root = tree(text)?;
-    let parts = path_parts(path).ok()?;
+    let path = go_names::canonical_path(path);
+    let parts = path_parts(&path).ok()?;
     let mut node = &root;
     for (i, (part, _)) in parts.iter().enumerate() {
         let next = match &node.kind {
@@ -128,7 +141,7 @@ fn set(text: &str, path: &str, value: &str) -> Option<String> {
     (!node.span.range().is_empty()).then(|| replace(text, node.span.range(), value))
 }
 
-/// The text with a value added at the end of a map, under the keys of `path`.
+/// Appends a value to `map`, nested under the keys in `path`.
 fn insert(text: &str, map: &Node, path: &[(&str, usize)], value: &str) -> Option<String> {
     let keys: Vec<&str> = path.iter().map(|(key, _)| *key).collect();
     let pair = format!("{}: {value}{}", keys.join(": {"), "}".repeat(keys.len() - 1));
@@ -147,8 +160,8 @@ fn replace(text: &str, range: Range<usize>, with: &str) -> String {
     format!("{}{with}{}", &text[..range.start], &text[range.end..])
 }
 
-/// The text with as many nodes in each group as `wanted` has. Node names have as many digits as the
-/// largest index, so names in the timeline are changed too.
+/// Resizes each group to match `wanted`. Also renames nodes in the timeline, because indices are
+/// padded to the width of the largest.
 fn resize(text: &str, wanted: &CheckedScenario) -> Option<String> {
     let old = load(Source::new("scenario", text), &Overrides::default()).ok()?.plan.cluster;
     let new = &wanted.plan.cluster;
@@ -176,8 +189,8 @@ fn resize(text: &str, wanted: &CheckedScenario) -> Option<String> {
     Some(text)
 }
 
-/// Collects where old names stand in the text, in its order, each with its new name. `names` are
-/// pairs of both.
+/// Collects the span of each old node name with its replacement, in source order. `names` contains
+/// (old, new) pairs.
 fn find_names<'n>(
     node: &Node,
     names: &'n [(String, String)],
@@ -232,6 +245,19 @@ mod tests {
         let text = "version: 1\nname: a\nduration: 9s\ncluster: {nodes: 8}\ntimeline:\n  - {at: 1s, crash: node-3} # !\n";
         let later = change(text, &changes(&[("timeline.crash-1.at", "2s")], None));
         assert_eq!(later, Ok(text.replace("at: 1s", "at: 2s")));
+    }
+
+    #[test]
+    fn a_setting_is_replaced_in_either_spelling() {
+        for key in ["GossipNodes", "gossip_nodes"] {
+            let text = format!(
+                "version: 1\nname: a\nduration: 9s\ncluster: {{nodes: 8, config: {{{key}: 4}}}}\n"
+            );
+            for path in ["cluster.config.GossipNodes", "cluster.config.gossip_nodes"] {
+                let changed = change(&text, &changes(&[(path, "5")], None));
+                assert_eq!(changed, Ok(text.replace(": 4", ": 5")));
+            }
+        }
     }
 
     #[test]

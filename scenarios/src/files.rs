@@ -1,4 +1,4 @@
-//! Reading files of bounded size. A scenario may name files, but only in its own folder.
+//! Size-limited file reading. A scenario can refer only to files inside its own directory.
 
 use std::{
     fs::{self, File},
@@ -6,30 +6,38 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-/// Largest size of a scenario or a configuration.
+/// Maximum size of a scenario or product config file, in bytes.
 pub const MAX_FILE_BYTES: u64 = 16 << 20;
-/// Largest size of a file that a scenario names: a table of latencies.
+/// Maximum size of a latency table file, in bytes.
 const MAX_TABLE_BYTES: u64 = 4 << 20;
 
-/// The text of a file or a pipe. Errors, as a part of a sentence: it cannot be read, is longer than
-/// `max_bytes`, or is no text.
+/// Reads a file or pipe into a string.
+///
+/// # Errors
+///
+/// Fails if the input is unreadable, larger than `max_bytes` or not UTF-8. The message does not
+/// include the path.
 pub fn read_text(path: &Path, max_bytes: u64) -> Result<String, String> {
     read_text_from(File::open(path).map_err(|error| error.to_string())?, max_bytes)
 }
 
-/// The same of anything that can be read, such as standard input.
+/// Reads a stream, such as standard input, into a string.
+///
+/// # Errors
+///
+/// Fails if the input is unreadable, larger than `max_bytes` or not UTF-8.
 pub fn read_text_from(reader: impl Read, max_bytes: u64) -> Result<String, String> {
     let mut bytes = Vec::new();
     reader.take(max_bytes + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
     if bytes.len() as u64 > max_bytes {
-        return Err(format!("it is longer than {} MiB", max_bytes >> 20));
+        return Err(format!("file is larger than {} MiB", max_bytes >> 20));
     }
-    String::from_utf8(bytes).map_err(|_| "it is no text in UTF-8".to_owned())
+    String::from_utf8(bytes).map_err(|_| "file is not valid UTF-8".to_owned())
 }
 
-/// A reader for [`Source::with_files`](crate::Source::with_files) of files in a folder or below it.
-/// A symbolic link that leads elsewhere is refused: a foreign scenario must not read
-/// other files of the machine.
+/// Returns a reader for [`Source::with_files`](crate::Source::with_files) that is confined to a
+/// directory tree. Symbolic links that point outside it are rejected, so that an untrusted scenario
+/// cannot read other files.
 pub fn files_in(folder: &Path) -> impl Fn(&str) -> Result<String, String> + '_ {
     let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
     move |name| {
@@ -38,13 +46,13 @@ pub fn files_in(folder: &Path) -> impl Fn(&str) -> Result<String, String> + '_ {
     }
 }
 
-/// The path of a file that is named relative to a folder. Errors: it lies outside, or is no regular
-/// file.
+/// Resolves `name` relative to a directory. Fails if the path is outside the directory or is not a
+/// regular file.
 fn path_inside(folder: &Path, name: &str) -> Result<PathBuf, String> {
-    let outside = || "it is not in the folder of the scenario or below".to_owned();
+    let outside = || "path is outside the scenario's directory".to_owned();
     let root = folder.canonicalize().map_err(|error| error.to_string())?;
     let named = root.join(name);
-    // The error for a path outside must not tell whether the file exists.
+    // The error for an outside path must not reveal whether the file exists.
     let mut depth = 0_i32;
     for part in named.strip_prefix(&root).map_err(|_| outside())?.components() {
         depth += if part == Component::ParentDir { -1 } else { 1 };
@@ -56,9 +64,9 @@ fn path_inside(folder: &Path, name: &str) -> Result<PathBuf, String> {
     if !file.starts_with(&root) {
         return Err(outside());
     }
-    // A pipe or a device may have no end, or wait for ever.
+    // A pipe or device could be endless or block forever.
     if !fs::metadata(&file).is_ok_and(|it| it.is_file()) {
-        return Err("it is no regular file".to_owned());
+        return Err("not a regular file".to_owned());
     }
     Ok(file)
 }
@@ -89,19 +97,22 @@ mod tests {
             assert_eq!(read(name).as_deref(), Ok(wanted));
         }
         let mut refused = vec![
-            ("../secret", "not in the folder"),
-            ("../none", "not in the folder"),
-            ("below/../../secret", "not in the folder"),
-            (absolute.as_str(), "not in the folder"),
-            ("/dev/zero", "not in the folder"),
-            ("below", "no regular file"),
+            ("../secret", "outside the scenario's directory"),
+            ("../none", "outside the scenario's directory"),
+            ("below/../../secret", "outside the scenario's directory"),
+            (absolute.as_str(), "outside the scenario's directory"),
+            ("/dev/zero", "outside the scenario's directory"),
+            ("below", "not a regular file"),
             ("none", "No such file"),
-            ("long", "longer than 4 MiB"),
-            ("binary", "no text"),
+            ("long", "larger than 4 MiB"),
+            ("binary", "not valid UTF-8"),
         ];
         if cfg!(unix) {
             assert_eq!(read("in").as_deref(), Ok("mine/below/b"));
-            refused.extend([("out", "not in the folder"), ("up/secret", "not in the folder")]);
+            refused.extend([
+                ("out", "outside the scenario's directory"),
+                ("up/secret", "outside the scenario's directory"),
+            ]);
         }
         for (name, wanted) in refused {
             let error = read(name).expect_err(name);
@@ -114,6 +125,6 @@ mod tests {
     fn what_has_no_end_is_refused() {
         let error =
             read_text_from(std::io::repeat(b'a'), MAX_FILE_BYTES).expect_err("it has no end");
-        assert_eq!(error, "it is longer than 16 MiB");
+        assert_eq!(error, "file is larger than 16 MiB");
     }
 }

@@ -1,48 +1,47 @@
-//! Descriptions of the keys of a scenario. Each key is described on one line, beside the code that
-//! reads it.
+//! Declarations of scenario keys. Each key is declared next to the code that reads it.
 //!
-//! Readers take defaults, bounds and words from these descriptions, and the schema and the
-//! reference page are made from them.
+//! Readers get defaults, bounds and enum values from these declarations. The JSON Schema and the
+//! reference tables are generated from them.
 
-/// A key of a map.
+/// The declaration of a map key.
 pub(crate) struct Key {
-    /// Its name.
+    /// The key's name.
     pub name: &'static str,
-    /// What holds without it.
+    /// The behavior when the key is omitted.
     pub default: KeyDefault,
-    /// What its value is.
+    /// The value's type.
     pub value_type: ValueType,
-    /// What it means, in a sentence.
+    /// The description shown in the schema and the reference.
     pub help: &'static str,
 }
 
-/// What holds without a key.
+/// The behavior when a key is omitted.
 #[derive(Clone, Copy)]
 pub(crate) enum KeyDefault {
-    /// Not described: nothing, or the first word of [`ValueType::Word`].
+    /// No documented default. For [`ValueType::Word`], the first word is the default.
     Implicit,
-    /// This value, as a scenario writes it.
+    /// A default value in scenario file syntax.
     Value(&'static str),
-    /// There is no default: the key is required. This is an example of a value.
+    /// The key is required. Contains an example value for error messages.
     Required(&'static str),
-    /// A default that depends on other keys, in words.
+    /// A description of a default that depends on other keys.
     Described(&'static str),
 }
 
-/// What the value of a key is.
+/// The type of a key's value.
 #[derive(Clone, Copy)]
 pub(crate) enum ValueType {
-    /// A quantity, a text or the like, by the name of its definition in the schema.
+    /// A type defined in the schema's `definitions`, by name.
     Definition(&'static str),
-    /// A whole number between two, both included.
+    /// An integer in an inclusive range.
     Number(u64, u64),
     /// `true` or `false`.
     Flag,
     /// One of these words; the first is the default.
     Word(&'static [&'static str]),
-    /// The same, where the word may also stand as a key of its own: `{lognormal, median: 1ms}`.
+    /// One of these words, which may also be written as a bare key: `{lognormal, median: 1ms}`.
     WordOrKey(&'static [&'static str]),
-    /// A text that matches this pattern; empty: any.
+    /// A string that matches this pattern. An empty pattern matches any string.
     Text(&'static str),
     /// A map.
     Map(Keys),
@@ -52,11 +51,11 @@ pub(crate) enum ValueType {
     Maps(Keys),
 }
 
-/// The keys of a map, in tables that others may share.
+/// A map's keys, split into tables so that maps can share them.
 pub(crate) type Keys = &'static [&'static [Key]];
 
-/// A table of keys. After the name stands `default "0s"`; or `required "30s"`, with an example; or
-/// `otherwise "none"`, the default in words. See [`KeyDefault`].
+/// Declares a table of keys. A name may be followed by `default "0s"`, `required "30s"` (an example
+/// value) or `otherwise "none"` (a described default). See [`KeyDefault`].
 macro_rules! keys {
     ($($name:literal $($how:ident $value:literal)? : $value_type:expr, $help:literal;)*) => {
         &[$($crate::keys::Key {
@@ -75,9 +74,9 @@ pub(crate) use keys;
 
 pub(crate) const DURATION: ValueType = ValueType::Definition("duration");
 pub(crate) const SHARE: ValueType = ValueType::Definition("share");
-/// One duration, or a range from which one is drawn.
+/// A duration, or a range to sample one from.
 pub(crate) const DURATION_OR_RANGE: ValueType = ValueType::Definition("times");
-/// A selector without `pick`: it means the same nodes each time.
+/// A selector without `pick`, which always selects the same nodes.
 pub(crate) const FIXED_SELECTOR: ValueType = ValueType::Definition("fixed");
 /// A count without an upper bound.
 pub(crate) const COUNT: ValueType = ValueType::Number(1, u32::MAX as u64);

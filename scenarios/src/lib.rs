@@ -1,8 +1,9 @@
-//! Scenario files: YAML text to a checked [`Plan`], with every problem of a file reported at once.
+//! Parses and validates scenario files, turning YAML into a [`Plan`].
 //!
-//! The text is parsed to a tree whose nodes know where they stand in the text; options change the
-//! tree; readers lower it to a plan. They collect problems, and the resolved scenario: the same
-//! with every default written out. A plan that leaves this crate needs no further check.
+//! Loading has three steps: parse the text into a tree with source spans, apply command-line
+//! overrides to the tree, and lower the tree to a plan. Lowering reports all problems in one pass.
+//! It also produces the resolved scenario, in which every default is explicit. A plan returned by
+//! this crate needs no further validation.
 //!
 //! ```
 //! use wavetank_scenarios::{Overrides, Source, load};
@@ -15,6 +16,7 @@ mod config_keys;
 mod defaults;
 pub mod edit;
 pub mod files;
+mod go_names;
 mod keys;
 pub mod library;
 mod lower;
@@ -34,6 +36,7 @@ use wavetank_sim_core::{plan::Plan, threshold::Threshold};
 pub use config_keys::{CONFIG_KEYS, ConfigKey, ConfigValue, Layer};
 pub use defaults::{default_text, tuning_text};
 pub use files::files_in;
+pub use go_names::canonical_key;
 pub use lower::cluster::MAX_NODES;
 pub use overrides::Overrides;
 pub use problem::{Problem, Problems, Severity, SourceMap, SourceSpan};
@@ -49,89 +52,85 @@ pub(crate) use wavetank_sim_core::units;
 use read::ReadContext;
 use resolved::ResolvedValue;
 
-/// The text of a scenario and where it came from.
+/// A scenario's YAML text and its origin.
 #[derive(Clone, Copy)]
 pub struct Source<'a> {
-    /// Path of the file or name of a built-in, for messages.
+    /// File path or built-in scenario name, shown in error messages.
     pub name: &'a str,
-    /// The text.
+    /// The YAML text.
     pub text: &'a str,
-    /// Reads files that the scenario names (`latency: {file: ...}`); without it such a key is an
-    /// error.
+    /// Reads files that the scenario refers to (`latency: {file: ...}`). If `None`, such keys are
+    /// errors.
     pub files: Option<FileReader<'a>>,
 }
 
 impl<'a> Source<'a> {
-    /// A text that may name no files.
+    /// Creates a source that cannot refer to other files.
     pub fn new(name: &'a str, text: &'a str) -> Self {
         Self { name, text, files: None }
     }
 
-    /// The same text with a way to read the files that it names.
+    /// Sets the reader for files that the scenario refers to.
     #[must_use]
     pub fn with_files(self, files: FileReader<'a>) -> Self {
         Self { files: Some(files), ..self }
     }
 }
 
-/// The full path of a key that may be given by the bare name of a setting: `gossip_nodes` is
-/// `cluster.config.gossip_nodes`, and `loss` is `network.loss`. A name that is nearly that of a
-/// setting gets the same path, where it is reported as misspelt. Other paths are returned
-/// unchanged.
+/// Expands a setting name to its canonical override path.
+///
+/// `gossip_nodes` and `GossipNodes` become `cluster.config.gossip_nodes`, and `loss` becomes
+/// `network.loss`. A misspelled setting is also placed under `cluster.config`, so that loading
+/// suggests the right name. In any other path, only Go field names are replaced.
 pub fn full_path(key: &str) -> String {
     if matches!(key, "loss" | "latency") {
         return format!("network.{key}");
     }
-    let non_plain = lower::config::NON_PLAIN_KEYS.iter().map(|key| key.name);
-    let names: Vec<&str> = CONFIG_KEYS.iter().map(|key| key.name).chain(non_plain).collect();
+    let key = canonical_key(key);
+    let names: Vec<&str> = go_names::setting_names().collect();
     let sections: Vec<&str> = lower::SECTIONS.iter().map(|section| section.name).collect();
     let is_near = |words: &[&str]| nearest(key, words.iter().copied()).is_some();
     let near = is_near(&names) && !is_near(&sections);
     if !key.contains(['.', '[']) && (names.contains(&key) || near) {
         format!("cluster.config.{key}")
     } else {
-        key.to_owned()
+        go_names::canonical_path(key)
     }
 }
 
-/// The verbs of the timeline: name, help, and whether it is a condition, which may have a duration
-/// (`for`).
+/// Returns each timeline action's name, its description, and whether it accepts `for`.
 pub fn verbs() -> impl Iterator<Item = (&'static str, &'static str, bool)> {
     lower::verbs::all().map(|verb| (verb.name, verb.help, verb.duration_error_help.is_empty()))
 }
 
-/// A scenario without errors, ready to run.
+/// A validated scenario, ready to run.
 #[derive(Clone, Debug)]
 pub struct CheckedScenario {
-    /// What is to be run.
+    /// The simulation plan.
     pub plan: Plan,
     /// The file's `description`; may be empty.
     pub description: String,
-    /// What the report is judged by, in file order.
+    /// The pass/fail thresholds, in file order.
     pub thresholds: Vec<Threshold>,
     /// `blake3:<hex>` of the resolved scenario without `description`, `seed` and `seeds`.
     pub hash: String,
-    /// What is legal but probably not meant.
+    /// Warnings about input that is valid but probably unintended.
     pub warnings: Problems,
-    /// How long address and metadata of members of the preset's product usually are, if the file
-    /// does not give their lengths; a warning says so.
-    pub missing_sizes: Option<presets::AnnouncedSizes>,
-    /// The settings that the file starts from.
+    /// The preset that supplies the default settings.
     pub preset: &'static presets::Preset,
-    /// Texts of cluster labels by `Label::id`; the first is empty.
+    /// Cluster label strings, indexed by `Label::id`. The first is empty.
     pub labels: Vec<String>,
     resolved: ResolvedValue,
 }
 
 impl CheckedScenario {
-    /// The scenario as YAML with every default written out. It loads back to an equal plan, but for
-    /// the entries' line numbers.
+    /// Returns the scenario as YAML with every default made explicit. Loading the result gives an
+    /// equal plan, except for line numbers.
     pub fn resolved(&self) -> String {
         self.resolved.document()
     }
 
-    /// Every key of the resolved scenario with its value, in the order of the file; keys as `--set`
-    /// takes them.
+    /// Returns every `--set` path in the resolved scenario with its value, in file order.
     pub fn settings(&self) -> Vec<(String, String)> {
         let mut settings = Vec::new();
         self.resolved.flatten("", &mut settings);
@@ -139,8 +138,11 @@ impl CheckedScenario {
     }
 }
 
-/// Reads a scenario with changes from the command line. Errors: all problems, in the order of the
-/// text.
+/// Loads a scenario and applies command-line overrides.
+///
+/// # Errors
+///
+/// Returns all problems found, in source order.
 pub fn load(source: Source<'_>, overrides: &Overrides) -> Result<CheckedScenario, Problems> {
     let mut all = vec![(source.name.to_owned(), source.text.to_owned())];
     all.extend(overrides.texts());
@@ -149,6 +151,7 @@ pub fn load(source: Source<'_>, overrides: &Overrides) -> Result<CheckedScenario
     let Some(mut root) = yaml::parse(&texts, 0, 0, &mut problems) else {
         return Err(Problems(problems));
     };
+    go_names::normalize(&mut root, &texts, &mut problems);
     overrides.apply(&mut root, &texts, &mut problems);
     let cx = ReadContext::new(&texts, source.files, overrides.nodes.is_some(), problems);
     lower::read(&cx, &root).ok_or_else(|| {

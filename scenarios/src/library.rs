@@ -3,7 +3,7 @@
 /// A built-in scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Builtin {
-    /// Name, as given to `wavetank run`.
+    /// The name to pass to `wavetank run`.
     pub name: &'static str,
     /// The YAML text.
     pub text: &'static str,
@@ -11,7 +11,7 @@ pub struct Builtin {
 
 macro_rules! builtins {
     ($($name:literal)*) => {
-        /// All built-in scenarios; `first-crash` is the one of `make demo`.
+        /// All built-in scenarios, in the order that they are listed.
         const BUILTINS: &[Builtin] = &[$(Builtin {
             name: $name,
             text: include_str!(concat!("../library/", $name, ".yaml")),
@@ -53,26 +53,20 @@ builtins! {
 }
 
 impl Builtin {
-    /// The first sentence of its description.
+    /// Returns the scenario's one-line description.
     pub fn summary(&self) -> String {
         let scenario =
             crate::load(crate::Source::new(self.name, self.text), &crate::Overrides::default());
-        let description = scenario.map(|s| s.description).unwrap_or_default();
-        let words: Vec<&str> = description.split_whitespace().collect();
-        let text = words.join(" ");
-        match text.find(". ") {
-            Some(end) => text[..=end].to_owned(),
-            None => text,
-        }
+        scenario.map(|s| s.description).unwrap_or_default()
     }
 }
 
-/// All built-in scenarios.
+/// Returns all built-in scenarios.
 pub fn list() -> &'static [Builtin] {
     BUILTINS
 }
 
-/// The built-in scenario of a name.
+/// Returns the built-in scenario with this name, if any.
 pub fn get(name: &str) -> Option<&'static Builtin> {
     BUILTINS.iter().find(|b| b.name == name)
 }

@@ -1,33 +1,37 @@
-//! Changes from the command line: `--set`, `--nodes`, `--seed`, `--seeds`. They are applied to the
-//! tree before it is checked, so that errors about an option point into the option.
+//! Command-line overrides: `--set`, `--nodes`, `--seed` and `--seeds`.
+//!
+//! Overrides are applied to the tree before validation, so an error in an override points at the
+//! option.
 
 use std::{cmp::Reverse, ops::Range};
 
 use crate::{
+    go_names::{self, CONFIG, canonical_key},
     lower::{timeline::item_names, verbs},
     problem::{Problem, Severity, SourceMap, SourceSpan},
     spell,
     yaml::{self, Node, NodeKind, Pair},
 };
 
-/// Largest number of parts of a path: no valid scenario is nested as deeply.
+/// Maximum number of path segments. No valid scenario is nested this deeply.
 const MAX_PARTS: usize = 40;
 
-/// Changes to a scenario that are not in its file.
+/// Changes applied on top of a scenario file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Overrides {
-    /// Path and value: `("cluster.config.gossip_interval", "500ms")`.
+    /// Paths and YAML values, such as `("cluster.config.gossip_interval", "500ms")`. Settings may
+    /// use their Go field names.
     pub set: Vec<(String, String)>,
     /// Total number of nodes; groups keep their proportions.
     pub nodes: Option<u32>,
-    /// One run with this seed.
+    /// The seed for a single run.
     pub seed: Option<u64>,
-    /// The first seed and how many.
+    /// The first seed and the number of seeds.
     pub seeds: Option<(u64, u32)>,
 }
 
 impl Overrides {
-    /// The options as texts that messages can point into, in the order in which they are applied.
+    /// Returns each option's name and text for use in diagnostics, in application order.
     pub(crate) fn texts(&self) -> Vec<(String, String)> {
         let set = self.set.iter().map(|(path, value)| ("--set", format!("{path}={value}")));
         let nodes = self.nodes.map(|nodes| ("--nodes", nodes.to_string()));
@@ -41,12 +45,13 @@ impl Overrides {
         all.map(|(option, text)| (option.to_owned(), text)).collect()
     }
 
-    /// Applies all options to a tree. `texts` holds the file, then [`Self::texts`].
+    /// Applies all overrides to a tree. `texts` contains the file, followed by [`Self::texts`].
     pub(crate) fn apply(&self, root: &mut Node, texts: &SourceMap, problems: &mut Vec<Problem>) {
         let mut edit = Edit { texts, problems, index: 0 };
         for (path, value) in &self.set {
             edit.index += 1;
             edit.set(root, path, value);
+            go_names::normalize(root, texts, edit.problems);
         }
         if let Some(nodes) = self.nodes {
             edit.index += 1;
@@ -60,13 +65,13 @@ impl Overrides {
     }
 }
 
-/// The value of a key.
+/// Returns the value of `key` if `node` is a map that contains it.
 fn value_mut<'n>(node: &'n mut Node, key: &str) -> Option<&'n mut Node> {
     let NodeKind::Map(pairs) = &mut node.kind else { return None };
     pairs.iter_mut().find(|pair| pair.key == key).map(|pair| &mut pair.value)
 }
 
-/// Sets a key of a map; another kind of node stays as it is.
+/// Sets a key in a map. Does nothing if `node` is not a map.
 fn put(node: &mut Node, key: &str, value: Node) {
     if let NodeKind::Map(pairs) = &mut node.kind {
         pairs.retain(|pair| pair.key != key);
@@ -82,9 +87,9 @@ struct Edit<'a> {
     index: usize,
 }
 
-/// The keys and indices of a path such as `timeline[0].at`, each with the byte at which it starts.
-/// All that follows `thresholds` is one key, as names of metrics have dots. Errors: the place of an
-/// empty part.
+/// Splits a path such as `timeline[0].at` into keys and indices, each with its byte offset.
+/// Everything after `thresholds` is one key, because metric names contain dots. Fails with the
+/// range of an empty segment.
 pub(crate) fn path_parts(path: &str) -> Result<Vec<(&str, usize)>, Range<usize>> {
     let mut parts = Vec::new();
     let mut start = 0;
@@ -114,7 +119,7 @@ impl Edit<'_> {
         SourceSpan { text_index: self.index, from, to }
     }
 
-    /// The whole text of the current option.
+    /// Returns the span of the whole current option.
     fn whole(&self) -> SourceSpan {
         let len = self.texts.all.get(self.index).map_or(0, |(_, text)| text.len());
         self.span(0, len)
@@ -134,14 +139,11 @@ impl Edit<'_> {
     fn set(&mut self, root: &mut Node, path: &str, value: &str) {
         let parts = match path_parts(path) {
             Ok(parts) if parts.len() <= MAX_PARTS => parts,
-            Ok(_) => return self.problem(self.whole(), "the path is too long", ""),
+            Ok(_) => return self.problem(self.whole(), "path is too long", ""),
             Err(at) => {
-                let label = "such as `cluster.config.gossip_interval` or `timeline[0].at`";
-                return self.problem(
-                    self.span(at.start, at.end),
-                    "an empty part in the path",
-                    label,
-                );
+                let label =
+                    "expected a path such as `cluster.config.gossip_interval` or `timeline[0].at`";
+                return self.problem(self.span(at.start, at.end), "empty segment in path", label);
             }
         };
         let start = path.len() + 1;
@@ -164,7 +166,7 @@ impl Edit<'_> {
         self.set_at_path(root, path, &parts, node);
     }
 
-    /// Sets the value at the end of a path, and creates the maps on it that are missing.
+    /// Sets the value at a path, creating missing maps along the way.
     fn set_at_path(&mut self, root: &mut Node, path: &str, parts: &[(&str, usize)], value: Node) {
         let mut node = root;
         for (i, &(part, start)) in parts.iter().enumerate() {
@@ -173,7 +175,7 @@ impl Edit<'_> {
             if matches!(node.kind, NodeKind::Null) {
                 *node = Node { span, kind: NodeKind::Map(Vec::new()) };
             }
-            // A verb's short form (`crash: a-03`) is expanded, so that other parameters can be set.
+            // Expand an action's shorthand (`crash: a-03`), so that other parameters can be set.
             if i == 3
                 && parts[0].0 == "timeline"
                 && let Some(verb) = verbs::get(parts[2].0)
@@ -184,9 +186,11 @@ impl Edit<'_> {
             node = match &mut node.kind {
                 NodeKind::Map(_) if part.starts_with('[') => {
                     let message = format!("`{}` is a map, not a list", above());
-                    return self.problem(span, &message, "name a key");
+                    return self.problem(span, &message, "expected a key");
                 }
                 NodeKind::Map(pairs) => {
+                    let is_setting = i > 0 && parts[i - 1].0 == CONFIG;
+                    let part = if is_setting { canonical_key(part) } else { part };
                     let found = pairs.iter().position(|pair| pair.key == part);
                     let found = found.unwrap_or_else(|| {
                         let value = Node { span, kind: NodeKind::Null };
@@ -204,7 +208,7 @@ impl Edit<'_> {
                 },
                 NodeKind::Scalar { .. } | NodeKind::Null => {
                     let message = format!("`{}` is a single value, not a map", above());
-                    return self.problem(span, &message, "set the whole of it");
+                    return self.problem(span, &message, "set the value itself instead");
                 }
             };
         }
@@ -225,8 +229,13 @@ impl Edit<'_> {
         // A group without a valid number is reported when the groups are read.
         let Some(counts) = groups.iter().map(count).collect::<Option<Vec<u32>>>() else { return };
         if (total as usize) < counts.len() {
-            let message = format!("{} groups cannot share {total} nodes", counts.len());
-            return self.problem(self.whole(), &message, &format!("at least {}", counts.len()));
+            let message =
+                format!("too few nodes: cannot split {total} across {} groups", counts.len());
+            return self.problem(
+                self.whole(),
+                &message,
+                &format!("must be at least {}", counts.len()),
+            );
         }
         for (group, nodes) in groups.iter_mut().zip(apportion(&counts, total)) {
             put(group, "nodes", self.number(u64::from(nodes)));
@@ -234,8 +243,8 @@ impl Edit<'_> {
     }
 }
 
-/// The index of a list's item that is given as `[index]`, or by its name as in [`item_names`].
-/// Errors: what is wrong, and what to write.
+/// Finds a list item by `[index]` or by name (see [`item_names`]). Fails with a message and a
+/// label.
 pub(crate) fn index_of(items: &[Node], part: &str) -> Result<usize, (String, String)> {
     if let Some(index) = part.strip_prefix('[').and_then(|p| p.strip_suffix(']')) {
         return match index.parse::<usize>() {
@@ -243,37 +252,41 @@ pub(crate) fn index_of(items: &[Node], part: &str) -> Result<usize, (String, Str
             Ok(_) => {
                 let label = match items.len() {
                     0 => "the list is empty".to_owned(),
-                    n => format!("the last is `[{}]`", n - 1),
+                    n => format!("the last index is `[{}]`", n - 1),
                 };
-                Err((format!("the list has no item {part}"), label))
+                Err((format!("index {part} is out of range"), label))
             }
-            Err(_) => Err((format!("`{part}` is no index"), "such as `[0]`".to_owned())),
+            Err(_) => Err((
+                format!("invalid index `{part}`"),
+                "expected an index such as `[0]`".to_owned(),
+            )),
         };
     }
     let names = item_names(items);
     names.iter().position(|name| name == part).ok_or_else(|| {
         let near = spell::suggestion(part, names.iter().map(String::as_str));
-        let label =
-            near.unwrap_or_else(|| "an index such as `[0]`, an `id` or a `name`".to_owned());
-        (format!("the list has no item `{}`", spell::shorten(part)), label)
+        let label = near
+            .unwrap_or_else(|| "expected an `id`, a `name` or an index such as `[0]`".to_owned());
+        (format!("list item `{}` not found", spell::shorten(part)), label)
     })
 }
 
-/// Shares `total` among groups in proportion to `counts`: each gets at least 1, what is left over
-/// goes to the largest remainders, earlier groups first. `total` is at least the number of groups.
+/// Splits `total` among groups in proportion to `counts`. Each group gets at least 1. The remainder
+/// goes to the largest fractions, earlier groups first. `total` must be at least the number of
+/// groups.
 pub(crate) fn apportion(counts: &[u32], total: u32) -> Vec<u32> {
     let total = u64::from(total);
     let sum: u64 = counts.iter().map(|&c| u64::from(c)).sum::<u64>().max(1);
     let exact: Vec<u64> = counts.iter().map(|&c| u64::from(c) * total).collect();
     let mut shares: Vec<u64> = exact.iter().map(|exact| (exact / sum).max(1)).collect();
     let given: u64 = shares.iter().sum();
-    // Groups that were raised to 1 get no part of the rest.
+    // Groups that were rounded up to 1 get none of the remainder.
     let mut order: Vec<usize> = (0..counts.len()).filter(|&i| exact[i] >= sum).collect();
     order.sort_by_key(|&i| (Reverse(exact[i] % sum), i));
     for &i in order.iter().cycle().take(total.saturating_sub(given) as usize) {
         shares[i] += 1;
     }
-    // Raising small groups to 1 may have made the sum too large: the largest groups shrink.
+    // Rounding small groups up to 1 can overshoot the total, so shrink the largest groups.
     for _ in total..given {
         if let Some(largest) = (0..shares.len()).max_by_key(|&i| (shares[i], Reverse(i))) {
             shares[largest] -= 1;

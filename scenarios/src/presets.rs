@@ -1,7 +1,7 @@
-//! The gossip settings that products ship with, by name.
+//! Presets: the default gossip settings of each supported product.
 //!
-//! Each is memberlist's own profile with what the product changes, and what the product has above
-//! it: Serf, Alertmanager's silences and notifications, dskit's ring, Docker's networks.
+//! A preset combines a memberlist profile, the product's changes to it, and the layer that the
+//! product runs on top: Serf, Alertmanager, dskit's ring or Docker's NetworkDB.
 
 use wavetank_protocol::{
     Config, Encryption, Nanos, app,
@@ -13,79 +13,66 @@ use wavetank_protocol::{
 /// A named set of settings.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Preset {
-    /// Name, as in `cluster.preset`.
+    /// The name used in `cluster.preset`.
     pub name: &'static str,
-    /// What it is, and how it differs from memberlist's profile.
+    /// A description of the preset and how it differs from memberlist's profile.
     pub description: &'static str,
     /// The settings.
     pub config: Config,
-    /// Lengths of what each member announces in a plain installation. They are no settings:
-    /// generated scenarios contain them, others have to give them.
+    /// The defaults for `cluster.address_bytes` and `cluster.meta_bytes`, as in a typical
+    /// installation.
     pub announced_sizes: AnnouncedSizes,
-    /// The port on which members listen by default. It has no effect on a simulation.
+    /// The product's default gossip port. It does not affect the simulation.
     pub port: u16,
 }
 
 impl Preset {
-    /// Whether the members run the program `serf`, which logs more than the library alone.
+    /// Returns whether nodes run the `serf` agent, which logs more than the library does.
     pub fn is_serf_agent(&self) -> bool {
         self.name.starts_with("serf-")
     }
 
-    /// Number of members if the user gives none: that of a usual cluster.
+    /// Returns a typical cluster size for the product, used when the user gives none.
     pub fn usual_nodes(&self) -> u32 {
         match self.name {
             "alertmanager" | "nomad" => 3,
-            // Two data centres with three servers each.
+            // Two datacenters with three servers each.
             "consul-wan" => 6,
             _ => 64,
         }
     }
 }
 
-/// Lengths of what a member announces with an alive message, beside its name.
+/// The address and metadata sizes in a node's alive message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AnnouncedSizes {
-    /// Bytes of its address: 4 where the product advertises one, 16 where memberlist finds it.
+    /// Address size in bytes: 4 if the product sets an advertise address, 16 if memberlist detects
+    /// one.
     pub address_bytes: u8,
-    /// Bytes of its metadata.
+    /// Metadata size in bytes.
     pub meta_bytes: u16,
 }
 
 impl AnnouncedSizes {
-    /// No metadata, and an address as memberlist finds it.
+    /// No metadata, and an address detected by memberlist.
     const NOTHING: Self = Self { address_bytes: 16, meta_bytes: 0 };
     /// A Consul client's `role`, `dc`, `segment`, `id`, `vsn`, `vsn_min`, `vsn_max` and `build`
     /// (`agent/consul/client_serf.go`).
     const CONSUL_CLIENT: Self = Self { address_bytes: 4, meta_bytes: 118 };
-    /// In the pool between data centres a server also has `raft_vsn`, `port`, `grpc_tls_port`,
-    /// `expect`, `acls` and two tags for features (`agent/consul/server_serf.go`).
+    /// In the WAN pool, a server also has `raft_vsn`, `port`, `grpc_tls_port`, `expect`, `acls` and
+    /// two feature tags (`agent/consul/server_serf.go`).
     const CONSUL_SERVER: Self = Self { address_bytes: 4, meta_bytes: 192 };
     /// `role`, `region`, `dc`, `build`, `revision`, `vsn`, `raft_vsn`, `id`, `rpc_addr`, `port`,
     /// `expect` (`nomad/server.go: setupSerf`).
     const NOMAD_SERVER: Self = Self { address_bytes: 4, meta_bytes: 195 };
-
-    /// The changes that give members of any scenario these lengths, as paths and values of `--set`.
-    pub fn changes(self) -> [(String, String); 2] {
-        [("address_bytes", self.address_bytes.into()), ("meta_bytes", self.meta_bytes)]
-            .map(|(key, bytes)| (format!("cluster.{key}"), bytes.to_string()))
-    }
-
-    /// The same as lines of the section `cluster`; none for a member without metadata.
-    pub fn lines(self) -> String {
-        if self == Self::NOTHING {
-            return String::new();
-        }
-        format!("  address_bytes: {}\n  meta_bytes: {}\n", self.address_bytes, self.meta_bytes)
-    }
 }
 
-/// `dead_node_reclaim_time` in both of Consul's pools. memberlist's default is 0: the name of
-/// a dead member is never reclaimed, only that of one that left.
+/// `dead_node_reclaim_time` in both Consul pools. With memberlist's default of 0, a name can be
+/// reclaimed only after a graceful leave.
 const CONSUL_RECLAIM: Nanos = 30 * SECOND;
 
-/// The Serf of Consul's servers, in both of its pools: the library's defaults but for these
-/// (`lib/serf/serf.go`, `agent/consul/server_serf.go`). Nothing is coalesced.
+/// Serf settings of Consul servers in both pools (`lib/serf/serf.go`,
+/// `agent/consul/server_serf.go`). Events are not coalesced.
 const CONSUL_SERF: serf::Config = serf::Config {
     leave_propagate_delay: 3 * SECOND,
     reconnect_timeout: 72 * HOUR,
@@ -96,12 +83,12 @@ const CONSUL_SERF: serf::Config = serf::Config {
     ..serf::Config::library()
 };
 
-/// The Serf of Consul's clients, which most members of a LAN pool are. They put clashes of names to
-/// the vote (`agent/consul/client_serf.go`).
+/// Serf settings of Consul clients, which make up most of a LAN pool. Clients resolve name
+/// conflicts by vote (`agent/consul/client_serf.go`).
 const CONSUL_CLIENT_SERF: serf::Config =
     serf::Config { enable_name_conflict_resolution: true, ..CONSUL_SERF };
 
-/// Nomad's Serf (`nomad/server.go: setupSerf`).
+/// Nomad's Serf settings (`nomad/server.go: setupSerf`).
 const NOMAD_SERF: serf::Config = serf::Config {
     reconnect_timeout: 72 * HOUR,
     enable_name_conflict_resolution: false,
@@ -109,59 +96,59 @@ const NOMAD_SERF: serf::Config = serf::Config {
     ..serf::Config::library()
 };
 
-/// Serf as a library. The quirk `dead_config` is a defect of Serf's agent, so it is off.
+/// Adds Serf as an embedded library. The `dead_config` quirk affects only the Serf agent, so it is
+/// off.
 const fn with_serf_library(mut memberlist: memberlist::Config, serf: serf::Config) -> Config {
     memberlist.quirks.dead_config = false;
     Config { memberlist, serf: Some(serf), app: None }
 }
 
-/// memberlist with its defaults for a LAN.
+/// memberlist's LAN defaults.
 const MEMBERLIST: Preset = Preset {
     name: "memberlist-lan",
-    description: "memberlist's DefaultLANConfig: one data centre.",
+    description: "memberlist's DefaultLANConfig, for a single datacenter.",
     config: Config::lan(),
     announced_sizes: AnnouncedSizes::NOTHING,
     port: PORT,
 };
 
-/// All presets, the default first.
+/// All presets. The first is the default.
 pub const PRESETS: &[Preset] = &[
     MEMBERLIST,
     Preset {
         name: "memberlist-wan",
-        description: "memberlist's DefaultWANConfig: slower timers for links between data centres.",
+        description: "memberlist's DefaultWANConfig, with slower timers for links between datacenters.",
         config: Config::wan(),
         ..MEMBERLIST
     },
     Preset {
         name: "memberlist-local",
-        description: "memberlist's DefaultLocalConfig: one machine.",
+        description: "memberlist's DefaultLocalConfig, for a single machine.",
         config: Config::local(),
         ..MEMBERLIST
     },
     Preset {
         name: "serf-lan",
-        description: "The Serf agent's `lan` profile: memberlist's LAN settings, events coalesced for 3s/1s.",
+        description: "The Serf agent's `lan` profile: memberlist's LAN settings with event coalescing.",
         config: Config::lan().with_serf(),
         ..MEMBERLIST
     },
     Preset {
         name: "serf-wan",
-        description: "The Serf agent's `wan` profile: memberlist's WAN settings, events coalesced for 3s/1s.",
+        description: "The Serf agent's `wan` profile: memberlist's WAN settings with event coalescing.",
         config: Config::wan().with_serf(),
         ..MEMBERLIST
     },
     Preset {
         name: "serf-local",
-        description: "The Serf agent's `local` profile: memberlist's local settings, events coalesced for \
-                      3s/1s.",
+        description: "The Serf agent's `local` profile: memberlist's local settings with event coalescing.",
         config: Config::local().with_serf(),
         ..MEMBERLIST
     },
     Preset {
         name: "consul-lan",
-        description: "Consul's LAN pool: memberlist's LAN settings, a dead name is reclaimed after 30s; \
-                      Serf keeps failed members for 72h, takes 3s to leave, coalesces nothing.",
+        description: "Consul's LAN pool: memberlist's LAN settings and Consul's tags. Dead \
+            nodes' names can be reused after 30s, and failed members are kept for 72h.",
         config: with_serf_library(
             memberlist::Config {
                 dead_node_reclaim_time: CONSUL_RECLAIM,
@@ -174,9 +161,8 @@ pub const PRESETS: &[Preset] = &[
     },
     Preset {
         name: "consul-wan",
-        description: "Consul's WAN pool of servers: WAN settings, but 3 gossip targets (its defaults \
-                      take that number from the LAN profile), a dead name is reclaimed after 30s; Serf \
-                      as in its LAN pool.",
+        description: "Consul's WAN pool of servers: memberlist's WAN settings, but with 3 gossip \
+            targets. Name reuse and Serf timeouts match the LAN pool.",
         config: with_serf_library(
             memberlist::Config {
                 dead_node_reclaim_time: CONSUL_RECLAIM,
@@ -190,8 +176,8 @@ pub const PRESETS: &[Preset] = &[
     },
     Preset {
         name: "consul-dev",
-        description: "Consul's development mode: gossip, probes and their time-out every 100ms, \
-                      suspicion_mult 3; Serf as in its LAN pool, without a snapshot.",
+        description: "Consul in dev mode: 100ms gossip interval, probe interval and probe \
+            timeout, suspicion_mult 3, and no Serf snapshot.",
         config: with_serf_library(
             memberlist::Config {
                 dead_node_reclaim_time: CONSUL_RECLAIM,
@@ -208,17 +194,17 @@ pub const PRESETS: &[Preset] = &[
     },
     Preset {
         name: "nomad",
-        description: "Nomad's pool of servers: memberlist's WAN settings, none of them configurable; Serf \
-                      keeps failed members for 72h, coalesces nothing.",
+        description: "Nomad's server pool: memberlist's WAN settings (not configurable) and \
+            Nomad's tags. Failed members are kept for 72h.",
         config: with_serf_library(memberlist::Config::wan(), NOMAD_SERF),
         announced_sizes: AnnouncedSizes::NOMAD_SERVER,
         port: 4648,
     },
     Preset {
         name: "dskit",
-        description: "Mimir, Loki, Tempo (dskit): probes every 5s, no stream pings, packets of up to \
-                      10 MiB, which really travel over TCP; a ring of instances with 512 tokens, each \
-                      with a heartbeat every 15s.",
+        description: "Mimir, Loki and Tempo (dskit): 5s probe interval, no TCP fallback pings, \
+            and packets of up to 10 MiB, which dskit sends over TCP. Ring instances \
+            have 512 tokens and a 15s heartbeat.",
         config: Config::memberlist(memberlist::Config {
             tcp_timeout: 2 * SECOND,
             probe_interval: 5 * SECOND,
@@ -232,8 +218,9 @@ pub const PRESETS: &[Preset] = &[
     },
     Preset {
         name: "alertmanager",
-        description: "Alertmanager: LAN settings, state exchange every 60s; silences and notifications. \
-                      Gossip goes to half as many as there are peers, and at least to 3.",
+        description: "Alertmanager: LAN settings with a 60s push/pull interval, plus silences \
+            and notifications. Each node gossips to half of its peers, and to at least \
+            3.",
         config: Config::memberlist(memberlist::Config {
             push_pull_interval: 60 * SECOND,
             ..memberlist::Config::lan()
@@ -244,8 +231,8 @@ pub const PRESETS: &[Preset] = &[
     },
     Preset {
         name: "docker-networkdb",
-        description: "Docker Swarm's NetworkDB: LAN settings, encrypted packets of the control plane's MTU less \
-                      100; containers by network, with a gossip of its own each, exchanged whole every 30s.",
+        description: "Docker Swarm's NetworkDB: LAN settings with encrypted 1,400-byte packets, \
+            per-network gossip of container endpoints, and a bulk sync every 30s.",
         config: Config::memberlist(memberlist::Config {
             udp_buffer_size: 1500 - 100,
             encryption: Some(Encryption { version: 1, primary: 0, keys: 1 }),
@@ -256,7 +243,7 @@ pub const PRESETS: &[Preset] = &[
     },
 ];
 
-/// The preset of a name.
+/// Returns the preset with this name, if any.
 pub fn get(name: &str) -> Option<&'static Preset> {
     PRESETS.iter().find(|p| p.name == name)
 }

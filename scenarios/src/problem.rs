@@ -1,8 +1,7 @@
-//! Problems of a scenario: what is wrong, where, and what to write instead.
+//! Diagnostics for scenario files: errors and warnings with a location and a suggested fix.
 //!
-//! Lowering never stops at the first problem. Each problem carries its place twice: as a path of
-//! keys (`timeline[2].crash.kind`) and as a span of the text it came from, which is the file or one
-//! of the command line's options.
+//! Lowering continues after a problem. Each problem has a key path (`timeline[2].crash.kind`) and a
+//! span in the file or command-line option that caused it.
 
 use std::{fmt, ops::Range, sync::OnceLock};
 
@@ -10,59 +9,59 @@ use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 
 use crate::secrets::{self, SourceKind};
 
-/// Largest number of problems that are shown.
+/// Maximum number of problems shown.
 const MAX_SHOWN: usize = 100;
 
-/// Largest number of problems that are kept in memory.
+/// Maximum number of problems kept in memory.
 pub(crate) const MAX_KEPT: usize = 1000;
 
-/// Longer lines are cut around the marked place.
+/// Longer lines are truncated around the highlighted span.
 const MAX_LINE_BYTES: usize = 1000;
 
-/// A stretch of one of the texts, in bytes.
+/// A byte range in one of the source texts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SourceSpan {
-    /// Index of the text in the [`SourceMap`]; of a scenario 0 is the file.
+    /// Index of the text in the [`SourceMap`]. For a scenario, 0 is the file.
     pub text_index: usize,
-    /// First byte.
+    /// Start offset, inclusive.
     pub from: usize,
-    /// After the last byte.
+    /// End offset, exclusive.
     pub to: usize,
 }
 
 impl SourceSpan {
-    /// Its bytes.
+    /// Returns the byte range.
     pub const fn range(self) -> Range<usize> {
         self.from..self.to
     }
 }
 
-/// The texts that problems point into: the file first, then one per option.
+/// The source texts that problems refer to: the file, then one text per command-line option.
 #[derive(Clone, Default)]
 pub struct SourceMap {
     /// Names and texts.
     pub(crate) all: Vec<(String, String)>,
     kind: SourceKind,
-    /// The bytes at which the lines of each text end.
+    /// Byte offsets of the line endings in each text.
     line_ends: OnceLock<Vec<Vec<usize>>>,
-    /// The ranges of each text that may be secrets.
+    /// Byte ranges in each text that may contain secrets.
     secrets: OnceLock<Vec<Vec<Range<usize>>>>,
 }
 
 impl SourceMap {
-    /// Of a scenario.
+    /// Creates a source map for a scenario and its overrides.
     pub(crate) fn new(all: Vec<(String, String)>) -> Self {
         Self { all, ..Self::default() }
     }
 
-    /// Configuration files of products, by name. Problems show less of them, as they may hold
-    /// secrets anywhere.
+    /// Creates a source map from the names and contents of product config files. These are redacted
+    /// more aggressively than scenarios, because secrets can appear anywhere.
     pub fn of_products<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
         let all = files.into_iter().map(|(name, text)| (name.to_owned(), text.to_owned()));
         Self { all: all.collect(), kind: SourceKind::Configuration, ..Self::default() }
     }
 
-    /// The line of a span, from 1.
+    /// Returns the 1-based line number on which a span starts.
     pub fn line(&self, span: SourceSpan) -> u32 {
         let ends = |(_, text): &(String, String)| {
             text.match_indices('\n').map(|(at, _)| at).collect::<Vec<_>>()
@@ -72,15 +71,15 @@ impl SourceMap {
         line_ends.get(span.text_index).map_or(0, |ends| 1 + before(ends))
     }
 
-    /// A remark about byte `at` of a text, without the secrets of that byte's line.
+    /// Returns `remark` with any secrets from the line at byte `at` redacted.
     pub fn without_secrets(&self, text_index: usize, at: usize, remark: &str) -> String {
         let Some((_, whole)) = self.all.get(text_index) else { return remark.to_owned() };
         let (start, line) = line_at(whole, at);
         secrets::redact_message(remark, line, &self.redacted(text_index, start, line))
     }
 
-    /// Words that may repeat parts of the line of byte `at` and of those above, such as the path of
-    /// a key, without the secrets of these lines.
+    /// Returns `words` with any secrets from the line at byte `at` or earlier lines redacted. Use
+    /// this for text that can quote several lines, such as a key path.
     pub fn without_secrets_above(&self, text_index: usize, at: usize, words: &str) -> String {
         let Some((_, whole)) = self.all.get(text_index) else { return words.to_owned() };
         let (start, line) = line_at(whole, at);
@@ -88,7 +87,7 @@ impl SourceMap {
         secrets::redact_message(words, above, &self.redacted(text_index, 0, above))
     }
 
-    /// `line`, which starts at byte `start`, with its secrets redacted.
+    /// Returns `line`, which starts at byte `start`, with secrets redacted.
     fn redacted(&self, text_index: usize, start: usize, line: &str) -> String {
         let of = |(_, text): &(String, String)| secrets::secret_ranges(text, self.kind);
         let secret = self.secrets.get_or_init(|| self.all.iter().map(of).collect());
@@ -101,7 +100,7 @@ impl SourceMap {
     }
 }
 
-/// The byte at which the line around byte `at` starts, and the line; a long one is cut.
+/// Returns the start offset and text of the line containing byte `at`. Long lines are truncated.
 fn line_at(text: &str, at: usize) -> (usize, &str) {
     let at = floor_char_boundary(text, at);
     let start = text[..at].rfind('\n').map_or(0, |i| i + 1);
@@ -109,7 +108,7 @@ fn line_at(text: &str, at: usize) -> (usize, &str) {
     cut_line(text[start..end].trim_end_matches('\r'), start, at)
 }
 
-/// The nearest character boundary at or before a byte.
+/// Returns the nearest character boundary at or before byte `at`.
 pub(crate) fn floor_char_boundary(text: &str, mut at: usize) -> usize {
     at = at.min(text.len());
     while !text.is_char_boundary(at) {
@@ -118,8 +117,8 @@ pub(crate) fn floor_char_boundary(text: &str, mut at: usize) -> usize {
     at
 }
 
-/// Cuts a long line, which starts at byte `start`, around byte `at`. Returns where the rest starts,
-/// and the rest.
+/// Truncates a long line, which starts at byte `start`, around byte `at`. Returns the new start
+/// offset and text.
 fn cut_line(line: &str, start: usize, at: usize) -> (usize, &str) {
     if line.len() <= MAX_LINE_BYTES {
         return (start, line);
@@ -130,41 +129,41 @@ fn cut_line(line: &str, start: usize, at: usize) -> (usize, &str) {
     (start + from, &line[from..to])
 }
 
-/// How bad it is.
+/// The severity of a problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
-    /// Nothing is simulated.
+    /// The scenario cannot run.
     Error,
-    /// It runs, but probably not as meant.
+    /// The scenario runs, but probably not as intended.
     Warning,
 }
 
-/// An error or a warning about one place of a text.
+/// An error or warning at a source location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// How bad it is.
+    /// Whether this is an error or a warning.
     pub severity: Severity,
-    /// What is wrong, with the path of keys in front.
+    /// The message, prefixed with the key path.
     pub message: String,
-    /// What the marked place should be, short; often the nearest valid spelling.
+    /// A short label for the highlighted span, such as a suggested spelling.
     pub label: String,
-    /// What to write instead, or why.
+    /// An optional suggested fix or explanation.
     pub help: Option<String>,
-    /// Name of the file, or the option.
+    /// The file name or command-line option.
     pub source: String,
-    /// Line, from 1.
+    /// The 1-based line number.
     pub line: u32,
-    /// Column in characters, from 1.
+    /// The 1-based column, in characters.
     pub column: u32,
-    /// The line itself, as the message quotes it.
+    /// The source line, with secrets redacted.
     pub quoted: String,
-    /// The marked bytes of [`Self::quoted`].
+    /// The highlighted byte range in [`Self::quoted`].
     pub marked: (usize, usize),
 }
 
 impl Problem {
-    /// Locates a problem in its text; `label` stands under the marked place. Secrets are redacted
-    /// in all texts of the problem and in the quoted line.
+    /// Creates a problem at `span`, with `label` shown under the highlight. Secrets are redacted
+    /// from the message, label, help and quoted line.
     pub fn new(
         texts: &SourceMap,
         severity: Severity,
@@ -180,7 +179,7 @@ impl Problem {
         let column = text[line_start..from].chars().count() as u32 + 1;
         let (start, line) = line_at(text, from);
         let shown = texts.redacted(span.text_index, start, line);
-        // The marked value may go on over further lines, and the message may repeat any of it.
+        // The highlighted value can span several lines, and the message can quote any part of it.
         let end = floor_char_boundary(text, span.to).max(start + line.len());
         let (all, all_shown) =
             (&text[start..end], texts.redacted(span.text_index, start, &text[start..end]));
@@ -200,7 +199,7 @@ impl Problem {
         }
     }
 
-    /// The problem with its line of text, as rustc shows errors.
+    /// Renders the problem with its source line, in the style of rustc.
     pub fn render(&self, colour: bool) -> String {
         let level = match self.severity {
             Severity::Error => Level::ERROR,
@@ -221,23 +220,23 @@ impl Problem {
     }
 }
 
-/// All problems of a scenario, in the order of their places.
+/// All problems in a scenario, in source order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Problems(pub Vec<Problem>);
 
 impl Problems {
-    /// Whether there are none.
+    /// Returns whether there are no problems.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The messages alone, on one line.
+    /// Returns the messages joined on one line, without source snippets.
     pub fn one_line(&self) -> String {
         let all: Vec<&str> = self.0.iter().take(MAX_SHOWN).map(|p| p.message.as_str()).collect();
         all.join("; ")
     }
 
-    /// The problems one after another, as rustc shows errors.
+    /// Renders up to 100 problems in the style of rustc.
     pub fn render(&self, colour: bool) -> String {
         let mut out = String::new();
         for problem in self.0.iter().take(MAX_SHOWN) {

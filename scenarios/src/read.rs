@@ -1,9 +1,8 @@
-//! Reading values out of the tree: every reader reports what is wrong and goes on.
+//! Typed readers for the YAML tree. A reader reports a problem and then continues.
 //!
-//! A [`Value`] knows its place, so problems with it are reported there. A map is read through
-//! [`Fields`], which remembers the keys that readers asked for. At the end, keys that none asked
-//! for are reported as unknown, and the others are suggested as valid spellings. [`Fields`] also
-//! collects what was read, with defaults, for the resolved scenario.
+//! A [`Value`] carries its location for diagnostics. [`Fields`] reads a map and tracks the
+//! requested keys. When it is closed, it reports the remaining keys as unknown and suggests the
+//! requested ones. [`Fields`] also records values and defaults for the resolved scenario.
 
 use std::cell::{Cell, RefCell};
 
@@ -12,7 +11,7 @@ use wavetank_protocol::{Nanos, rng::Probability};
 use crate::{
     config_keys::Layer,
     keys::{Key, KeyDefault, Keys, ValueType},
-    presets::{AnnouncedSizes, Preset},
+    presets::Preset,
     problem::{MAX_KEPT, Problem, Severity, SourceMap, SourceSpan},
     resolved::ResolvedValue,
     spell,
@@ -20,22 +19,20 @@ use crate::{
     yaml::{Node, NodeKind, Pair},
 };
 
-/// Reads a file that a scenario names; the argument is the name as written.
+/// Reads a file that a scenario refers to, given the path as written.
 pub type FileReader<'a> = &'a dyn Fn(&str) -> Result<String, String>;
 
 /// Up to this number of valid words, all are listed even if one is suggested.
 const SHORT_LIST_LEN: usize = 8;
 
-/// What all readers share.
+/// State shared by all readers.
 pub(crate) struct ReadContext<'a> {
     pub texts: &'a SourceMap,
     pub files: Option<FileReader<'a>>,
     /// Whether `--nodes` was given.
     pub nodes_overridden: bool,
-    /// `None` until it has been read, or if it is misspelt.
+    /// `None` until the preset is read, or if its name is invalid.
     pub preset: Cell<Option<&'static Preset>>,
-    /// As in [`CheckedScenario`](crate::CheckedScenario).
-    pub missing_sizes: Cell<Option<AnnouncedSizes>>,
     pub problems: RefCell<Vec<Problem>>,
     pub warnings: RefCell<Vec<Problem>>,
     error_count: Cell<usize>,
@@ -44,7 +41,7 @@ pub(crate) struct ReadContext<'a> {
 }
 
 impl<'a> ReadContext<'a> {
-    /// `problems` are those found so far.
+    /// Creates a context that starts with the `problems` found so far.
     pub fn new(
         texts: &'a SourceMap,
         files: Option<FileReader<'a>>,
@@ -56,7 +53,6 @@ impl<'a> ReadContext<'a> {
             files,
             nodes_overridden,
             preset: Cell::default(),
-            missing_sizes: Cell::default(),
             problems: RefCell::new(problems),
             warnings: RefCell::default(),
             error_count: Cell::default(),
@@ -69,29 +65,19 @@ impl<'a> ReadContext<'a> {
         self.preset.get().map(|preset| preset.config.serf.is_some())
     }
 
-    /// If the preset is without a layer: the words for an error about a key or verb of that layer,
-    /// "the key is ...", and what to do.
+    /// If the preset lacks `layer`, returns the layer's name and a suggested fix for use in an
+    /// error.
     pub fn missing_layer(&self, layer: Layer) -> Option<(&'static str, &'static str)> {
         if self.preset.get().is_none_or(|preset| layer.is_in(&preset.config)) {
             return None;
         }
         Some(match layer {
             Layer::Memberlist => return None,
-            Layer::Serf => {
-                ("Serf's, and the preset is without Serf", "use a preset such as `serf-lan`")
-            }
-            Layer::UserProgram => (
-                "for a program of one's own on memberlist, and the preset is a product's",
-                "use a preset such as `memberlist-lan`",
-            ),
-            Layer::Alertmanager => (
-                "Alertmanager's, and the preset is another product's",
-                "use `preset: alertmanager`",
-            ),
-            Layer::Ring => ("dskit's, and the preset is another product's", "use `preset: dskit`"),
-            Layer::NetworkDb => {
-                ("Docker's, and the preset is another product's", "use `preset: docker-networkdb`")
-            }
+            Layer::Serf => ("Serf", "use a preset such as `serf-lan`"),
+            Layer::UserProgram => ("plain memberlist", "use a preset such as `memberlist-lan`"),
+            Layer::Alertmanager => ("Alertmanager", "use `preset: alertmanager`"),
+            Layer::Ring => ("dskit", "use `preset: dskit`"),
+            Layer::NetworkDb => ("Docker NetworkDB", "use `preset: docker-networkdb`"),
         })
     }
 
@@ -124,14 +110,14 @@ impl<'a> ReadContext<'a> {
     }
 }
 
-/// A value that is being read, and its place.
+/// A value being read, with its location.
 #[derive(Clone)]
 pub(crate) struct Value<'t> {
     pub cx: &'t ReadContext<'t>,
     pub node: &'t Node,
-    /// What messages mark: the value or its key.
+    /// The span that diagnostics highlight: the value or its key.
     pub span: SourceSpan,
-    /// Path of keys.
+    /// The key path.
     pub path: String,
 }
 
@@ -140,7 +126,7 @@ impl<'t> Value<'t> {
         Self { cx, node, span: node.span, path: path.to_owned() }
     }
 
-    /// Another node under the same path, such as an item of a list.
+    /// Returns a value for another node at the same path, such as a list item.
     pub fn with<'n>(&self, node: &'n Node) -> Value<'n>
     where
         't: 'n,
@@ -158,17 +144,17 @@ impl<'t> Value<'t> {
         Self::new(self.cx, node, &format!("{}[{index}]", self.path))
     }
 
-    /// The same value, but messages mark another place.
+    /// Returns a copy whose diagnostics highlight `span`.
     pub fn with_span(&self, span: SourceSpan) -> Self {
         Self { span, ..self.clone() }
     }
 
-    /// Reports an error; `label` stands under the marked text.
+    /// Reports an error, with `label` shown under the highlight.
     pub fn error(&self, message: impl AsRef<str>, label: impl AsRef<str>) {
         self.cx.report(Severity::Error, self, message.as_ref(), label.as_ref(), None);
     }
 
-    /// Reports an error with a line of help below the text.
+    /// Reports an error with a help line.
     pub fn error_with_help(
         &self,
         message: impl AsRef<str>,
@@ -179,22 +165,22 @@ impl<'t> Value<'t> {
         self.cx.report(Severity::Error, self, message.as_ref(), label.as_ref(), help);
     }
 
-    /// Reports an error, which leaves the reader without a value.
+    /// Reports an error and returns `None`.
     pub fn reject<T>(&self, message: impl AsRef<str>, label: impl AsRef<str>) -> Option<T> {
         self.error(message, label);
         None
     }
 
-    /// Reports a value of the wrong kind, which leaves the reader without one.
+    /// Reports a type mismatch and returns `None`.
     pub fn expected<T>(&self, what: &str) -> Option<T> {
         self.reject(format!("expected {what}"), format!("found {}", self.node.describe()))
     }
 
-    /// The same for a number or a boolean, which may be one but for its quotation marks.
+    /// Reports that a number or boolean was expected, with a hint if the value is only quoted.
     fn expected_plain<T>(&self, what: &str) -> Option<T> {
         let text = self.node.text().filter(|_| self.node.plain().is_none()).unwrap_or_default();
         if text.parse::<u64>().is_ok() || text.parse::<bool>().is_ok() {
-            return self.reject(format!("expected {what}"), "write it without quotation marks");
+            return self.reject(format!("expected {what}"), "remove the quotes");
         }
         self.expected(what)
     }
@@ -204,7 +190,7 @@ impl<'t> Value<'t> {
         self.cx.report(Severity::Warning, self, message.as_ref(), "", Some(help.as_ref()));
     }
 
-    /// Reports a word that is none of the valid ones.
+    /// Reports an unknown word and suggests valid alternatives.
     pub fn unknown_word_error<'w>(
         &self,
         message: impl AsRef<str>,
@@ -212,7 +198,7 @@ impl<'t> Value<'t> {
         valid: impl IntoIterator<Item = &'w str>,
     ) {
         if self.cx.error_count() >= MAX_KEPT {
-            // Nobody will read it.
+            // This problem will be dropped, so skip the suggestion.
             return self.error(message, "");
         }
         let valid: Vec<&str> = valid.into_iter().collect();
@@ -223,7 +209,7 @@ impl<'t> Value<'t> {
         }
         let shown = valid.len().min(40);
         let more = if shown < valid.len() { ", ..." } else { "" };
-        let help = format!("one of {}{more}", spell::list(valid[..shown].iter().copied()));
+        let help = format!("expected one of {}{more}", spell::list(valid[..shown].iter().copied()));
         self.error_with_help(message, label, help);
     }
 
@@ -231,22 +217,22 @@ impl<'t> Value<'t> {
         matches!(self.node.kind, NodeKind::Map(_))
     }
 
-    /// A quantity that [`units`] understands.
+    /// Parses a quantity with one of the [`units`] parsers.
     fn quantity<T>(&self, what: &str, read: fn(&str) -> Result<T, ParseError>) -> Option<T> {
         let Some(text) = self.node.text() else { return self.expected(what) };
         read(text).map_err(|error| self.error(error.message, error.label)).ok()
     }
 
-    /// Reports a number that is out of bounds (both included); returns whether it is within.
+    /// Returns whether a number is within inclusive bounds, and reports an error if not.
     pub fn check_bounds(&self, number: u64, (least, most): (u64, u64)) -> bool {
         let within = (least..=most).contains(&number);
         if !within {
-            self.error("the number is out of range", format!("from {least} to {most}"));
+            self.error("number out of range", format!("must be between {least} and {most}"));
         }
         within
     }
 
-    /// One of `words`, with what it stands for.
+    /// Reads one of `words` and returns it with its associated value.
     pub fn word<'w, V>(
         &self,
         words: impl IntoIterator<Item = (&'w str, V)> + Clone,
@@ -257,13 +243,13 @@ impl<'t> Value<'t> {
         };
         let found = words.into_iter().find(|(word, _)| *word == text);
         if found.is_none() {
-            let message = format!("`{}` is not a valid value", spell::shorten(text));
+            let message = format!("invalid value `{}`", spell::shorten(text));
             self.unknown_word_error(message, text, valid);
         }
         found
     }
 
-    /// A map with these keys; anything else is a problem.
+    /// Starts reading a map with these keys. Reports an error for any other type.
     pub fn fields(&self, keys: Keys, what: &str) -> Option<Fields<'t>> {
         if !self.is_map() {
             return self.expected(what);
@@ -271,7 +257,7 @@ impl<'t> Value<'t> {
         Some(Fields::new(self.clone(), keys))
     }
 
-    /// The items of a list; any other value is reported.
+    /// Returns a list's items. Reports an error for any other type.
     pub fn items(&self, what: &str) -> &'t [Node] {
         if let NodeKind::List(items) = &self.node.kind {
             return items;
@@ -279,7 +265,7 @@ impl<'t> Value<'t> {
         self.expected(what).unwrap_or_default()
     }
 
-    /// The items of a list, or a single value as its only item.
+    /// Returns a list's items, treating any other value as a one-item list.
     pub fn one_or_more(&self) -> impl ExactSizeIterator<Item = Self> {
         let list = if let NodeKind::List(items) = &self.node.kind {
             items
@@ -290,7 +276,7 @@ impl<'t> Value<'t> {
     }
 }
 
-/// The path of a key of a map.
+/// Appends a key to a path.
 fn child_path(path: &str, key: &str) -> String {
     let dot = if path.is_empty() { "" } else { "." };
     format!("{path}{dot}{}", spell::shorten(key))
@@ -299,9 +285,9 @@ fn child_path(path: &str, key: &str) -> String {
 /// A type that is read from a scalar.
 pub(crate) trait Scalar: Sized {
     fn read(value: &Value<'_>) -> Option<Self>;
-    /// In canonical form, for the resolved scenario.
+    /// Returns the canonical form for the resolved scenario.
     fn resolved(&self) -> ResolvedValue;
-    /// The number itself, if it is a whole number: bounds are checked with it.
+    /// Returns the value for bounds checking, if it is an integer.
     fn number(&self) -> Option<u64> {
         None
     }
@@ -325,17 +311,17 @@ macro_rules! quantities {
 }
 
 quantities! {
-    /// A span of time.
+    /// A duration in nanoseconds.
     Duration(Nanos): "a duration such as `30s`", units::duration, units::write_duration;
-    /// A jump of a clock.
+    /// A clock offset in nanoseconds.
     Offset(i64): "an offset such as `-1.5s`", units::offset, units::write_offset;
-    /// A rate error of a clock, in parts per billion.
+    /// Clock drift in parts per billion.
     Drift(i64): "a drift such as `100ppm`", units::drift, units::write_drift;
-    /// A share between 0 and 1.
-    Share(f64): "a share such as `5%`", units::share, units::write_share;
-    /// Bytes a second.
+    /// A fraction from 0 to 1.
+    Share(f64): "a percentage such as `5%`", units::share, units::write_share;
+    /// A rate in bytes per second.
     Rate(u64): "a rate such as `1mbit`", units::rate, units::write_rate;
-    /// Bytes.
+    /// A size in bytes.
     Size(u64): "a size such as `64KiB`", units::size, units::write_size;
 }
 
@@ -349,10 +335,10 @@ impl Scalar for u64 {
     fn read(value: &Value<'_>) -> Option<Self> {
         let digits = |text: &&str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
         let Some(text) = value.node.plain().filter(digits) else {
-            return value.expected_plain("a whole number");
+            return value.expected_plain("an integer");
         };
         let too_large =
-            |_| value.error("the number is too large", format!("at most {}", Self::MAX));
+            |_| value.error("number too large", format!("must be at most {}", Self::MAX));
         text.parse().map_err(too_large).ok()
     }
 
@@ -374,7 +360,10 @@ impl Scalar for bool {
             _ => return value.expected_plain("`true` or `false`"),
         };
         if text != meant.to_string() {
-            return value.reject(format!("`{text}` is no boolean"), format!("write `{meant}`"));
+            return value.reject(
+                format!("expected `true` or `false`, found `{text}`"),
+                format!("use `{meant}`"),
+            );
         }
         Some(meant)
     }
@@ -386,7 +375,7 @@ impl Scalar for bool {
 
 impl Scalar for String {
     fn read(value: &Value<'_>) -> Option<Self> {
-        value.node.text().map(str::to_owned).or_else(|| value.expected("a text"))
+        value.node.text().map(str::to_owned).or_else(|| value.expected("a string"))
     }
 
     fn resolved(&self) -> ResolvedValue {
@@ -398,16 +387,16 @@ impl Scalar for String {
 static NOTHING: Node =
     Node { span: SourceSpan { text_index: 0, from: 0, to: 0 }, kind: NodeKind::Null };
 
-/// The keys of a map that is being read.
+/// A reader for the keys of a map.
 pub(crate) struct Fields<'t> {
-    /// The whole map; a value that is no map has no keys.
+    /// The map itself. Any other type is treated as having no keys.
     pub whole: Value<'t>,
     keys: Keys,
-    /// Whether the map was written as the value of its first key alone, as in `loss: 5%`. Messages
-    /// then give that key the path of the map.
+    /// Whether the map was written in shorthand, as in `loss: 5%`. If so, diagnostics use the map's
+    /// own path.
     is_short: bool,
     known_keys: Vec<&'static str>,
-    /// What was read, in canonical form.
+    /// The values read so far, in canonical form.
     pub resolved: Vec<(String, ResolvedValue)>,
 }
 
@@ -416,10 +405,11 @@ impl<'t> Fields<'t> {
         Self { whole, keys, is_short: false, known_keys: Vec::new(), resolved: Vec::new() }
     }
 
-    /// The description of a key.
+    /// Returns a key's declaration.
     fn key(&self, name: &str) -> &'static Key {
         let found = self.keys.iter().copied().flatten().find(|key| key.name == name);
-        found.unwrap_or_else(|| panic!("`{}.{name}` is described nowhere", self.whole.path))
+        found
+            .unwrap_or_else(|| panic!("`{}.{name}` is missing from the key table", self.whole.path))
     }
 
     /// All pairs of the map.
@@ -440,35 +430,34 @@ impl<'t> Fields<'t> {
         if self.is_short { self.whole.path.clone() } else { child_path(&self.whole.path, key) }
     }
 
-    /// Marks keys as asked for, so that they are valid.
+    /// Marks keys as valid.
     pub fn allow(&mut self, keys: impl IntoIterator<Item = &'static str>) {
         self.known_keys.extend(keys);
     }
 
-    /// Whether a key is there; marks it as asked for.
+    /// Returns whether a key is present, and marks it as valid.
     pub fn has(&mut self, key: &'static str) -> bool {
         self.allow([key]);
         self.pair(key).is_some()
     }
 
-    /// Reports a key of a layer that the preset is without; returns whether the preset has the
-    /// layer. If it has not, the key counts as asked for only where it is given, so that it is not
-    /// suggested as a spelling of another.
+    /// Returns whether the preset has `layer`. If not, reports `key` if it is present, and
+    /// otherwise excludes it from spelling suggestions.
     pub fn check_layer(&mut self, key: &'static str, layer: Layer) -> bool {
-        let Some((whose, help)) = self.whole.cx.missing_layer(layer) else { return true };
+        let Some((product, help)) = self.whole.cx.missing_layer(layer) else { return true };
         if self.pair(key).is_some() {
             self.allow([key]);
-            self.at_key(key).error(format!("the key is {whose}"), help);
+            self.at_key(key).error(format!("this key requires {product}"), help);
         }
         false
     }
 
-    /// The value of a key, if it is there; marks the key as asked for.
+    /// Returns a key's value if present, and marks the key as valid.
     pub fn value(&mut self, key: &'static str) -> Option<Value<'t>> {
         self.has(key).then(|| self.at(key))
     }
 
-    /// The value of a required key; reports a missing one.
+    /// Returns a required key's value, or reports the key as missing.
     pub fn required_value(&mut self, key: &'static str) -> Option<Value<'t>> {
         let value = self.value(key);
         if value.is_none() {
@@ -477,14 +466,14 @@ impl<'t> Fields<'t> {
         value
     }
 
-    /// The place of a key's value, for messages; of a missing key, the whole map.
+    /// Returns a key's value for diagnostics. For a missing key, the span is the whole map.
     pub fn at(&self, key: &str) -> Value<'t> {
         let Value { cx, span, .. } = self.whole;
         let nothing = || Value { cx, node: &NOTHING, span, path: self.path(key) };
         self.pair(key).map_or_else(nothing, |pair| self.value_of(pair))
     }
 
-    /// The place of the key itself, for messages.
+    /// Returns a key's value for diagnostics that highlight the key itself.
     pub fn at_key(&self, key: &str) -> Value<'t> {
         self.at(key).with_span(self.pair(key).map_or(self.whole.span, |pair| pair.key_span))
     }
@@ -494,7 +483,7 @@ impl<'t> Fields<'t> {
         self.resolved.push((key.to_owned(), value));
     }
 
-    /// Reads a value with `read`, if it is there, and adds its canonical form to the resolved map.
+    /// Reads a key with `read` if it is present, and adds its canonical form to the resolved map.
     pub fn read<T>(
         &mut self,
         key: &'static str,
@@ -505,7 +494,7 @@ impl<'t> Fields<'t> {
         Some(value)
     }
 
-    /// A value if it is there.
+    /// Reads an optional scalar.
     pub fn optional<T: Scalar>(&mut self, key: &'static str) -> Option<T> {
         let value_type = self.key(key).value_type;
         self.read(key, |value| {
@@ -520,7 +509,7 @@ impl<'t> Fields<'t> {
         })
     }
 
-    /// A value or the default that the key's description gives.
+    /// Reads a scalar, falling back to the key's declared default.
     pub fn or_default<T: Scalar>(&mut self, key: &'static str) -> T {
         let KeyDefault::Value(text) = self.key(key).default else {
             panic!("`{}` has no default", self.path(key));
@@ -530,7 +519,7 @@ impl<'t> Fields<'t> {
         self.or_value(key, default.expect("a default is a valid value"))
     }
 
-    /// A value or `default`, which depends on other keys.
+    /// Reads a scalar, falling back to `default`.
     pub fn or_value<T: Scalar>(&mut self, key: &'static str, default: T) -> T {
         self.optional(key).unwrap_or_else(|| {
             self.put(key, default.resolved());
@@ -538,7 +527,7 @@ impl<'t> Fields<'t> {
         })
     }
 
-    /// A required value; reports a missing one.
+    /// Reads a required scalar, or reports the key as missing.
     pub fn required<T: Scalar>(&mut self, key: &'static str) -> Option<T> {
         self.required_value(key)?;
         self.optional(key)
@@ -547,39 +536,38 @@ impl<'t> Fields<'t> {
     /// Reports a missing key.
     pub fn missing(&self, key: &str) {
         let KeyDefault::Required(example) = self.key(key).default else {
-            panic!("`{}` need not be there", self.path(key));
+            panic!("`{}` is not a required key", self.path(key));
         };
         let help = format!("add `{key}: {example}`");
-        self.whole.error_with_help(format!("`{key}` is missing"), "", help);
+        self.whole.error_with_help(format!("missing required key `{key}`"), "", help);
     }
 
-    /// Reports keys that exclude each other.
+    /// Reports mutually exclusive keys.
     pub fn conflict<T>(&self, at: SourceSpan, message: &str) -> Option<T> {
-        self.whole.with_span(at).reject(message, "remove one of the two")
+        self.whole.with_span(at).reject(message, "remove one of them")
     }
 
-    /// The words that a key takes, which stand for themselves.
+    /// Returns the words that a key accepts, each paired with itself.
     pub fn words(
         &self,
         key: &str,
     ) -> impl Iterator<Item = (&'static str, &'static str)> + Clone + use<> {
         let (ValueType::Word(words) | ValueType::WordOrKey(words)) = self.key(key).value_type
         else {
-            panic!("`{}` takes no words", self.path(key));
+            panic!("`{}` is not an enum key", self.path(key));
         };
         words.iter().map(|word| (*word, *word))
     }
 
-    /// What the given word stands for: `values` are in the order of the key's words, and the first
-    /// is the default.
+    /// Reads an enum key. `values` are in the order of the key's words, and the first is the
+    /// default.
     pub fn word<T: Copy, const N: usize>(&mut self, key: &'static str, values: [T; N]) -> T {
         assert_eq!(self.words(key).count(), N, "`{}`: a value for each word", self.path(key));
         let words = self.words(key).zip(values).map(|((word, _), value)| (word, value));
         self.word_of(key, words).unwrap_or(values[0])
     }
 
-    /// What the given one of `words` stands for; the first is the default. Another word is
-    /// reported.
+    /// Reads one of `words` and returns its associated value. The first word is the default.
     pub fn word_of<'w, V>(
         &mut self,
         key: &'static str,
@@ -593,9 +581,9 @@ impl<'t> Fields<'t> {
         Some(value)
     }
 
-    /// One of a key's words, given as the value of the key or as a key of its own: `{lognormal,
-    /// median: 1ms}` is `{distribution: lognormal, median: 1ms}`. `None` if no word is given, or if
-    /// there was an error, which is reported.
+    /// Reads an enum key whose value may also be a bare key: `{lognormal, median: 1ms}` means
+    /// `{distribution: lognormal, median: 1ms}`. Returns `None` if no word is given or an error was
+    /// reported.
     pub fn word_or_key(&mut self, key: &'static str) -> Option<&'static str> {
         let mut found = Vec::new();
         if let Some(value) = self.value(key) {
@@ -604,12 +592,18 @@ impl<'t> Fields<'t> {
         for (word, _) in self.words(key) {
             let Some(value) = self.value(word) else { continue };
             if !matches!(value.node.kind, NodeKind::Null) {
-                value.error(format!("`{word}` takes no value"), "write what it needs beside it");
+                value.error(
+                    format!("`{word}` does not take a value"),
+                    "put its parameters in the same map",
+                );
             }
             found.push(word);
         }
         if let [one, other, ..] = found[..] {
-            self.whole.error(format!("`{one}` and `{other}` at once"), "keep one of them");
+            self.whole.error(
+                format!("`{one}` and `{other}` are mutually exclusive"),
+                "remove one of them",
+            );
         }
         let word = *found.first()?;
         self.put(key, ResolvedValue::Plain(word.to_owned()));
@@ -619,7 +613,7 @@ impl<'t> Fields<'t> {
     /// Reads an optional map; if it is missing, all its keys have their defaults.
     pub fn map<T>(&mut self, key: &'static str, read: impl FnOnce(&mut Fields<'t>) -> T) -> T {
         let ValueType::Map(keys) = self.key(key).value_type else {
-            panic!("`{}` is no map", self.path(key))
+            panic!("`{}` is not a map", self.path(key))
         };
         let given = self.value(key).and_then(|value| value.fields(keys, "a map"));
         let mut inner = given.unwrap_or_else(|| Fields::new(self.at(key), keys));
@@ -628,7 +622,7 @@ impl<'t> Fields<'t> {
         value
     }
 
-    /// Reads a map, or in its place the value of its first key, if one of them is there.
+    /// Reads an optional map that may be abbreviated to the value of its first key.
     pub fn short_or_map<T>(
         &mut self,
         key: &'static str,
@@ -652,12 +646,12 @@ impl<'t> Fields<'t> {
         Some(read)
     }
 
-    /// Reports the keys that no reader asked for; returns the resolved map.
+    /// Reports unknown keys and returns the resolved map.
     pub fn close(self) -> ResolvedValue {
         self.close_with_help(|_| None)
     }
 
-    /// The same; `help` may have a special help text for an unknown key.
+    /// Reports unknown keys, using `help` for key-specific help, and returns the resolved map.
     pub fn close_with_help(mut self, help: impl Fn(&str) -> Option<String>) -> ResolvedValue {
         self.known_keys.sort_unstable();
         self.known_keys.dedup();

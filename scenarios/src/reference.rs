@@ -1,5 +1,5 @@
-//! The tables of `docs/scenario-reference.md`, made from the descriptions of keys, settings and
-//! verbs.
+//! Generates the tables in `docs/scenario-reference.md` from the key, setting and action
+//! declarations.
 
 use std::fmt::Write;
 
@@ -12,7 +12,7 @@ use crate::{
     spell,
 };
 
-/// Maps of a scenario with their keys.
+/// The maps that have a table, by marker name.
 const MAPS: [(&str, Keys); 11] = [
     ("a scenario", &[SECTIONS]),
     ("a cluster", cluster::CLUSTER),
@@ -27,15 +27,16 @@ const MAPS: [(&str, Keys); 11] = [
     ("an answer", verbs::serf::ANSWER),
 ];
 
-/// A table of the page in Markdown, named as `keys of a cluster`, `settings of Serf` or `verbs
-/// crash restart`; `None` if there is no such table.
+/// Returns the Markdown table for a marker such as `keys of a cluster`, `settings of Serf` or
+/// `verbs crash restart`, or `None` if the marker is unknown.
 pub fn reference_table(wanted: &str) -> Option<String> {
     if let Some(of) = wanted.strip_prefix("keys of ") {
         let (_, keys) = MAPS.iter().find(|(name, _)| *name == of)?;
         let rows = keys.iter().copied().flatten().map(row);
-        return Some(
-            rows.fold("| key | takes | default | |\n|---|---|---|---|\n".to_owned(), |a, b| a + &b),
-        );
+        return Some(rows.fold(
+            "| Key | Type | Default | Description |\n|---|---|---|---|\n".to_owned(),
+            |a, b| a + &b,
+        ));
     }
     if let Some(of) = wanted.strip_prefix("settings of ") {
         let layer = match of {
@@ -48,11 +49,12 @@ pub fn reference_table(wanted: &str) -> Option<String> {
         };
         return Some(settings(layer));
     }
-    let mut out = "| verb | parameter | takes | default | |\n|---|---|---|---|---|\n".to_owned();
+    let mut out =
+        "| Action | Parameter | Type | Default | Description |\n|---|---|---|---|---|\n".to_owned();
     for name in wanted.strip_prefix("verbs ")?.split(' ') {
         let verb = verbs::get(name)?;
         let _ = writeln!(out, "| `{name}` | | | | {} |", verb.help);
-        // The selector `nodes` and the keys of a path have tables of their own on the page.
+        // The `nodes` selector and the path keys are documented separately.
         let is_common = |table: &[Key]| {
             table[0].name == "nodes" && (table.len() == 1 || table[1].name == "between")
         };
@@ -62,20 +64,23 @@ pub fn reference_table(wanted: &str) -> Option<String> {
     Some(out)
 }
 
-/// A type of value in words.
+/// Returns a value type's name for the Type column.
 fn words(value_type: ValueType) -> String {
     match value_type {
-        // Without `pick`: it means the same nodes each time.
+        // A selector without `pick`.
         ValueType::Definition("fixed") => "selector".to_owned(),
         ValueType::Definition("pair" | "sides") => "selectors".to_owned(),
-        ValueType::Definition("scalar" | "scalars") | ValueType::Text(_) => "text".to_owned(),
-        // In its place there may be a map: a range to draw from, or the mean of random gaps.
+        ValueType::Definition("scalar" | "scalars") | ValueType::Text(_) => "string".to_owned(),
+        // These also accept a map: a range, or the mean of random intervals.
         ValueType::Definition("times" | "every") => "duration".to_owned(),
+        ValueType::Definition("share") => "percentage".to_owned(),
+        ValueType::Definition("stream-loss") => "percentage or `same`".to_owned(),
+        ValueType::Definition("address-bytes") => "`4`, `16`".to_owned(),
         ValueType::Definition(name) => name.replace('-', " "),
         ValueType::Number(least, most) if most < u64::from(u32::MAX) => {
             format!("{least} to {most}")
         }
-        ValueType::Number(..) => "number".to_owned(),
+        ValueType::Number(..) => "integer".to_owned(),
         ValueType::Flag => "boolean".to_owned(),
         ValueType::Word(words) | ValueType::WordOrKey(words) => spell::list(words.iter().copied()),
         ValueType::Map(_) | ValueType::ShortOrMap(_) => "map".to_owned(),
@@ -94,7 +99,7 @@ fn row(key: &Key) -> String {
     };
     let default = match (key.default, key.value_type) {
         (KeyDefault::Value(value), _) => format!("`{value}`"),
-        (KeyDefault::Required(_), _) => "must be there".to_owned(),
+        (KeyDefault::Required(_), _) => "required".to_owned(),
         (KeyDefault::Described(words), _) => words.to_owned(),
         (KeyDefault::Implicit, ValueType::Word(words)) => format!("`{}`", words[0]),
         (KeyDefault::Implicit, _) => String::new(),
@@ -102,17 +107,19 @@ fn row(key: &Key) -> String {
     format!("| `{}` | {takes} | {default} | {} |\n", key.name, key.help)
 }
 
-/// The plain settings of a layer with their defaults and, where they differ, those of Serf as a
-/// library.
+/// Returns the table of a layer's scalar settings. Where the Serf library's default differs from
+/// the agent's, it is shown in parentheses.
 fn settings(layer: Layer) -> String {
     let library = Config { serf: Some(serf::Config::library()), ..Config::lan() };
-    let mut out = "| key | takes | default | |\n|---|---|---|---|\n".to_owned();
+    let mut out = "| Key | Type | Default | Description |\n|---|---|---|---|\n".to_owned();
     for key in CONFIG_KEYS.iter().filter(|key| key.layer == layer) {
         let default = key.default();
         let embedded = key.get(&library).unwrap_or(default);
         let takes = words(key.value_type());
         let other = if embedded == default { String::new() } else { format!(" (`{embedded}`)") };
-        let _ = writeln!(out, "| `{}` | {takes} | `{default}`{other} | {} |", key.name, key.help);
+        let alias = key.go_name().map(|name| format!("<br>`{name}`")).unwrap_or_default();
+        let (name, help) = (key.name, key.help);
+        let _ = writeln!(out, "| `{name}`{alias} | {takes} | `{default}`{other} | {help} |");
     }
     out
 }

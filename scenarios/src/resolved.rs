@@ -1,24 +1,24 @@
-//! The resolved scenario: what was read, with every default written out.
+//! The resolved scenario: the loaded values with every default made explicit.
 //!
-//! Readers return each value in canonical form; this module writes them as YAML. Values that fit a
-//! line are written in flow form, `{a: 1}`.
+//! Readers return values in canonical form, and this module writes them as YAML. Values that fit on
+//! one line use flow style: `{a: 1}`.
 
 use wavetank_sim_core::sanitize::is_terminal_control;
 
 /// A value in canonical form, to be written as YAML.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum ResolvedValue {
-    /// A scalar that YAML reads back as it stands: a number, a quantity, a fixed word.
+    /// A scalar that needs no quoting: a number, quantity or keyword.
     Plain(String),
-    /// A text that may need quotation marks.
+    /// A string that may need quoting.
     Text(String),
     /// A list.
     List(Vec<ResolvedValue>),
-    /// A map, in this order.
+    /// An ordered map.
     Map(Vec<(String, ResolvedValue)>),
 }
 
-/// Widest line in flow form.
+/// Maximum line width for flow style.
 const WIDTH: usize = 100;
 
 impl ResolvedValue {
@@ -27,7 +27,7 @@ impl ResolvedValue {
         Self::Map(pairs.into_iter().map(|(key, value)| (key.to_owned(), value)).collect())
     }
 
-    /// `blake3:<hex>` of the document without some of its keys.
+    /// Returns `blake3:<hex>` of the document, excluding the top-level `keys`.
     pub fn hash_without(&self, keys: &[&str]) -> String {
         let Self::Map(pairs) = self else { return String::new() };
         let hashed = pairs.iter().filter(|(key, _)| !keys.contains(&key.as_str())).cloned();
@@ -35,7 +35,7 @@ impl ResolvedValue {
         format!("blake3:{}", digest.to_hex())
     }
 
-    /// As a YAML document; a map's entries each start a line.
+    /// Formats the value as a YAML document.
     pub fn document(&self) -> String {
         let mut out = String::new();
         match self {
@@ -45,7 +45,7 @@ impl ResolvedValue {
         out
     }
 
-    /// On one line.
+    /// Formats the value on one line, in flow style.
     pub fn flow(&self) -> String {
         match self {
             Self::Plain(text) => text.clone(),
@@ -61,9 +61,9 @@ impl ResolvedValue {
         }
     }
 
-    /// Adds every value that is no map and no list of maps to `leaves`, with its path as `--set`
-    /// takes it: `cluster.config.gossip_nodes`, `timeline.freeze.for`. Items without a name are
-    /// given by their index. `path` is that of `self`.
+    /// Appends each leaf value to `leaves` with its `--set` path, such as
+    /// `cluster.config.gossip_nodes` or `timeline.freeze.for`. Unnamed list items use their index.
+    /// `path` is the path of `self`.
     pub fn flatten(&self, path: &str, leaves: &mut Vec<(String, String)>) {
         match self {
             Self::Map(pairs) if !pairs.is_empty() => {
@@ -85,7 +85,7 @@ impl ResolvedValue {
         }
     }
 
-    /// The name of a list's item in paths; `None` if it has none, or one that a path cannot hold.
+    /// Returns a list item's `id` or `name`, if it has one that is valid in a path.
     fn name(&self) -> Option<&str> {
         let Self::Map(pairs) = self else { return None };
         let name = pairs.iter().find(|(key, _)| key == "id" || key == "name")?;
@@ -135,7 +135,7 @@ fn block_value(value: &ResolvedValue, indent: usize, used: usize, out: &mut Stri
     }
 }
 
-/// A text, in quotation marks if YAML would read it as something else without them.
+/// Quotes a string if YAML would otherwise misread it.
 fn quote(text: &str) -> String {
     let word = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.' | '/');
     let starts = text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
@@ -154,10 +154,10 @@ fn quote(text: &str) -> String {
             '\\' => out.push_str("\\\\"),
             '\n' => out.push_str("\\n"),
             '\t' => out.push_str("\\t"),
-            // Runners of CI systems take `##[...]` for a command anywhere in a line.
+            // CI runners treat `##[...]` anywhere in a line as a command.
             '#' if out.ends_with('#') => out.push_str("\\x23"),
-            // The last two code points of each plane (U+FFFE, U+FFFF, U+1FFFE, ...) are no
-            // characters. They and control characters above U+FFFF take the long escape.
+            // The last two code points of each plane (U+FFFE, U+FFFF, U+1FFFE, ...) are
+            // noncharacters. They use the long escape, as do control characters above U+FFFF.
             c if (c as u32) & 0xfffe == 0xfffe || c as u32 > 0xffff && is_terminal_control(c) => {
                 out.push_str(&hex('U', c, 8));
             }
@@ -169,7 +169,7 @@ fn quote(text: &str) -> String {
     out
 }
 
-/// The escape of a character by its number, such as `\u00e9`.
+/// Returns a numeric escape such as `\u00e9`.
 fn hex(letter: char, c: char, width: usize) -> String {
     format!("\\{letter}{:0width$x}", c as u32)
 }

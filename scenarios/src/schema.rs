@@ -1,8 +1,8 @@
-//! JSON Schema (draft-07) of the scenario file, for editors.
+//! The JSON Schema (draft-07) for scenario files, for use in editors.
 //!
-//! Made from the descriptions of keys, verbs, settings, presets and metrics. It checks structure,
-//! words and units; only the readers check what depends on the whole file, such as whether a
-//! selector matches any node.
+//! The schema is generated from the key, action, setting, preset and metric tables. It checks
+//! structure, enum values and units. Only the loader checks rules that depend on the whole file,
+//! such as whether a selector matches any node.
 
 use serde_json::{Map, Value, json};
 use wavetank_sim_core::{metrics::METRICS, outcome::Unit};
@@ -21,11 +21,11 @@ use crate::{
     presets::PRESETS,
 };
 
-/// The schema as JSON text, pretty-printed.
+/// Returns the JSON Schema for scenario files, pretty-printed.
 pub fn schema() -> String {
-    let mut root = with_required(map("a scenario for wavetank", &[SECTIONS]), &[SECTIONS]);
+    let mut root = with_required(map("A Wavetank scenario.", &[SECTIONS]), &[SECTIONS]);
     root["$schema"] = json!("http://json-schema.org/draft-07/schema#");
-    root["title"] = json!("wavetank scenario, version 1");
+    root["title"] = json!("Wavetank scenario, version 1");
     root["properties"]["cluster"]["oneOf"] =
         json!([{"required": ["nodes"]}, {"required": ["groups"]}]);
     root["definitions"] = definitions();
@@ -34,13 +34,13 @@ pub fn schema() -> String {
     out
 }
 
-/// A map with these keys and no others.
+/// Returns the schema for a map with only these keys.
 fn map(description: &str, keys: Keys) -> Value {
     let mut properties = Map::new();
     for key in keys.iter().copied().flatten() {
         properties.insert(key.name.to_owned(), value(key));
         if let ValueType::WordOrKey(words) = key.value_type {
-            let alone = json!({"type": "null", "description": format!("short for `{}`", key.name)});
+            let alone = json!({"type": "null", "description": format!("Shorthand for a `{}` value.", key.name)});
             properties.extend(words.iter().map(|word| ((*word).to_owned(), alone.clone())));
         }
     }
@@ -52,7 +52,7 @@ fn map(description: &str, keys: Keys) -> Value {
     })
 }
 
-/// The same with its required keys named.
+/// Adds the list of required keys to a map's schema.
 fn with_required(mut map: Value, keys: Keys) -> Value {
     let is_required = |key: &&Key| matches!(key.default, KeyDefault::Required(_));
     let required: Vec<&str> =
@@ -80,20 +80,20 @@ fn value(key: &Key) -> Value {
         ValueType::Map(keys) => map("", keys),
         ValueType::ShortOrMap(keys) => json!({"anyOf": [value(&keys[0][0]), map(key.help, keys)]}),
         ValueType::Maps(keys) => {
-            json!({"type": "array", "items": with_required(map("one of them", keys), keys)})
+            json!({"type": "array", "items": with_required(map("A list item.", keys), keys)})
         }
     };
     value["description"] = json!(key.help);
     value
 }
 
-/// A setting of a node.
+/// Returns the schema for a setting.
 fn setting(key: &ConfigKey) -> Value {
     let (name, value_type, help) = (key.name, key.value_type(), key.help);
     value(&Key { name, default: KeyDefault::Implicit, value_type, help })
 }
 
-/// The parameters of a verb, or its short form.
+/// Returns the schema for an action's parameters, including its shorthand.
 fn verb(verb: &Verb) -> Value {
     let long = map(verb.help, verb.parameters);
     let first = &verb.parameters[0][0];
@@ -106,7 +106,7 @@ fn verb(verb: &Verb) -> Value {
     }
 }
 
-/// The definitions that [`ValueType::Definition`] names: quantities, selectors and others.
+/// Returns the definitions that [`ValueType::Definition`] refers to.
 fn definitions() -> Value {
     const SPAN: &str = r"([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h)";
     let of = |name: &str| json!({"$ref": format!("#/definitions/{name}")});
@@ -120,15 +120,15 @@ fn definitions() -> Value {
     };
     let list = |of: Value| json!({"type": "array", "items": of, "minItems": 1});
     let or_list = |one: Value| json!({"anyOf": [one, list(one.clone())]});
-    let either = |one: &str, keys: Keys| json!({"anyOf": [of(one), map("in full", keys)]});
+    let either = |one: &str, keys: Keys| json!({"anyOf": [of(one), map("Long form.", keys)]});
     let names = |words: &[(&str, wavetank_protocol::Lifeguard)]| -> Vec<String> {
         words.iter().map(|(word, _)| (*word).to_owned()).collect()
     };
     let selector = |keys: Keys| {
-        let mut long = map("by group and labels", keys);
+        let mut long = map("Selects nodes by group and labels.", keys);
         long["additionalProperties"] = of("scalars");
         long["minProperties"] = json!(1);
-        let name = json!({"type": "string", "description": "a node's name, or `all`"});
+        let name = json!({"type": "string", "description": "A node name, or `all`."});
         json!({"anyOf": [name, list(of("fixed")), long]})
     };
     let presets = |what: fn(&crate::presets::Preset) -> &str| -> Vec<&str> {
@@ -138,13 +138,16 @@ fn definitions() -> Value {
     let number = json!({"type": "integer", "minimum": 0, "maximum": 63});
     let condition = json!({
         "type": "string",
-        "pattern": r"^\s*(min|max|avg|mean|med|count|rate|value|p\([0-9. ]+\))\s*(<|<=|>|>=|==|!=)\s*\S+\s*$",
-        "examples": ["p(99) < 20s", "count == 0"],
+        "pattern": r"^\s*(min|max|avg|mean|med|count|rate|value|share|p[0-9.]+|p\([0-9. ]+\))\s*(<|<=|>|>=|==|!=)\s*\S+\s*$",
+        "examples": ["p99 < 20s", "count == 0"],
     });
-    let mut config = map("settings, in snake_case of their Go names", &[NON_PLAIN_KEYS]);
-    let mut entry = map("one entry: a time and a verb", &[ENTRY]);
+    let mut config = map("Settings, by snake_case name or Go field name.", &[NON_PLAIN_KEYS]);
+    let mut entry = map("A timeline event: a time and one action.", &[ENTRY]);
     for key in CONFIG_KEYS {
         config["properties"][key.name] = setting(key);
+        if let Some(go_name) = key.go_name() {
+            config["properties"][go_name] = setting(key);
+        }
     }
     for one in verbs::all() {
         entry["properties"][one.name] = verb(one);
@@ -153,27 +156,27 @@ fn definitions() -> Value {
     json!({
         "duration": or_zero(quantity(
             &format!("^(\\+?({SPAN})+|0)$"),
-            "a span of time, as Go writes it",
+            "A duration in Go syntax.",
             &["30s", "200ms", "1m30s"],
         )),
         "offset": or_zero(quantity(
             &format!("^[+-]?(({SPAN})+|0)$"),
-            "a span of time in either direction",
+            "A positive or negative duration.",
             &["-1.5s"],
         )),
-        "drift": or_zero(quantity(r"^[+-]?[0-9.]+(ppm|ppb|%)$", "a rate error of a clock", &["100ppm"])),
+        "drift": or_zero(quantity(r"^[+-]?[0-9.]+(ppm|ppb|%)$", "Clock drift.", &["100ppm"])),
         "rate": quantity(
             r"^[0-9.]+([kKmMgGtT]?[bB]it(/s)?|[kKmMgG]i?bit|[kKmMgG]?[bB]ps|[kKmMgG]?i?[bB]/s)$",
-            "a rate; `bit` counts bits, `B/s` and tc's `bps` count bytes",
+            "A data rate. `bit` means bits; `B/s` and tc's `bps` mean bytes.",
             &["1mbit", "10MB/s"],
         ),
-        "size": quantity(r"^[0-9.]+([kKmMgG]i?)?[bB]$", "a size in bytes", &["64KiB", "1500B"]),
+        "size": quantity(r"^[0-9.]+([kKmMgG]i?)?[bB]$", "A size in bytes.", &["64KiB", "1500B"]),
         "share": {
             "anyOf": [
                 {"type": "string", "pattern": r"^([0-9]+(\.[0-9]*)?|\.[0-9]+)%$"},
                 {"type": "number", "minimum": 0, "maximum": 1},
             ],
-            "description": "a share: a percentage, or a decimal number up to 1",
+            "description": "A percentage, or a decimal fraction from 0 to 1.",
             "examples": ["5%", 0.05],
         },
         "scalar": {"type": ["string", "number", "boolean"]},
@@ -189,9 +192,9 @@ fn definitions() -> Value {
         "address-bytes": {"enum": [16, 4]},
         "label": {"type": ["string", "null"], "maxLength": 255},
         "compat": {"enum": ["head", "0.2", 0.2]},
-        "encryption": {"anyOf": [{"enum": ["none", "v0", "v1"]}, map("keys", &[ENCRYPTION])]},
+        "encryption": {"anyOf": [{"enum": ["none", "v0", "v1"]}, map("Encryption keys.", &[ENCRYPTION])]},
         "key-numbers": or_list(number),
-        "lifeguard": {"anyOf": [{"enum": names(&LIFEGUARD_PARTS)}, map("parts", &[LIFEGUARD])]},
+        "lifeguard": {"anyOf": [{"enum": names(&LIFEGUARD_PARTS)}, map("Lifeguard components.", &[LIFEGUARD])]},
         "config": config,
         "selector": selector(&[SELECTOR]),
         "fixed": selector(&[]),
@@ -205,7 +208,7 @@ fn definitions() -> Value {
         "stream-loss": {"anyOf": [{"const": "same"}, of("share")]},
         "times": either("duration", &[RANGE]),
         "every": either("duration", &[POISSON]),
-        "answer": {"anyOf": [{"type": "boolean"}, map("in full", ANSWER)]},
+        "answer": {"anyOf": [{"type": "boolean"}, map("Long form.", ANSWER)]},
         "timeline": {"type": ["array", "null"], "items": entry},
         "conditions": {"anyOf": [condition, {"type": "array", "items": condition}]},
         "thresholds": thresholds(),
@@ -214,12 +217,12 @@ fn definitions() -> Value {
 
 fn thresholds() -> Value {
     let unit = |unit| match unit {
-        Unit::Nanoseconds => "a duration",
-        Unit::BytesPerSecond => "bytes a second",
-        Unit::PacketsPerSecond => "packets a second",
+        Unit::Nanoseconds => "duration",
+        Unit::BytesPerSecond => "bytes per second",
+        Unit::PacketsPerSecond => "packets per second",
         Unit::Bytes => "bytes",
-        Unit::Count => "a number",
-        Unit::Share => "a share",
+        Unit::Count => "count",
+        Unit::Share => "fraction",
     };
     let metrics = METRICS.iter().map(|metric| {
         let about = format!("{} ({})", metric.help, unit(metric.unit));

@@ -1,24 +1,22 @@
-//! Redacts secrets in what messages quote of a file: values of keys that may hold a secret, random
-//! keys, credentials in addresses.
+//! Redacts secrets in diagnostics: values of sensitive keys, generated keys and URL credentials.
 //!
-//! [`Problem`](crate::Problem) passes every line that it quotes and every word that it repeats
-//! through this module. No valid syntax is assumed, as files with problems may be broken. Redacted
-//! texts keep their lengths, so that marked places still fit. Configurations of products are full
-//! of names that cannot be told from passwords: of them only numbers are shown, and the words that
-//! are common in configurations (`words.txt`).
+//! [`Problem`](crate::Problem) passes all quoted source text through this module. The input may
+//! have invalid syntax. Redaction preserves length, so that spans stay valid. Product configs
+//! contain many names that look like passwords, so only numbers and common config words
+//! (`words.txt`) are shown from them.
 
 use std::{collections::BTreeSet, ops::Range, sync::OnceLock};
 
 use crate::spell;
 
-/// Words in the name of a key that make its value a secret.
+/// Words that mark a key's value as secret.
 const SECRET_WORDS: &str = " auth bearer cookie cred creds credential credentials dsn encrypt jwt key keyring keys license \
                       pass passphrase passwd password passwords pin private psk pw pwd salt secret secrets signature \
                       token tokens webhook ";
-/// The same for names that are written without separators between words.
+/// Substrings that mark a key's value as secret, for names without word separators.
 const SECRET_SUBSTRINGS: [&str; 8] =
     ["secret", "passw", "token", "credential", "passphrase", "encrypt", "private", "apikey"];
-/// Keys with such words that hold no secret, without separators.
+/// Keys that contain such words but are not secret, with separators removed.
 const NOT_SECRET_KEYS: [&str; 6] = [
     "encryptverifyincoming",
     "encryptverifyoutgoing",
@@ -27,13 +25,13 @@ const NOT_SECRET_KEYS: [&str; 6] = [
     "rotatekey",
     "keysfailed",
 ];
-/// Words that may be shown even in such a value: scenarios have numbers in place of keys, as in
-/// `encryption: v1` or `{keys: [0, 1], primary: 1}`.
+/// Words that are safe to show in a secret value. Scenarios identify encryption keys by number, as
+/// in `{keys: [0, 1], primary: 1}`.
 const NOT_SECRET_VALUES: [&str; 10] =
     ["true", "false", "null", "none", "v0", "v1", "key", "keys", "primary", "version"];
 
-/// Whether the value of a key may be a secret, in whatever way the key is spelt: `gossipKey`,
-/// `GOSSIP_KEY`, `gossip-key`, `gossipkey`.
+/// Returns whether a key's value may be secret. Handles any naming style: `gossipKey`,
+/// `GOSSIP_KEY`, `gossip-key` or `gossipkey`.
 pub fn is_secret(key: &str) -> bool {
     let whole: String = key.chars().filter(char::is_ascii_alphanumeric).collect();
     let whole = whole.to_ascii_lowercase();
@@ -46,8 +44,8 @@ pub fn is_secret(key: &str) -> bool {
         || parts(key).any(|range| part(&key[range]))
 }
 
-/// The words of a name and the characters between them: `DefaultLANConfig` has three parts, and so
-/// has `gossip_key`.
+/// Splits a name into words and separators. `DefaultLANConfig` and `gossip_key` each have three
+/// parts.
 fn parts(name: &str) -> impl Iterator<Item = Range<usize>> {
     let bytes = name.as_bytes();
     let letter = |b: u8| b.is_ascii_alphanumeric() || !b.is_ascii();
@@ -65,30 +63,30 @@ fn parts(name: &str) -> impl Iterator<Item = Range<usize>> {
     })
 }
 
-/// Which kind of file is quoted.
+/// The kind of file being quoted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum SourceKind {
-    /// A scenario, whose names are no secrets.
+    /// A scenario. Its names are not secret.
     #[default]
     Scenario,
-    /// A configuration of a product.
+    /// A product config file.
     Configuration,
 }
 
-/// A value that may be a secret, while it is being read.
+/// Scanner state for a value that may be secret.
 struct SecretValue {
     from: usize,
     /// Number of brackets around its key.
     depth: u32,
     /// Indentation of its line, as [`indent`] counts it.
     indent: usize,
-    /// Whether the value itself has begun, after separators.
+    /// Whether the scanner is past the separators and inside the value.
     started: bool,
     quote: Option<u8>,
 }
 
-/// The ranges of a text that follow keys which may hold secrets: each to the end of the line, of
-/// the brackets, or of the lines indented below the key.
+/// Returns the ranges that follow sensitive keys. Each extends to the end of the line, the closing
+/// bracket or the end of the indented block.
 pub(crate) fn secret_ranges(text: &str, kind: SourceKind) -> Vec<Range<usize>> {
     let bytes = text.as_bytes();
     let (mut found, mut open) = (Vec::new(), None::<SecretValue>);
@@ -131,8 +129,8 @@ pub(crate) fn secret_ranges(text: &str, kind: SourceKind) -> Vec<Range<usize>> {
 }
 
 impl SecretValue {
-    /// Takes in the byte `at`; returns whether the value ended before it. `depth` counts the
-    /// brackets around the next byte, and `line_indent` is the indentation of that byte's line.
+    /// Consumes byte `at` and returns whether the value ended before it. `depth` is the bracket
+    /// depth of the next byte, and `line_indent` is the indentation of that byte's line.
     fn advance(&mut self, bytes: &[u8], at: usize, depth: u32, line_indent: usize) -> bool {
         let b = bytes[at];
         if b == b'\n' {
@@ -157,7 +155,7 @@ impl SecretValue {
         {
             return true;
         }
-        // The quotation mark that closes the key opens nothing.
+        // The key's closing quote does not start a string.
         if b"\"'`".contains(&b) && at > self.from {
             self.quote = Some(b);
         }
@@ -171,14 +169,14 @@ fn is_word(b: u8) -> bool {
     b.is_ascii_alphanumeric() || b"_-.".contains(&b) || !b.is_ascii()
 }
 
-/// Whether what follows a word makes it a key.
+/// Returns whether the text after a word marks it as a key.
 fn is_key(rest: &[u8]) -> bool {
     let rest = rest.strip_prefix(b"\"").or(rest.strip_prefix(b"'")).unwrap_or(rest);
     matches!(rest.trim_ascii_start().first(), Some(b':' | b'=' | b'{'))
 }
 
-/// Twice the indentation of the line that starts at byte `from`. An item of a list counts one more,
-/// so that it is deeper than its key in the same column. An empty line is the deepest.
+/// Returns twice the indentation of the line that starts at byte `from`. A list item adds 1, so
+/// that it is deeper than a key in the same column. An empty line has the maximum depth.
 fn indent(bytes: &[u8], from: usize) -> usize {
     let rest = &bytes[from.min(bytes.len())..];
     let blanks = rest.iter().take_while(|b| matches!(b, b' ' | b'\t')).count();
@@ -189,7 +187,7 @@ fn indent(bytes: &[u8], from: usize) -> usize {
     }
 }
 
-/// A range of a text with asterisks for everything that must not be shown. `secret` are the text's
+/// Returns a range of `text` with secrets replaced by asterisks. `secret` is the result of
 /// [`secret_ranges`].
 pub(crate) fn redact_range(
     text: &str,
@@ -225,7 +223,7 @@ pub(crate) fn redact_range(
     String::from_utf8(bytes).unwrap_or_else(|_| "*".repeat(line.len()))
 }
 
-/// Credentials in addresses: `user:password` of `scheme://user:password@host`.
+/// Finds URL credentials: the `user:password` in `scheme://user:password@host`.
 fn credentials(text: &str) -> impl Iterator<Item = Range<usize>> + '_ {
     let is_separator = |c: char| c.is_whitespace() || "\"'`".contains(c);
     word_ranges(text, is_separator, |word| word.contains('@')).map(|word| {
@@ -236,7 +234,7 @@ fn credentials(text: &str) -> impl Iterator<Item = Range<usize>> + '_ {
     })
 }
 
-/// The words between separators that are `wanted`.
+/// Returns the ranges of the words that satisfy `wanted`.
 fn word_ranges<'t>(
     text: &'t str,
     is_separator: impl Fn(char) -> bool + 't,
@@ -261,8 +259,7 @@ fn looks_generated(word: &str) -> bool {
     bytes.len() >= 16 && digits && (hex || some(u8::is_ascii_uppercase) && changes.count() >= 4)
 }
 
-/// Whether a word is common in configurations, also if misspelt, or is a number with or without a
-/// unit.
+/// Returns whether a word is a number, a common config word or a misspelling of one.
 fn is_common(word: &str) -> bool {
     static WORDS: OnceLock<BTreeSet<&str>> = OnceLock::new();
     let words = WORDS.get_or_init(|| include_str!("words.txt").split_whitespace().collect());
@@ -291,20 +288,20 @@ fn is_number(word: &str) -> bool {
             .all(|unit| " ns us ms s m h b kb mb gb k kib mib gib ".contains(&format!(" {unit} ")))
 }
 
-/// A message on one line, without the words that are redacted in the line it is about: `line` is
-/// that line, and `shown` the same redacted.
+/// Returns `message` on one line, without the words that were redacted from its source line. `line`
+/// is the source line and `shown` is its redacted form.
 pub(crate) fn redact_message(message: &str, line: &str, shown: &str) -> String {
     let mut out = message.replace(char::is_control, " ");
     let hidden = word_ranges(shown, |c| c != '*', |_| true).filter_map(|masked| line.get(masked));
     for word in hidden.filter(|word| word.chars().count() > 2 && !word.contains('*')) {
         redact_word(&mut out, word);
-        // The message may repeat a part of it: a key without its prefix.
+        // The message may quote only part of the word, such as a key without its prefix.
         let parts = word.split(|c: char| !c.is_alphanumeric());
         parts
             .filter(|part| part.len() > 2 && !is_common(part))
             .for_each(|part| redact_word(&mut out, part));
     }
-    // Names from elsewhere in the file may be addresses too.
+    // Names from elsewhere in the file can also be URLs.
     let logins: Vec<_> = credentials(&out).filter(|login| !login.is_empty()).collect();
     for login in logins.into_iter().rev() {
         out.replace_range(login, "***");
@@ -312,7 +309,7 @@ pub(crate) fn redact_message(message: &str, line: &str, shown: &str) -> String {
     out
 }
 
-/// Redacts a word in a message, also where only its beginning is repeated.
+/// Redacts a word in a message, even if the message truncates it.
 fn redact_word(message: &mut String, word: &str) {
     let start = word.char_indices().nth(20).map_or(word, |(at, _)| &word[..at]);
     let mut at = 0;

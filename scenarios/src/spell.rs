@@ -1,9 +1,13 @@
-//! The nearest valid spelling of a misspelt word.
+//! Spelling suggestions.
 
 use strsim::osa_distance;
 
-/// The one of `words` that is most similar to `word`, if at most a third of its letters differ; one
-/// may always differ. Ties go to the earlier one.
+/// Words that users expect from other tools, each with the key to suggest.
+const SYNONYMS: [(&str, &str); 3] =
+    [("events", "timeline"), ("kill", "crash"), ("packet_loss", "loss")];
+
+/// Returns the entry in `words` that is closest to `word`, if the edit distance is at most a third
+/// of its length (or 1). Ties go to the earlier entry.
 pub fn nearest<'a>(word: &str, words: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     if word.len() > 64 {
         return None;
@@ -19,15 +23,18 @@ pub fn nearest<'a>(word: &str, words: impl IntoIterator<Item = &'a str>) -> Opti
         .map(|(_, w)| w)
 }
 
-/// The nearest word in a question: "did you mean ...?".
+/// Returns "did you mean ...?" for a known synonym or the closest spelling.
 pub(crate) fn suggestion<'a>(
     word: &str,
     words: impl IntoIterator<Item = &'a str>,
 ) -> Option<String> {
-    nearest(word, words).map(|near| format!("did you mean `{near}`?"))
+    let words: Vec<&str> = words.into_iter().collect();
+    let synonym = SYNONYMS.iter().find(|(other, key)| *other == word && words.contains(key));
+    let meant = synonym.map(|(_, key)| *key).or_else(|| nearest(word, words));
+    meant.map(|meant| format!("did you mean `{meant}`?"))
 }
 
-/// Lower case, hyphens as underscores: `gossipInterval` and `gossip-interval` are one word.
+/// Converts to snake_case, so that `gossipInterval` and `gossip-interval` compare equal.
 fn simplify(word: &str) -> String {
     let mut out = String::new();
     let mut lower = false;
@@ -44,12 +51,12 @@ fn simplify(word: &str) -> String {
     out
 }
 
-/// Whether two words differ by one inserted, missing, wrong or transposed letter.
+/// Returns whether two words differ by one insertion, deletion, substitution or transposition.
 pub(crate) fn is_typo(a: &str, b: &str) -> bool {
     a.len().abs_diff(b.len()) <= 1 && osa_distance(a, b) == 1
 }
 
-/// A text cut short for a message, on one line.
+/// Truncates text to one short line for use in a message.
 pub(crate) fn shorten(text: &str) -> String {
     let mut out: String =
         text.chars().take(40).map(|c| if c.is_control() { ' ' } else { c }).collect();
@@ -59,7 +66,7 @@ pub(crate) fn shorten(text: &str) -> String {
     out
 }
 
-/// Words in quotation marks, separated by commas.
+/// Formats words as a comma-separated list in backticks.
 pub(crate) fn list<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
     let words: Vec<String> = words.into_iter().map(|w| format!("`{w}`")).collect();
     words.join(", ")

@@ -1,9 +1,9 @@
-//! Parses YAML text to a tree whose nodes know where they stand in the text.
+//! Parses YAML into a tree with source spans.
 //!
-//! This is the only module that uses the YAML parser; readers of other syntaxes make the same tree.
-//! Depth, number of nodes and text length are bounded, so that aliases cannot multiply and
-//! functions may recurse over the tree. Scalars keep their text: the reader that wants a value of
-//! some type interprets it, so `no` is never a boolean by accident.
+//! This is the only module that uses the YAML parser. Parsers for other formats build the same
+//! tree. Depth, node count and input size are limited, which prevents alias bombs and makes
+//! recursion safe. Scalars stay as text until a reader interprets them, so `no` never becomes a
+//! boolean by accident.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -11,37 +11,37 @@ use granit_parser::{Event, Parser, ScalarStyle, StrInput, StructureStyle};
 
 use crate::problem::{MAX_KEPT, Problem, Severity, SourceMap, SourceSpan};
 
-/// Longest text, in bytes.
+/// Maximum input size in bytes.
 const MAX_BYTES: usize = crate::files::MAX_FILE_BYTES as usize;
-/// Largest number of nodes in a tree.
+/// Maximum number of nodes in a tree.
 const MAX_TREE_NODES: usize = 1_000_000;
-/// Deepest nesting, whatever the syntax.
+/// Maximum nesting depth, for all formats.
 pub const MAX_DEPTH: usize = 48;
 
-/// A value and its place. It has no `Debug`, as it may hold secrets.
+/// A value with its source span. It does not implement `Debug`, because it may contain secrets.
 #[derive(Clone)]
 pub struct Node {
-    /// Where it stands.
+    /// The value's location in the source.
     pub span: SourceSpan,
-    /// What it is.
+    /// The value's type and contents.
     pub kind: NodeKind,
 }
 
-/// What a value is.
+/// The type and contents of a value.
 #[derive(Clone)]
 pub enum NodeKind {
-    /// Nothing, `null` or `~`.
+    /// An empty value, `null` or `~`.
     Null,
-    /// A scalar; plain ones may be numbers, times, words.
+    /// A scalar, not yet interpreted.
     Scalar {
-        /// Its text, with escapes resolved.
+        /// The text, with escapes resolved.
         text: String,
-        /// Without quotes.
+        /// Whether the scalar is unquoted.
         plain: bool,
     },
     /// A list.
     List(Vec<Node>),
-    /// A map, in file order. In YAML keys are unique; in other syntaxes they may repeat.
+    /// A map, in file order. Keys are unique in YAML but may repeat in other formats.
     Map(Vec<Pair>),
 }
 
@@ -50,14 +50,14 @@ pub enum NodeKind {
 pub struct Pair {
     /// The key.
     pub key: String,
-    /// Where the key stands.
+    /// The key's location in the source.
     pub key_span: SourceSpan,
     /// The value.
     pub value: Node,
 }
 
 impl Node {
-    /// The text of a scalar or the type of another value, for messages.
+    /// Describes the value for a message: a scalar's text, or the type of any other value.
     pub fn describe(&self) -> String {
         match &self.kind {
             NodeKind::Scalar { text, .. } => format!("`{}`", crate::spell::shorten(text)),
@@ -65,22 +65,24 @@ impl Node {
         }
     }
 
-    /// The type of the value, for messages that must not show its text.
+    /// Returns the value's type, for messages that must not reveal its contents.
     pub fn type_name(&self) -> &'static str {
         match &self.kind {
-            NodeKind::Null => "nothing",
+            NodeKind::Null => "no value",
             NodeKind::Scalar { plain: false, .. } => "a string",
             NodeKind::Scalar { text, .. } if matches!(text.as_str(), "true" | "false") => {
                 "a boolean"
             }
-            NodeKind::Scalar { text, .. } if text.starts_with(char::is_alphabetic) => "a word",
+            NodeKind::Scalar { text, .. } if text.starts_with(char::is_alphabetic) => {
+                "an unquoted string"
+            }
             NodeKind::Scalar { .. } => "a number",
             NodeKind::List(_) => "a list",
             NodeKind::Map(_) => "a map",
         }
     }
 
-    /// The text of a scalar.
+    /// Returns the text if this is a scalar.
     pub fn text(&self) -> Option<&str> {
         match &self.kind {
             NodeKind::Scalar { text, .. } => Some(text),
@@ -88,7 +90,7 @@ impl Node {
         }
     }
 
-    /// The text of a scalar without quotation marks.
+    /// Returns the text if this is an unquoted scalar.
     pub fn plain(&self) -> Option<&str> {
         match &self.kind {
             NodeKind::Scalar { text, plain: true } => Some(text),
@@ -96,7 +98,7 @@ impl Node {
         }
     }
 
-    /// A map with this value under one key.
+    /// Wraps this value in a map with a single key.
     #[must_use]
     pub fn nested_under(self, key: &str) -> Self {
         let span = self.span;
@@ -104,52 +106,51 @@ impl Node {
         Self { span, kind: NodeKind::Map(vec![pair]) }
     }
 
-    /// The pairs of a map; none of anything else.
+    /// Returns a map's pairs, or an empty slice for any other type.
     pub fn pairs(&self) -> &[Pair] {
         if let NodeKind::Map(pairs) = &self.kind { pairs } else { &[] }
     }
 
-    /// The items of a list, or the values of a map.
+    /// Returns a list's items or a map's values.
     pub fn children(&self) -> impl Iterator<Item = &Self> {
         let items = if let NodeKind::List(items) = &self.kind { items.as_slice() } else { &[] };
         items.iter().chain(self.pairs().iter().map(|pair| &pair.value))
     }
 
-    /// The entry of a key.
+    /// Returns the first pair with exactly this key.
     pub fn pair(&self, key: &str) -> Option<&Pair> {
         self.pairs().iter().find(|pair| pair.key == key)
     }
 
-    /// The last value of a key, whatever its case (Go's decoders do not mind), if this is a map.
+    /// Returns the last value for a key, ignoring case as Go's decoders do.
     pub fn get(&self, key: &str) -> Option<&Self> {
         let same = |pair: &&Pair| pair.key.eq_ignore_ascii_case(key);
         self.pairs().iter().rev().find(same).map(|pair| &pair.value)
     }
 }
 
-/// An error of a text's syntax.
+/// A syntax error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyntaxError {
-    /// Where, in bytes of the text.
+    /// The byte range in the source text.
     pub at: Range<usize>,
-    /// What is wrong.
+    /// The error message.
     pub message: String,
-    /// What to write instead, short: it stands under the marked place.
+    /// A short label shown under the highlight.
     pub label: String,
-    /// The same in a sentence, where it takes one; may be empty.
+    /// A suggested fix. May be empty.
     pub help: String,
 }
 
 impl SyntaxError {
-    /// An error at a place, without a sentence of help.
+    /// Creates an error without help text.
     pub fn new(at: Range<usize>, message: impl Into<String>, label: impl Into<String>) -> Self {
         Self { at, message: message.into(), label: label.into(), help: String::new() }
     }
 }
 
-/// Parses the document in text number `index` from byte `from` on; an empty text gives `Null`.
-/// Errors are added to `problems`. The first of repeated keys is kept; any other error, such as a
-/// tag or a second document, gives `None`.
+/// Parses text number `index`, starting at byte `from`, and adds errors to `problems`. Empty input
+/// gives `Null`. For a duplicate key, the first value is kept. Any other error returns `None`.
 pub(crate) fn parse(
     texts: &SourceMap,
     index: usize,
@@ -168,10 +169,11 @@ pub(crate) fn parse(
     Some(documents?.pop().unwrap_or(nothing))
 }
 
-/// Parses the documents in a part of `text`, which is text number `index` of a [`SourceMap`]. The
-/// first of repeated keys is kept, and the others are returned as errors; any other error ends the
-/// reading without documents. With `allows_tags_and_documents` there may be several documents, and
-/// tags are ignored.
+/// Parses the YAML documents in a range of `text`, which is text number `index` in a [`SourceMap`].
+///
+/// Duplicate keys are returned as errors, and the first value is kept. Any other error stops
+/// parsing and returns no documents. If `allows_tags_and_documents` is set, multiple documents are
+/// allowed and tags are ignored.
 pub fn documents(
     text: &str,
     index: usize,
@@ -198,18 +200,18 @@ struct Builder<'a> {
     index: usize,
     part: Range<usize>,
     allows_tags_and_documents: bool,
-    /// Errors that do not end the reading: repeated keys.
+    /// Nonfatal errors: duplicate keys.
     errors: Vec<SyntaxError>,
-    /// Nodes by the number of their anchor, which aliases repeat.
+    /// Anchored nodes by anchor ID.
     anchors: BTreeMap<usize, Node>,
-    /// Number of nodes so far, including those that aliases repeat.
+    /// Number of nodes so far, including alias expansions.
     nodes: usize,
 }
 
 impl<'a> Builder<'a> {
     fn documents(&mut self) -> Result<Vec<Node>, SyntaxError> {
         if self.part.len() > MAX_BYTES {
-            let message = format!("the file is longer than {} MiB", MAX_BYTES >> 20);
+            let message = format!("file is larger than {} MiB", MAX_BYTES >> 20);
             return Err(SyntaxError::new(0..0, message, ""));
         }
         let (mut documents, mut started) = (Vec::new(), false);
@@ -217,14 +219,18 @@ impl<'a> Builder<'a> {
             if !matches!(event, Event::DocumentStart(..)) {
                 documents.push(self.node(event, at, 0)?);
             } else if started && !self.allows_tags_and_documents {
-                return Err(SyntaxError::new(at, "a second document", "one scenario a file"));
+                return Err(SyntaxError::new(
+                    at,
+                    "multiple YAML documents",
+                    "a file can contain only one scenario",
+                ));
             }
             started = true;
         }
         Ok(documents)
     }
 
-    /// The next event that is part of a tree, and its place; others are skipped.
+    /// Returns the next structural event and its range, skipping other events.
     fn event(&mut self) -> Result<Option<(Event<'a>, Range<usize>)>, SyntaxError> {
         let start = self.part.start;
         let moved = |at: Option<Range<usize>>| {
@@ -235,12 +241,12 @@ impl<'a> Builder<'a> {
                 let part = &self.text[start..];
                 let at = byte_of(part, error.marker());
                 let end = part[at..].chars().next().map_or(at, |c| at + c.len_utf8());
-                let message = format!("not YAML: {}", error.info());
-                SyntaxError::new(start + at..start + end, message, "here")
+                let message = format!("invalid YAML: {}", error.info());
+                SyntaxError::new(start + at..start + end, message, "")
             })?;
             if let (Some(tag), false) = (span.tag_span(), self.allows_tags_and_documents) {
                 let at = moved(tag.byte_range());
-                return Err(SyntaxError::new(at, "a tag has no meaning here", "remove this"));
+                return Err(SyntaxError::new(at, "YAML tags are not supported", "remove this tag"));
             }
             if matches!(
                 event,
@@ -258,7 +264,7 @@ impl<'a> Builder<'a> {
         Ok(None)
     }
 
-    /// The node that begins with an event; `depth` collections are around it.
+    /// Builds the node that starts with `event`, at nesting level `depth`.
     fn node(
         &mut self,
         event: Event<'a>,
@@ -268,21 +274,25 @@ impl<'a> Builder<'a> {
         let mut span = SourceSpan { text_index: self.index, from: at.start, to: at.end };
         self.nodes += 1;
         if self.nodes > MAX_TREE_NODES {
-            return Err(SyntaxError::new(0..0, format!("more than {MAX_TREE_NODES} values"), ""));
+            return Err(SyntaxError::new(
+                0..0,
+                format!("too many values (limit: {MAX_TREE_NODES})"),
+                "",
+            ));
         }
         if depth >= MAX_DEPTH && matches!(event, Event::SequenceStart(..) | Event::MappingStart(..))
         {
-            return Err(SyntaxError::new(at, "nested too deeply", "nothing needs this"));
+            return Err(SyntaxError::new(at, "nesting is too deep", "nesting limit reached here"));
         }
         let (kind, anchor) = match event {
             Event::Alias(id) => {
                 let Some(node) = self.anchors.get(&id) else {
-                    return Err(SyntaxError::new(at, "an alias inside of what it names", ""));
+                    return Err(SyntaxError::new(at, "recursive alias", ""));
                 };
                 let (size, height) = size_and_depth(node);
                 self.nodes += size;
                 if depth + height > MAX_DEPTH || self.nodes > MAX_TREE_NODES {
-                    return Err(SyntaxError::new(at, "aliases multiply into too many values", ""));
+                    return Err(SyntaxError::new(at, "aliases expand to too many values", ""));
                 }
                 (node.kind.clone(), 0)
             }
@@ -326,7 +336,7 @@ impl<'a> Builder<'a> {
         Ok(node)
     }
 
-    /// The entries of a map, and where it ends.
+    /// Reads a map's pairs and returns them with the map's end offset.
     fn pairs(&mut self, depth: usize) -> Result<(Vec<Pair>, usize), SyntaxError> {
         let (mut pairs, mut seen, mut end) = (Vec::new(), BTreeMap::new(), 0);
         while let Some((event, at)) = self.event()? {
@@ -339,19 +349,23 @@ impl<'a> Builder<'a> {
                 NodeKind::Scalar { text, .. } => text,
                 NodeKind::Null => "null".to_owned(),
                 NodeKind::List(_) | NodeKind::Map(_) => {
-                    let message = "a list or map as a key";
-                    return Err(SyntaxError::new(key_span.range(), message, "keys are words"));
+                    let message = "invalid key";
+                    return Err(SyntaxError::new(
+                        key_span.range(),
+                        message,
+                        "expected a string, not a list or map",
+                    ));
                 }
             };
             let Some((event, at)) = self.event()? else { break };
             let value = self.node(event, at, depth)?;
             if let Some(first) = seen.get(&key) {
                 if self.errors.len() < MAX_KEPT {
-                    let message = format!("`{}` is given twice", crate::spell::shorten(&key));
+                    let message = format!("duplicate key `{}`", crate::spell::shorten(&key));
                     let line = 1 + self.text[..*first].matches('\n').count();
-                    let label = format!("first on line {line}");
+                    let label = format!("first set on line {line}");
                     let error = SyntaxError::new(key_span.range(), message, label);
-                    let help = "remove one of the two".to_owned();
+                    let help = "remove one of them".to_owned();
                     self.errors.push(SyntaxError { help, ..error });
                 }
                 continue;
@@ -363,7 +377,7 @@ impl<'a> Builder<'a> {
     }
 }
 
-/// The byte of a marker, which may only count characters.
+/// Returns a marker's byte offset. Some markers have only a character index.
 fn byte_of(text: &str, marker: &granit_parser::Marker) -> usize {
     let at = marker
         .byte_offset()

@@ -1,4 +1,4 @@
-//! The section `cluster`: settings, groups, names, and how the run begins.
+//! Reads the `cluster` section: settings, groups, node names and initial state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,89 +11,96 @@ use wavetank_sim_core::{
 use super::{
     config::{self, ConfigPatch},
     selector::{RESERVED, SelectorScope, index_in},
-    tags::{self, MIN_META, Metadata},
+    tags::{self, Metadata},
 };
 use crate::{
     config_keys::Layer,
+    go_names::{canonical_key, setting_names},
     keys::{DURATION, FIXED_SELECTOR, Key, Keys, ValueType, keys},
-    presets::{AnnouncedSizes, PRESETS, Preset},
+    presets::PRESETS,
     problem::SourceSpan,
     read::{Duration, Fields, Value},
     resolved::ResolvedValue,
     yaml::{Node, NodeKind},
 };
 
-/// Largest number of nodes in a scenario.
+/// Maximum number of nodes in a scenario.
 pub const MAX_NODES: u64 = 2_000_000;
-/// Largest number of groups.
+/// Maximum number of groups.
 pub(crate) const MAX_GROUPS: usize = 4096;
-/// Longest metadata (`delegate.go: MetaMaxSize`).
+/// Maximum metadata size in bytes (`delegate.go: MetaMaxSize`).
 pub(crate) const MAX_META: u64 = 512;
 /// Up to this number of nodes, coordinates are computed by default.
 pub const MAX_NODES_WITH_COORDINATES: u32 = 10_000;
-/// Longest node name in bytes, so that every message with one fits a packet.
+/// Maximum node name length in bytes, so that every message fits in a packet.
 const MAX_NAME_BYTES: usize = 128;
 
-/// Keys about nodes that a cluster and a group both have; the group's take precedence.
+/// Keys allowed in both the cluster and a group. The group's values take precedence.
 const NODE_KEYS: &[Key] = keys! {
-    "names" default "{group}-{index}": ValueType::Text(""), "pattern of node names: the group's name, and the node's number from 0";
-    "meta_bytes" default "0": ValueType::Number(0, MAX_META), "metadata of each node in bytes; with Serf 0, or 8 and more: one tag `meta` of that encoded length";
-    "tags" otherwise "none": ValueType::Definition("tags"), "Serf: tags of each node, instead of `meta_bytes`";
+    "names" default "{group}-{index}": ValueType::Text(""), "Node name pattern. `{group}` is the group name and `{index}` is the node's index, starting at 0.";
+    "meta_bytes" otherwise "from the preset": ValueType::Number(0, MAX_META), "Metadata size per node in bytes. With Serf, it must be 0 or at least 8, and becomes one padded tag named `meta`.";
+    "tags" otherwise "none": ValueType::Definition("tags"), "Serf: each node's tags. Replaces `meta_bytes` and the preset's metadata.";
 };
 
 pub(crate) const GROUP: Keys = &[
     keys! {
-        "name" required "a": ValueType::Text(NAME_PATTERN), "of the group";
-        "nodes" required "40": ValueType::Number(1, MAX_NODES), "how many it has, those that come later included";
-        "labels" otherwise "none": ValueType::Definition("labels"), "words such as zone, rack or role, for selectors; they are never sent; members with one `service` find each other in DNS";
-        "config": ValueType::Definition("config"), "settings that differ from the cluster's";
-        "start": ValueType::Word(&["running", "stopped"]), "stopped nodes are not there until a `join` or `scale` names them";
+        "name" required "a": ValueType::Text(NAME_PATTERN), "Group name.";
+        "nodes" required "40": ValueType::Number(1, MAX_NODES), "Number of nodes, including those that start later.";
+        "labels" otherwise "none": ValueType::Definition("labels"), "Labels for selectors, such as zone, rack or role. They are never gossiped. Nodes with the same `service` label discover each other through DNS.";
+        "config": ValueType::Definition("config"), "Settings that override the cluster's.";
+        "start": ValueType::Word(&["running", "stopped"]), "Initial state. Stopped nodes do not run until a `join` or `scale` starts them.";
     },
     NODE_KEYS,
 ];
 
 pub(crate) const CLUSTER: Keys = &[
     keys! {
-        "nodes" required "64": ValueType::Number(1, MAX_NODES), "number of nodes, in one group called `node`; or else `groups`";
-        "groups": ValueType::Maps(GROUP), "nodes with settings, labels and names of their own";
-        "preset" default "memberlist-lan": ValueType::Definition("preset"), "settings to begin with";
-        "config": ValueType::Definition("config"), "settings that differ from the preset's";
-        "start": ValueType::Word(&["converged", "empty", "joining"]), "how a run begins";
-        "started": ValueType::Word(&["apart", "together"]), "for `start: converged`: members that were started together push and pull at similar times";
-        "join": ValueType::Map(&[JOIN]), "for `start: joining`";
-        "address_bytes" default "16": ValueType::Definition("address-bytes"), "length of an address on the wire: 16 is what the default bind address emits; or 4";
-        "coordinates" otherwise "up to 10,000 nodes": ValueType::Flag, "Serf: whether network coordinates are computed; acks are as long without";
+        "nodes" required "64": ValueType::Number(1, MAX_NODES), "Number of nodes, in a single group named `node`. Set either `nodes` or `groups`.";
+        "groups": ValueType::Maps(GROUP), "Groups of nodes with their own settings, labels and names.";
+        "preset" default "memberlist-lan": ValueType::Definition("preset"), "Default settings and metadata size for a product.";
+        "config": ValueType::Definition("config"), "Settings that override the preset.";
+        "start": ValueType::Word(&["converged", "empty", "joining"]), "Initial cluster state.";
+        "started": ValueType::Word(&["apart", "together"]), "With `start: converged`: nodes that were started `together` run their push/pull syncs at similar times.";
+        "join": ValueType::Map(&[JOIN]), "With `start: joining`: how nodes join.";
+        "address_bytes" otherwise "from the preset": ValueType::Definition("address-bytes"), "Encoded address size in bytes. memberlist's default bind address uses 16.";
+        "coordinates" otherwise "`true` up to 10,000 nodes": ValueType::Flag, "Serf: whether to compute network coordinates. Acks are the same size either way.";
     },
     NODE_KEYS,
     config::NON_PLAIN_KEYS,
 ];
 
 pub(crate) const JOIN: &[Key] = keys! {
-    "via" otherwise "the first node": FIXED_SELECTOR, "whom to join through";
-    "every" default "50ms": DURATION, "between two starts";
+    "via" otherwise "the first node": FIXED_SELECTOR, "Nodes to join through.";
+    "every" default "50ms": DURATION, "Time between node starts.";
 };
 
 /// Pattern of names made of letters, digits, `.`, `_` and `-`. Dialects of regular expressions
 /// differ in how they write letters, so this excludes the other ASCII characters.
 const NAME_PATTERN: &str = r"^[^\x00-,/:-@\[-^`{-\x7f]+$";
 
-/// What groups inherit from the cluster, beside its settings.
+/// Values other than settings that groups inherit from the cluster.
 struct GroupDefaults {
     /// The pattern of node names.
     names: String,
     metadata: Metadata,
-    /// Alertmanager: how many targets gossip has in each service; none if the file says it.
+    /// Alertmanager's gossip fanout by service. Empty if the file sets `gossip_nodes`.
     gossip_nodes_by_service: BTreeMap<String, u32>,
 }
 
-/// Reads the section. `None` if it has problems that would cause others in selectors.
+/// Reads the section. Returns `None` after errors that would cause spurious selector errors.
 pub(crate) fn read(value: &Value<'_>) -> Option<(Cluster, ResolvedValue)> {
     let mut fields = value.fields(CLUSTER, "a map")?;
     let cluster = cluster(&mut fields);
-    // Reading may have stopped early, before it asked for all valid keys.
+    // Reading may have stopped before it requested all valid keys.
     fields.allow(CLUSTER.iter().copied().flatten().map(|key| key.name));
-    let resolved = fields.close();
+    let resolved = fields.close_with_help(misplaced_setting_help);
     Some((cluster?, resolved))
+}
+
+/// Returns help for a setting that appears outside a `config` map.
+pub(super) fn misplaced_setting_help(key: &str) -> Option<String> {
+    let is_setting = setting_names().any(|name| name == canonical_key(key));
+    is_setting.then(|| format!("move `{key}` under `cluster.config`"))
 }
 
 fn cluster(fields: &mut Fields<'_>) -> Option<Cluster> {
@@ -105,19 +112,21 @@ fn cluster(fields: &mut Fields<'_>) -> Option<Cluster> {
     let converged = start == Some("converged");
     let together = converged && fields.word("started", [false, true]);
     if !converged && fields.has("started") {
-        let message = "`started` is for members that have run for long";
-        fields.at_key("started").error(message, "only with `start: converged`");
+        let message = "`started` requires `start: converged`";
+        fields.at_key("started").error(message, "remove this key or change `start`");
     }
     let names = fields.or_default::<String>("names");
     if !check_name_pattern(&fields.at("names"), &names) {
         return None;
     }
-    let address_bytes = fields.or_default::<u64>("address_bytes");
+    let sizes = preset.announced_sizes;
+    let address_bytes = fields.or_value("address_bytes", u64::from(sizes.address_bytes));
     if address_bytes != 4 && address_bytes != 16 {
         let at = fields.at("address_bytes");
-        at.error("an address has 4 or 16 bytes", "write `4` or `16`");
+        at.error("invalid address size", "expected `4` or `16`");
     }
-    let metadata = Metadata::read(fields, &Metadata::default());
+    let preset_metadata = Metadata { meta_bytes: sizes.meta_bytes.into(), ..Metadata::default() };
+    let metadata = Metadata::read(fields, &preset_metadata);
     let coordinates = fields.optional("coordinates");
     fields.check_layer("coordinates", Layer::Serf);
     let join = fields.value("join");
@@ -135,46 +144,25 @@ fn cluster(fields: &mut Fields<'_>) -> Option<Cluster> {
     match (start, join) {
         (Some("joining"), _) => cluster.start = joining(fields, &cluster),
         (Some(_), Some(join)) => {
-            let message = "`join` is for nodes that start one by one";
-            join.error(message, "only with `start: joining`");
+            let message = "`join` requires `start: joining`";
+            join.error(message, "remove `join` or change `start`");
         }
         _ => {}
     }
     warn_unusual(&fields.whole, &cluster);
-    warn_missing_metadata(fields, preset, &cluster);
     warn_shadowed_settings(&fields.whole);
     Some(cluster)
 }
 
-/// Warns if members of a product have no metadata and the file does not set it to nothing.
-fn warn_missing_metadata(fields: &mut Fields<'_>, preset: &Preset, cluster: &Cluster) {
-    let AnnouncedSizes { address_bytes, meta_bytes } = preset.announced_sizes;
-    let given = fields.has("meta_bytes") || fields.has("tags");
-    let is_empty = |group: &Group| group.tags.is_empty() && group.meta_bytes < MIN_META as u16;
-    if meta_bytes == 0 || given || !cluster.groups.iter().all(is_empty) {
-        return;
-    }
-    let message = format!(
-        "members of `{}` announce some {meta_bytes} bytes of tags, and these none: joins, state exchange and \
-         bandwidth come out too small",
-        preset.name
-    );
-    let help = format!(
-        "add `address_bytes: {address_bytes}` and `meta_bytes: {meta_bytes}`, or `meta_bytes: 0` if none are meant"
-    );
-    fields.whole.with_span(fields.at("preset").span).warn(message, help);
-    fields.whole.cx.missing_sizes.set(Some(preset.announced_sizes));
-}
-
-/// The cluster's settings: those of the preset (`base`), changed by `config` and by the keys beside
-/// it.
+/// Returns the preset's settings (`base`) with `config` and the cluster's structured settings
+/// applied.
 fn settings(fields: &mut Fields<'_>, base: &Config) -> Config {
     let mut patch = fields.value("config").map(|config| config::read(&config)).unwrap_or_default();
     let mut beside = ConfigPatch::default();
     config::read_non_plain(fields, &mut beside);
     for (key, _) in &beside.resolved {
         if patch.resolved.iter().any(|(inner, _)| inner == key) {
-            fields.at_key(key).error("given twice", "also under `cluster.config`");
+            fields.at_key(key).error("duplicate setting", "also set under `cluster.config`");
         }
     }
     patch.extend(beside);
@@ -188,16 +176,15 @@ fn settings(fields: &mut Fields<'_>, base: &Config) -> Config {
     config
 }
 
-/// Alertmanager gossips to half as many peers as its flags name, and at least to 3. Unless the file
-/// sets `gossip_nodes`, the flags are taken to name every peer. Where there are several services,
-/// those of each name its own peers.
+/// Returns Alertmanager's gossip fanout: half the number of peers in its flags, and at least 3.
+/// Assumes that the flags list every peer.
 fn alertmanager_gossip_nodes(cluster: &Node) -> u32 {
     let all = group_nodes(cluster).iter().chain([cluster]).map(node_count);
     (all.fold(0, u32::saturating_add) / 2).max(3)
 }
 
-/// The targets of gossip among the Alertmanagers of each service; none if the file sets
-/// `gossip_nodes` for all.
+/// Returns Alertmanager's gossip fanout for each service, or an empty map if the cluster sets
+/// `gossip_nodes`.
 fn gossip_nodes_by_service(cluster: &Node) -> BTreeMap<String, u32> {
     let mut services = BTreeMap::new();
     if cluster.get("config").is_some_and(|config| config.get("gossip_nodes").is_some()) {
@@ -218,7 +205,7 @@ fn gossip_nodes_by_service(cluster: &Node) -> BTreeMap<String, u32> {
     services
 }
 
-/// The number of nodes that a cluster or group in the tree names.
+/// Returns the `nodes` value of a cluster or group, or 0 if it is missing or invalid.
 fn node_count(node: &Node) -> u32 {
     let nodes = node.get("nodes").and_then(Node::plain);
     nodes.and_then(|nodes| nodes.parse().ok()).unwrap_or(0)
@@ -251,26 +238,29 @@ fn groups(
     if fields.has("nodes") {
         let keys = ["nodes", "groups"].map(|key| fields.at_key(key).span);
         let later = if keys[0].from > keys[1].from { keys[0] } else { keys[1] };
-        return fields.conflict(later, "either `nodes` or `groups`, not both");
+        return fields.conflict(later, "`nodes` and `groups` are mutually exclusive");
     }
     let nodes = list.items("a list of groups such as `{name: a, nodes: 40}`");
     if nodes.len() > MAX_GROUPS {
-        return fields.at_key("groups").reject(format!("more than {MAX_GROUPS} groups"), "");
+        return fields
+            .at_key("groups")
+            .reject(format!("too many groups (limit: {MAX_GROUPS})"), "");
     }
     let places: Vec<Value<'_>> = nodes.iter().enumerate().map(|(i, n)| list.item(i, n)).collect();
     let read = |place| group(place, defaults, configs);
     let (groups, resolved_items): (Vec<Group>, Vec<_>) = places.iter().filter_map(read).unzip();
     fields.put("groups", ResolvedValue::List(resolved_items));
     if nodes.is_empty() {
-        return list.reject("no group", "write `nodes: 64` instead");
+        return list
+            .reject("expected at least one group", "add a group, or use `nodes: 64` instead");
     }
     if groups.len() < nodes.len() {
         return None;
     }
     let total: u64 = groups.iter().map(|group| u64::from(group.nodes)).sum();
     if total > MAX_NODES {
-        let label = format!("at most {MAX_NODES}");
-        return list.with(&nodes[0]).reject(format!("{total} nodes are too many"), label);
+        let label = format!("the limit is {MAX_NODES}");
+        return list.with(&nodes[0]).reject(format!("too many nodes ({total})"), label);
     }
     check_names(&groups, &places)?;
     Some(groups)
@@ -284,8 +274,8 @@ fn group(
     let mut fields = value.fields(GROUP, "a group such as `{name: a, nodes: 40}`")?;
     let name: Option<String> = fields.required("name");
     if name.as_ref().is_some_and(|name| name.is_empty() || !is_name(name)) {
-        let message = "a name is made of letters, digits, `-`, `_` and `.`";
-        fields.at("name").error(message, "at most 64 bytes");
+        let message = "invalid group name";
+        fields.at("name").error(message, "use up to 64 bytes of letters, digits, `-`, `_` and `.`");
     }
     let nodes = fields.required::<u64>("nodes");
     let labels = labels(&mut fields);
@@ -328,7 +318,7 @@ fn labels(fields: &mut Fields<'_>) -> Vec<(String, String)> {
     for pair in value.iter().flat_map(|value| value.node.pairs()) {
         if RESERVED.contains(&pair.key.as_str()) {
             let key = fields.at("labels").value_of(pair).with_span(pair.key_span);
-            key.error("the name is taken by selectors", "call the label otherwise");
+            key.error("this label name is reserved for selectors", "rename this label");
         }
     }
     let labels = value.and_then(|value| tags::texts(&value, "labels such as `{zone: east}`"));
@@ -337,42 +327,43 @@ fn labels(fields: &mut Fields<'_>) -> Vec<(String, String)> {
     labels
 }
 
-/// Whether a text is made of letters, digits, `-`, `_` and `.`, and takes at most half of the
-/// longest node name: the other half is for the group's name or the index.
+/// Returns whether `text` contains only letters, digits, `-`, `_` and `.`, and is at most half the
+/// maximum node name length. The other half is reserved for the group name or index.
 fn is_name(text: &str) -> bool {
     let is_allowed = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
     text.chars().all(is_allowed) && text.len() <= MAX_NAME_BYTES / 2
 }
 
-/// Whether a pattern is valid for node names (`names`); if not, that is reported.
+/// Returns whether a `names` pattern is valid, and reports an error if not.
 fn check_name_pattern(value: &Value<'_>, pattern: &str) -> bool {
     let bare = pattern.replacen("{index}", "", 1).replace("{group}", "");
     let is_valid = is_name(&bare) && !pattern.is_empty();
     if !is_valid {
-        let message = "names are letters, digits, `-`, `_`, `.`, `{group}` and one `{index}`";
-        value.error(message, "such as `{group}-{index}`");
+        let message = "invalid name pattern: only letters, digits, `-`, `_`, `.`, `{group}` and \
+            one `{index}` are allowed";
+        value.error(message, "expected a pattern such as `{group}-{index}`");
     }
     is_valid
 }
 
-/// Checks that names of groups and of nodes are unique. `None` if not, which is reported.
+/// Checks that group and node names are unique. Reports an error and returns `None` if not.
 fn check_names(groups: &[Group], places: &[Value<'_>]) -> Option<()> {
     let mut seen = BTreeSet::new();
     for (group, place) in groups.iter().zip(places) {
         if !seen.insert(&group.name) {
-            let message = format!("two groups are called `{}`", group.name);
+            let message = format!("duplicate group name `{}`", group.name);
             return place.reject(message, "rename one of them");
         }
         if group.nodes > 1 && !group.names.contains("{index}") {
-            let message = "all nodes of the group would have one name";
-            return place.reject(message, "`names` needs `{index}`");
+            let message = "all nodes in this group would have the same name";
+            return place.reject(message, "add `{index}` to `names`");
         }
         if matches!(group.node_name(0).as_str(), "all" | "rest") {
-            let message = "no node can be called `all` or `rest`: selectors use these words";
-            return place.reject(message, "rename it");
+            let message = "`all` and `rest` are reserved and cannot be node names";
+            return place.reject(message, "rename this node");
         }
     }
-    // All names of a group have one length and one beginning, which exclude most pairs of groups.
+    // All names in a group have the same length and prefix, which rules out most pairs of groups.
     let shape = |group: &Group| {
         let prefix = group.names.split("{index}").next().unwrap_or_default();
         (group.node_name(0).len(), prefix.replace("{group}", &group.name))
@@ -384,8 +375,8 @@ fn check_names(groups: &[Group], places: &[Value<'_>]) -> Option<()> {
                 && (start.starts_with(other_start) || other_start.starts_with(start))
                 && let Some(name) = shared_name(&groups[i], &groups[j])
             {
-                let label = format!("the other is in the group `{}`", groups[j].name);
-                return places[i].reject(format!("two nodes are called `{name}`"), label);
+                let label = format!("also used in group `{}`", groups[j].name);
+                return places[i].reject(format!("duplicate node name `{name}`"), label);
             }
         }
     }
@@ -395,7 +386,7 @@ fn check_names(groups: &[Group], places: &[Value<'_>]) -> Option<()> {
 /// A name that two groups share.
 fn shared_name(a: &Group, b: &Group) -> Option<String> {
     let (few, many) = if a.nodes <= b.nodes { (a, b) } else { (b, a) };
-    // Names count as they are written, with their zeros.
+    // Compare names exactly, including zero padding.
     let any_width = false;
     (0..few.nodes).map(|i| few.node_name(i)).find(|name| index_in(many, name, any_width).is_some())
 }
@@ -411,8 +402,8 @@ fn joining(fields: &mut Fields<'_>, cluster: &Cluster) -> Start {
     });
     for (group, ..) in scope.groups_of(&Selector::all(via.clone())) {
         if group.stopped {
-            let message = format!("nobody can join through the stopped group `{}`", group.name);
-            fields.at("join").error(message, "name running nodes in `via`");
+            let message = format!("cannot join through stopped group `{}`", group.name);
+            fields.at("join").error(message, "set `via` to running nodes");
         }
     }
     Start::Joining { via, every }
@@ -428,16 +419,16 @@ fn warn_shadowed_settings(whole: &Value<'_>) {
             let config =
                 Value { path: "cluster.config".to_owned(), ..whole.with_span(pair.key_span) };
             config.warn(
-                format!("{key} has no effect: every group has its own"),
+                format!("`{key}` has no effect because every group overrides it"),
                 format!(
-                    "set it in the groups, as with `--set cluster.groups.NAME.config.{key}=...`"
+                    "set it per group, for example with `--set cluster.groups.NAME.config.{key}=...`"
                 ),
             );
         }
     }
 }
 
-/// Warns about a group if it and the first one cannot read each other's packets.
+/// Warns if a group cannot exchange packets with the first group.
 fn warn_incompatible_groups(whole: &Value<'_>, cluster: &Cluster) {
     let config_of = |group: &Group| &cluster.configs[usize::from(group.config)];
     let Some((first, others)) = cluster.groups.split_first() else { return };
@@ -449,8 +440,11 @@ fn warn_incompatible_groups(whole: &Value<'_>, cluster: &Cluster) {
     if let Some(other) = others.iter().find(incompatible) {
         let what = if ours.label == config_of(other).label { "encryption" } else { "label" };
         let (first, other) = (&first.name, &other.name);
-        let message = format!("{first} and {other} cannot read each other: their `{what}` differs");
-        whole.warn(message, format!("give both the same `{what}` unless that is the point"));
+        let message = format!(
+            "groups `{first}` and `{other}` cannot communicate because their \
+            `{what}` settings differ"
+        );
+        whole.warn(message, format!("if this is unintended, use the same `{what}` in both groups"));
     }
 }
 
@@ -462,14 +456,14 @@ fn group_nodes(cluster: &Node) -> &[Node] {
     }
 }
 
-/// The place of the first setting that a text mentions, in the `config` of the cluster or a group.
+/// Returns the span of the first setting in a cluster's or group's `config` that `text` mentions.
 fn mentioned_key(node: &Node, text: &str) -> Option<SourceSpan> {
     let settings = node.get("config")?.pairs();
     let mut words = text.split(|c: char| !c.is_ascii_lowercase() && c != '_');
     words.find_map(|word| settings.iter().find(|pair| pair.key == word).map(|pair| pair.key_span))
 }
 
-/// Warns about settings that are legal but probably not meant.
+/// Warns about settings that are valid but probably unintended.
 fn warn_unusual(whole: &Value<'_>, cluster: &Cluster) {
     for (i, config) in cluster.configs.iter().enumerate() {
         let Some(n) = cluster.groups.iter().position(|g| usize::from(g.config) == i) else {
@@ -488,10 +482,13 @@ fn warn_unusual(whole: &Value<'_>, cluster: &Cluster) {
     }
     warn_incompatible_groups(whole, cluster);
     if cluster.groups.iter().all(|g| g.stopped) {
-        whole.warn("all groups are stopped: nobody runs at the start", "leave one group running");
+        whole.warn(
+            "all groups are stopped, so no node runs at the start",
+            "remove `start: stopped` from at least one group",
+        );
     }
     if cluster.slots() == 1 {
-        let message = "a cluster of one node has nobody to talk to";
+        let message = "a single-node cluster has no peers to gossip with";
         whole.warn(message, "set `nodes: 3` or more");
     }
 }

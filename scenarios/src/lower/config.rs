@@ -1,4 +1,4 @@
-//! Settings of nodes: optional keys named after the fields of [`Config`], which change a base.
+//! Reads `config` maps: optional keys, named after [`Config`] fields, that override a base config.
 
 use wavetank_protocol::{Compat, Config, Encryption, Label, Lifeguard, ProbeScaling, Quirks};
 
@@ -10,29 +10,29 @@ use crate::{
     yaml::NodeKind,
 };
 
-/// Longest text of a cluster label (`label.go: LabelMaxSize`).
+/// Maximum cluster label length in bytes (`label.go: LabelMaxSize`).
 const MAX_LABEL_BYTES: usize = 255;
 
 /// One changed setting.
 type Change = Box<dyn Fn(&mut Config)>;
 
-/// Settings that were given; they can be applied to any base.
+/// A set of explicit settings that can be applied to any base config.
 #[derive(Default)]
 pub(crate) struct ConfigPatch {
     changes: Vec<Change>,
-    /// What was given, in canonical form.
+    /// The explicit settings in canonical form.
     pub resolved: Vec<(String, ResolvedValue)>,
 }
 
 impl ConfigPatch {
-    /// These settings over a base.
+    /// Returns `base` with these settings applied.
     pub fn apply_to(&self, base: &Config) -> Config {
         let mut config = base.clone();
         for change in &self.changes {
             change(&mut config);
         }
         if let (1, Some(encryption)) = (config.protocol_version, &mut config.encryption) {
-            // The protocol version selects it (memberlist 12.6).
+            // Protocol version 1 implies encryption version 0 (memberlist 12.6).
             encryption.version = 0;
         }
         config
@@ -44,7 +44,7 @@ impl ConfigPatch {
         self.resolved.extend(other.resolved);
     }
 
-    /// Adds `gossip_nodes` at its place among the settings, unless it is given.
+    /// Inserts `gossip_nodes` in canonical order, unless it is already set.
     pub fn set_gossip_nodes_unless_given(&mut self, targets: u32) {
         let name = "gossip_nodes";
         let place = |name: &str| CONFIG_KEYS.iter().position(|key| key.name == name);
@@ -87,7 +87,7 @@ pub(crate) fn read(value: &Value<'_>) -> ConfigPatch {
     patch
 }
 
-/// The value of a plain setting.
+/// Reads a scalar setting.
 fn plain(value: &Value<'_>, key: &ConfigKey) -> Option<ConfigValue> {
     match key.default() {
         ConfigValue::Number(_) => {
@@ -98,14 +98,15 @@ fn plain(value: &Value<'_>, key: &ConfigKey) -> Option<ConfigValue> {
         ConfigValue::Duration(_) => {
             let Duration(span) = Duration::read(value)?;
             if span < key.bounds.0 {
-                return value.reject("an interval of 0 would never rest", "write `30s` or so");
+                return value
+                    .reject("duration must be greater than 0", "use a duration such as `30s`");
             }
             Some(ConfigValue::Duration(span))
         }
     }
 }
 
-/// All plain settings of a configuration in canonical form.
+/// Returns all scalar settings in canonical form.
 pub(crate) fn resolved_plain(config: &Config) -> Vec<(String, ResolvedValue)> {
     let written = |key: &ConfigKey| {
         Some((key.name.to_owned(), ResolvedValue::Plain(key.get(config)?.to_string())))
@@ -113,7 +114,7 @@ pub(crate) fn resolved_plain(config: &Config) -> Vec<(String, ResolvedValue)> {
     CONFIG_KEYS.iter().filter_map(written).collect()
 }
 
-/// Reads what is not a plain setting; these keys may also stand directly under `cluster`.
+/// Reads the structured settings, which may also appear directly under `cluster`.
 pub(crate) fn read_non_plain(fields: &mut Fields<'_>, patch: &mut ConfigPatch) {
     if let Some(encryption) = fields.value("encryption").and_then(|value| encryption(&value)) {
         patch
@@ -145,7 +146,7 @@ pub(crate) fn read_non_plain(fields: &mut Fields<'_>, patch: &mut ConfigPatch) {
     }
 }
 
-/// The special settings of a configuration, in canonical form.
+/// Returns the structured settings in canonical form.
 pub(crate) fn resolved_non_plain(
     config: &Config,
     labels: &[String],
@@ -167,47 +168,47 @@ pub(crate) fn resolved_non_plain(
     non_plain.map(|(key, value)| (key.to_owned(), value)).into()
 }
 
-/// Versions of memberlist whose behaviour differs, as a scenario names them.
+/// The values of `compat`.
 const RELEASES: [(&str, Compat); 2] = [("head", Compat::Head), ("0.2", Compat::V0_2)];
 
-/// What a node's own health stretches, as a scenario names it.
+/// The values of `lifeguard.probe`.
 const PROBE_SCALINGS: [(&str, ProbeScaling); 3] = [
     ("interval", ProbeScaling::Interval),
     ("interval-and-timeout", ProbeScaling::IntervalAndTimeout),
     ("off", ProbeScaling::Off),
 ];
 
-/// Settings that are no plain value; they may stand beside `config` too.
+/// The structured settings, which may appear in `config` or directly under `cluster`.
 pub(crate) const NON_PLAIN_KEYS: &[Key] = keys! {
-    "encryption" default "none": ValueType::Definition("encryption"), "of packets and streams; equal numbers are equal keys";
-    "label" otherwise "none": ValueType::Definition("label"), "cluster label, up to 255 bytes";
-    "compat" default "head": ValueType::Definition("compat"), "the newest release, or memberlist 0.2.2";
-    "lifeguard" default "all": ValueType::Definition("lifeguard"), "which of its parts are on; `none` is SWIM";
-    "quirks": ValueType::Map(&[QUIRKS]), "defects of the original that may be switched off";
+    "encryption" default "none": ValueType::Definition("encryption"), "Encryption of UDP packets and TCP connections. Keys are identified by number.";
+    "label" otherwise "none": ValueType::Definition("label"), "Cluster label, up to 255 bytes.";
+    "compat" default "head": ValueType::Definition("compat"), "memberlist version to emulate: `head` for the latest release, or `0.2` for 0.2.2.";
+    "lifeguard" default "all": ValueType::Definition("lifeguard"), "Lifeguard components to enable. `none` is plain SWIM.";
+    "quirks": ValueType::Map(&[QUIRKS]), "Upstream bugs that you can turn on or off.";
 };
 
 pub(crate) const ENCRYPTION: &[Key] = keys! {
-    "version" default "1": ValueType::Number(0, 1), "of the encryption; with `protocol_version: 1` always 0";
-    "keys" default "0": ValueType::Definition("key-numbers"), "numbers of the keys that decrypt, from 0 to 63";
-    "primary" otherwise "the least": ValueType::Number(0, 63), "number of the key that encrypts";
+    "version" default "1": ValueType::Number(0, 1), "Encryption version. Always 0 with `protocol_version: 1`.";
+    "keys" default "0": ValueType::Definition("key-numbers"), "Keys that can decrypt, numbered from 0 to 63.";
+    "primary" otherwise "the lowest key": ValueType::Number(0, 63), "Key used to encrypt.";
 };
 
 pub(crate) const LIFEGUARD: &[Key] = keys! {
-    "probe": ValueType::Word(&["interval", "interval-and-timeout", "off"]), "LHA-Probe: what a node's own health stretches, as in memberlist, as in the paper, or nothing";
-    "suspicion" default "true": ValueType::Flag, "LHA-Suspicion: confirmations shorten a long suspicion";
-    "buddy_system" default "true": ValueType::Flag, "pings tell a suspected member of the suspicion";
-    "confirmations" otherwise "suspicion_mult - 2": ValueType::Number(0, 1000), "K, how many shorten a suspicion";
+    "probe": ValueType::Word(&["interval", "interval-and-timeout", "off"]), "LHA-Probe: which timers local health scales. memberlist scales the interval; the paper also scales the timeout.";
+    "suspicion" default "true": ValueType::Flag, "LHA-Suspicion: the suspicion timeout starts long and shrinks with each confirmation.";
+    "buddy_system" default "true": ValueType::Flag, "Pings to a suspect include the suspicion, so that it can refute sooner.";
+    "confirmations" otherwise "suspicion_mult - 2": ValueType::Number(0, 1000), "Confirmations needed to reach the minimum suspicion timeout (K in the paper).";
 };
 
-/// Defects; all but the first are Serf's.
+/// Upstream bugs. The first is in memberlist; the others are in Serf.
 pub(crate) const QUIRKS: &[Key] = keys! {
-    "queue_id_reset" default "true": ValueType::Flag, "the broadcast queue's ids restart when it is empty";
-    "prune_freeze" default "false": ValueType::Flag, "Serf: a prune of a member that has not left stops the whole node for six seconds, as in all releases up to 0.10.2; later it waits in the background";
-    "tag_order" default "true": ValueType::Flag, "Serf: tags are encoded in any order, so that a restart may change the bytes";
-    "dead_config" otherwise "true; Consul and Nomad false": ValueType::Flag, "Serf: the agent reads `disable_coordinates` and forgets it";
+    "queue_id_reset" default "true": ValueType::Flag, "The broadcast queue resets its ID counter whenever it is empty.";
+    "prune_freeze" default "false": ValueType::Flag, "Serf: pruning a member that has not left blocks the whole node for 6s, as in releases up to 0.10.2. Later versions wait in the background.";
+    "tag_order" default "true": ValueType::Flag, "Serf: tags are encoded in random order, so a restart can change the metadata bytes.";
+    "dead_config" otherwise "`true` (`false` for Consul and Nomad)": ValueType::Flag, "Serf: the agent parses `disable_coordinates` but ignores it.";
 };
 
-/// Short forms of `lifeguard`: none of its parts, one of them, all.
+/// Shorthands for `lifeguard`: no components, a single component or all of them.
 pub(crate) const LIFEGUARD_PARTS: [(&str, Lifeguard); 5] = [
     ("none", Lifeguard::NONE),
     ("probe", Lifeguard { probe: ProbeScaling::Interval, ..Lifeguard::NONE }),
@@ -224,7 +225,7 @@ const QUIRK_FIELDS: [fn(&mut Quirks) -> &mut bool; 4] = [
     |quirks| &mut quirks.dead_config,
 ];
 
-/// Reads `lifeguard`; parts that a map does not name stay as in the base.
+/// Reads `lifeguard`. Components that a map omits keep their base values.
 fn lifeguard(value: &Value<'_>, patch: &mut ConfigPatch) {
     if value.node.text().is_some() {
         if let Some((word, parts)) = value.word(LIFEGUARD_PARTS) {
@@ -233,7 +234,7 @@ fn lifeguard(value: &Value<'_>, patch: &mut ConfigPatch) {
         }
         return;
     }
-    let Some(mut fields) = value.fields(&[LIFEGUARD], "a word or a map") else { return };
+    let Some(mut fields) = value.fields(&[LIFEGUARD], "a string or a map") else { return };
     let probe = fields.has("probe").then(|| fields.word_of("probe", PROBE_SCALINGS)).flatten();
     let suspicion = fields.optional::<bool>("suspicion");
     let buddy_system = fields.optional::<bool>("buddy_system");
@@ -259,7 +260,7 @@ fn resolved_lifeguard(parts: Lifeguard) -> ResolvedValue {
     ResolvedValue::map(parts.into_iter().chain(confirmations))
 }
 
-/// A cluster label and its text; `none` is no label, as with `encryption`.
+/// Reads a cluster label and its text. `none` means no label.
 fn label(value: &Value<'_>) -> Option<(Label, String)> {
     if matches!(value.node.kind, NodeKind::Null) {
         return Some(Default::default());
@@ -270,7 +271,7 @@ fn label(value: &Value<'_>) -> Option<(Label, String)> {
     }
     if text.len() > MAX_LABEL_BYTES {
         let label = format!("{} bytes", text.len());
-        return value.reject("a label has at most 255 bytes", label);
+        return value.reject("label is longer than 255 bytes", label);
     }
     let mut labels = value.cx.labels.borrow_mut();
     let id = labels.iter().position(|l| *l == text).unwrap_or(labels.len());
@@ -280,7 +281,7 @@ fn label(value: &Value<'_>) -> Option<(Label, String)> {
     Some((Label { id: u16::try_from(id).ok()?, len: text.len() as u8 }, text))
 }
 
-/// Reads `encryption`. The outer `None` is a problem, the inner one no encryption.
+/// Reads `encryption`. Returns `None` on error and `Some(None)` for no encryption.
 #[expect(clippy::option_option, reason = "a problem and no encryption are different things")]
 fn encryption(value: &Value<'_>) -> Option<Option<Encryption>> {
     let with_one_key = |version| Some(Encryption { version, primary: 0, keys: 1 });
@@ -296,18 +297,18 @@ fn encryption(value: &Value<'_>) -> Option<Option<Encryption>> {
         for item in list.one_or_more() {
             match u64::read(&item) {
                 Some(key @ 0..64) => keys |= 1 << key,
-                Some(_) => item.error("a key's number is at most 63", ""),
+                Some(_) => item.error("key number must be at most 63", ""),
                 None => {}
             }
         }
         if keys == 0 && value.cx.error_count() == errors_before {
-            list.error("no key", "write `[0]`");
+            list.error("expected at least one key", "use `[0]` for a single key");
         }
         keys
     });
     let primary = fields.or_value("primary", u64::from(keys.trailing_zeros().min(63)));
     if value.cx.error_count() == errors_before && keys >> primary & 1 == 0 {
-        fields.at("primary").error("the primary key is not among `keys`", "add it there");
+        fields.at("primary").error("primary key is not in `keys`", "add this key to `keys`");
     }
     fields.close();
     let encryption = Encryption { version, primary: primary as u8, keys };
@@ -326,62 +327,65 @@ fn resolved_encryption(encryption: Option<Encryption>) -> ResolvedValue {
     ])
 }
 
-/// Settings that are valid but probably not meant: what is unusual, and what to write instead.
+/// Returns a warning and a suggested fix for each setting that is valid but probably unintended.
 pub(crate) fn unusual_settings(config: &Config) -> Vec<(&'static str, &'static str)> {
     let probes = config.probe_interval > 0;
     let mut checks = vec![
         (
             !probes,
-            "probe_interval is 0: nobody ever probes, a crash goes unnoticed",
-            "set `probe_interval: 1s` unless that is the point",
+            "`probe_interval` is 0, so crashes are never detected",
+            "set `probe_interval: 1s` to enable probing",
         ),
         (
             probes && config.probe_timeout >= config.probe_interval,
-            "probe_timeout is not below probe_interval: no time is left for indirect probes",
-            "keep `probe_timeout` at half of `probe_interval` or less",
+            "`probe_timeout` is not less than `probe_interval`, which leaves no time for \
+                indirect probes",
+            "set `probe_timeout` to at most half of `probe_interval`",
         ),
         (
             config.gossip_interval == 0 || config.gossip_nodes == 0,
-            "gossip is off: news travels on probes and state exchange only",
-            "set `gossip_interval: 200ms` and `gossip_nodes: 3` unless that is the point",
+            "gossip is disabled, so updates spread only through probes and push/pull syncs",
+            "set `gossip_interval: 200ms` and `gossip_nodes: 3` to enable gossip",
         ),
         (
             config.suspicion_mult <= 2 && config.lifeguard.confirmations.is_none(),
-            "suspicion_mult is 2 or less: no confirmation is ever waited for",
-            "the profiles use 3 to 6",
+            "`suspicion_mult` is 2 or less, so suspicions never wait for confirmations",
+            "memberlist's profiles use 3 to 6",
         ),
         (
             config.retransmit_mult == 0,
-            "retransmit_mult is 0: news is passed on only once",
-            "the profiles use 2 to 4",
+            "`retransmit_mult` is 0, so each broadcast is sent only once",
+            "memberlist's profiles use 2 to 4",
         ),
     ];
     if let Some(serf) = &config.serf {
         checks.extend([
             (
                 serf.disable_coordinates && serf.has_coordinates(config.quirks.dead_config),
-                "disable_coordinates has no effect: the agent forgets the key",
-                "set `quirks: {dead_config: false}` to switch coordinates off",
+                "`disable_coordinates` has no effect because the Serf agent ignores it",
+                "set `quirks: {dead_config: false}` to make it take effect",
             ),
             (
                 serf.rejoin_after_leave && !serf.snapshot,
-                "rejoin_after_leave has no effect: without a snapshot nobody is remembered",
-                "set `snapshot: true` too",
+                "`rejoin_after_leave` has no effect without a snapshot",
+                "also set `snapshot: true`",
             ),
             (
                 (serf.coalesce_period == 0) != (serf.quiescent_period == 0),
-                "the member coalescer is off: one of coalesce_period and quiescent_period is 0",
-                "set both, or neither",
+                "member event coalescing is disabled because `coalesce_period` or \
+                    `quiescent_period` is 0",
+                "set both to enable coalescing, or set both to 0",
             ),
             (
                 (serf.user_coalesce_period == 0) != (serf.user_quiescent_period == 0),
-                "the user-event coalescer is off: one of user_coalesce_period and user_quiescent_period is 0",
-                "set both, or neither",
+                "user event coalescing is disabled because `user_coalesce_period` or \
+                    `user_quiescent_period` is 0",
+                "set both to enable coalescing, or set both to 0",
             ),
             (
                 serf.serf_protocol_version == 2,
-                "with serf_protocol_version 2 a member announces the value of its tag `role` and no other",
-                "use `serf_protocol_version: 4` or 5",
+                "with `serf_protocol_version: 2`, nodes advertise only their `role` tag",
+                "set `serf_protocol_version` to 4 or 5",
             ),
         ]);
     }

@@ -1,5 +1,5 @@
-//! Impairments of a path, in links and in faults: loss, delay, duplication, reordering, corruption,
-//! bandwidth. The words are netem's. A value in place of the map is that of its first key.
+//! Reads path impairments for links and timeline faults: loss, delay, duplication, reordering,
+//! corruption and bandwidth limits. Parameter names follow netem.
 
 use wavetank_sim_core::plan::{
     Bandwidth, CorrelatedProbability, Delay, JitterShape, Loss, Reorder,
@@ -13,48 +13,48 @@ use crate::{
 };
 
 pub(crate) const PROBABILITY: &[Key] = keys! {
-    "probability" required "5%": SHARE, "how likely it is for a datagram";
-    "correlation" default "0%": SHARE, "weight of the previous draw, as in netem";
+    "probability" required "5%": SHARE, "Probability per packet.";
+    "correlation" default "0%": SHARE, "Correlation with the previous packet, as in netem.";
 };
 
 pub(crate) const REORDER: &[Key] = keys! {
-    "gap" default "0": ValueType::Number(0, u32::MAX as u64), "only every so-many-th datagram; 0: any";
+    "gap" default "0": ValueType::Number(0, u32::MAX as u64), "Only every Nth packet can be reordered. 0 means any packet.";
 };
 
 pub(crate) const DELAY: &[Key] = keys! {
-    "latency" required "50ms": DURATION, "added to each datagram";
-    "jitter" default "0s": DURATION, "its variation";
-    "correlation" default "0%": SHARE, "weight of the previous draw";
-    "distribution": ValueType::WordOrKey(&["uniform", "normal", "pareto", "paretonormal"]), "of the jitter";
+    "latency" required "50ms": DURATION, "Delay added to each packet.";
+    "jitter" default "0s": DURATION, "Random variation in the delay.";
+    "correlation" default "0%": SHARE, "Correlation with the previous packet's jitter.";
+    "distribution": ValueType::WordOrKey(&["uniform", "normal", "pareto", "paretonormal"]), "Jitter distribution.";
 };
 
 pub(crate) const BANDWIDTH: &[Key] = keys! {
-    "rate" required "1mbit": ValueType::Definition("rate"), "of the line; bursts above it are not modelled";
-    "limit" default "64kB": ValueType::Definition("size"), "of the queue before it: about 45 full packets";
+    "rate" required "1mbit": ValueType::Definition("rate"), "Link rate. Bursts above this rate are not modeled.";
+    "limit" default "64kB": ValueType::Definition("size"), "Queue size. The default holds about 45 full packets.";
 };
 
-/// Models of loss.
+/// The loss models.
 const LOSS_MODELS: [&str; 3] = ["random", "gilbert-elliott", "four-state"];
 
-/// The keys of a loss beside [`PROBABILITY`].
+/// The loss keys other than [`PROBABILITY`].
 pub(crate) const LOSS: &[Key] = keys! {
-    "model": ValueType::WordOrKey(&LOSS_MODELS), "each datagram on its own, or in bursts; the model decides which keys there are";
-    "p" required "1%": SHARE, "gilbert-elliott: from the good state to the bad one";
-    "r" otherwise "1 - p": SHARE, "back again";
-    "h" default "0%": SHARE, "delivered in the bad state";
-    "k" default "100%": SHARE, "delivered in the good state";
-    "p13" required "1%": SHARE, "four-state, netem's Markov chain: from a gap to a burst";
-    "p31" otherwise "1 - p13": SHARE, "from a burst to a gap";
-    "p32" default "0%": SHARE, "received within a burst";
-    "p23" default "100%": SHARE, "back into the burst";
-    "p14" default "0%": SHARE, "lost within a gap";
+    "model": ValueType::WordOrKey(&LOSS_MODELS), "Loss model: independent (`random`) or bursty. Each model has its own parameters.";
+    "p" required "1%": SHARE, "`gilbert-elliott`: probability of moving from the good state to the bad state.";
+    "r" otherwise "1 - p": SHARE, "`gilbert-elliott`: probability of moving from the bad state to the good state.";
+    "h" default "0%": SHARE, "`gilbert-elliott`: delivery probability in the bad state.";
+    "k" default "100%": SHARE, "`gilbert-elliott`: delivery probability in the good state.";
+    "p13" required "1%": SHARE, "`four-state`: probability of moving from a gap to a loss burst.";
+    "p31" otherwise "1 - p13": SHARE, "`four-state`: probability of moving from a loss burst to a gap.";
+    "p32" default "0%": SHARE, "`four-state`: probability of a delivery within a burst.";
+    "p23" default "100%": SHARE, "`four-state`: probability of returning to loss within a burst.";
+    "p14" default "0%": SHARE, "`four-state`: probability of an isolated loss within a gap.";
 };
 
 /// The keys of each of [`LOSS_MODELS`].
 const MODEL_KEYS: [&[&str]; 3] =
     [&["probability", "correlation"], &["p", "r", "h", "k"], &["p13", "p31", "p32", "p23", "p14"]];
 
-/// A probability with a correlation.
+/// Reads a probability and its correlation.
 pub(crate) fn correlated_probability(fields: &mut Fields<'_>) -> CorrelatedProbability {
     CorrelatedProbability {
         probability: fields.required("probability").unwrap_or(Share(0.0)).probability(),
@@ -62,7 +62,7 @@ pub(crate) fn correlated_probability(fields: &mut Fields<'_>) -> CorrelatedProba
     }
 }
 
-/// A loss; the model decides which keys there are.
+/// Reads a loss model and its parameters.
 pub(crate) fn loss(fields: &mut Fields<'_>) -> Loss {
     let cx = fields.whole.cx;
     let errors_before = cx.error_count();
@@ -73,20 +73,20 @@ pub(crate) fn loss(fields: &mut Fields<'_>) -> Loss {
             |key: &str| (1..LOSS_MODELS.len()).find(|model| MODEL_KEYS[*model].contains(&key));
         let mut keys = fields.pairs().iter().map(|pair| pair.key.as_str());
         if let Some((key, model)) = keys.find_map(|key| Some((key, model_of(key)?))) {
-            let message = format!("`{key}` belongs to a model of loss, which is missing");
+            let message = format!("`{key}` requires a loss model");
             let help = format!("add `model: {}`", LOSS_MODELS[model]);
             fields.whole.error_with_help(message, "", help);
         }
     }
     if cx.error_count() > errors_before {
-        // Without a valid model it is unknown which keys are valid, so none is reported.
+        // The valid keys depend on the model, so do not report unknown keys.
         fields.allow(MODEL_KEYS.iter().copied().flatten().copied());
         return Loss::None;
     }
     match model {
         Some("gilbert-elliott") => {
             let p = fields.required("p").unwrap_or(Share(0.0));
-            // tc's defaults: a datagram in the bad state is lost, one in the good state is not.
+            // tc's defaults: packets are lost in the bad state and delivered in the good state.
             let r = fields.or_value("r", Share(1.0 - p.0));
             let [h, k] = ["h", "k"].map(|key| fields.or_default::<Share>(key));
             let [p, r, h, k] = [p, r, h, k].map(Share::probability);
@@ -100,9 +100,9 @@ pub(crate) fn loss(fields: &mut Fields<'_>) -> Loss {
                 [("p14", (p13, p14), "`p13` and `p14`"), ("p31", (p31, p32), "`p31` and `p32`")]
             {
                 if a.0 + b.0 > 1.0 + 1e-9 {
-                    let label = format!("they are {} and {}", write_share(a.0), write_share(b.0));
+                    let label = format!("found {} and {}", write_share(a.0), write_share(b.0));
                     let at = fields.whole.with_span(fields.at(key).span);
-                    at.error(format!("{names} together exceed 100%"), label);
+                    at.error(format!("{names} add up to more than 100%"), label);
                 }
             }
             let [p13, p31, p32, p23, p14] = [p13, p31, p32, p23, p14].map(Share::probability);
@@ -123,7 +123,7 @@ pub(crate) fn loss(fields: &mut Fields<'_>) -> Loss {
     }
 }
 
-/// An added delay.
+/// Reads an added delay.
 pub(crate) fn delay(fields: &mut Fields<'_>) -> Delay {
     let Duration(latency) = fields.required("latency").unwrap_or(Duration(0));
     let Duration(jitter) = fields.or_default("jitter");
@@ -141,7 +141,7 @@ pub(crate) fn delay(fields: &mut Fields<'_>) -> Delay {
     Delay { latency, jitter, correlation, distribution }
 }
 
-/// A probability that a datagram overtakes others.
+/// Reads the reordering parameters.
 pub(crate) fn reorder(fields: &mut Fields<'_>) -> Reorder {
     Reorder {
         probability: correlated_probability(fields),
@@ -149,13 +149,15 @@ pub(crate) fn reorder(fields: &mut Fields<'_>) -> Reorder {
     }
 }
 
-/// A rate limit.
+/// Reads a rate limit.
 pub(crate) fn bandwidth(fields: &mut Fields<'_>) -> Option<Bandwidth> {
     let rate: Option<Rate> = fields.required("rate");
     let Size(limit) = fields.or_default("limit");
     if fields.has("buffer") {
-        let message = "no burst above the rate is modelled";
-        fields.at_key("buffer").error(message, "remove this; `limit` is the queue");
+        let message = "`buffer` is not supported because bursts are not modeled";
+        fields
+            .at_key("buffer")
+            .error(message, "remove this key; use `limit` to set the queue size");
     }
     Some(Bandwidth { rate: rate?.0, limit })
 }

@@ -32,52 +32,54 @@ use selector::SelectorScope;
 use timeline::TimelineContext;
 use verbs::Deferred;
 
-/// Largest product of the number of different configurations and the number of `set-config`
-/// entries. Each entry may double the configurations, so this bounds time and memory.
+/// Limit on the number of distinct configs times the number of `set-config` events. Each event can
+/// double the number of configs, so this bounds time and memory.
 const MAX_CONFIG_TRANSITIONS: usize = 1 << 20;
 
-/// The sections of a scenario, in the order in which a resolved one has them.
+/// The top-level keys, in the order that a resolved scenario lists them.
 pub(crate) const SECTIONS: &[Key] = keys! {
-    "version" required "1": ValueType::Definition("version"), "of the format";
-    "name" required "my-scenario": ValueType::Text("^[A-Za-z0-9._-]{1,100}$"), "letters, digits, `-`, `_`, `.`";
-    "description" otherwise "empty": ValueType::Text(""), "what to look at; the first sentence is the summary";
-    "seed" default "1": ValueType::Number(0, u64::MAX), "all chance of a run comes from its seed";
-    "seeds" default "1": ValueType::Number(1, 1_000_000), "number of runs: seeds `seed` to `seed + seeds - 1`";
-    "duration" required "60s": DURATION, "simulated time of a run";
-    "cluster" required "{nodes: 64}": ValueType::Map(CLUSTER), "who there is";
-    "network" otherwise "one data centre": ValueType::Map(NETWORK), "what lies between the nodes";
-    "timeline" otherwise "nothing happens": ValueType::Definition("timeline"), "what happens: a list of entries";
-    "most_queued" otherwise "no limit": ValueType::Number(1, 10_000_000), "a run ends before its time once a node's queues, Serf's included, hold more messages than this on average; the report says so and does not pass, and thresholds are judged by what there is";
-    "thresholds" otherwise "none": ValueType::Definition("thresholds"), "what the report is judged by";
+    "version" required "1": ValueType::Definition("version"), "File format version.";
+    "name" required "my-scenario": ValueType::Text("^[A-Za-z0-9._-]{1,100}$"), "Scenario name: letters, digits, `-`, `_` and `.`.";
+    "description" otherwise "empty": ValueType::Text(""), "Short description, shown in reports.";
+    "seed" default "1": ValueType::Number(0, u64::MAX), "Seed of the first run. The seed determines all randomness in a run.";
+    "seeds" default "1": ValueType::Number(1, 1_000_000), "Number of runs, with consecutive seeds starting at `seed`.";
+    "duration" required "60s": DURATION, "Simulated time per run.";
+    "cluster" required "{nodes: 64}": ValueType::Map(CLUSTER), "Nodes and their settings.";
+    "network" otherwise "500us latency, no loss": ValueType::Map(NETWORK), "Latency, packet loss and other network properties.";
+    "timeline" otherwise "empty": ValueType::Definition("timeline"), "Faults and other events.";
+    "most_queued" otherwise "no limit": ValueType::Number(1, 10_000_000), "Stops a run early when the average queue depth per node, including Serf's queues, exceeds this limit. The result then fails, and thresholds are evaluated on the partial run.";
+    "thresholds" otherwise "none": ValueType::Definition("thresholds"), "Pass/fail conditions on metrics.";
 };
 
 /// Reads a whole scenario; `None` if there are problems.
 pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario> {
-    let what = "a scenario: a map that starts with `version: 1`";
+    let what = "a scenario file starting with `version: 1`";
     let whole = Value::new(cx, root, "");
     let mut fields = whole.fields(&[SECTIONS], what)?;
     let is_scenario = root.get("version").and_then(Node::plain) == Some("1")
         || ["cluster", "duration"].iter().any(|key| root.get(key).is_some());
     if !is_scenario {
-        // One error for a file of something else, and not one for each of its keys.
+        // This is probably not a scenario file, so report one error instead of one per key.
         let (label, help) =
-            ("`cluster` and `duration` are missing", "`wavetank scenarios new` writes one");
+            ("no `cluster` or `duration` key found", "run `wavetank init` to create a scenario");
         whole.error_with_help(format!("expected {what}"), label, help);
         return None;
     }
     if fields.required::<u64>("version").is_some_and(|version| version != 1) {
-        let message = "this program reads version 1 of scenario files";
-        fields.at("version").error(message, "write `1`");
+        let message = "unsupported file format version";
+        fields.at("version").error(message, "expected `1`");
     }
     let name = name(&mut fields);
     let description = fields.or_value("description", String::new());
     let (seed, seeds) = (fields.or_default::<u64>("seed"), fields.or_default::<u64>("seeds"));
     if seed.checked_add(seeds).is_none() {
-        fields.at("seed").error("the last seed would not fit 64 bits", "start lower");
+        fields.at("seed").error("the last seed overflows 64 bits", "use a smaller seed");
     }
     let duration = fields.required::<Duration>("duration").map(|Duration(duration)| duration);
     if duration == Some(0) {
-        fields.at("duration").error("nothing happens in no time", "write `60s` or so");
+        fields
+            .at("duration")
+            .error("duration must be greater than 0", "use a duration such as `60s`");
     }
     let cluster =
         fields.required_value("cluster").and_then(|_| fields.read("cluster", cluster::read));
@@ -106,7 +108,7 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
     // In the order of the reference.
     let position = |(key, _): &(String, _)| SECTIONS.iter().position(|section| section.name == key);
     fields.resolved.sort_by_key(position);
-    let resolved = fields.close();
+    let resolved = fields.close_with_help(misplaced_key_help);
     if !cx.problems.borrow().is_empty() {
         return None;
     }
@@ -120,24 +122,35 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
         thresholds,
         hash: resolved.hash_without(&["description", "seed", "seeds"]),
         warnings: Problems(cx.warnings.take()),
-        missing_sizes: cx.missing_sizes.get(),
         preset: cx.preset.get()?,
         labels: cx.labels.take(),
         resolved,
     })
 }
 
+/// Returns help for a top-level key that belongs in a section.
+fn misplaced_key_help(key: &str) -> Option<String> {
+    match key {
+        "nodes" | "groups" | "preset" | "config" => {
+            Some(format!("move `{key}` under `cluster`: `cluster: {{{key}: ...}}`"))
+        }
+        "loss" | "packet_loss" => Some("use `network.loss`: `network: {loss: ...}`".to_owned()),
+        "latency" => Some("move `latency` under `network`: `network: {latency: ...}`".to_owned()),
+        _ => cluster::misplaced_setting_help(key),
+    }
+}
+
 fn name(fields: &mut Fields<'_>) -> Option<String> {
     let name: String = fields.required("name")?;
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if name.is_empty() || !name.chars().all(is_allowed) || name.len() > 100 {
-        let message = "a scenario's name is made of letters, digits, `-`, `_` and `.`";
-        fields.at("name").error(message, "at most 100 of them");
+        let message = "invalid scenario name";
+        fields.at("name").error(message, "use up to 100 letters, digits, `-`, `_` and `.`");
     }
     Some(name)
 }
 
-/// If the timeline uses the user's own program, nodes without any application get one.
+/// Adds the custom application to plain memberlist nodes if the timeline uses it.
 fn add_user_program(entries: &[(Entry, Deferred)], configs: &mut [Config]) {
     if entries.iter().any(|(entry, _)| matches!(entry.action, Action::App { .. })) {
         for config in configs.iter_mut().filter(|config| Layer::UserProgram.is_in(config)) {
@@ -146,8 +159,7 @@ fn add_user_program(entries: &[(Entry, Deferred)], configs: &mut [Config]) {
     }
 }
 
-/// Computes the settings that each `set-config` makes of any others, which may themselves be the
-/// result of a `set-config`.
+/// Precomputes the result of applying each `set-config` event to every reachable config.
 fn resolve_config_changes(
     section: Option<&Value<'_>>,
     entries: Vec<(Entry, Deferred)>,
@@ -169,7 +181,7 @@ fn resolve_config_changes(
         if configs.len() * patches.len() > MAX_CONFIG_TRANSITIONS
             || configs.len() >= usize::from(u16::MAX)
         {
-            let message = "the `set-config` entries multiply into too many different settings";
+            let message = "`set-config` events produce too many distinct configurations";
             return section?.reject(message, "");
         }
         next += 1;

@@ -1,5 +1,4 @@
-//! The section `network`: latency, loss and other properties of the path between any two nodes,
-//! links that differ, streams.
+//! Reads the `network` section: default path properties, per-link overrides and TCP settings.
 
 use wavetank_protocol::rng::Probability;
 use wavetank_sim_core::plan::{
@@ -20,16 +19,16 @@ use crate::{
     yaml::NodeKind,
 };
 
-/// One-way latency between any two nodes, in nanoseconds, if the file gives none: one data centre.
+/// Default one-way latency in nanoseconds, typical of a single datacenter.
 const DEFAULT_LATENCY: u64 = 500_000;
-/// What `between` takes, for messages.
+/// The expected value of `between`, for error messages.
 const PAIR: &str = "two selectors such as `[{zone: east}, {zone: west}]`";
-/// Largest number of links.
+/// Maximum number of links.
 const MAX_LINKS: usize = 4096;
-/// Largest number of points in a table of latencies.
+/// Maximum number of points in a latency table.
 const MAX_POINTS: usize = 100_000;
 
-/// The path between any two nodes in a scenario without a section `network`.
+/// Returns the path properties for a scenario without a `network` section.
 fn default_link() -> LinkSpec {
     LinkSpec {
         latency: Latency { min: DEFAULT_LATENCY, shape: LatencyShape::Fixed(DEFAULT_LATENCY) },
@@ -43,49 +42,49 @@ fn default_link() -> LinkSpec {
     }
 }
 
-/// The properties of a path, which the network has and a link may replace.
+/// Path properties, which the network defines and links can override.
 const LINK_VALUES: &[Key] = keys! {
-    "latency" default "500us": ValueType::Definition("latency"), "one way";
-    "loss" default "0%": ValueType::ShortOrMap(&[PROBABILITY, LOSS]), "for each datagram and direction";
-    "duplicate" otherwise "none": ValueType::ShortOrMap(&[PROBABILITY]), "datagrams that arrive twice";
-    "corrupt" otherwise "none": ValueType::ShortOrMap(&[PROBABILITY]), "datagrams that are corrupted, which the receiver drops";
-    "reorder" otherwise "none": ValueType::ShortOrMap(&[PROBABILITY, REORDER]), "datagrams that overtake others";
-    "delay" otherwise "none": ValueType::ShortOrMap(&[DELAY]), "added to the latency, with correlated jitter";
-    "bandwidth" otherwise "none": ValueType::ShortOrMap(&[BANDWIDTH]), "a rate limit with a queue before it";
-    "mtu" otherwise "none": ValueType::Number(68, 1 << 30), "largest payload in bytes that is not fragmented";
+    "latency" default "500us": ValueType::Definition("latency"), "One-way latency.";
+    "loss" default "0%": ValueType::ShortOrMap(&[PROBABILITY, LOSS]), "Packet loss in each direction.";
+    "duplicate" otherwise "none": ValueType::ShortOrMap(&[PROBABILITY]), "Probability that a packet arrives twice.";
+    "corrupt" otherwise "none": ValueType::ShortOrMap(&[PROBABILITY]), "Probability that a packet is corrupted. The receiver drops it.";
+    "reorder" otherwise "none": ValueType::ShortOrMap(&[PROBABILITY, REORDER]), "Probability that a packet overtakes earlier ones.";
+    "delay" otherwise "none": ValueType::ShortOrMap(&[DELAY]), "Extra delay on top of `latency`, with optional correlated jitter.";
+    "bandwidth" otherwise "none": ValueType::ShortOrMap(&[BANDWIDTH]), "Rate limit with a bounded queue.";
+    "mtu" otherwise "none": ValueType::Number(68, 1 << 30), "Largest payload in bytes that is sent without fragmentation.";
 };
 
 pub(crate) const ENDPOINTS: &[Key] = keys! {
-    "between": ValueType::Definition("pair"), "two sets, both ways";
-    "from": FIXED_SELECTOR, "one way, from these";
-    "to": FIXED_SELECTOR, "one way, to these";
+    "between": ValueType::Definition("pair"), "Two sets of nodes. Applies in both directions.";
+    "from": FIXED_SELECTOR, "Senders. Applies in one direction.";
+    "to": FIXED_SELECTOR, "Receivers. Applies in one direction.";
 };
 
 pub(crate) const NETWORK: Keys = &[
     LINK_VALUES,
     keys! {
-        "links" otherwise "none": ValueType::Maps(&[ENDPOINTS, LINK_VALUES]), "values that differ between two sets of nodes";
-        "streams": ValueType::Map(&[STREAMS]), "the reliable plane, where a loss is a retransmission";
+        "links" otherwise "none": ValueType::Maps(&[ENDPOINTS, LINK_VALUES]), "Overrides for the paths between two sets of nodes.";
+        "streams": ValueType::Map(&[STREAMS]), "TCP behavior. On a TCP connection, loss causes retransmissions.";
     },
 ];
 
 pub(crate) const STREAMS: &[Key] = keys! {
-    "loss" otherwise "same": ValueType::Definition("stream-loss"), "`same` as datagrams have it, or a share of its own";
-    "syn_rto" default "1s": DURATION, "first retransmission of a connection attempt; it doubles each time";
-    "rto_min" default "200ms": DURATION, "first retransmission of data; it doubles each time";
+    "loss" otherwise "same": ValueType::Definition("stream-loss"), "TCP packet loss. `same` uses the UDP loss.";
+    "syn_rto" default "1s": DURATION, "Initial SYN retransmission timeout. Doubles with each retry.";
+    "rto_min" default "200ms": DURATION, "Initial data retransmission timeout. Doubles with each retry.";
 };
 
 pub(crate) const LATENCY: &[Key] = keys! {
-    "distribution": ValueType::WordOrKey(&["uniform", "normal", "lognormal", "pareto", "exponential", "table"]), "its shape";
-    "min" default "100us": DURATION, "the least latency, never 0; of pareto the scale";
-    "max" required "2ms": DURATION, "the greatest, of uniform";
-    "mean" required "1ms": DURATION, "of normal and exponential";
-    "sd" required "200us": DURATION, "standard deviation, of normal";
-    "median" required "1ms": DURATION, "of lognormal";
-    "p99" required "5ms": DURATION, "99th percentile, of lognormal";
-    "shape" required "2.0": ValueType::Definition("exponent"), "tail exponent, of pareto";
-    "points" required "[[50%, 1ms], [100%, 5ms]]": ValueType::Definition("points"), "of table: shares at or below, and values";
-    "file": ValueType::Text(""), "the same table from a file of two columns, in the scenario's folder or below; `#` begins a comment";
+    "distribution": ValueType::WordOrKey(&["uniform", "normal", "lognormal", "pareto", "exponential", "table"]), "Latency distribution.";
+    "min" default "100us": DURATION, "Minimum latency, greater than 0. Also the scale of `pareto`.";
+    "max" required "2ms": DURATION, "Maximum latency, for `uniform`.";
+    "mean" required "1ms": DURATION, "Mean, for `normal` and `exponential`.";
+    "sd" required "200us": DURATION, "Standard deviation, for `normal`.";
+    "median" required "1ms": DURATION, "Median, for `lognormal`.";
+    "p99" required "5ms": DURATION, "99th percentile, for `lognormal`.";
+    "shape" required "2.0": ValueType::Definition("exponent"), "Tail exponent, for `pareto`.";
+    "points" required "[[50%, 1ms], [100%, 5ms]]": ValueType::Definition("points"), "Pairs of percentile and latency, for `table`.";
+    "file": ValueType::Text(""), "Two-column file of percentiles and latencies, inside the scenario's directory. `#` starts a comment.";
 };
 
 /// Reads the section; if it is missing, all its keys have their defaults.
@@ -95,7 +94,7 @@ pub(crate) fn read(fields: &mut Fields<'_>, scope: &SelectorScope<'_>) -> Networ
     let links = fields.value("links").map(|list| {
         let links = list.items("a list of links");
         if links.len() > MAX_LINKS {
-            list.error(format!("more than {MAX_LINKS} links"), "");
+            list.error(format!("too many links (limit: {MAX_LINKS})"), "");
         }
         let read = |(i, node)| link(&list.item(i, node), &default, scope);
         links.iter().take(MAX_LINKS).enumerate().filter_map(read).unzip()
@@ -105,8 +104,8 @@ pub(crate) fn read(fields: &mut Fields<'_>, scope: &SelectorScope<'_>) -> Networ
     Network { default, links, streams: fields.map("streams", streams) }
 }
 
-/// Warns of values that change nothing: of reordering if every path takes all datagrams the same
-/// time, as then none overtakes another, and of an `mtu` if no path loses a fragment.
+/// Warns about `reorder` when latency is constant, and about `mtu` when no packets are lost.
+/// Neither has an effect in those cases.
 pub(crate) fn warn_ineffective_values(
     scenario: &Fields<'_>,
     network: &Network,
@@ -123,9 +122,9 @@ pub(crate) fn warn_ineffective_values(
         path.delay.is_some() || !matches!(path.latency.shape, LatencyShape::Fixed(_))
     };
     if !paths().any(varies) && !faults().any(|fault| matches!(fault, PathFault::Delay(_))) {
-        let help = "give `network` a latency that varies: \
-                    `latency: {lognormal, median: 500us, p99: 2ms}`";
-        let message = "no datagram overtakes another, since all take the same time";
+        let help = "use a variable latency in `network`, such as `latency: {lognormal, median: \
+            500us, p99: 2ms}`";
+        let message = "`reorder` has no effect because all packets have the same latency";
         warn_everywhere(scenario, "reorder", message, help);
     }
     let loses = |path: &LinkSpec| {
@@ -137,14 +136,14 @@ pub(crate) fn warn_ineffective_values(
         matches!(fault, PathFault::Loss(_) | PathFault::Corrupt(_) | PathFault::Bandwidth(_))
     };
     if !paths().any(loses) && !faults().any(is_loss) {
-        let help = "add a `loss`, which each fragment meets; a path that drops large datagrams and \
-                    no others is not simulated";
-        let message = "larger datagrams are fragmented, and no fragment is lost";
+        let help = "add `loss`, which applies to each fragment; paths that drop only large \
+            packets are not simulated";
+        let message = "`mtu` has no effect because fragments are never lost";
         warn_everywhere(scenario, "mtu", message, help);
     }
 }
 
-/// Warns of a key wherever the network, its links or the timeline have it.
+/// Reports a warning at every use of `key` in the network, its links and the timeline.
 fn warn_everywhere(scenario: &Fields<'_>, key: &str, message: &str, help: &str) {
     let network = scenario.at("network");
     let links = network.node.pair("links").map(|links| network.value_of(links));
@@ -159,8 +158,8 @@ fn warn_everywhere(scenario: &Fields<'_>, key: &str, message: &str, help: &str) 
     }
 }
 
-/// Reads [`LINK_VALUES`]. `is_default`: they are the network's own, not a link's. Latency and loss
-/// of the network are always written out.
+/// Reads [`LINK_VALUES`] for a link or, if `is_default`, for the network. The network's latency and
+/// loss always appear in the resolved scenario.
 fn read_link_values(fields: &mut Fields<'_>, spec: &mut LinkSpec, is_default: bool) {
     if let Some(latency) = fields.read("latency", latency) {
         spec.latency = latency;
@@ -198,13 +197,13 @@ fn link(
     let errors_before = value.cx.error_count();
     let resolved = fields.close();
     if replaces_nothing && errors_before == value.cx.error_count() && ends.is_some() {
-        value.error("the link replaces nothing", "give it `latency`, `loss` or the like");
+        value.error("link does not override anything", "add a key such as `latency` or `loss`");
     }
     let (from, to, both) = ends?;
     Some((Link { from, to, both, spec: values }, resolved))
 }
 
-/// The two ends of a link, and whether it leads both ways: `between` does, `from` and `to` do not.
+/// Reads a link's endpoints and whether it is bidirectional (`between`) or one-way (`from`, `to`).
 fn endpoints(
     fields: &mut Fields<'_>,
     scope: &SelectorScope<'_>,
@@ -221,17 +220,17 @@ fn endpoints(
             Some((from?, to?, false))
         }
         [Some(between), ..] => {
-            fields.conflict(between.span, "either `between`, or `from` and `to`")
+            fields.conflict(between.span, "`between` cannot be combined with `from` or `to`")
         }
         _ => {
-            let help = "add `between: [{group: a}, {group: b}]`, or `from` and `to` for one way";
-            fields.whole.error_with_help("a link needs its two ends", "", help);
+            let help = "add `between: [{group: a}, {group: b}]`, or both `from` and `to` for a one-way link";
+            fields.whole.error_with_help("missing link endpoints", "", help);
             None
         }
     }
 }
 
-/// Both ends of `between`.
+/// Reads the two selectors in `between`.
 pub(crate) fn endpoint_pair<T>(
     value: &Value<'_>,
     mut read: impl FnMut(&Value<'_>) -> Option<(T, ResolvedValue)>,
@@ -254,15 +253,15 @@ fn streams(fields: &mut Fields<'_>) -> StreamSettings {
     let [syn_rto, rto_min] = ["syn_rto", "rto_min"].map(|key| {
         let Duration(value) = fields.or_default(key);
         if value == 0 {
-            let message = "a retransmission time-out cannot be 0";
-            fields.at(key).error(message, "write `200ms` or so");
+            let message = "retransmission timeout must be greater than 0";
+            fields.at(key).error(message, "use a duration such as `200ms`");
         }
         value.max(1)
     });
     StreamSettings { loss: loss.map(Share::probability), syn_rto, rto_min }
 }
 
-/// A one-way latency.
+/// Reads a one-way latency.
 fn latency(value: &Value<'_>) -> Option<(Latency, ResolvedValue)> {
     if !value.is_map() {
         let fixed = Duration::read(value)?;
@@ -293,12 +292,12 @@ fn latency(value: &Value<'_>) -> Option<(Latency, ResolvedValue)> {
 /// Reports a latency of 0.
 fn check_latency(value: &Value<'_>, Duration(latency): Duration) -> u64 {
     if latency == 0 {
-        value.error("a latency is never 0", "write `100us` or so");
+        value.error("latency must be greater than 0", "use a duration such as `100us`");
     }
     latency
 }
 
-/// The word for the distribution; with `file` it is `table`.
+/// Reads the distribution name. `file` implies `table`.
 fn distribution(fields: &mut Fields<'_>) -> Option<&'static str> {
     let (errors_before, file) = (fields.whole.cx.error_count(), fields.has("file"));
     let distribution = fields.word_or_key("distribution");
@@ -311,7 +310,7 @@ fn distribution(fields: &mut Fields<'_>) -> Option<&'static str> {
     }
     if distribution.is_none() {
         let help = "add `distribution: lognormal` (or uniform, normal, pareto, exponential, table)";
-        fields.whole.error_with_help("`distribution` is missing", "", help);
+        fields.whole.error_with_help("missing required key `distribution`", "", help);
     }
     distribution
 }
@@ -331,15 +330,15 @@ fn exponent(fields: &mut Fields<'_>) -> f64 {
 /// Reports parameters that contradict each other.
 fn check_shape(fields: &Fields<'_>, min: u64, shape: &LatencyShape) {
     let (key, message) = match *shape {
-        LatencyShape::Uniform { max, .. } if max < min => ("max", "`max` is below `min`"),
+        LatencyShape::Uniform { max, .. } if max < min => ("max", "`max` is less than `min`"),
         LatencyShape::LogNormal { median, p99 } if p99 < median => {
-            ("p99", "`p99` is below `median`")
+            ("p99", "`p99` is less than `median`")
         }
         LatencyShape::LogNormal { median, .. } if median < min => {
-            ("median", "`median` is below `min`")
+            ("median", "`median` is less than `min`")
         }
         LatencyShape::Normal { mean, .. } | LatencyShape::Exponential { mean } if mean < min => {
-            ("mean", "`mean` is below `min`")
+            ("mean", "`mean` is less than `min`")
         }
         _ => return,
     };
@@ -348,26 +347,29 @@ fn check_shape(fields: &Fields<'_>, min: u64, shape: &LatencyShape) {
     fields.whole.with_span(fields.at(key).span).error(message, label);
 }
 
-/// A measured table, from `points` or from a file of two columns.
+/// Reads a latency table from `points` or a two-column file.
 fn table(fields: &mut Fields<'_>) -> Option<Vec<(Probability, u64)>> {
     let (rows, value) = match (fields.value("points"), fields.value("file")) {
         (Some(points), None) => (inline_points(&points)?, points),
         (None, Some(file)) => (points_from_file(&file)?, file),
-        (Some(_), Some(file)) => return fields.conflict(file.span, "either `points` or `file`"),
+        (Some(_), Some(file)) => {
+            return fields.conflict(file.span, "`points` and `file` are mutually exclusive");
+        }
         (None, None) => {
             fields.missing("points");
             return None;
         }
     };
     if !rows.windows(2).all(|w| w[0].0 < w[1].0 && w[0].1 <= w[1].1) {
-        return value.reject("the table's shares and durations must rise", "sort the points");
+        return value
+            .reject("percentiles and latencies must be in ascending order", "sort the points");
     }
     if rows.last().is_none_or(|last| last.0 != 1.0) {
-        let message = "the table's last share must be 100%";
+        let message = "the last percentile must be 100%";
         return value.reject(message, "add a point `[100%, ...]`");
     }
     if rows.len() > MAX_POINTS {
-        return value.reject("too many points", format!("at most {MAX_POINTS}"));
+        return value.reject("too many points", format!("the limit is {MAX_POINTS}"));
     }
     let resolved = rows
         .iter()
@@ -396,13 +398,13 @@ fn inline_points(value: &Value<'_>) -> Option<Vec<(f64, u64)>> {
 fn points_from_file(value: &Value<'_>) -> Option<Vec<(f64, u64)>> {
     let name = String::read(value)?;
     let Some(files) = value.cx.files else {
-        return value.reject("no files can be read here", "write the table as `points`");
+        return value.reject("`file` is not available here", "list the values in `points` instead");
     };
     let text = match files(&name) {
         Ok(text) => text,
         Err(error) => {
-            let message = format!("cannot read the file: {error}");
-            return value.reject(message, "the name is relative to the scenario's folder");
+            let message = format!("cannot read file: {error}");
+            return value.reject(message, "paths are relative to the scenario's directory");
         }
     };
     let mut rows = Vec::new();
@@ -416,8 +418,8 @@ fn points_from_file(value: &Value<'_>) -> Option<Vec<(f64, u64)>> {
             _ => None,
         };
         let Some(row) = row else {
-            let message = format!("line {} of the file is no point", i + 1);
-            return value.reject(message, "two columns such as `50% 1ms`");
+            let message = format!("invalid point on line {} of the file", i + 1);
+            return value.reject(message, "expected two columns, such as `50% 1ms`");
         };
         rows.push(row);
     }

@@ -1,4 +1,4 @@
-//! Selectors: names, lists of names, `all`, groups and labels, and random picks of these.
+//! Reads selectors: node names, lists, `all`, groups, labels and random picks.
 
 use std::collections::BTreeMap;
 
@@ -16,25 +16,25 @@ use crate::{
     yaml::NodeKind,
 };
 
-/// Words of selectors, which no label may have as its name.
+/// Selector keywords, which cannot be used as label names.
 pub(crate) const RESERVED: &[&str] =
     &["group", "pick", "repick", "as", "picked", "nodes", "all", "rest"];
 
 /// The keys of a selector; all other keys are labels.
 pub(crate) const SELECTOR: &[Key] = keys! {
-    "group": ValueType::Definition("scalars"), "name of a group, or several";
-    "pick": ValueType::Definition("pick"), "so many of them, or a share, drawn with the run's seed";
-    "repick" default "false": ValueType::Flag, "draw anew at each repetition, among those running (for a `join` among the others)";
-    "as": ValueType::Text(""), "a name for what is drawn";
-    "picked": ValueType::Text(""), "what another entry's pick drew";
+    "group": ValueType::Definition("scalars"), "Group name, or a list of names.";
+    "pick": ValueType::Definition("pick"), "Number or percentage of matching nodes to pick at random.";
+    "repick" default "false": ValueType::Flag, "Picks again on each repetition, from the running nodes (for `join`, the stopped nodes).";
+    "as": ValueType::Text(""), "Name for the picked nodes, for use with `picked`.";
+    "picked": ValueType::Text(""), "Nodes that another event picked under this name.";
 };
 
-/// What a selector can refer to.
+/// The nodes, labels and picks that a selector can refer to.
 #[derive(Default)]
 pub(crate) struct SelectorScope<'a> {
-    /// `None` if the section `cluster` has problems: then nothing is looked up.
+    /// `None` if the `cluster` section has errors, in which case names are not checked.
     pub cluster: Option<&'a Cluster>,
-    /// Entries by the name of their pick.
+    /// Timeline events by pick name.
     pub picks: BTreeMap<String, EntryIndex>,
     /// Labels of any group, sorted.
     labels: Vec<&'a str>,
@@ -43,11 +43,11 @@ pub(crate) struct SelectorScope<'a> {
 /// Whether a selector may have a random pick (`pick`).
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PickRules {
-    /// It may, and the pick may have a name (`as`).
+    /// Picks are allowed and can be named with `as`.
     Named,
-    /// It may, but without a name.
+    /// Picks are allowed but cannot be named.
     Unnamed,
-    /// It may not: it must select the same nodes in all runs.
+    /// Picks are not allowed. The selector must match the same nodes in every run.
     Forbidden,
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn fixed_slots(selector: &Selector) -> Option<&SlotSet> {
 }
 
 impl<'a> SelectorScope<'a> {
-    /// `picks` are entries by the name of their pick.
+    /// Creates a scope. `picks` maps pick names to timeline events.
     pub fn new(cluster: Option<&'a Cluster>, picks: BTreeMap<String, EntryIndex>) -> Self {
         let groups = cluster.map_or(&[][..], |c| &c.groups);
         let all = groups.iter().flat_map(|g| g.labels.iter().map(|(k, _)| k.as_str()));
@@ -80,7 +80,7 @@ impl<'a> SelectorScope<'a> {
         SlotSet::range(0, self.cluster.map_or(1, Cluster::slots))
     }
 
-    /// The groups with nodes that a selector may match: each with its settings and those nodes.
+    /// Returns each group that a selector can match, with its config and the matching nodes.
     pub fn groups_of(&self, who: &Selector) -> Vec<(&'a Group, &'a Config, SlotSet)> {
         let Some(cluster) = self.cluster else { return Vec::new() };
         let mut end = 0;
@@ -106,23 +106,22 @@ impl<'a> SelectorScope<'a> {
                 (self.all_slots(), ResolvedValue::Plain("all".to_owned()))
             }
             NodeKind::Scalar { text, .. } if text == "rest" => {
-                let message = "`rest` is whoever the other groups of a partition leave";
-                return value.reject(message, "only in `partition: {groups: [...]}`");
+                let message = "`rest` is not allowed here";
+                return value.reject(message, "only valid in `partition: {groups: [...]}`");
             }
             NodeKind::Scalar { text, .. } => {
                 let slot = self.slot_named(value)?;
                 (SlotSet::from_slots([slot]), ResolvedValue::Text(self.name(slot, text)))
             }
             NodeKind::List(items) if items.is_empty() => {
-                return value.reject("the selector matches nobody", "an empty list");
+                return value.reject("selector matches no nodes", "this list is empty");
             }
             NodeKind::List(_) => {
-                // All items are read before any `None` ends this, so that all problems are
-                // reported.
+                // Read all items before returning `None`, so that every problem is reported.
                 let one = |item: Value<'_>| match item.node.kind {
                     NodeKind::Scalar { .. } | NodeKind::Map(_) => self.read_fixed(&item),
                     NodeKind::List(_) | NodeKind::Null => {
-                        item.expected("a node's name or a selector such as `{zone: east}`")
+                        item.expected("a node name or a selector such as `{zone: east}`")
                     }
                 };
                 let each: Vec<_> = value.one_or_more().map(one).collect();
@@ -165,14 +164,14 @@ impl<'a> SelectorScope<'a> {
             first += group.nodes;
         }
         let shown = spell::shorten(name);
-        let message = format!("the selector matches nobody: there is no node `{shown}`");
+        let message = format!("unknown node `{shown}`");
         if let Some(group) = cluster.groups.iter().find(|g| g.name == name) {
-            let label = format!("write `{{group: {}}}` for the whole group", group.name);
+            let label = format!("use `{{group: {}}}` to select the whole group", group.name);
             return value.reject(message, label);
         }
         if !name.is_empty() && name.bytes().all(|b| b.is_ascii_digit()) {
             return value
-                .reject(message, format!("write `{{pick: {shown}}}` for so many at random"));
+                .reject(message, format!("use `{{pick: {shown}}}` to pick nodes at random"));
         }
         let label = spell::suggestion(name, known_names(cluster).iter().map(String::as_str));
         let range = |group: &Group| match group.nodes {
@@ -180,7 +179,7 @@ impl<'a> SelectorScope<'a> {
             n => format!("`{}` to `{}`", group.node_name(0), group.node_name(n - 1)),
         };
         let groups: Vec<String> = cluster.groups.iter().take(8).map(range).collect();
-        let help = format!("names are {}", groups.join(", "));
+        let help = format!("node names are {}", groups.join(", "));
         value.error_with_help(message, label.unwrap_or_default(), help);
         None
     }
@@ -194,30 +193,34 @@ impl<'a> SelectorScope<'a> {
         let repick = fields.optional::<bool>("repick");
         if repick.is_some() && !fields.has("pick") {
             let at = value.with_span(fields.at_key("repick").span);
-            at.error("`repick` without `pick`", "nothing is drawn here");
+            at.error("`repick` requires `pick`", "add `pick` or remove this key");
         }
         if let Some(name) = fields.optional::<String>("as")
             && (pick.is_none() || rules != PickRules::Named || name.is_empty())
         {
             let at = value.with_span(fields.at_key("as").span);
-            let help = "`as` names what the `pick` of a `nodes:` selector drew";
-            at.error_with_help("`as` has nothing to name here", "", help);
+            let help =
+                "`as` takes a non-empty name and requires `pick` in an action's `nodes` selector";
+            at.error_with_help("invalid use of `as`", "", help);
         }
         let at_pick = value.with_span(fields.at("pick").span);
         if rules == PickRules::Forbidden && pick.is_some() {
-            at_pick.error("no random pick here", "these nodes are the same throughout");
+            at_pick.error("random picks are not allowed here", "expected a fixed set of nodes");
         }
         self.check_labels(&fields);
         if value.cx.error_count() > errors_before {
             return None;
         }
         if fields.resolved.is_empty() {
-            return value.reject("an empty selector", "write `all` for everybody");
+            return value.reject("empty selector", "use `all` to select all nodes");
         }
         let candidates = match picked {
             Some(entry) if conditions.is_empty() => Candidates::Picked(entry),
             Some(_) => {
-                return value.reject("`picked` stands alone", "remove the other conditions");
+                return value.reject(
+                    "`picked` cannot be combined with `group` or labels",
+                    "remove the other conditions",
+                );
             }
             None => Candidates::Set(self.matching(&fields, &conditions)?),
         };
@@ -227,7 +230,7 @@ impl<'a> SelectorScope<'a> {
         {
             let plural = if set.len() == 1 { "" } else { "s" };
             let message = format!("cannot pick {n} of {} node{plural}", set.len());
-            return at_pick.reject(message, format!("at most {}", set.len()));
+            return at_pick.reject(message, format!("must be at most {}", set.len()));
         }
         let selector = Selector { candidates, pick, repick: repick.unwrap_or(false) };
         Some((selector, ResolvedValue::Map(fields.resolved)))
@@ -243,12 +246,12 @@ impl<'a> SelectorScope<'a> {
             if !own.clone().any(|key| key == pair.key) && !self.has_label(&pair.key) {
                 let valid = own.clone().chain(self.labels.iter().copied());
                 let key = fields.value_of(pair).with_span(pair.key_span);
-                key.unknown_word_error("no group has this label", &pair.key, valid);
+                key.unknown_word_error("unknown label", &pair.key, valid);
             }
         }
     }
 
-    /// The nodes that meet all conditions, each a key with the values it may have.
+    /// Returns the nodes that meet all conditions. A condition is a key and its allowed values.
     fn matching(&self, fields: &Fields<'_>, conditions: &[(&str, Vec<&str>)]) -> Option<SlotSet> {
         let Some(cluster) = self.cluster else { return Some(SlotSet::range(0, 1)) };
         // If no node meets one condition alone, that condition is reported.
@@ -261,8 +264,8 @@ impl<'a> SelectorScope<'a> {
             }
             if let Some(value) = wanted.iter().find(|value| !values.contains(value)) {
                 let what =
-                    if *key == "group" { "no such group" } else { "no group has this value" };
-                let message = format!("the selector matches nobody: {what}");
+                    if *key == "group" { "unknown group" } else { "no group has this label value" };
+                let message = format!("selector matches no nodes: {what}");
                 fields.at(key).unknown_word_error(message, value, values);
                 return None;
             }
@@ -277,32 +280,33 @@ impl<'a> SelectorScope<'a> {
         });
         let set = SlotSet::from_ranges(ranges);
         if set.is_empty() {
-            let message = "the selector matches nobody: no group meets all conditions at once";
+            let message = "selector matches no nodes: no group meets all of the conditions";
             return fields.whole.reject(message, "");
         }
         Some(set)
     }
 
-    /// The entry whose pick has this name.
+    /// Returns the event that defines the named pick.
     fn picked(&self, value: &Value<'_>, rules: PickRules) -> Option<(EntryIndex, ResolvedValue)> {
         let name = String::read(value)?;
         if rules == PickRules::Forbidden {
-            return value.reject("no random pick here", "these nodes are the same throughout");
+            return value
+                .reject("random picks are not allowed here", "expected a fixed set of nodes");
         }
         if let Some(&entry) = self.picks.get(&name) {
             return Some((entry, name.resolved()));
         }
         let shown = spell::shorten(&name);
-        let message = format!("no pick is called `{shown}`");
+        let message = format!("unknown pick `{shown}`");
         if self.picks.is_empty() {
-            return value.reject(message, format!("name one with `as: {shown}`"));
+            return value.reject(message, format!("add `as: {shown}` to an earlier `pick`"));
         }
         value.unknown_word_error(message, &name, self.picks.keys().map(String::as_str));
         None
     }
 }
 
-/// The conditions on group and labels, in file order: each a key with the values it may have.
+/// Reads the group and label conditions in file order, each as a key and its allowed values.
 fn conditions<'t>(fields: &mut Fields<'t>) -> Vec<(&'t str, Vec<&'t str>)> {
     let mut conditions = Vec::new();
     for pair in fields.pairs() {
@@ -313,7 +317,7 @@ fn conditions<'t>(fields: &mut Fields<'t>) -> Vec<(&'t str, Vec<&'t str>)> {
         let value = fields.value_of(pair);
         let texts: Option<Vec<&str>> = value.one_or_more().map(|item| item.node.text()).collect();
         let Some(texts) = texts.filter(|texts| !texts.is_empty()) else {
-            value.expected::<()>("a text or several, such as `[east, west]`");
+            value.expected::<()>("a string or a list such as `[east, west]`");
             continue;
         };
         let mut resolved_items: Vec<ResolvedValue> =
@@ -336,25 +340,25 @@ fn pick(value: &Value<'_>) -> Option<(Pick, ResolvedValue)> {
     if !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit()) {
         let count = u64::read(value)?;
         return match u32::try_from(count) {
-            Ok(0) => value.reject("the selector matches nobody", "pick at least 1"),
+            Ok(0) => value.reject("selector matches no nodes", "pick at least 1"),
             Ok(n) => Some((Pick::Count(n), count.resolved())),
-            Err(_) => value.reject("the number is too large", ""),
+            Err(_) => value.reject("number too large", ""),
         };
     }
     if !text.ends_with('%') && !text.contains('.') {
-        return value.expected("a number of nodes or a share such as `5%`");
+        return value.expected("a node count or a percentage such as `5%`");
     }
     let Share(share) = Share::read(value)?;
-    // Rounded up, so that a share above 0 never becomes 0. The small term absorbs the error of
-    // binary fractions: 5 % stay 50 000 parts.
+    // Round up, so that a positive fraction never becomes 0. The epsilon absorbs floating-point
+    // error, so that 5% is exactly 50,000 ppm.
     let ppm = (share * 1e6 - 1e-6).ceil() as u32;
     if ppm == 0 {
-        return value.reject("the selector matches nobody", "pick more than 0%");
+        return value.reject("selector matches no nodes", "pick more than 0%");
     }
     Some((Pick::PartsPerMillion(ppm), Share(f64::from(ppm) / 1e6).resolved()))
 }
 
-/// A group's value for a condition's key: its name, or that of a label.
+/// Returns the group's name for the key `group`, and otherwise the value of the label `key`.
 fn label_of<'g>(group: &'g Group, key: &str) -> Option<&'g str> {
     if key == "group" {
         return Some(&group.name);
@@ -362,9 +366,8 @@ fn label_of<'g>(group: &'g Group, key: &str) -> Option<&'g str> {
     group.labels.iter().find(|(label, _)| label == key).map(|(_, value)| value.as_str())
 }
 
-/// The index of the node with a name in a group. Indices in names are padded with zeros to the
-/// width of the largest. `any_width` accepts another width: with `--nodes` the group may have
-/// another size than the file says.
+/// Returns the index of the named node in a group. Indices are zero-padded to the width of the
+/// largest. `any_width` accepts any padding, because `--nodes` can resize the group.
 pub(crate) fn index_in(group: &Group, name: &str, any_width: bool) -> Option<u32> {
     let Some((prefix, suffix)) = group.names.split_once("{index}") else {
         return (group.nodes == 1 && group.node_name(0) == name).then_some(0);
@@ -376,8 +379,7 @@ pub(crate) fn index_in(group: &Group, name: &str, any_width: bool) -> Option<u32
     (digits.bytes().all(|b| b.is_ascii_digit()) && (any_width || exact())).then_some(index)
 }
 
-/// Some 500 node names, among which the nearest to a misspelt one is searched; in small clusters
-/// all names.
+/// Returns up to about 500 node names as candidates for spelling suggestions.
 fn known_names(cluster: &Cluster) -> Vec<String> {
     const MAX: usize = 500;
     let per_group = (MAX / cluster.groups.len().max(1)) as u32 + 1;

@@ -1,4 +1,4 @@
-//! Checks restarts from a snapshot: nodes must keep one by then, because of their settings or of an
+//! Checks that nodes restarted from a snapshot have snapshots enabled, either initially or by an
 //! earlier `set-config`.
 
 use wavetank_protocol::{Config, Nanos};
@@ -7,16 +7,16 @@ use wavetank_sim_core::plan::{Action, Candidates, Entry, SlotSet, When};
 use super::{selector::SelectorScope, timeline::verb_of, verbs::Deferred};
 use crate::{read::Value, yaml::Node};
 
-/// Whether nodes keep a snapshot by the time of a restart, because a `set-config` told them to.
+/// Whether a `set-config` has enabled snapshots by the time of a restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum KeepsSnapshot {
     No,
-    /// Perhaps, or only some of them do.
+    /// It depends on the run, or applies to only some of the nodes.
     Maybe,
     Yes,
 }
 
-/// Reports restarts of nodes that keep no snapshot, and warns if they may keep none.
+/// Reports an error if restarted nodes have no snapshot, and a warning if they might not.
 pub(super) fn check(
     timeline: &Value<'_>,
     list: &[Node],
@@ -49,13 +49,13 @@ pub(super) fn check(
         let Some(state) = state else { continue };
         match kept {
             KeepsSnapshot::No => {
-                let message = format!("the nodes of the group `{name}` keep no snapshot");
-                let help = "add `snapshot: true` to the group's `config` or to the cluster's";
+                let message = format!("group `{name}` does not have snapshots enabled");
+                let help = "add `snapshot: true` to the group's or the cluster's `config`";
                 state.error_with_help(message, "", help);
             }
             KeepsSnapshot::Maybe => {
-                let message = format!("nodes of the group `{name}` may keep no snapshot by then");
-                state.warn(message, "one is kept from the first start after the `set-config` on");
+                let message = format!("nodes in group `{name}` might not have a snapshot yet");
+                state.warn(message, "a node starts keeping a snapshot the first time it starts after the `set-config`");
             }
             KeepsSnapshot::Yes => {}
         }
@@ -86,7 +86,7 @@ fn keeps_after_change(change: &Entry, restart: &Entry, nodes: &SlotSet) -> Keeps
     }
 }
 
-/// The earliest and the latest time at which an entry first happens.
+/// Returns the earliest and latest time of an event's first occurrence.
 fn first_occurrence_range(entry: &Entry) -> (Nanos, Nanos) {
     match entry.when {
         When::At(at) => (at, at),

@@ -1,7 +1,7 @@
-//! Tags of members, and metadata given only by its length.
+//! Reads node metadata: `tags` or `meta_bytes`.
 //!
-//! With Serf the metadata of a member is its encoded tags. If a scenario gives only their length,
-//! members have one tag called `meta`, padded to that length.
+//! In Serf, a node's metadata is its encoded tags. If only the size is known, the node gets one tag
+//! named `meta`, padded to that size.
 
 use wavetank_protocol::serf::{
     payloads::Tags,
@@ -13,10 +13,10 @@ use crate::{
     resolved::ResolvedValue,
 };
 
-/// Least length of that tag, with an empty value.
+/// Encoded size of the `meta` tag with an empty value.
 pub(crate) const MIN_META: u64 = 8;
 
-/// A node's metadata as a file gives it: by its length, or with Serf by its tags.
+/// A node's metadata, given as a size or as Serf tags.
 #[derive(Clone, Default)]
 pub(crate) struct Metadata {
     pub meta_bytes: u64,
@@ -31,8 +31,12 @@ impl Metadata {
         let tags = fields.value("tags").and_then(|value| {
             if serf == Some(false) {
                 let help =
-                    "metadata without Serf is `meta_bytes: 64`, words for selectors are `labels`";
-                value.error_with_help("tags need Serf", "use a preset such as `serf-lan`", help);
+                    "use `meta_bytes: 64` for metadata without Serf, or `labels` for selectors";
+                value.error_with_help(
+                    "`tags` requires Serf",
+                    "use a preset such as `serf-lan`",
+                    help,
+                );
                 return None;
             }
             read_tags(&value)
@@ -41,8 +45,8 @@ impl Metadata {
         let meta_bytes = fields.or_value("meta_bytes", default);
         let at = fields.at("meta_bytes");
         if meta_bytes > 0 && tags.as_ref().is_some_and(|tags| !tags.is_empty()) {
-            let message = "either `meta_bytes` or `tags`: the tags are the metadata";
-            at.error(message, "remove one of the two");
+            let message = "`meta_bytes` and `tags` are mutually exclusive";
+            at.error(message, "remove one of them");
         }
         if fields.has("meta_bytes") {
             check_min_meta(&at, meta_bytes);
@@ -55,8 +59,7 @@ impl Metadata {
         Self { meta_bytes, tags }
     }
 
-    /// Length of the metadata, and the tags that are encoded in it. `serf`: whether nodes have
-    /// Serf.
+    /// Returns the metadata size in bytes and the tags. `serf` is whether the nodes run Serf.
     pub fn resolve(&self, serf: bool) -> (u16, Tags) {
         if !serf {
             return (self.meta_bytes as u16, Tags::new());
@@ -67,26 +70,26 @@ impl Metadata {
     }
 }
 
-/// Reports a length that Serf's metadata cannot have.
+/// Reports a metadata size that is too small for a Serf tag.
 pub(crate) fn check_min_meta(value: &Value<'_>, meta_bytes: u64) {
     if value.cx.has_serf() == Some(true) && (1..MIN_META).contains(&meta_bytes) {
-        let message = "with Serf metadata is tags, which take some bytes themselves";
-        value.error(message, format!("0, or {MIN_META} and more"));
+        let message = "too small to hold an encoded Serf tag";
+        value.error(message, format!("must be 0 or at least {MIN_META}"));
     }
 }
 
-/// Reads tags; reports those that are too long (`serf/serf.go: setTags`).
+/// Reads tags and reports an error if they exceed the size limit (`serf/serf.go: setTags`).
 pub(crate) fn read_tags(value: &Value<'_>) -> Option<Tags> {
     let tags = texts(value, "tags such as `{role: web}`")?;
     let len = encoded_len(&tags);
     if len as usize > META_MAX_SIZE {
-        let message = format!("encoded tags have at most {META_MAX_SIZE} bytes");
-        value.error(message, format!("these have {len}"));
+        let message = format!("encoded tags exceed {META_MAX_SIZE} bytes");
+        value.error(message, format!("these tags encode to {len} bytes"));
     }
     Some(tags)
 }
 
-/// Reads a map of texts, ascending by key.
+/// Reads a map of strings, sorted by key.
 pub(crate) fn texts(value: &Value<'_>, what: &str) -> Option<Tags> {
     if !value.is_map() {
         return value.expected(what);
@@ -98,7 +101,7 @@ pub(crate) fn texts(value: &Value<'_>, what: &str) -> Option<Tags> {
     Some(texts)
 }
 
-/// A map of texts in canonical form.
+/// Returns a map of strings in canonical form.
 pub(crate) fn resolved(texts: &Tags) -> ResolvedValue {
     ResolvedValue::Map(
         texts.iter().map(|(k, v)| (k.clone(), ResolvedValue::Text(v.clone()))).collect(),

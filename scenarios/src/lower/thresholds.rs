@@ -1,4 +1,4 @@
-//! The section `thresholds`: conditions by metric.
+//! Reads the `thresholds` section.
 
 use wavetank_protocol::rng::Probability;
 use wavetank_sim_core::{
@@ -11,8 +11,7 @@ use wavetank_sim_core::{
 use super::verbs::Deferred;
 use crate::{read::Value, resolved::ResolvedValue, spell, yaml::NodeKind};
 
-/// Reads the section, and warns of thresholds on metrics that no entry of the timeline gives
-/// samples to.
+/// Reads the section, and warns about metrics for which no timeline event produces samples.
 pub(crate) fn read(
     section: &Value<'_>,
     cluster: Option<&Cluster>,
@@ -21,7 +20,7 @@ pub(crate) fn read(
     let mut thresholds = Vec::new();
     let mut resolved_items = Vec::new();
     if !matches!(section.node.kind, NodeKind::Map(_)) {
-        section.expected::<()>("a map such as `detection.all: [\"p(99) < 20s\"]`");
+        section.expected::<()>("a map such as `detection.all: [\"p99 < 20s\"]`");
     }
     for pair in section.node.pairs() {
         let value = section.value_of(pair);
@@ -32,20 +31,20 @@ pub(crate) fn read(
             continue;
         }
         if name.starts_with("coordinate.") && cluster.is_some_and(|cluster| !cluster.coordinates) {
-            let message = "coordinates are not computed, so nothing can be said of them";
+            let message = "this metric requires network coordinates";
             key.error(message, "set `coordinates: true` under `cluster`");
             continue;
         }
         if let Some((what, gives)) = sample_source(name)
             && !entries.iter().any(|(entry, _)| gives(entry))
         {
-            let message = format!("nothing in the timeline gives `{name}` a sample");
+            let message = format!("no timeline event produces samples for `{name}`");
             key.warn(message, format!("add {what} to the timeline"));
         }
         let mut written = Vec::new();
         for item in value.one_or_more() {
             let Some(expression) = item.node.text() else {
-                item.expected::<()>("an expression such as `\"p(99) < 20s\"`");
+                item.expected::<()>("an expression such as `\"p99 < 20s\"`");
                 continue;
             };
             match Threshold::parse(name, expression) {
@@ -70,17 +69,20 @@ fn report_unknown_metric(key: &Value<'_>, name: &str) {
     let help = match (&near, relatives.is_empty()) {
         (Some(near), true) => return key.error("unknown metric", near),
         (None, true) => {
-            format!("for example {}", spell::list(METRICS.iter().map(|m| m.name).step_by(6)))
+            format!(
+                "run `wavetank metrics` to list all metrics; examples: {}",
+                spell::list(METRICS.iter().map(|m| m.name).step_by(6))
+            )
         }
-        (_, false) => format!("there are {}", spell::list(relatives)),
+        (_, false) => format!("related metrics: {}", spell::list(relatives)),
     };
     key.error_with_help("unknown metric", near.unwrap_or_default(), help);
 }
 
-/// Entries that give a metric its samples: in words, and as a test of an entry.
+/// A description of the events that produce a metric's samples, and a predicate that matches them.
 type SampleSource = (&'static str, fn(&Entry) -> bool);
 
-/// Which entries give a metric its samples; `None` if it has some in any run.
+/// Returns the events that produce a metric's samples, or `None` if any run can produce them.
 fn sample_source(name: &str) -> Option<SampleSource> {
     let crashes = |e: &Entry| matches!(e.action, Action::Crash { .. });
     let leaves = |e: &Entry| match e.action {
@@ -103,7 +105,7 @@ fn sample_source(name: &str) -> Option<SampleSource> {
     let events =
         |e: &Entry| matches!(e.action, Action::Serf { what: SerfAction::UserEvent { .. }, .. });
     let queries = |e: &Entry| matches!(e.action, Action::Serf { what: SerfAction::Query(_), .. });
-    // Whatever cuts members from each other and lets them meet again.
+    // Any event that can partition the cluster and then heal it.
     let heals = |e: &Entry| match &e.action {
         Action::SetConfig { .. } => true,
         Action::Partition { .. } => e.duration.is_some(),

@@ -1,4 +1,4 @@
-//! The section `timeline`: when each entry happens, how it repeats, and which verb it carries.
+//! Reads the `timeline` section: each event's time, repetition and action.
 
 use std::collections::BTreeMap;
 
@@ -22,55 +22,55 @@ use crate::{
     yaml::{Node, NodeKind, Pair},
 };
 
-/// Most entries; an entry's index is 16 bits wide.
+/// Maximum number of events. Event indices must fit in 16 bits.
 const MAX_ENTRIES: usize = 10_000;
 
-/// The keys of an entry beside its verb.
+/// An event's keys other than its action.
 pub(crate) const ENTRY: &[Key] = keys! {
-    "at" required "10s": DURATION_OR_RANGE, "when it happens, or `{from, to}` for a time drawn between the two";
-    "after": ValueType::Map(&[AFTER]), "after another entry instead";
-    "for" otherwise "to the end": DURATION, "how long a condition lasts";
-    "every" otherwise "once": ValueType::Definition("every"), "again each time that this has passed; `{mean: 30s}` draws the gaps (a Poisson process)";
-    "times" otherwise "no limit": COUNT, "so many occurrences in all";
-    "until" otherwise "the end": DURATION, "no occurrence after this time";
-    "id" otherwise "VERB-N": ValueType::Text(ID_PATTERN), "a name for reports, `after` and `--set`; N counts the entries of the verb";
+    "at" required "10s": DURATION_OR_RANGE, "Time of the event, or `{from, to}` for a random time in that range. Set either `at` or `after`.";
+    "after": ValueType::Map(&[AFTER]), "Triggers the event after another event.";
+    "for" otherwise "rest of the run": DURATION, "How long a condition lasts.";
+    "every" otherwise "once": ValueType::Definition("every"), "Repeat interval. `{mean: 30s}` uses random intervals (a Poisson process).";
+    "times" otherwise "unlimited": COUNT, "Total number of occurrences.";
+    "until" otherwise "end of the run": DURATION, "Time after which the event stops repeating.";
+    "id" otherwise "`ACTION-N`": ValueType::Text(ID_PATTERN), "Name for use in reports, `after` and `--set`. The default numbers the events of each action, as in `crash-1`.";
 };
 
 pub(crate) const AFTER: &[Key] = keys! {
-    "event" required "ID": ValueType::Text(""), "`id` of the other entry";
-    "known": ValueType::Word(&["all", "none"]), "wait until all live, reachable members know of it, or only for it to happen";
-    "delay" default "0s": DURATION_OR_RANGE, "after that, or `{from, to}`";
+    "event" required "ID": ValueType::Text(""), "`id` of the event to wait for.";
+    "known": ValueType::Word(&["all", "none"]), "`all` waits until the change reaches all live, reachable nodes. `none` waits only for the event to occur.";
+    "delay" default "0s": DURATION_OR_RANGE, "Additional delay, or `{from, to}` for a random delay.";
 };
 
 pub(crate) const RANGE: &[Key] = keys! {
-    "from" required "10s": DURATION, "earliest";
-    "to" required "20s": DURATION, "latest";
+    "from" required "10s": DURATION, "Start of the range.";
+    "to" required "20s": DURATION, "End of the range.";
 };
 
 pub(crate) const POISSON: &[Key] =
-    keys! { "mean" required "30s": DURATION, "between two occurrences"; };
+    keys! { "mean" required "30s": DURATION, "Mean time between occurrences."; };
 
 /// Letters, digits, `_` and `-`: none of the other ASCII characters.
 const ID_PATTERN: &str = r"^[^\x00-,./:-@\[-^`{-\x7f]+$";
 
-/// Names in the timeline, collected before entries are read, so that these can refer to each other.
+/// Event ids and pick names, collected up front so that events can refer to each other.
 #[derive(Default)]
 pub(crate) struct EntryNames {
-    /// Ids of the entries, given or generated.
+    /// Event ids, explicit or generated.
     pub ids: Vec<String>,
-    /// Entries by id.
+    /// Events by id.
     pub by_id: BTreeMap<String, EntryIndex>,
-    /// Entries by the name of their pick.
+    /// Events by pick name.
     pub picks: BTreeMap<String, EntryIndex>,
 }
 
-/// The first key of an entry that is a verb.
+/// Returns the first key in an event that is an action.
 pub(super) fn verb_of(pairs: &[Pair]) -> Option<(&Pair, &'static Verb)> {
     pairs.iter().find_map(|p| verbs::get(&p.key).map(|v| (p, v)))
 }
 
-/// Names of a list's items: their `id` or `name`, or `VERB-N`, where N counts the entries of the
-/// verb.
+/// Returns each list item's `id` or `name`. The fallback is `ACTION-N`, where N counts the events
+/// with that action.
 pub(crate) fn item_names(items: &[Node]) -> Vec<String> {
     let mut count: BTreeMap<&str, u32> = BTreeMap::new();
     let name = |item: &Node| {
@@ -83,7 +83,7 @@ pub(crate) fn item_names(items: &[Node]) -> Vec<String> {
     items.iter().map(name).collect()
 }
 
-/// Collects ids and names of picks; reports those that are given twice.
+/// Collects event ids and pick names, and reports duplicates.
 pub(crate) fn names(timeline: &Value<'_>) -> EntryNames {
     let NodeKind::List(entries) = &timeline.node.kind else { return EntryNames::default() };
     let entries = &entries[..entries.len().min(MAX_ENTRIES)];
@@ -91,12 +91,12 @@ pub(crate) fn names(timeline: &Value<'_>) -> EntryNames {
     for (i, (entry, id)) in entries.iter().zip(&names.ids).enumerate() {
         let index = i as EntryIndex;
         let twice = |what: &str, name: &str, at: &Node, first: EntryIndex| {
-            let message = format!("two {what} are called `{}`", spell::shorten(name));
-            let label = format!("the other is timeline[{first}]");
+            let message = format!("duplicate {what} `{}`", spell::shorten(name));
+            let label = format!("first used in `timeline[{first}]`");
             timeline.item(i, entry).with_span(at.span).error(message, label);
         };
         match names.by_id.get(id) {
-            Some(first) => twice("entries", id, entry.get("id").unwrap_or(entry), *first),
+            Some(first) => twice("event id", id, entry.get("id").unwrap_or(entry), *first),
             None => {
                 names.by_id.insert(id.clone(), index);
             }
@@ -106,17 +106,17 @@ pub(crate) fn names(timeline: &Value<'_>) -> EntryNames {
             && let Some(name) = pick.text()
             && let Some(first) = names.picks.insert(name.to_owned(), index)
         {
-            twice("picks", name, pick, first);
+            twice("pick name", name, pick, first);
         }
     }
     names
 }
 
-/// What the reader of an entry needs to know of the rest of the scenario.
+/// The parts of the scenario that are needed to read an event.
 pub(crate) struct TimelineContext<'a, 'c> {
     pub scope: &'a SelectorScope<'c>,
     pub names: &'a EntryNames,
-    /// Simulated time of the run; the longest possible one if the file gives none.
+    /// The run's simulated duration, or the maximum if the file has no valid one.
     pub duration: Nanos,
 }
 
@@ -125,10 +125,10 @@ pub(crate) fn read(
     timeline: &Value<'_>,
     context: &TimelineContext<'_, '_>,
 ) -> (Vec<(Entry, Deferred)>, Vec<ResolvedValue>) {
-    let list = timeline.items("a list of entries such as `{at: 10s, crash: a-03}`");
+    let list = timeline.items("a list of events such as `{at: 10s, crash: a-03}`");
     if list.len() > MAX_ENTRIES {
-        let message = format!("more than {MAX_ENTRIES} entries");
-        timeline.error(message, "use `every` and `times` for repetitions");
+        let message = format!("too many events (limit: {MAX_ENTRIES})");
+        timeline.error(message, "use `every` and `times` to repeat an event");
         return Default::default();
     }
     let read = |(i, node)| entry(&timeline.item(i, node), i, context);
@@ -152,37 +152,37 @@ fn entry(
     context: &TimelineContext<'_, '_>,
 ) -> Option<((Entry, Deferred), ResolvedValue)> {
     let errors_before = value.cx.error_count();
-    let mut fields = value.fields(&[ENTRY], "an entry such as `{at: 10s, crash: a-03}`")?;
+    let mut fields = value.fields(&[ENTRY], "an event such as `{at: 10s, crash: a-03}`")?;
     let found = verb_of(fields.pairs());
     let id = context.names.ids.get(index).cloned().unwrap_or_default();
     if let Some(given) = fields.value("id")
         && let Some(id) = String::read(&given)
         && (id.is_empty() || !id.chars().all(|c| c.is_alphanumeric() || matches!(c, '-' | '_')))
     {
-        given.error("an id is made of letters, digits, `-` and `_`", "");
+        given.error("invalid id: only letters, digits, `-` and `_` are allowed", "");
     }
     fields.put("id", id.resolved());
     let when = when(&mut fields, context, index);
     let repeat = repeat(&mut fields, context, when);
     let duration = fields.optional::<Duration>("for");
     if duration == Some(Duration(0)) {
-        fields.at("for").error("a condition cannot last 0", "write `1s` or so");
+        fields.at("for").error("duration must be greater than 0", "use a duration such as `1s`");
     }
     let action = found.and_then(|(pair, verb)| {
         check_single_verb(&fields, pair);
         if duration.is_some() && !verb.duration_error_help.is_empty() {
-            let message = format!("`{}` is no condition that could last", verb.name);
+            let message = format!("`{}` does not support `for`", verb.name);
             fields.at_key("for").error_with_help(message, "", verb.duration_error_help);
         }
         let (action, resolved) = verbs::read(&fields.at_key(verb.name), verb, context.scope)?;
         fields.put(verb.name, resolved);
         Some(action)
     });
-    // An unknown key is reported by itself: it is probably a misspelt verb.
+    // An unknown key is probably a misspelled action, and is reported separately.
     let is_known = |given: &Pair| ENTRY.iter().any(|key| key.name == given.key);
     if found.is_none() && fields.pairs().iter().all(is_known) {
-        let help = format!("verbs are {}", spell::list(verbs::all().map(|v| v.name)));
-        value.error_with_help("the entry does nothing: no verb", "", help);
+        let help = format!("add one of {}", spell::list(verbs::all().map(|v| v.name)));
+        value.error_with_help("event has no action", "", help);
     }
     fields.allow(verbs::all().map(|verb| verb.name));
     let resolved = fields.close();
@@ -195,12 +195,16 @@ fn entry(
     Some(((Entry { id, line, when: when?, repeat, duration, action }, deferred), resolved))
 }
 
-/// Reports every verb of an entry but the first.
+/// Reports every action in an event after the first.
 fn check_single_verb(fields: &Fields<'_>, first: &Pair) {
     for pair in fields.pairs() {
         if verbs::get(&pair.key).is_some() && pair.key != first.key {
-            let message = format!("two verbs in one entry: `{}` and `{}`", first.key, pair.key);
-            fields.whole.with_span(pair.key_span).error(message, "give it an entry of its own");
+            let message =
+                format!("event has more than one action: `{}` and `{}`", first.key, pair.key);
+            fields
+                .whole
+                .with_span(pair.key_span)
+                .error(message, "move this action to its own event");
         }
     }
 }
@@ -211,14 +215,20 @@ fn when(fields: &mut Fields<'_>, context: &TimelineContext<'_, '_>, index: usize
             let (from, to) = fields.read("at", time_range)?;
             if to >= context.duration {
                 let end = write_duration(context.duration);
-                let help = format!("set `duration` above {}", write_duration(to));
-                at.error_with_help(format!("the entry is not before the end, {end}"), "", help);
+                let help = format!("increase `duration` to more than {}", write_duration(to));
+                at.error_with_help(
+                    format!("event must occur before the run ends at {end}"),
+                    "",
+                    help,
+                );
                 return None;
             }
             Some(if from == to { When::At(from) } else { When::Between(from, to) })
         }
         (None, Some(_)) => fields.read("after", |after| after_entry(after, context, index)),
-        (Some(_), Some(after)) => fields.conflict(after.span, "either `at` or `after`"),
+        (Some(_), Some(after)) => {
+            fields.conflict(after.span, "`at` and `after` are mutually exclusive")
+        }
         (None, None) => {
             fields.missing("at");
             None
@@ -226,7 +236,7 @@ fn when(fields: &mut Fields<'_>, context: &TimelineContext<'_, '_>, index: usize
     }
 }
 
-/// A time, or a range of times of which one is drawn.
+/// Reads a time, or a range to sample a time from.
 pub(super) fn time_range(value: &Value<'_>) -> Option<((Nanos, Nanos), ResolvedValue)> {
     if !value.is_map() {
         let time = Duration::read(value)?;
@@ -243,7 +253,7 @@ pub(super) fn time_range(value: &Value<'_>) -> Option<((Nanos, Nanos), ResolvedV
     Some(((from, to), resolved))
 }
 
-/// The same for an optional key, whose default is 0.
+/// Reads an optional time or range, defaulting to 0.
 pub(super) fn time_range_or_zero(
     fields: &mut Fields<'_>,
     key: &'static str,
@@ -268,13 +278,13 @@ fn after_entry(
     let resolved = after.close();
     let event = event?;
     let Some(&entry) = context.names.by_id.get(&event) else {
-        let message = format!("no entry has the id `{}`", spell::shorten(&event));
+        let message = format!("unknown event id `{}`", spell::shorten(&event));
         let ids = context.names.ids.iter().enumerate().filter(|(i, _)| *i != index);
         at.unknown_word_error(message, &event, ids.map(|(_, id)| id.as_str()));
         return None;
     };
     if usize::from(entry) == index {
-        return at.reject("the entry waits for itself", "name another one");
+        return at.reject("event cannot wait for itself", "use the id of another event");
     }
     Some((When::After { entry, known, delay: delay? }, resolved))
 }
@@ -289,7 +299,7 @@ fn repeat(
     if !fields.has("every") {
         for key in ["times", "until"] {
             if fields.has(key) {
-                let message = format!("`{key}` limits a repetition");
+                let message = format!("`{key}` requires `every`");
                 fields.at_key(key).error(message, "add `every: 10s`");
             }
         }
@@ -298,7 +308,7 @@ fn repeat(
     let limit = match (times, until) {
         (Some(_), Some(_)) => {
             let at = fields.at_key("until").span;
-            return fields.conflict(at, "either `times` or `until`");
+            return fields.conflict(at, "`times` and `until` are mutually exclusive");
         }
         (Some(times), None) => RepeatLimit::Times(times as u32),
         (None, Some(Duration(until))) => RepeatLimit::Until(until),
@@ -313,13 +323,15 @@ fn repeat(
         (RepeatInterval::Fixed(every), RepeatLimit::Times(n)) => {
             let last = u128::from(first) + u128::from(every) * u128::from(n - 1);
             if last >= u128::from(context.duration) {
-                let message = format!("not all {n} occurrences fit into the run");
-                fields.at("times").warn(message, "set a longer `duration`");
+                let message = format!("the run ends before all {n} occurrences");
+                fields.at("times").warn(message, "increase `duration`");
             }
         }
         (_, RepeatLimit::Until(until)) if until < first => {
-            let message = "the repetition ends before the entry happens";
-            fields.at("until").error(message, format!("at is {}", write_duration(first)));
+            let message = "`until` is before the first occurrence";
+            fields
+                .at("until")
+                .error(message, format!("the event first occurs at {}", write_duration(first)));
         }
         _ => {}
     }
@@ -337,13 +349,12 @@ fn interval(value: &Value<'_>) -> Option<(RepeatInterval, ResolvedValue)> {
         (RepeatInterval::Fixed(time.0), time, time.resolved())
     };
     if mean == 0 {
-        return value.reject("a repetition every 0 never ends", "write `10s` or so");
+        return value.reject("interval must be greater than 0", "use a duration such as `10s`");
     }
     Some((interval, resolved))
 }
 
-/// Reports entries that wait for each other, and those that wait until all members know of a change
-/// that is not gossiped.
+/// Reports circular dependencies, and `known: all` on events whose dissemination is not tracked.
 fn check_order(timeline: &Value<'_>, list: &[Node], entries: &[(Entry, Deferred)]) {
     let mut order = DiGraph::<(), ()>::new();
     for (i, (entry, deferred)) in entries.iter().enumerate() {
@@ -355,8 +366,11 @@ fn check_order(timeline: &Value<'_>, list: &[Node], entries: &[(Entry, Deferred)
             if known && verb_of(list[event].pairs()).is_some_and(is_local) {
                 let at = list[i].get("after").unwrap_or(&list[i]);
                 let at = Value { path: format!("timeline[{i}].after"), ..timeline.with(at) };
-                let message = format!("who knows of `{}` is not counted", entries[event].0.id);
-                at.error(message, "write `known: none` to wait for it to happen");
+                let message = format!(
+                    "cannot wait for `{}` to reach all nodes because its dissemination is not tracked",
+                    entries[event].0.id
+                );
+                at.error(message, "add `known: none` to wait only for the event to occur");
             }
         }
         order.extend_with_edges(needed.into_iter().map(|to| (i as u32, u32::from(to))));
@@ -367,18 +381,19 @@ fn check_order(timeline: &Value<'_>, list: &[Node], entries: &[(Entry, Deferred)
             component_of[node.index()] = n;
         }
     }
-    // Each cycle has an edge to an earlier entry, or to the entry itself: only these are reported.
+    // Every cycle has an edge to the same or an earlier event. Report only those edges.
     for edge in order.raw_edges() {
         let (from, to) = (edge.source().index(), edge.target().index());
         if to <= from && component_of[from] == component_of[to] {
-            let message = format!("the entry and `{}` wait for each other", entries[to].0.id);
-            timeline.item(from, &list[from]).error(message, "one of them must come first");
+            let message =
+                format!("circular dependency between this event and `{}`", entries[to].0.id);
+            timeline.item(from, &list[from]).error(message, "these events wait for each other");
         }
     }
 }
 
-/// Reports entries that follow another one too late to happen, and those that are over before their
-/// nodes are picked.
+/// Reports `after` events that cannot occur before the run ends, and events that use a pick before
+/// it is made.
 fn check_times(
     timeline: &Value<'_>,
     list: &[Node],
@@ -391,8 +406,9 @@ fn check_times(
         if let Some(after) = list[i].pair("after")
             && first >= duration
         {
-            let message = format!("the entry is not before the end, {}", write_duration(duration));
-            let help = format!("set `duration` above {}", write_duration(first));
+            let message =
+                format!("event must occur before the run ends at {}", write_duration(duration));
+            let help = format!("increase `duration` to more than {}", write_duration(first));
             item.value_of(after).error_with_help(message, "", help);
         }
         let (When::At(last) | When::Between(_, last)) = entry.when else { continue };
@@ -404,14 +420,14 @@ fn check_times(
             && let Some((verb, _)) = verb_of(list[i].pairs())
         {
             let id = &entries[usize::from(other)].0.id;
-            let message = format!("the selector matches nobody: `{id}` picks later");
-            item.value_of(verb).error(message, "let this come after it");
+            let message = format!("selector matches no nodes: `{id}` has not picked any yet");
+            item.value_of(verb).error(message, "schedule this event after the pick");
         }
     }
 }
 
-/// Warns of repetitions that do nothing after the first time: the nodes that they have picked are
-/// down by then, or run, and no other entry changes that.
+/// Warns about repeated events whose picked nodes are already crashed or running after the first
+/// occurrence.
 fn warn_ineffective_repetitions(
     timeline: &Value<'_>,
     list: &[Node],
@@ -434,14 +450,15 @@ fn warn_ineffective_repetitions(
             && !is_undone
             && let Some((verb, _)) = verb_of(list[i].pairs())
         {
-            let message = "the same nodes each time, so that only the first time does anything";
-            let help = "write `repick: true` beside `pick` to draw others";
+            let message =
+                "every repetition selects the same nodes, so only the first has an effect";
+            let help = "add `repick: true` next to `pick` to select new nodes each time";
             timeline.item(i, &list[i]).value_of(verb).warn(message, help);
         }
     }
 }
 
-/// The earliest time at which an entry can happen. No entries wait for each other.
+/// Returns the earliest time at which an event can occur. Requires acyclic dependencies.
 fn earliest_time(entries: &[(Entry, Deferred)], mut index: usize) -> Nanos {
     let mut delays: Nanos = 0;
     loop {

@@ -1,8 +1,8 @@
-//! The verbs of the timeline, each with its parameters and what it makes of them.
+//! Timeline actions and their parameters.
 //!
-//! A verb is an entry of one of the tables in the modules below. Its reader turns it into an
-//! [`Action`]; the schema and the reference page are made from its description. A verb of a layer
-//! that the preset is without is an error.
+//! Each action is a [`Verb`] in one of the submodules' tables. Its reader builds an [`Action`], and
+//! its declaration feeds the schema and the reference. An action is an error if the preset lacks
+//! its layer.
 
 mod app;
 mod nodes;
@@ -23,34 +23,34 @@ use crate::{
     yaml::{Node, NodeKind, Pair},
 };
 
-/// A verb of the timeline: how it is documented and read.
+/// The declaration and reader of a timeline action.
 pub(crate) struct Verb {
     pub name: &'static str,
-    /// One sentence.
+    /// A one-sentence description.
     pub help: &'static str,
-    /// Help for users who give a duration (`for`) to a verb that is no condition. Empty: the verb
-    /// is a condition, and may have one.
+    /// Help shown when `for` is used with this action. Empty if the action is a condition, which
+    /// accepts `for`.
     pub duration_error_help: &'static str,
     /// The layer that the preset must have.
     pub layer: Layer,
-    /// Whether the change is gossiped, so that it can be measured when all members know of it.
+    /// Whether the change is gossiped, so that its dissemination can be measured.
     pub is_gossiped: bool,
-    /// Its parameters; [`short_key`] tells which one a value in place of the map gives.
+    /// The action's parameters. [`short_key`] determines which one the shorthand sets.
     pub parameters: Keys,
     read: fn(&mut VerbReader<'_>) -> Option<Action>,
 }
 
-/// What an entry needs that is known only when all entries are read.
+/// The parts of an event that are resolved after all events are read.
 #[derive(Default)]
 pub(crate) struct Deferred {
-    /// Settings that a `set-config` lays over those in force.
+    /// The settings that a `set-config` changes.
     pub settings: Option<ConfigPatch>,
-    /// Entries whose random picks this one uses.
+    /// The events whose random picks this event uses.
     pub picks: Vec<EntryIndex>,
 }
 
 impl Deferred {
-    /// Reads a selector, and notes the entry whose pick it uses.
+    /// Reads a selector and records the event whose pick it uses.
     fn select(
         &mut self,
         scope: &SelectorScope<'_>,
@@ -65,7 +65,7 @@ impl Deferred {
     }
 }
 
-/// Template of a condition: a verb that lasts and can be ended.
+/// Template for a condition: an action that lasts for some time.
 const CONDITION: Verb = Verb {
     name: "",
     help: "",
@@ -76,44 +76,45 @@ const CONDITION: Verb = Verb {
     read: |_| None,
 };
 
-/// Template of a change that is gossiped.
+/// Template for a change that is gossiped.
 const CHANGE: Verb = Verb {
-    duration_error_help: "give the way back an entry of its own",
+    duration_error_help: "add a separate event to undo the change",
     is_gossiped: true,
     ..CONDITION
 };
 
-const WHO: &[Key] = keys! { "nodes" required "all": ValueType::Definition("selector"), "who"; };
+const WHO: &[Key] =
+    keys! { "nodes" required "all": ValueType::Definition("selector"), "Target nodes."; };
 
 const VIA: &[Key] = keys! {
-    "via" otherwise "others that run": FIXED_SELECTOR, "whom to join through";
+    "via" otherwise "other running nodes": FIXED_SELECTOR, "Nodes to join through.";
 };
 
-/// All verbs.
+/// Returns all actions.
 pub(crate) fn all() -> impl Iterator<Item = &'static Verb> + Clone {
     [nodes::VERBS, paths::VERBS, serf::VERBS, app::VERBS].into_iter().flatten()
 }
 
-/// The verb of a name.
+/// Returns the action with this name, if any.
 pub(crate) fn get(name: &str) -> Option<&'static Verb> {
     all().find(|v| v.name == name)
 }
 
-/// A verb whose parameters are being read.
+/// A reader for an action's parameters.
 struct VerbReader<'t> {
     fields: Fields<'t>,
     scope: &'t SelectorScope<'t>,
     deferred: Deferred,
 }
 
-/// Reads the verb of an entry: its value, with the verb itself marked.
+/// Reads an event's action. `given` is the action's value, with the span of its key.
 pub(crate) fn read(
     given: &Value<'_>,
     verb: &Verb,
     scope: &SelectorScope<'_>,
 ) -> Option<((Action, Deferred), ResolvedValue)> {
-    if let Some((whose, help)) = given.cx.missing_layer(verb.layer) {
-        return given.reject(format!("the verb is {whose}"), help);
+    if let Some((product, help)) = given.cx.missing_layer(verb.layer) {
+        return given.reject(format!("this action requires {product}"), help);
     }
     let node = match short_key(verb, &given.node.kind) {
         Some(key) => &given.node.clone().nested_under(key),
@@ -133,8 +134,8 @@ pub(crate) fn read(
     Some(((action?, deferred), resolved))
 }
 
-/// The one parameter that a short form gives: `crash: a-03` is `crash: {nodes: a-03}`, `loss: 5%`
-/// is `loss: {probability: 5%}`.
+/// Returns the parameter that a shorthand sets: `crash: a-03` means `crash: {nodes: a-03}`, and
+/// `loss: 5%` means `loss: {probability: 5%}`.
 pub(crate) fn short_key(verb: &Verb, given: &NodeKind) -> Option<&'static str> {
     let mut parameters = verb.parameters.iter().copied().flatten().map(|key| key.name);
     let has = |wanted: &str| parameters.clone().any(|name| name == wanted);
@@ -149,25 +150,25 @@ pub(crate) fn short_key(verb: &Verb, given: &NodeKind) -> Option<&'static str> {
     }
 }
 
-/// Help for a key beside the selector `nodes` that belongs into it.
+/// Returns help for a key that belongs inside the `nodes` selector.
 fn selector_key_help(scope: &SelectorScope<'_>, key: &str) -> Option<String> {
     let own = matches!(key, "group" | "pick" | "repick" | "as" | "picked");
     (own || scope.has_label(key))
-        .then(|| format!("`{key}` belongs into the selector: `nodes: {{{key}: ...}}`"))
+        .then(|| format!("move `{key}` into the selector: `nodes: {{{key}: ...}}`"))
 }
 
-/// Help for a `rate` of messages, which is written in other ways.
+/// Returns help for a `rate` key on actions that express message rates differently.
 fn rate_help(verb: &Verb, key: &str) -> Option<String> {
     let how = match (key, verb.name) {
-        ("rate", "broadcast" | "send" | "silence") => "`every: 100ms` beside `at`",
+        ("rate", "broadcast" | "send" | "silence") => "`every: 100ms` next to `at`",
         ("rate", "alert") => "`groups: 600, over: 1m`",
         _ => return None,
     };
-    Some(format!("for ten a second write {how}"))
+    Some(format!("for 10 per second, use {how}"))
 }
 
 impl VerbReader<'_> {
-    /// A parameter or its default.
+    /// Reads a parameter, falling back to its default.
     fn or_default<T: Scalar>(&mut self, key: &'static str) -> T {
         self.fields.or_default(key)
     }
@@ -176,18 +177,18 @@ impl VerbReader<'_> {
         self.or_default::<Duration>(key).0
     }
 
-    /// What a parameter's word stands for, as in [`Fields::word`].
+    /// Reads an enum parameter. See [`Fields::word`].
     fn word<T: Copy, const N: usize>(&mut self, key: &'static str, values: [T; N]) -> T {
         self.fields.word(key, values)
     }
 
-    /// A selector, if it is there.
+    /// Reads an optional selector.
     fn select(&mut self, key: &'static str, rules: PickRules) -> Option<Selector> {
         let (scope, deferred) = (self.scope, &mut self.deferred);
         self.fields.read(key, |value| deferred.select(scope, value, rules))
     }
 
-    /// The selector `nodes`, which must be there.
+    /// Reads the required `nodes` selector.
     fn who(&mut self) -> Option<Selector> {
         if !self.fields.has("nodes") {
             self.missing("nodes");
@@ -195,8 +196,8 @@ impl VerbReader<'_> {
         self.select("nodes", PickRules::Named)
     }
 
-    /// Reports a missing selector, unless a key that belongs into it is given beside it: that key
-    /// is reported too, with better help.
+    /// Reports a missing selector, unless a misplaced selector key will produce a more helpful
+    /// error.
     fn missing(&mut self, key: &'static str) {
         let is_misplaced = |pair: &Pair| selector_key_help(self.scope, &pair.key).is_some();
         if !self.fields.pairs().iter().any(is_misplaced) {

@@ -3,12 +3,12 @@
 //! `tests/bad/*.txt` hold cases: a title after `## `, options after `$ `, YAML, a line `---`, the
 //! expected problems. A case without `version:` is preceded by [`HEAD`], one without `cluster:`
 //! also by [`CLUSTER`]. A case whose title starts with `doubt` loads, with warnings.
-//! `UPDATE_EXPECT=1 cargo test` rewrites the problems; review the difference before you commit it.
+//! `make bless` rewrites the expected problems; review the diff before you commit it.
 
 use std::{env, fmt::Write as _, fs, path::Path};
 
 use serde_json::Value;
-use wavetank_scenarios::{Overrides, Source, load, schema};
+use wavetank_scenarios::{Overrides, Source, canonical_key, load, schema};
 use wavetank_sim_core::metrics::METRICS;
 
 const HEAD: &str = "version: 1\nname: t\nduration: 60s\n";
@@ -64,7 +64,7 @@ fn every_key_has_its_errors() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/bad");
     let mut paths: Vec<_> = fs::read_dir(folder).unwrap().map(|e| e.unwrap().path()).collect();
     paths.sort();
-    let update = env::var_os("UPDATE_EXPECT").is_some();
+    let update = env::var_os("BLESS").is_some();
     let mut failures = String::new();
     let mut count = 0;
     let mut all_cases = String::new();
@@ -92,13 +92,18 @@ fn every_key_has_its_errors() {
         }
     }
     assert!(count > 200, "{count} cases");
-    assert!(update || failures.is_empty(), "{failures}");
+    assert!(
+        update || failures.is_empty(),
+        "{failures}\nif this change is intended, run `make bless`"
+    );
     let schema: Value = serde_json::from_str(&schema()).unwrap();
     let mut keys = Vec::new();
     collect_keys(&schema, &mut keys);
     let words: Vec<&str> =
         all_cases.split(|c: char| !c.is_alphanumeric() && !matches!(c, '_' | '-')).collect();
     keys.retain(|key| !words.contains(&key.as_str()) && !key.contains('.'));
+    // Go field names are aliases of keys that have a case.
+    keys.retain(|key| canonical_key(key) == key);
     // Metrics are keys of thresholds; a case for some of them is enough.
     keys.retain(|key| METRICS.iter().all(|m| m.name != key));
     assert!(keys.is_empty(), "no case for {keys:?}");

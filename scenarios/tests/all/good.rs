@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use wavetank_scenarios::{
-    CheckedScenario, Overrides, Source, default_text, library, load, presets,
+    CheckedScenario, Overrides, Source, default_text, full_path, library, load, presets,
 };
 use wavetank_sim_core::{
     Slot,
@@ -61,7 +61,9 @@ fn the_library_loads_without_warnings() {
         let scenario = good(builtin.text);
         assert_eq!(scenario.plan.name, builtin.name);
         assert_eq!(scenario.warnings.to_string(), "", "{}", builtin.name);
-        assert!(builtin.summary().ends_with('.'), "{}", builtin.name);
+        // `wavetank scenarios` prints each summary on one line of 80 columns.
+        let summary = builtin.summary();
+        assert!((1..=56).contains(&summary.len()) && !summary.contains('\n'), "{summary}");
         check_round_trip(&scenario);
     }
 }
@@ -99,24 +101,13 @@ fn warnings(cluster: &str, entry: &str) -> String {
 }
 
 #[test]
-fn thresholds_on_old_names_of_metrics_hold_for_the_new_ones() {
-    let text = "version: 1\nname: t\nduration: 1m\ncluster: {nodes: 8}\nthresholds:\n  \
-        false_positives: [\"count == 0\"]\n  false_positives.episodes: [\"rate < 1\"]\n";
-    let old = load(Source::new("t.yaml", text), &Overrides::default()).unwrap();
-    assert!(old.warnings.to_string().contains("write `false_positives.episodes`"));
-    assert_eq!(old.thresholds.len(), 2);
-    let again = load(Source::new("t.yaml", &old.resolved()), &Overrides::default()).unwrap();
-    assert_eq!((again.thresholds.len(), again.warnings.to_string()), (2, String::new()));
-}
-
-#[test]
 fn a_leaver_without_members_to_rejoin_through_gets_a_warning() {
     let roll = |more: &str| {
         format!("{{at: 1s, rolling-restart: {{nodes: node-0, every: 5s, state: snapshot{more}}}}}")
     };
     let cluster = "preset: nomad, nodes: 3, meta_bytes: 0";
     let doubted = warnings(cluster, &roll(", leave: true"));
-    assert!(doubted.contains("who leaves remembers nobody in its snapshot"), "{doubted}");
+    assert!(doubted.contains("leaving clears the snapshot"), "{doubted}");
     assert_eq!(warnings(cluster, &roll("")), "");
     assert_eq!(warnings(cluster, &roll(", leave: true, via: node-1")), "");
     let rejoins = format!("{cluster}, config: {{rejoin_after_leave: true}}");
@@ -130,7 +121,7 @@ fn a_member_that_restarts_under_no_given_name_gets_a_warning_where_products_rena
             let entry = format!("{{at: 1s, restart: {{nodes: node-0{name}}}}}");
             warnings(&format!("preset: {preset}, nodes: 3"), &entry)
         };
-        assert_eq!(restart("").contains("write `name: new`"), warns, "{}", restart(""));
+        assert_eq!(restart("").contains("add `name: new`"), warns, "{}", restart(""));
         assert_eq!([", name: new", ", name: same"].map(restart), ["", ""]);
     }
 }
@@ -140,7 +131,7 @@ fn servers_of_consul_that_would_quit_over_a_new_address_get_a_warning() {
     let warns = |server: &str, entry: &str| {
         let groups = format!("[{{name: server, nodes: 3{server}}}, {{name: client, nodes: 3}}]");
         let cluster = format!("preset: consul-lan, meta_bytes: 118, groups: {groups}");
-        warnings(&cluster, entry).contains("servers do not vote")
+        warnings(&cluster, entry).contains("can lose the name conflict vote")
     };
     let moves = "{at: 1s, restart: {nodes: server-0, address: new}}";
     assert!(warns("", moves));
@@ -156,7 +147,7 @@ fn a_restart_of_all_alertmanagers_gets_a_warning_that_files_are_not_simulated() 
     {
         let restart = format!("{{at: 1s, restart: {{nodes: {who}, name: new}}}}");
         let doubted = warnings(&format!("preset: {preset}, nodes: 3"), &restart);
-        assert_eq!(doubted.contains("all silences and the notification log are lost"), warns);
+        assert_eq!(doubted.contains("loses all silences and the notification log"), warns);
     }
 }
 
@@ -165,7 +156,7 @@ fn a_jump_of_a_clock_gets_a_warning_where_it_would_matter_and_is_not_simulated()
     for (preset, warns) in [("alertmanager", true), ("dskit", false), ("memberlist-lan", false)] {
         let jump = "{at: 1s, clock: {nodes: node-0, offset: -5s}}";
         let doubted = warnings(&format!("preset: {preset}, nodes: 3"), jump);
-        assert_eq!(doubted.contains("Alertmanagers do not notice the jump here"), warns);
+        assert_eq!(doubted.contains("clock jump on Alertmanager is not simulated"), warns);
     }
 }
 
@@ -186,7 +177,7 @@ fn a_blocked_port_stops_the_probes_of_a_ring_too_as_they_are_no_datagrams() {
             "{at: 1s, partition: {groups: [node-0, rest], streams: open}}",
         ];
         for entry in datagrams {
-            assert_eq!(warnings(&cluster, entry).contains("would not notice"), ring, "{entry}");
+            assert_eq!(warnings(&cluster, entry).contains("would be unaffected"), ring, "{entry}");
         }
     }
 }
@@ -197,7 +188,7 @@ fn a_partition_between_a_group_and_a_part_of_it_gets_a_warning() {
         warnings("nodes: 5", &format!("{{at: 1s, partition: {{groups: {groups}}}}}"))
     };
     for groups in ["[node-1, all]", "[{pick: 2}, all]", "[all, {pick: 2}]"] {
-        assert!(cut(groups).contains("nobody is cut off"), "{groups}");
+        assert!(cut(groups).contains("partition has no effect"), "{groups}");
     }
     for groups in ["[node-1, rest]", "[[node-1, node-2], [node-2, node-3]]"] {
         assert_eq!(cut(groups), "");
@@ -210,23 +201,92 @@ fn a_repetition_whose_nodes_are_down_already_gets_a_warning() {
         let entry = format!("{{at: 1s, every: 9s, crash: {{nodes: {{{pick}}}}}}}{more}");
         warnings("nodes: 5", &entry)
     };
-    assert!(crash("pick: 1", "").contains("only the first time does anything"));
+    assert!(crash("pick: 1", "").contains("only the first has an effect"));
     assert_eq!(crash("pick: 1, repick: true", ""), "");
     assert_eq!(crash("pick: 1", ", {at: 5s, every: 9s, restart: all}"), "");
 }
 
 #[test]
-fn members_of_a_product_without_metadata_get_a_warning() {
-    let warnings = |cluster: &str| warnings(cluster, "");
-    let silent = warnings("preset: consul-wan, nodes: 3");
-    assert!(silent.contains("add `address_bytes: 4` and `meta_bytes: 192`"), "{silent}");
-    for said in [
-        "preset: consul-wan, nodes: 3, meta_bytes: 0",
-        "preset: consul-lan, nodes: 3, tags: {role: node}",
-        "preset: consul-lan, groups: [{name: a, nodes: 3, meta_bytes: 118}, {name: b, nodes: 3}]",
-        "preset: memberlist-wan, nodes: 3",
+fn a_preset_means_the_same_in_a_file_and_as_an_option() {
+    for preset in presets::PRESETS {
+        let default = good(&default_text(preset.name, 9, None, None)).plan.cluster;
+        let written = with_cluster(&format!("nodes: 9, preset: {}", preset.name), &[]);
+        let overridden = with_cluster("nodes: 9", &[("cluster.preset", preset.name)]);
+        assert_eq!(written.plan.cluster, default, "{}", preset.name);
+        assert_eq!(overridden.plan, written.plan, "{}", preset.name);
+        check_round_trip(&written);
+    }
+}
+
+#[test]
+fn explicit_keys_replace_the_sizes_of_a_preset() {
+    let groups = "groups: [{name: a, nodes: 3, meta_bytes: 40}, {name: b, nodes: 3}]";
+    for (keys, address_bytes, meta_bytes) in [
+        ("nodes: 3", 4, &[118][..]),
+        ("nodes: 3, address_bytes: 16", 16, &[118]),
+        // An empty tag map encodes to two bytes.
+        ("nodes: 3, meta_bytes: 0", 4, &[2]),
+        ("nodes: 3, tags: {role: web}", 4, &[11]),
+        (groups, 4, &[40, 118]),
     ] {
-        assert_eq!(warnings(said), "", "{said}");
+        let scenario = with_cluster(&format!("preset: consul-lan, {keys}"), &[]);
+        let cluster = &scenario.plan.cluster;
+        let found: Vec<u16> = cluster.groups.iter().map(|group| group.meta_bytes).collect();
+        assert_eq!((cluster.address_bytes, &found[..]), (address_bytes, meta_bytes), "{keys}");
+        assert_eq!(scenario.warnings.to_string(), "", "{keys}");
+        check_round_trip(&scenario);
+    }
+}
+
+/// Loads a scenario with these `cluster` keys and `--set` overrides.
+fn with_cluster(cluster: &str, set: &[(&str, &str)]) -> CheckedScenario {
+    let text = format!("version: 1\nname: t\nduration: 1m\ncluster: {{{cluster}}}\n");
+    let set = set.iter().map(|(path, value)| ((*path).to_owned(), (*value).to_owned())).collect();
+    load(Source::new("t.yaml", &text), &Overrides { set, ..Overrides::default() })
+        .unwrap_or_else(|problems| panic!("{problems}"))
+}
+
+#[test]
+fn go_field_names_resolve_to_canonical_keys() {
+    for (go, key, value) in [
+        ("GossipInterval", "gossip_interval", "100ms"),
+        ("RetransmitMult", "retransmit_mult", "7"),
+        ("SuspicionMaxTimeoutMult", "suspicion_max_timeout_mult", "7"),
+        ("TCPTimeout", "tcp_timeout", "7s"),
+        ("UDPBufferSize", "udp_buffer_size", "777"),
+        ("DisableTcpPings", "disable_tcp_pings", "true"),
+        ("ReconnectTimeout", "reconnect_timeout", "7h"),
+        ("Label", "label", "blue"),
+    ] {
+        let resolved = |key: &str| {
+            let config = format!("config: {{{key}: {value}}}");
+            let text = format!(
+                "version: 1\nname: t\nduration: 1m\n\
+                 cluster: {{preset: serf-lan, {config}, groups: [{{name: a, nodes: 3, {config}}}]}}\n\
+                 timeline: [{{at: 1s, set-config: {{nodes: all, {config}}}}}]\n"
+            );
+            good(&text).resolved()
+        };
+        assert_eq!(resolved(go), resolved(key));
+        assert_eq!(full_path(go), format!("cluster.config.{key}"));
+        for map in ["cluster.config", "cluster.groups[0].config", "timeline.x.set-config.config"] {
+            assert_eq!(full_path(&format!("{map}.{go}")), format!("{map}.{key}"));
+        }
+    }
+    assert_eq!(full_path("cluster.tags.GossipNodes"), "cluster.tags.GossipNodes");
+}
+
+#[test]
+fn an_override_replaces_a_setting_in_either_spelling() {
+    let spellings = ["GossipNodes", "gossip_nodes"];
+    for (first, second) in spellings.iter().flat_map(|a| spellings.map(|b| (a, b))) {
+        let (map, path) = (format!("{{{first}: 4}}"), format!("cluster.config.{second}"));
+        for scenario in [
+            with_cluster(&format!("nodes: 3, config: {map}"), &[(&path, "5")]),
+            with_cluster("nodes: 3", &[("cluster.config", &map), (&path, "5")]),
+        ] {
+            assert_eq!(scenario.plan.cluster.configs[0].gossip_nodes, 5, "{first}, {second}");
+        }
     }
 }
 
@@ -263,7 +323,7 @@ fn a_processor_share_without_effect_gets_a_warning() {
         |how: &str| warnings("nodes: 3", &format!("{{at: 1s, slow: {{nodes: all, {how}}}}}"));
     for how in ["cpu: 0.1%", "cpu: 20%, service: 5ms"] {
         let told = slow(how);
-        assert!(told.contains("nobody will notice") && told.contains("is `pause`"), "{told}");
+        assert!(told.contains("no noticeable effect") && told.contains("use `pause`"), "{told}");
     }
     for how in ["cpu: 0.0001%", "service: 5ms", "cpu: 1%, service: 1s"] {
         assert_eq!(slow(how), "", "{how}");
@@ -273,7 +333,7 @@ fn a_processor_share_without_effect_gets_a_warning() {
         "nodes: 3, config: {probe_interval: 100ms, probe_timeout: 50ms, gossip_interval: 100ms}";
     for (cpu, is_unnoticed) in [("0.1%", true), ("0.002%", false)] {
         let told = warnings(fast, &format!("{{at: 1s, slow: {{nodes: all, cpu: {cpu}}}}}"));
-        assert_eq!(told.contains("nobody will notice"), is_unnoticed, "{cpu}: {told}");
+        assert_eq!(told.contains("no noticeable effect"), is_unnoticed, "{cpu}: {told}");
     }
 }
 
@@ -282,7 +342,7 @@ fn a_small_suspicion_mult_is_doubted_unless_confirmations_are_given() {
     for (given, is_doubted) in [("", true), (", lifeguard: {confirmations: 3}", false)] {
         let cluster = format!("nodes: 64, config: {{suspicion_mult: 2{given}}}");
         let told = warnings(&cluster, "{at: 1s, crash: node-00}");
-        assert_eq!(told.contains("no confirmation is ever waited for"), is_doubted, "{told}");
+        assert_eq!(told.contains("never wait for confirmations"), is_doubted, "{told}");
     }
 }
 

@@ -32,10 +32,9 @@ fn every_example_loads() {
     }
 }
 
-/// In the reference, a comment such as `<!-- keys of a cluster -->` is followed by a table, which
-/// must be the one that is generated from the code.
-#[test]
-fn tables_match_the_readers() {
+/// Returns the reference with a freshly generated table after each marker, such as
+/// `<!-- keys of a cluster -->`.
+fn with_current_tables() -> String {
     let mut page = String::new();
     let mut tables = 0;
     for part in REFERENCE.split_inclusive("\n\n") {
@@ -48,13 +47,19 @@ fn tables_match_the_readers() {
         page.push_str(&format!("<!-- {wanted} -->\n{table}\n"));
         tables += 1;
     }
-    if std::env::var_os("UPDATE_EXPECT").is_some() {
+    assert!(tables > 10);
+    page
+}
+
+#[test]
+fn tables_match_the_readers() {
+    let page = with_current_tables();
+    if std::env::var_os("BLESS").is_some() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/scenario-reference.md");
         std::fs::write(path, &page).unwrap();
         return;
     }
-    assert!(tables > 10);
-    assert_eq!(page, REFERENCE, "UPDATE_EXPECT=1 rewrites it");
+    assert!(page == REFERENCE, "the reference tables are stale; run `make bless`");
 }
 
 /// Collects all property names and enumeration values of the schema.
@@ -88,12 +93,11 @@ fn every_key_and_word_is_described() {
     words(&schema, &mut all);
     all.sort();
     all.dedup();
+    let page = with_current_tables();
     let missing: Vec<&String> = all
         .iter()
         .filter(|word| {
-            !REFERENCE
-                .split(|c: char| !c.is_alphanumeric() && !"_-.$".contains(c))
-                .any(|w| w == *word)
+            !page.split(|c: char| !c.is_alphanumeric() && !"_-.$".contains(c)).any(|w| w == *word)
         })
         .collect();
     assert!(missing.is_empty(), "{missing:?}");

@@ -9,10 +9,10 @@ use wavetank_scenarios::{Overrides, Source, library, load, schema};
 #[test]
 fn the_schema_is_the_published_one() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("library/scenario.schema.json");
-    if env::var_os("UPDATE_EXPECT").is_some() {
+    if env::var_os("BLESS").is_some() {
         fs::write(&path, schema()).unwrap();
     }
-    assert_eq!(fs::read_to_string(path).unwrap(), schema(), "UPDATE_EXPECT=1 rewrites it");
+    assert!(fs::read_to_string(path).unwrap() == schema(), "the schema is stale; run `make bless`");
 }
 
 /// A reader for the subset of YAML in these tests: blocks indented by two, and flow values on one
@@ -266,6 +266,8 @@ fn readers_and_schema_agree() {
                 "cluster: {preset: serf-lan, nodes: 5}\ntimeline: [{at: 1s, set-tags: {nodes: node-1, tags: {a: 1}, delete: [b]}}]",
                 "cluster: {preset: serf-lan, nodes: 5}\ntimeline: [{at: 1s, force-leave: {nodes: node-1, by: {pick: 1}, prune: true}}]",
                 "cluster: {preset: serf-lan, nodes: 5, encryption: v1}\ntimeline: [{at: 1s, rotate-key: {key: 1, operation: use}}]",
+                "cluster: {nodes: 5, config: {TCPTimeout: 5s, DisableTcpPings: true, GossipNodes: 4}}",
+                "thresholds: {detection.all: \"p99 < 20s\"}",
                 "thresholds: {false_positives.episodes: \"count == 0\", detection.all: [\"p(99.9) <= 20s\"]}",
             ][..],
         ),

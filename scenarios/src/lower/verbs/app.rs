@@ -1,4 +1,4 @@
-//! The verbs of applications above memberlist.
+//! Actions for applications that run on memberlist.
 
 use wavetank_protocol::{app::alertmanager::Receiver, rng::Probability};
 use wavetank_sim_core::plan::{Action, Alerts, AppAction, NetworkChange, Selector};
@@ -11,29 +11,29 @@ use crate::{
     read::{Duration, Share},
 };
 
-/// Length of a message: none is longer than 8 MiB.
+/// A message size, up to 8 MiB.
 const BYTES: ValueType = ValueType::Number(1, 8 << 20);
 
-/// Length of a group's entry in the notification log, with one alert and one label.
+/// Size of a group's notification log entry with one alert and one label, in bytes.
 const LOG_ENTRY_BYTES: u32 = 86;
-/// Length that a second label adds to the group's key, `, group="..."`, without its value.
+/// Bytes that a second label (`, group="..."`) adds to the group key, excluding its value.
 const SECOND_LABEL_BYTES: u32 = 10;
 
 const NETWORK: &[Key] = keys! {
-    "network" default "ingress": ValueType::Text(""), "its name; all nodes are in `ingress`";
+    "network" default "ingress": ValueType::Text(""), "Network name. All nodes are in `ingress`.";
 };
 
 pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "broadcast",
-        help: "a program of one's own: nodes broadcast a message to all",
-        duration_error_help: "use `every` to send it again",
+        help: "Custom application: broadcasts a message to all nodes.",
+        duration_error_help: "use `every` to repeat it",
         layer: Layer::UserProgram,
         parameters: &[
             WHO,
             keys! {
-                "bytes" default "100": BYTES, "length of the message";
-                "replaces" default "false": ValueType::Flag, "it is the node's newest state, and invalidates the one before in all queues (`NamedBroadcast`)";
+                "bytes" default "100": BYTES, "Message size in bytes.";
+                "replaces" default "false": ValueType::Flag, "Invalidates the node's previous broadcast in all queues (`NamedBroadcast`).";
             },
         ],
         read: |v| {
@@ -44,15 +44,15 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "send",
-        help: "a program of one's own: nodes send others a message directly",
-        duration_error_help: "use `every` to send it again",
+        help: "Custom application: sends a message directly to other nodes.",
+        duration_error_help: "use `every` to repeat it",
         layer: Layer::UserProgram,
         parameters: &[
             WHO,
             keys! {
-                "to" required "all": ValueType::Definition("selector"), "whom, each alone";
-                "bytes" default "100": BYTES, "length of the message";
-                "by": ValueType::Word(&["datagram", "stream"]), "`SendBestEffort`, or `SendReliable`";
+                "to" required "all": ValueType::Definition("selector"), "Recipients. Each gets its own copy.";
+                "bytes" default "100": BYTES, "Message size in bytes.";
+                "by": ValueType::Word(&["datagram", "stream"]), "`datagram` uses `SendBestEffort` (UDP). `stream` uses `SendReliable` (TCP).";
             },
         ],
         read: |v| v.send(),
@@ -60,48 +60,48 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "silence",
-        help: "Alertmanager: a silence is set",
-        duration_error_help: "use `every` for more of them",
+        help: "Alertmanager: creates a silence.",
+        duration_error_help: "use `every` to create more silences",
         layer: Layer::Alertmanager,
         parameters: &[
             WHO,
-            keys! { "bytes" default "141": BYTES, "length of its message; with one matcher and a short comment 141, and from 701 on it goes by stream"; },
+            keys! { "bytes" default "141": BYTES, "Message size in bytes. The default fits one matcher and a short comment. Messages over 700 bytes are sent over TCP."; },
         ],
         read: |v| v.app_message(|bytes| AppAction::Silence { bytes }),
         ..CHANGE
     },
     Verb {
         name: "alert",
-        help: "Alertmanager: groups of alerts fire",
+        help: "Alertmanager: fires groups of alerts.",
         layer: Layer::Alertmanager,
         parameters: &[keys! {
-            "groups" default "1": ValueType::Number(1, 1_000_000), "how many fire";
-            "alerts" default "1": ValueType::Number(1, 100_000), "in each of them; from some 60 on the log entry goes by stream";
-            "entry_bytes" otherwise "86; of several groups 96 and the digits of their number": BYTES, "length of a group's entry in the notification log with one alert: long labels and routes make it longer, and groups have a label that tells them apart";
-            "over" default "0s": DURATION, "they fire one after another within this time";
-            "servers" default "1": COUNT, "Prometheus servers, each of which tells all Alertmanagers";
-            "paired" default "false": ValueType::Flag, "each Alertmanager hears from one server only, as behind a load balancer or from its own zone: the first from the first, and so on in turn";
-            "evaluation_interval" default "0s": DURATION, "of their rules, each server at moments of its own; 0: all hear at once";
-            "silenced" default "false": ValueType::Flag, "the silence that was set last mutes them, at peers that have it";
+            "groups" default "1": ValueType::Number(1, 1_000_000), "Number of alert groups that fire.";
+            "alerts" default "1": ValueType::Number(1, 100_000), "Alerts per group. At about 60 or more, the notification log entry is sent over TCP.";
+            "entry_bytes" otherwise "86; with multiple groups, 96 plus the number of digits in `groups`": BYTES, "Size of a group's notification log entry with one alert. Long labels and routes increase it.";
+            "over" default "0s": DURATION, "Period over which the groups fire, one after another.";
+            "servers" default "1": COUNT, "Number of Prometheus servers. Each sends alerts to all Alertmanagers.";
+            "paired" default "false": ValueType::Flag, "Each Alertmanager receives alerts from only one server, assigned round-robin, as with a load balancer or per-zone servers.";
+            "evaluation_interval" default "0s": DURATION, "Rule evaluation interval. Each server has its own phase. With 0, all Alertmanagers receive an alert simultaneously.";
+            "silenced" default "false": ValueType::Flag, "The most recent silence mutes these alerts on the peers that have received it.";
         }],
         read: |v| Some(v.alert()),
         ..CONDITION
     },
     Verb {
         name: "receiver",
-        help: "Alertmanager: the receiver of notifications is slow or fails",
+        help: "Alertmanager: makes the notification receiver slow or unreliable.",
         layer: Layer::Alertmanager,
         parameters: &[keys! {
-            "takes" default "100ms": DURATION, "time for each notification";
-            "fails" default "0%": SHARE, "of notifications, which are sent again";
+            "takes" default "100ms": DURATION, "Time per notification.";
+            "fails" default "0%": SHARE, "Percentage of notifications that fail and are retried.";
         }],
         read: |v| Some(v.receiver()),
         ..CONDITION
     },
     Verb {
         name: "ring-change",
-        help: "dskit: instances write something else of themselves into the ring",
-        duration_error_help: "the next heartbeat says it again",
+        help: "dskit: updates the instances' own ring entries.",
+        duration_error_help: "use `every` to repeat it",
         layer: Layer::Ring,
         parameters: &[WHO],
         read: |v| Some(Action::App { who: v.who()?, what: AppAction::RingChange }),
@@ -109,8 +109,8 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "forget",
-        help: "dskit: instances are written out of the ring, as with the button on its page",
-        duration_error_help: "an instance that runs comes back with its next heartbeat",
+        help: "dskit: removes instances from the ring, like the Forget button on the ring page.",
+        duration_error_help: "a running instance returns to the ring with its next heartbeat",
         layer: Layer::Ring,
         parameters: &[WHO],
         read: |v| Some(Action::App { who: v.who()?, what: AppAction::Forget }),
@@ -118,7 +118,7 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "start-container",
-        help: "Docker: a container starts on each node, which joins its network first if need be",
+        help: "Docker: starts a container on each node, joining the network first if needed.",
         layer: Layer::NetworkDb,
         parameters: &[WHO, NETWORK],
         read: |v| v.network(NetworkChange::Start),
@@ -127,13 +127,13 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "stop-container",
-        help: "Docker: the oldest container of each node in a network stops",
+        help: "Docker: stops each node's oldest container in a network.",
         layer: Layer::NetworkDb,
         is_gossiped: false,
         parameters: &[
             WHO,
             NETWORK,
-            keys! { "how": ValueType::Word(&["planned", "killed"]), "`planned`: gone from DNS first, and 2 s later stopped; `killed`: both at once"; },
+            keys! { "how": ValueType::Word(&["planned", "killed"]), "`planned` removes the container from DNS and stops it 2s later. `killed` does both immediately."; },
         ],
         read: |v| {
             let change = v.word("how", [NetworkChange::Stop, NetworkChange::Kill]);
@@ -143,7 +143,7 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "join-network",
-        help: "Docker: nodes join a network",
+        help: "Docker: joins nodes to a network.",
         duration_error_help: "use `leave-network`",
         layer: Layer::NetworkDb,
         is_gossiped: false,
@@ -152,7 +152,7 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "leave-network",
-        help: "Docker: nodes leave a network, where their containers stop",
+        help: "Docker: removes nodes from a network and stops their containers in it.",
         duration_error_help: "use `join-network`",
         layer: Layer::NetworkDb,
         is_gossiped: false,
@@ -162,7 +162,7 @@ pub(super) static VERBS: &[Verb] = &[
 ];
 
 impl VerbReader<'_> {
-    /// A message whose length is the parameter `bytes`.
+    /// Reads an action that sends a message of size `bytes`.
     fn app_message(&mut self, what: impl Fn(u32) -> AppAction) -> Option<Action> {
         let (who, bytes) = (self.who(), self.or_default::<u64>("bytes") as u32);
         Some(Action::App { who: who?, what: what(bytes) })

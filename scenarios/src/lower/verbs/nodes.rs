@@ -1,4 +1,4 @@
-//! What happens to nodes: processes that start and end, settings, metadata, clocks, slowness.
+//! Actions on nodes: starting, stopping, settings, metadata, clocks and slowdowns.
 
 use wavetank_protocol::Config;
 use wavetank_sim_core::{
@@ -25,20 +25,20 @@ use crate::{
 };
 
 const RESTART: &[Key] = keys! {
-    "name": ValueType::Word(&["same", "new"]), "under which it comes back";
-    "address": ValueType::Word(&["same", "new"]), "at which it comes back";
-    "incarnation": ValueType::Word(&["lost", "kept"]), "what becomes of it";
-    "state": ValueType::Word(&["lost", "snapshot"]), "Serf: with `snapshot`, where the node's settings have `snapshot: true`, from the start or by an earlier `set-config`, clocks are restored and former members tried";
+    "name": ValueType::Word(&["same", "new"]), "Whether the node keeps its name.";
+    "address": ValueType::Word(&["same", "new"]), "Whether the node keeps its address.";
+    "incarnation": ValueType::Word(&["lost", "kept"]), "Whether the node keeps its incarnation number.";
+    "state": ValueType::Word(&["lost", "snapshot"]), "Serf: `snapshot` restores the Lamport clocks and rejoins previously known members. Requires `snapshot: true`, set initially or by an earlier `set-config`.";
 };
 
 pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "crash",
-        help: "processes die without a word",
-        duration_error_help: "bring it back with `restart`",
+        help: "Kills nodes without a graceful leave.",
+        duration_error_help: "add a `restart` event to bring the nodes back",
         parameters: &[
             WHO,
-            keys! { "kind": ValueType::Word(&["process", "host"]), "what dies: the host of a `process` refuses streams, a `host` is silent"; },
+            keys! { "kind": ValueType::Word(&["process", "host"]), "After a `process` crash, the host refuses TCP connections. After a `host` crash, nothing responds."; },
         ],
         read: |v| {
             let (who, kind) = (v.who(), v.word("kind", [CrashKind::Process, CrashKind::Host]));
@@ -48,11 +48,11 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "restart",
-        help: "processes are killed and start again",
-        duration_error_help: "use `delay` for the time down",
+        help: "Kills nodes and starts them again.",
+        duration_error_help: "use `delay` to set the downtime",
         parameters: &[
             WHO,
-            keys! { "delay" default "0s": DURATION, "time between the kill and the start"; },
+            keys! { "delay" default "0s": DURATION, "Downtime before the process starts again."; },
             RESTART,
             VIA,
         ],
@@ -66,15 +66,15 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "rolling-restart",
-        help: "processes restart one after another",
-        duration_error_help: "use `down` for the time down",
+        help: "Restarts nodes in batches.",
+        duration_error_help: "use `down` to set the downtime",
         parameters: &[
             WHO,
             keys! {
-                "parallel" default "1": COUNT, "nodes of a batch";
-                "every" required "30s": DURATION, "between two batches";
-                "down" default "0s": DURATION, "time between the kill and the start";
-                "leave" default "false": ValueType::Flag, "leave before the kill";
+                "parallel" default "1": COUNT, "Nodes per batch.";
+                "every" required "30s": DURATION, "Time between batches.";
+                "down" default "0s": DURATION, "Downtime per node.";
+                "leave" default "false": ValueType::Flag, "Leaves gracefully before stopping.";
             },
             RESTART,
             VIA,
@@ -84,13 +84,13 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "join",
-        help: "stopped nodes start and join, running ones join again",
+        help: "Starts stopped nodes and joins them to the cluster. Running nodes join again.",
         parameters: &[
             WHO,
             VIA,
             keys! {
-                "name_of" otherwise "its own": ValueType::Text(""), "the node whose name the process starts under: a conflict of names while that one runs";
-                "address_of" otherwise "its own": ValueType::Text(""), "a dead node whose address the process gets, as pods do: who still looks for that one finds this one";
+                "name_of" otherwise "unchanged": ValueType::Text(""), "Starts with this node's name, which causes a name conflict if that node is running.";
+                "address_of" otherwise "unchanged": ValueType::Text(""), "Starts at this dead node's address, as a new pod might, and receives traffic meant for it.";
             },
         ],
         read: |v| {
@@ -103,13 +103,13 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "leave",
-        help: "nodes leave and stop",
-        duration_error_help: "bring it back with `join`",
+        help: "Makes nodes leave gracefully and stop.",
+        duration_error_help: "add a `join` event to bring the nodes back",
         parameters: &[
             WHO,
             keys! {
-                "timeout" otherwise "5s; with Serf 0s, in a ring 20s": DURATION, "how long the leaver waits for its broadcast; with Serf the whole leave, as the agent gives Ctrl-C 3s; 0 is without limit";
-                "stop_after" default "0s": DURATION, "how long the process stays up after its leave returned";
+                "timeout" otherwise "`5s` (Serf: `0s`, dskit: `20s`)": DURATION, "How long to wait for the leave broadcast. With Serf, limits the whole leave (the agent allows 3s after Ctrl-C). 0 means no limit.";
+                "stop_after" default "0s": DURATION, "How long the process keeps running after the leave returns.";
             },
         ],
         read: |v| {
@@ -132,15 +132,15 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "force-leave",
-        help: "Serf: a failed member is made to leave",
-        duration_error_help: "bring it back with `join`",
+        help: "Serf: forces a failed member into the left state.",
+        duration_error_help: "add a `join` event to bring the nodes back",
         layer: Layer::Serf,
         is_gossiped: false,
         parameters: &[
             WHO,
             keys! {
-                "by" otherwise "another that runs": ValueType::Definition("selector"), "at whom the operator says so; `nodes` are those made to leave";
-                "prune" default "false": ValueType::Flag, "the member is forgotten altogether";
+                "by" otherwise "another running node": ValueType::Definition("selector"), "Node on which the operator runs the command. `nodes` selects the members to remove.";
+                "prune" default "false": ValueType::Flag, "Removes the member from member lists entirely.";
             },
         ],
         read: |v| {
@@ -151,20 +151,20 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "scale",
-        help: "the first `to` nodes of a group run, the others leave",
+        help: "Resizes a group: its first `to` nodes run, joining if needed, and the others leave.",
         parameters: &[keys! {
-            "group" required "a": ValueType::Definition("scalar"), "its name";
-            "to" required "10": ValueType::Number(0, MAX_NODES), "how many shall run; missing ones join";
+            "group" required "a": ValueType::Definition("scalar"), "Group name.";
+            "to" required "10": ValueType::Number(0, MAX_NODES), "Number of nodes that should be running.";
         }],
         read: |v| v.scale(),
         ..CHANGE
     },
     Verb {
         name: "update",
-        help: "nodes change their metadata",
+        help: "Updates node metadata.",
         parameters: &[
             WHO,
-            keys! { "meta_bytes" required "64": ValueType::Number(0, MAX_META), "its new length, with Serf 8 or more; its content is new each time"; },
+            keys! { "meta_bytes" required "64": ValueType::Number(0, MAX_META), "New metadata size in bytes, at least 8 with Serf. The content changes every time."; },
         ],
         read: |v| {
             let who = v.who();
@@ -176,13 +176,13 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "set-config",
-        help: "nodes change their settings",
+        help: "Changes node settings.",
         is_gossiped: false,
         parameters: &[
             WHO,
             keys! {
-                "config" required "{gossip_nodes: 4}": ValueType::Definition("config"), "settings laid over those in force";
-                "by": ValueType::Word(&["restart", "live"]), "the original reads its settings only at start; `live` changes them in place";
+                "config" required "{gossip_nodes: 4}": ValueType::Definition("config"), "Settings to change.";
+                "by": ValueType::Word(&["restart", "live"]), "`restart` restarts the nodes, because memberlist reads settings only at startup. `live` changes them in place.";
             },
         ],
         read: |v| v.set_config(),
@@ -190,19 +190,19 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "pause",
-        help: "nodes freeze: sends block, receives wait, timers run",
+        help: "Freezes nodes. Sends block and incoming messages wait, but timers keep running.",
         parameters: &[WHO],
         read: |v| Some(Action::Pause { who: v.who()? }),
         ..CONDITION
     },
     Verb {
         name: "slow",
-        help: "nodes take their time over each message",
+        help: "Slows down message processing.",
         parameters: &[
             WHO,
             keys! {
-                "service" required "5ms": DURATION, "time for each message; this or `cpu`";
-                "cpu": SHARE, "of a processor that is left, which stretches the microsecond that a message takes: 0.1 % is 1ms; for a process that hardly runs write `pause`";
+                "service" required "5ms": DURATION, "Processing time per message. Set `service` or `cpu`.";
+                "cpu": SHARE, "CPU available to the process. Scales the 1us that each message takes, so 0.1% means 1ms. For a starved process, use `pause`.";
             },
         ],
         read: |v| v.slow(),
@@ -210,12 +210,12 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "clock",
-        help: "clocks jump or drift",
+        help: "Makes node clocks jump or drift.",
         parameters: &[
             WHO,
             keys! {
-                "offset" default "0s": ValueType::Definition("offset"), "a jump, either way";
-                "drift" otherwise "as before": ValueType::Definition("drift"), "a rate error, either way";
+                "offset" default "0s": ValueType::Definition("offset"), "Clock jump, positive or negative.";
+                "drift" otherwise "unchanged": ValueType::Definition("drift"), "Clock drift, positive or negative.";
             },
         ],
         read: |v| v.clock(),
@@ -224,7 +224,7 @@ pub(super) static VERBS: &[Verb] = &[
 ];
 
 impl VerbReader<'_> {
-    /// The node whose name or address a joining process takes.
+    /// Reads the node whose name or address a joining process reuses.
     fn other_node(&mut self, key: &'static str, who: Option<&Selector>) -> Option<Slot> {
         self.fields.read(key, |value| {
             let name = String::read(value)?;
@@ -232,34 +232,36 @@ impl VerbReader<'_> {
             let own = Candidates::Set(SlotSet::from_slots([slot]));
             if self.scope.cluster.is_some() && who.is_some_and(|who| who.candidates == own) {
                 let what = key.trim_end_matches("_of");
-                value.error(format!("the node has this {what} already"), "name another node");
+                value.error(format!("node already has this {what}"), "use a different node");
             }
             Some((slot, ResolvedValue::Text(self.scope.name(slot, &name))))
         })
     }
 
-    /// How processes come back; `leaves`: they leave first, so that their names are free.
+    /// Reads the restart options. `leaves` is whether nodes leave first, which frees their names.
     fn restart_options(&mut self, leaves: bool) -> RestartOptions {
         let [new_name, new_address, keep_incarnation, from_snapshot] =
             ["name", "address", "incarnation", "state"].map(|key| self.word(key, [false, true]));
-        // `snapshots::check` looks whether the nodes keep one, when all entries are read.
+        // `snapshots::check` verifies that snapshots are enabled, after all events are read.
         if from_snapshot && self.fields.whole.cx.has_serf() == Some(false) {
-            let help = "use a preset such as `serf-lan`, or write `lost`";
-            self.fields.at("state").error("a snapshot needs Serf", help);
+            let help = "use a preset such as `serf-lan`, or `state: lost`";
+            self.fields.at("state").error("`state: snapshot` requires Serf", help);
         }
         let renamed = [
             (
                 Layer::Alertmanager,
-                "an Alertmanager",
-                "--cluster.peer-name` as the Prometheus operator does since Alertmanager 0.30",
+                "Alertmanager",
+                "--cluster.peer-name` (as the Prometheus Operator does since Alertmanager 0.30)",
             ),
-            (Layer::Ring, "a member of Mimir, Loki or Tempo", "randomize_node_name: false`"),
+            (Layer::Ring, "Mimir, Loki or Tempo", "randomize_node_name: false`"),
         ];
         let cx = self.fields.whole.cx;
         let renamed = renamed.into_iter().find(|(layer, ..)| cx.missing_layer(*layer).is_none());
         if let Some((_, who, unless)) = renamed.filter(|_| !self.fields.has("name")) {
-            let message = format!("{who} comes back under another name, and here under its own");
-            let help = format!("write `name: new`; or `name: same`, if you set `{unless}");
+            let message = format!(
+                "{who} normally restarts under a new name, but this restart keeps the old one"
+            );
+            let help = format!("add `name: new`, or `name: same` if you set `{unless}");
             self.fields.whole.warn(message, help);
         }
         if new_address && !new_name && !leaves {
@@ -268,29 +270,31 @@ impl VerbReader<'_> {
         RestartOptions { new_name, new_address, keep_incarnation, from_snapshot }
     }
 
-    /// Warns of a LAN pool of Consul in which all members put clashes of names to the vote, after
-    /// which the loser quits. Its servers do not.
+    /// Warns if every node in a Consul LAN pool resolves name conflicts by vote, which shuts down
+    /// the loser. Real Consul servers have this disabled.
     fn warn_of_voting_servers(&self) {
         let votes =
             |config: &Config| config.serf.is_some_and(|s| s.enable_name_conflict_resolution);
         let preset = self.fields.whole.cx.preset.get();
         let is_consul = preset.is_some_and(|preset| preset.name == "consul-lan");
         if is_consul && self.scope.cluster.is_some_and(|c| c.configs.iter().all(votes)) {
-            let message = "who comes back too soon may lose the vote about its name and quit, as \
-                           clients of Consul do; its servers do not vote";
-            let help = "give the group of the servers \
-                        `config: {enable_name_conflict_resolution: false}`";
+            let message = "a node that restarts too quickly can lose the name conflict vote and \
+                shut down; Consul clients do this, but servers do not";
+            let help = "add `config: {enable_name_conflict_resolution: false}` to the server group";
             self.fields.at("address").warn(message, help);
         }
     }
 
-    /// Warns if all Alertmanagers restart at once: what they keep in files is not simulated.
+    /// Warns if all Alertmanagers restart simultaneously, because their on-disk state is not
+    /// simulated.
     fn warn_of_lost_silences(&self, who: Option<&Selector>) {
         let is_all = who.is_some_and(|who| *who == Selector::all(self.scope.all_slots()));
         if is_all && self.fields.whole.cx.missing_layer(Layer::Alertmanager).is_none() {
-            let help = "real ones read both from files, unless these go with the pod; \
-                        a `rolling-restart` keeps them";
-            self.fields.whole.warn("all silences and the notification log are lost", help);
+            let help = "Alertmanager normally restores both from disk, which is not simulated; \
+                use `rolling-restart` to keep them";
+            self.fields
+                .whole
+                .warn("restarting all nodes loses all silences and the notification log", help);
         }
     }
 
@@ -315,17 +319,16 @@ impl VerbReader<'_> {
         })
     }
 
-    /// Warns of restarts from a snapshot after a leave, which empties the snapshot unless
+    /// Warns about restarts from a snapshot after a leave, which clears the snapshot unless
     /// `rejoin_after_leave` is set.
     fn warn_empty_snapshot(&mut self) {
         let rejoins = |config: &Config| config.serf.is_some_and(|s| s.rejoin_after_leave);
         if self.scope.cluster.is_none_or(|cluster| cluster.configs.iter().any(rejoins)) {
             return;
         }
-        let message =
-            "who leaves remembers nobody in its snapshot: each comes back alone and stays so";
-        let help = "name members to join through, as `retry_join` does: `via: node-0`; \
-                    or set `rejoin_after_leave: true`";
+        let message = "leaving clears the snapshot, so restarted nodes never rejoin the cluster";
+        let help = "add nodes to join through, such as `via: node-0` (like `retry_join`), or set \
+            `rejoin_after_leave: true`";
         self.fields.at("state").warn(message, help);
     }
 
@@ -338,14 +341,14 @@ impl VerbReader<'_> {
         };
         let Some(index) = cluster.groups.iter().position(|g| g.name == group) else {
             let names = cluster.groups.iter().map(|g| g.name.as_str());
-            self.fields.at("group").unknown_word_error("there is no such group", &group, names);
+            self.fields.at("group").unknown_word_error("unknown group", &group, names);
             return None;
         };
         let size = cluster.groups[index].nodes;
         if to > size {
-            let help = "give the group all nodes that it will ever have; \
-                        those that come later may be a group with `start: stopped`";
-            let message = format!("the group has {size} nodes in all");
+            let help = "set the group's `nodes` to its maximum size; to add nodes later, use a \
+                group with `start: stopped`";
+            let message = format!("cannot scale beyond the group's size of {size}");
             self.fields.at("to").error_with_help(message, "", help);
             return None;
         }
@@ -359,7 +362,7 @@ impl VerbReader<'_> {
         let errors_before = value.cx.error_count();
         let patch = config::read(&value);
         if patch.resolved.is_empty() && value.cx.error_count() == errors_before {
-            value.error("no setting changes", "name one");
+            value.error("`config` is empty", "add at least one setting");
         }
         self.fields.put("config", ResolvedValue::Map(patch.resolved.clone()));
         self.deferred.settings = Some(patch);
@@ -373,32 +376,35 @@ impl VerbReader<'_> {
         if !self.fields.has("service") && !self.fields.has("cpu") {
             self.fields.missing("service");
         }
-        // At least one millionth, so that a small share is not taken for none, which is `pause`.
+        // Use at least 1 ppm, so that a tiny percentage does not round to 0.
         let cpu_ppm = cpu.map_or(0, |Share(s)| ((s * 1e6).round() as u32).max(u32::from(s > 0.0)));
         if cpu.is_some() && cpu_ppm == 0 {
-            self.fields.at("cpu").error("no processor at all", "use `pause`");
+            self.fields
+                .at("cpu")
+                .error("`cpu` must be greater than 0%", "use `pause` to freeze a node");
         }
         let service = service.map_or(0, |Duration(t)| t);
         let handling_time = CPU_TIME_PER_MESSAGE * 1_000_000 / u64::from(cpu_ppm.max(1));
         if cpu_ppm > 0 && handling_time.max(service) <= self.max_harmless_delay() {
             let message = format!(
-                "a message takes {} instead of {} to handle, which nobody will notice",
+                "handling a message takes {} instead of {}, which has no noticeable effect",
                 write_duration(handling_time),
                 write_duration(CPU_TIME_PER_MESSAGE)
             );
-            let help = "`cpu` stretches that work and nothing else; a process that hardly gets a processor is \
-                        `pause`, as in the built-in scenario `starved-nodes`, and slow handling is `service: 1s`";
+            let help = "`cpu` only scales message handling time; use `pause` for a CPU-starved \
+                process (see the built-in scenario `starved-nodes`), or `service: 1s` \
+                for slow handling";
             self.fields.at("cpu").warn(message, help);
         }
         Some(Action::Slow { who: who?, service, cpu: cpu_ppm })
     }
 
-    /// How long handling a message may take without failing a probe. A slow node falls behind when
-    /// it needs a good part of the time between probes or between rounds of gossip.
+    /// Returns the longest message handling time that cannot fail a probe. A slow node falls behind
+    /// once handling takes a significant part of the probe or gossip interval.
     fn max_harmless_delay(&self) -> u64 {
         let configs = self.scope.cluster.into_iter().flat_map(|cluster| &cluster.configs);
         let delays = configs.flat_map(|c| [c.probe_interval / 20, c.gossip_interval / 4]);
-        // An interval of 0 is none.
+        // An interval of 0 disables the timer.
         delays.filter(|&delay| delay > 0).min().unwrap_or(u64::MAX)
     }
 
@@ -408,12 +414,14 @@ impl VerbReader<'_> {
         let drift = self.fields.optional("drift").map(|Drift(drift)| drift);
         if !self.fields.has("offset") && !self.fields.has("drift") {
             let help = "add `offset: 5s` or `drift: 100ppm`";
-            self.fields.whole.error_with_help("the clock stays right", "", help);
+            self.fields.whole.error_with_help("`clock` requires `offset` or `drift`", "", help);
         }
         if offset != 0 && self.fields.whole.cx.missing_layer(Layer::Alertmanager).is_none() {
-            let help = "a real one tells by its wall clock which alerts are resolved and which \
-                        entry of its log is newer";
-            self.fields.at("offset").warn("Alertmanagers do not notice the jump here", help);
+            let help = "the real Alertmanager uses the wall clock to resolve alerts and to order \
+                notification log entries";
+            self.fields
+                .at("offset")
+                .warn("the effect of a clock jump on Alertmanager is not simulated", help);
         }
         Some(Action::Clock { who: who?, offset, drift })
     }

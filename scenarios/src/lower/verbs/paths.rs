@@ -1,4 +1,4 @@
-//! What happens between nodes: faults of paths, partitions, blocked transports.
+//! Actions on the network: path faults, partitions and blocked protocols.
 
 use wavetank_sim_core::plan::{
     Action, Candidates, Cluster, Direction, PathFault, PathSelector, Selector, SlotSet, Transport,
@@ -17,35 +17,35 @@ use crate::{
     resolved::ResolvedValue,
 };
 
-/// Most groups of a partition.
+/// Maximum number of groups in a partition.
 const MAX_PARTITION_GROUPS: usize = 256;
 
-/// The paths that a fault is on; without any of these keys, all paths.
+/// Keys that select the paths a fault applies to. The default is all paths.
 pub(crate) const PATH: &[Key] = keys! {
-    "nodes": ValueType::Definition("selector"), "between these and everybody";
-    "between": ValueType::Definition("pair"), "two sets, both ways";
-    "from" otherwise "all": ValueType::Definition("selector"), "one way, from these";
-    "to" otherwise "all": ValueType::Definition("selector"), "one way, to these";
+    "nodes": ValueType::Definition("selector"), "All traffic to and from these nodes.";
+    "between": ValueType::Definition("pair"), "Traffic between two sets of nodes, in both directions.";
+    "from" otherwise "all": ValueType::Definition("selector"), "Traffic from these nodes.";
+    "to" otherwise "all": ValueType::Definition("selector"), "Traffic to these nodes.";
 };
 
 pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "delay",
-        help: "datagrams take longer",
+        help: "Delays packets.",
         parameters: &[DELAY, PATH],
         read: |v| v.fault(|fields| Some(PathFault::Delay(faults::delay(fields)))),
         ..CONDITION
     },
     Verb {
         name: "loss",
-        help: "datagrams are lost",
+        help: "Drops packets.",
         parameters: &[PROBABILITY, LOSS, PATH],
         read: |v| v.fault(|fields| Some(PathFault::Loss(faults::loss(fields)))),
         ..CONDITION
     },
     Verb {
         name: "duplicate",
-        help: "datagrams arrive twice",
+        help: "Duplicates packets.",
         parameters: &[PROBABILITY, PATH],
         read: |v| {
             v.fault(|fields| Some(PathFault::Duplicate(faults::correlated_probability(fields))))
@@ -54,14 +54,14 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "reorder",
-        help: "datagrams overtake each other",
+        help: "Reorders packets.",
         parameters: &[PROBABILITY, REORDER, PATH],
         read: |v| v.fault(|fields| Some(PathFault::Reorder(faults::reorder(fields)))),
         ..CONDITION
     },
     Verb {
         name: "corrupt",
-        help: "datagrams are corrupted, which the receiver drops",
+        help: "Corrupts packets, which the receiver then drops.",
         parameters: &[PROBABILITY, PATH],
         read: |v| {
             v.fault(|fields| Some(PathFault::Corrupt(faults::correlated_probability(fields))))
@@ -70,32 +70,32 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "bandwidth",
-        help: "a rate limit with a bounded queue",
+        help: "Limits bandwidth, with a bounded queue.",
         parameters: &[BANDWIDTH, PATH],
         read: |v| v.fault(|fields| faults::bandwidth(fields).map(PathFault::Bandwidth)),
         ..CONDITION
     },
     Verb {
         name: "partition",
-        help: "groups cannot reach each other",
+        help: "Partitions the network.",
         parameters: &[keys! {
-            "nodes": ValueType::Definition("selector"), "who is cut from the rest; or else `groups`";
-            "groups" required "[{zone: west}, rest]": ValueType::Definition("sides"), "two or more selectors; `rest` may be the last";
-            "direction": ValueType::Word(&["both", "to", "from"]), "seen from the first group: `to` cuts what goes to it, `from` what comes from it";
-            "streams": ValueType::Word(&["cut", "open"]), "`open` cuts datagrams only";
+            "nodes": ValueType::Definition("selector"), "Nodes to isolate from the rest. Set either `nodes` or `groups`.";
+            "groups" required "[{zone: west}, rest]": ValueType::Definition("sides"), "Two or more selectors, one per side. The last can be `rest`.";
+            "direction": ValueType::Word(&["both", "to", "from"]), "`to` blocks only traffic to the first group. `from` blocks only traffic from it.";
+            "streams": ValueType::Word(&["cut", "open"]), "`open` blocks only UDP and lets TCP through.";
         }],
         read: |v| v.partition(),
         ..CONDITION
     },
     Verb {
         name: "block",
-        help: "a transport is blocked at nodes",
+        help: "Blocks UDP or TCP traffic on nodes.",
         parameters: &[
             WHO,
             keys! {
-                "protocol": ValueType::Word(&["udp", "tcp", "both"]), "what is blocked";
-                "direction": ValueType::Word(&["both", "in", "out"]), "seen from the nodes; of streams it is the dial that counts, as at a firewall";
-                "refused" default "false": ValueType::Flag, "datagrams that the nodes send are refused by their own hosts: the processes get an error, as when the local network is down";
+                "protocol": ValueType::Word(&["udp", "tcp", "both"]), "Protocol to block.";
+                "direction": ValueType::Word(&["both", "in", "out"]), "Direction, relative to the nodes. For TCP, this is the direction in which the connection is opened, as with a firewall.";
+                "refused" default "false": ValueType::Flag, "Outgoing UDP sends fail with an error, as when the local network is down.";
             },
         ],
         read: |v| {
@@ -105,14 +105,16 @@ pub(super) static VERBS: &[Verb] = &[
             let ways = [Direction::Both, Direction::To, Direction::From];
             let (direction, refused) = (v.word("direction", ways), v.or_default("refused"));
             if refused && (transport == Some(Transport::Tcp) || direction == Direction::To) {
-                let help = "write `protocol: udp` or `both`, and `direction: out` or `both`";
-                v.fields.at("refused").error("only datagrams that nodes send are refused", help);
+                let help = "set `protocol` to `udp` or `both`, and `direction` to `out` or `both`";
+                v.fields
+                    .at("refused")
+                    .error("`refused` applies only to outgoing UDP packets", help);
             }
             if v.has_ring() {
                 if transport == Some(Transport::Udp) {
-                    v.warn_ring_uses_tcp("protocol", "write `protocol: tcp`");
+                    v.warn_ring_uses_tcp("protocol", "use `protocol: tcp`");
                 } else {
-                    // Their probes, which are datagrams here, are streams too.
+                    // dskit also sends probes over TCP, although they are simulated as UDP.
                     transport = None;
                 }
             }
@@ -122,22 +124,21 @@ pub(super) static VERBS: &[Verb] = &[
     },
 ];
 
-/// Whether all nodes that a selector may match are among those of another.
+/// Returns whether every node that `one` can match is also matched by `other`.
 fn is_subset(one: &Selector, other: &Selector) -> bool {
     let Candidates::Set(candidates) = &one.candidates else { return false };
     fixed_slots(other).is_some_and(|all| candidates.is_within(all))
 }
 
 impl<'t> VerbReader<'t> {
-    /// A fault, and its path: `between`, `from` and `to`, `nodes` (to and from anybody), or
-    /// everywhere.
+    /// Reads a fault and the paths that it applies to.
     fn fault(&mut self, read: fn(&mut Fields<'_>) -> Option<PathFault>) -> Option<Action> {
         let fault = read(&mut self.fields);
         let [nodes, between, from, to] =
             ["nodes", "between", "from", "to"].map(|key| self.fields.has(key));
         if [nodes, between, from || to].iter().filter(|given| **given).count() > 1 {
-            let message = "one of `nodes`, `between`, or `from` and `to`";
-            return self.fields.whole.reject(message, "remove the others");
+            let message = "`nodes`, `between` and `from`/`to` are mutually exclusive";
+            return self.fields.whole.reject(message, "keep only one of them");
         }
         let path = if nodes {
             let from = self.select("nodes", PickRules::Named)?;
@@ -154,7 +155,7 @@ impl<'t> VerbReader<'t> {
         Some(Action::Fault { path, fault: fault? })
     }
 
-    /// One end of a one-way path; all nodes by default.
+    /// Reads one end of a one-way path. The default is all nodes.
     fn endpoint(&mut self, key: &'static str) -> Option<Selector> {
         if self.fields.has(key) {
             return self.select(key, PickRules::Unnamed);
@@ -163,15 +164,15 @@ impl<'t> VerbReader<'t> {
         Some(Selector::all(self.scope.all_slots()))
     }
 
-    /// Whether the nodes are members of dskit's ring, which send no datagrams.
+    /// Returns whether the nodes run dskit's ring, which does not use UDP.
     fn has_ring(&self) -> bool {
         self.fields.whole.cx.missing_layer(Layer::Ring).is_none()
     }
 
-    /// Warns that members of a ring do not notice what stops datagrams alone, as this key says.
+    /// Warns at `key` that a UDP-only fault would not affect a real dskit cluster.
     fn warn_ring_uses_tcp(&self, key: &str, help: &str) {
-        let message = "Mimir, Loki and Tempo send all by TCP and would not notice; here their \
-                       probes are datagrams and fail";
+        let message = "Mimir, Loki and Tempo use only TCP and would be unaffected, but simulated \
+            probes use UDP and will fail";
         self.fields.at(key).warn(message, help);
     }
 
@@ -182,13 +183,16 @@ impl<'t> VerbReader<'t> {
                 let who = self.who();
                 let all = self.scope.cluster.map(Cluster::slots);
                 if who.as_ref().and_then(fixed_slots).is_some_and(|set| Some(set.len()) == all) {
-                    nodes.error("these are all: nobody is cut off", "some of the nodes");
+                    nodes.error(
+                        "cannot partition all nodes from the rest",
+                        "select a subset of the nodes",
+                    );
                 }
                 (who.into_iter().collect(), true)
             }
             (None, Some(groups)) => self.partition_groups(&groups),
             (Some(_), Some(groups)) => {
-                let message = "either `nodes` or `groups`, not both";
+                let message = "`nodes` and `groups` are mutually exclusive";
                 self.fields.conflict(groups.span, message).unwrap_or_default()
             }
             (None, None) => {
@@ -199,18 +203,18 @@ impl<'t> VerbReader<'t> {
         let direction = self.word("direction", [Direction::Both, Direction::To, Direction::From]);
         let streams_open = self.word("streams", [false, true]);
         if streams_open && self.has_ring() {
-            self.warn_ring_uses_tcp("streams", "write `streams: cut`");
+            self.warn_ring_uses_tcp("streams", "use `streams: cut`");
         }
         let partition = Action::Partition { groups, rest, direction, streams_open };
         (self.fields.whole.cx.error_count() == errors_before).then_some(partition)
     }
 
-    /// The groups of a partition, and whether `rest` is one of them.
+    /// Reads a partition's groups and whether they include `rest`.
     fn partition_groups(&mut self, list: &Value<'t>) -> (Vec<Selector>, bool) {
         let errors_before = list.cx.error_count();
         let items = list.items("a list such as `[{zone: west}, rest]`");
         if items.len() > MAX_PARTITION_GROUPS {
-            let label = format!("at most {MAX_PARTITION_GROUPS}");
+            let label = format!("the limit is {MAX_PARTITION_GROUPS}");
             return list.reject("too many groups", label).unwrap_or_default();
         }
         let (mut groups, mut rest, mut resolved_items) = (Vec::new(), false, Vec::new());
@@ -218,7 +222,7 @@ impl<'t> VerbReader<'t> {
             let item = list.item(i, item);
             if item.node.text() == Some("rest") {
                 if rest {
-                    item.error("`rest` is given twice", "remove one");
+                    item.error("duplicate `rest`", "remove one of them");
                 }
                 rest = true;
                 resolved_items.push(ResolvedValue::Plain("rest".to_owned()));
@@ -231,25 +235,28 @@ impl<'t> VerbReader<'t> {
         }
         self.fields.put("groups", ResolvedValue::List(resolved_items));
         if items.len() > 1 && items[0].text() == Some("rest") {
-            let message = "`rest` comes last: directions are seen from the first group";
-            list.with(&items[0]).error(message, "put it behind the others");
+            let message = "`rest` cannot be the first group";
+            list.with(&items[0]).error(message, "move it to the end of the list");
         }
         if list.cx.error_count() == errors_before && groups.len() + usize::from(rest) < 2 {
-            list.error("a partition needs two groups", "add `rest`");
+            list.error("a partition requires at least two groups", "add `rest`");
         }
         let named: Option<Vec<&SlotSet>> = groups.iter().map(fixed_slots).collect();
         if let (Some(named), true, Some(cluster)) = (named, rest, self.scope.cluster) {
             let named = SlotSet::from_ranges(named.iter().flat_map(|s| s.ranges().iter().copied()));
             if named.len() == cluster.slots() {
-                list.error("the selector matches nobody: the groups leave no `rest`", "");
+                list.error(
+                    "`rest` matches no nodes because the other groups cover the whole cluster",
+                    "",
+                );
             }
         }
         if let ([one, other], false, Some(_)) = (groups.as_slice(), rest, self.scope.cluster)
             && (is_subset(one, other) || is_subset(other, one))
         {
-            let message = "nobody is cut off: one group is a part of the other, and who is in both \
-                           reaches all";
-            list.warn(message, "write `rest` for all others");
+            let message = "partition has no effect because one group contains the other, and \
+                nodes in both groups can reach every node";
+            list.warn(message, "use `rest` to select all other nodes");
         }
         (groups, rest)
     }

@@ -1,7 +1,7 @@
-//! The verbs of Serf: user events, queries, tags, keys.
+//! Serf actions: user events, queries, tags and keyring operations.
 //!
-//! A message that is too long for Serf and an expression that does not compile are warnings here,
-//! not errors: the run shows what happens.
+//! Oversized messages and invalid regular expressions are only warnings, so that the run can show
+//! how Serf handles them.
 
 use wavetank_protocol::{
     Config,
@@ -22,60 +22,60 @@ use crate::{
 };
 
 const NAME: &[Key] = keys! {
-    "name" required "deploy": ValueType::Text(r"^[^\x00-\x1f]+$"), "what it is called";
+    "name" required "deploy": ValueType::Text(r"^[^\x00-\x1f]+$"), "Event or query name.";
 };
 
 const PAYLOAD: &[Key] = keys! {
-    "payload" otherwise "none": ValueType::Definition("scalar"), "its text";
-    "payload_bytes": ValueType::Number(0, 65_536), "or its length, where the text does not matter: an event then has another one each time, as equal events of one Lamport time are one";
+    "payload" otherwise "none": ValueType::Definition("scalar"), "Payload text.";
+    "payload_bytes": ValueType::Number(0, 65_536), "Payload size, instead of `payload`. Each user event gets a unique payload, so that Serf does not deduplicate it.";
 };
 
 const RELAY: &[Key] = keys! {
-    "relay_factor" default "0": ValueType::Number(0, 255), "how many others relay each ack and each answer";
+    "relay_factor" default "0": ValueType::Number(0, 255), "Number of other nodes that relay each ack and response.";
 };
 
 const FILTERS: &[Key] = keys! {
-    "nodes": FIXED_SELECTOR, "only these";
-    "tags": ValueType::Definition("tags"), "regular expressions that match somewhere in a tag's value; a missing tag is empty";
+    "nodes": FIXED_SELECTOR, "Only these nodes respond.";
+    "tags": ValueType::Definition("tags"), "Unanchored regular expressions by tag name. A missing tag counts as empty.";
 };
 
 pub(crate) const ANSWER: Keys = &[
     PAYLOAD,
-    keys! { "after" default "0s": DURATION_OR_RANGE, "the time that the handler takes, or `{from, to}`; handlers of an agent run one after another"; },
+    keys! { "after" default "0s": DURATION_OR_RANGE, "Handler run time, or `{from, to}` for a random time. An agent runs its handlers sequentially."; },
 ];
 
 pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "user-event",
-        help: "Serf: an event to all members",
-        duration_error_help: "use `every` to send it again",
+        help: "Serf: broadcasts a user event.",
+        duration_error_help: "use `every` to repeat it",
         layer: Layer::Serf,
         parameters: &[
             WHO,
             NAME,
             PAYLOAD,
-            keys! { "coalesce" default "true": ValueType::Flag, "handlers may coalesce it with others of its name"; },
+            keys! { "coalesce" default "true": ValueType::Flag, "Allows coalescing with other events of the same name."; },
         ],
         read: |v| v.user_event(),
         ..CHANGE
     },
     Verb {
         name: "query",
-        help: "Serf: a question to all members",
-        duration_error_help: "use `timeout` for how long answers count",
+        help: "Serf: sends a query.",
+        duration_error_help: "use `timeout` to set how long to wait for responses",
         layer: Layer::Serf,
         parameters: &[
             WHO,
             NAME,
             PAYLOAD,
             keys! {
-                "filters" otherwise "none": ValueType::Map(&[FILTERS]), "who is asked; all must accept";
-                "ack" default "true": ValueType::Flag, "members acknowledge that they heard it";
+                "filters" otherwise "none": ValueType::Map(&[FILTERS]), "Filters by `nodes` and `tags`. A node responds only if it matches all filters.";
+                "ack" default "true": ValueType::Flag, "Requests an ack from each matching node.";
             },
             RELAY,
             keys! {
-                "timeout" otherwise "by settings": DURATION, "how long answers count";
-                "answer" otherwise "{payload: ok}": ValueType::Definition("answer"), "what those answer who accept; `false`: nothing";
+                "timeout" otherwise "from `query_timeout_mult`": DURATION, "How long to wait for responses.";
+                "answer" otherwise "`{payload: ok}`": ValueType::Definition("answer"), "Response from matching nodes, or `false` for no response.";
             },
         ],
         read: |v| v.query(),
@@ -83,13 +83,13 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "set-tags",
-        help: "Serf: members change their tags",
+        help: "Serf: changes node tags.",
         layer: Layer::Serf,
         parameters: &[
             WHO,
             keys! {
-                "tags" otherwise "none": ValueType::Definition("tags"), "tags that are set; the others stay";
-                "delete" otherwise "none": ValueType::Definition("names"), "names of tags, deleted first";
+                "tags" otherwise "none": ValueType::Definition("tags"), "Tags to set. Other tags are kept.";
+                "delete" otherwise "none": ValueType::Definition("names"), "Names of tags to delete before `tags` is applied.";
             },
         ],
         read: |v| v.set_tags(),
@@ -97,14 +97,14 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "rotate-key",
-        help: "Serf: the members' keyrings change",
+        help: "Serf: runs a keyring operation across the cluster.",
         layer: Layer::Serf,
         is_gossiped: false,
         parameters: &[
             keys! {
-                "nodes" otherwise "any one": ValueType::Definition("selector"), "who begins";
-                "key" required "1": ValueType::Number(0, 63), "its number, as in `encryption`; not with `list`";
-                "operation": ValueType::Word(&["rotate", "install", "use", "remove", "list"]), "`rotate` installs the key, uses it and removes the one used before, each when the one before it is done";
+                "nodes" otherwise "a random node": ValueType::Definition("selector"), "Node that starts the operation.";
+                "key" required "1": ValueType::Number(0, 63), "Key number, as in `encryption`. Not allowed with `list`.";
+                "operation": ValueType::Word(&["rotate", "install", "use", "remove", "list"]), "`rotate` installs the key, makes it primary and removes the old primary key, waiting for each step to finish.";
             },
             RELAY,
         ],
@@ -113,13 +113,13 @@ pub(super) static VERBS: &[Verb] = &[
     },
 ];
 
-/// Longest name of an event or query, in bytes.
+/// Maximum length of an event or query name, in bytes.
 const MAX_NAME_BYTES: usize = 1024;
-/// Most names of a filter: a query with more would be too long.
+/// Maximum number of node names in a filter. A query with more would be too large.
 const MAX_FILTER_NAMES: u32 = 65_536;
 /// The version of Serf's protocol that introduced queries.
 const MIN_QUERY_PROTOCOL: u8 = 4;
-/// Queries whose names begin so are internal to Serf.
+/// The name prefix of Serf's internal queries.
 const INTERNAL_PREFIX: &str = "_serf_";
 /// The only internal query that an application may send.
 const PING: &str = "_serf_ping";
@@ -181,7 +181,7 @@ impl VerbReader<'_> {
             && self.fields.whole.cx.error_count() == errors_before
         {
             let help = "add `tags: {role: web}` or `delete: [role]`";
-            self.fields.whole.error_with_help("no tag changes", "", help);
+            self.fields.whole.error_with_help("`set-tags` requires `tags` or `delete`", "", help);
         }
         let who = who?;
         self.warn_tags(&who, &set, &delete);
@@ -201,7 +201,9 @@ impl VerbReader<'_> {
         let key = if operation != List {
             self.fields.required::<u64>("key")
         } else if self.fields.has("key") {
-            self.fields.at_key("key").reject("`list` is about all keys", "remove it")
+            self.fields
+                .at_key("key")
+                .reject("`key` cannot be used with `operation: list`", "remove this key")
         } else {
             Some(0)
         };
@@ -213,61 +215,63 @@ impl VerbReader<'_> {
         Some(Action::Serf { who, what })
     }
 
-    /// The `name` of an event or a query.
+    /// Reads the `name` of a user event or query.
     fn event_name(&mut self) -> Option<String> {
         let name: String = self.fields.required("name")?;
         if name.is_empty() || name.len() > MAX_NAME_BYTES || name.chars().any(char::is_control) {
-            let message = "a name is 1 to 1024 bytes without control characters";
-            return self.fields.at("name").reject(message, "such as `deploy`");
+            let message = "name must be 1 to 1,024 bytes with no control characters";
+            return self.fields.at("name").reject(message, "expected a name such as `deploy`");
         }
         Some(name)
     }
 
-    /// Reports the names of Serf's internal queries, which the agent refuses to its users (serf
-    /// 5.8).
+    /// Reports internal query names, which the Serf agent rejects (serf 5.8).
     fn check_internal(&self, name: Option<&str>, payload: bool) {
         let Some(name) = name.filter(|n| n.starts_with(INTERNAL_PREFIX)) else { return };
         if name != PING || payload {
-            let message = format!("names that start with `{INTERNAL_PREFIX}` are Serf's own");
-            let help =
-                format!("only `{PING}` may be asked, without a payload; for keys use `rotate-key`");
+            let message = format!("names starting with `{INTERNAL_PREFIX}` are reserved by Serf");
+            let help = format!(
+                "only `{PING}` without a payload is allowed; use `rotate-key` for keyring operations"
+            );
             self.fields.at("name").error_with_help(message, "", help);
         }
     }
 
-    /// Reports senders of queries whose version of Serf's protocol has none.
+    /// Reports senders whose Serf protocol version does not support queries.
     fn check_version(&self, who: &Selector) {
         let old = |c: &Config| c.serf.is_some_and(|s| s.serf_protocol_version < MIN_QUERY_PROTOCOL);
         let groups = self.scope.groups_of(who);
         if let Some((Group { name, .. }, ..)) = groups.iter().find(|(_, config, _)| old(config)) {
-            let message = format!("a node of the group `{name}` cannot ask: its Serf is too old");
-            let help = format!("queries need `serf_protocol_version: {MIN_QUERY_PROTOCOL}` or 5");
+            let message = format!(
+                "group `{name}` uses a Serf protocol version that does not support queries"
+            );
+            let help = format!("set `serf_protocol_version` to {MIN_QUERY_PROTOCOL} or 5");
             self.fields.whole.error_with_help(message, "", help);
         }
     }
 
-    /// Reports or warns that nodes have no keyring.
+    /// Reports an error if no node has a keyring, and a warning if only some do.
     fn check_encryption(&self) {
         let groups = self.scope.groups_of(&Selector::all(self.scope.all_slots()));
         let unencrypted =
             groups.iter().filter(|(_, config, _)| config.encryption.is_none()).count();
         let help = "add `encryption: v1` to `cluster`";
         if unencrypted > 0 && unencrypted == groups.len() {
-            self.fields.whole.error_with_help("there are no keys without encryption", "", help);
+            self.fields.whole.error_with_help("`rotate-key` requires encryption", "", help);
         } else if unencrypted > 0 {
-            let message = "some groups are without encryption: their nodes answer with a failure";
+            let message = "some groups have no encryption, so their nodes will report a failure";
             self.fields.whole.warn(message, help);
         }
     }
 
-    /// What members answer whose filters accept the query; by default `ok`, at once.
+    /// Reads the response that matching nodes send. The default is an immediate `ok`.
     fn answer(&mut self, ping: bool) -> Option<Answer> {
         let given = self.fields.value("answer");
         let value = self.fields.at("answer");
         let silent = value.node.text() == Some("false");
         if silent || ping {
             if given.is_some() && !silent {
-                value.error("no application hears a ping", "write `false`");
+                value.error("`_serf_ping` queries cannot have a response", "use `false`");
             }
             self.fields.put("answer", false.resolved());
             return None;
@@ -286,15 +290,15 @@ impl VerbReader<'_> {
         Some(Answer { payload, after })
     }
 
-    /// The verb's place for messages about its length: it marks the payload, or else the name.
+    /// Returns the location for size warnings: the payload if present, otherwise the name.
     fn at_payload(&self) -> Value<'_> {
         let given = |key: &&str| self.fields.pairs().iter().any(|pair| pair.key == *key);
         let key = ["payload", "payload_bytes"].into_iter().find(given).unwrap_or("name");
         self.fields.whole.with_span(self.fields.at(key).span)
     }
 
-    /// Warns if a message of `len` bytes is above the limit `key` of some of its senders. `what`
-    /// names the message.
+    /// Warns if a message of `len` bytes exceeds the `key` limit of any sender. `what` describes
+    /// the message.
     fn warn_size(&self, at: &Value<'_>, who: &Selector, len: u32, what: &str, key: &str) {
         let limit = |config| match ConfigKey::named(key).get(config) {
             Some(ConfigValue::Number(limit)) => Some(limit),
@@ -302,8 +306,8 @@ impl VerbReader<'_> {
         };
         let limit = self.scope.groups_of(who).iter().filter_map(|(_, c, _)| limit(c)).min();
         if let Some(limit) = limit.filter(|limit| u64::from(len) > *limit) {
-            let message = format!("{what} has {len} bytes: above {limit} Serf refuses it");
-            at.warn(message, format!("shorten it, or raise `{key}`"));
+            let message = format!("{what} is {len} bytes, so Serf will reject it (limit: {limit})");
+            at.warn(message, format!("reduce its size or increase `{key}`"));
         }
     }
 
@@ -341,10 +345,11 @@ impl VerbReader<'_> {
         let factor = query.relay_factor;
         if u32::from(factor) >= cluster.slots() {
             let message = format!(
-                "nothing is relayed: a relay_factor of {factor} takes more than {factor} members"
+                "`relay_factor: {factor}` has no effect unless the cluster has more than \
+                    {factor} nodes"
             );
             let at = self.fields.whole.with_span(self.fields.at("relay_factor").span);
-            at.warn(message, "lower it");
+            at.warn(message, "use a smaller `relay_factor`");
         }
         let Some(answer) = &query.answer else { return };
         let response = wire::QueryResponse {
@@ -354,21 +359,21 @@ impl VerbReader<'_> {
             ..Default::default()
         };
         let mut message = encoded(|buffer| response.encode(buffer));
-        let mut what = "an encoded answer";
+        let mut what = "the encoded response";
         if factor > 0 {
             let to = wire::UdpAddress { ip: address(), port: PORT.into(), ..Default::default() };
             let header = wire::RelayHeader { address: to, name: longest_name(who) };
             let relay = wire::Relay { header, inner: message.into() };
             message = encoded(|buffer| relay.encode(compat, buffer));
-            what = "an encoded relayed answer";
+            what = "the encoded relayed response";
         }
         let len = message.len() as u32;
         let at = self.fields.at("answer");
         self.warn_size(&at, &everybody, len, what, "query_response_size_limit");
     }
 
-    /// Warns if the changed tags are too long. That is no error: an earlier entry may have deleted
-    /// others.
+    /// Warns if the updated tags are too large. This is not an error, because an earlier event may
+    /// have deleted some tags.
     fn warn_tags(&self, who: &Selector, set: &Tags, delete: &[String]) {
         let changed_len = |group: &Group| {
             let gone = |k: &String| delete.contains(k) || set.iter().any(|(other, _)| other == k);
@@ -380,9 +385,9 @@ impl VerbReader<'_> {
         let limit = serf::tags::META_MAX_SIZE;
         if len as usize > limit {
             let message = format!(
-                "with the tags that are there it makes {len} bytes: above {limit} Serf refuses it"
+                "the combined tags are {len} bytes, so Serf will reject them (limit: {limit})"
             );
-            self.fields.whole.warn(message, "delete others first");
+            self.fields.whole.warn(message, "use `delete` to remove other tags");
         }
     }
 }
@@ -396,18 +401,21 @@ fn filters(value: &Value<'_>, scope: &SelectorScope<'_>) -> Option<(Filters, Res
     let names = filters.read("nodes", |nodes| {
         let (set, resolved) = scope.read_fixed(nodes)?;
         if set.len() > MAX_FILTER_NAMES {
-            let message = "no query holds so many names";
-            return nodes.reject(message, "leave the filter out to ask all");
+            let message = "too many node names for one query";
+            return nodes.reject(message, "remove this filter to query all nodes");
         }
         Some((set.iter().map(|slot| scope.name(slot, "")).collect(), resolved))
     });
     let tags = filters.read("tags", |tags| {
-        let texts = tags::texts(tags, "regular expressions by tag such as `{role: \"^web$\"}`")?;
+        let texts = tags::texts(
+            tags,
+            "a map from tag names to regular expressions, such as `{role: \"^web$\"}`",
+        )?;
         for pair in tags.node.pairs() {
             let expression = pair.value.text().unwrap_or_default();
             if matches!(Filter::tag(&pair.key, expression), Filter::Tag { compiled: None, .. }) {
-                let message = "the expression does not compile: it rejects everybody, as in Serf";
-                tags.value_of(pair).warn(message, "close its brackets, or escape them");
+                let message = "invalid regular expression; as in Serf, it matches no nodes";
+                tags.value_of(pair).warn(message, "check for unbalanced or unescaped brackets");
             }
         }
         let resolved = tags::resolved(&texts);
@@ -416,13 +424,13 @@ fn filters(value: &Value<'_>, scope: &SelectorScope<'_>) -> Option<(Filters, Res
     Some(((names, tags.unwrap_or_default()), filters.close()))
 }
 
-/// A payload given as a text or by its length; `None` is nil on the wire.
+/// Reads `payload` or `payload_bytes`. `None` is encoded as nil.
 fn payload(fields: &mut Fields<'_>) -> Option<Vec<u8>> {
     let text = fields.optional::<String>("payload");
     let len = fields.optional::<u64>("payload_bytes");
     if text.is_some() && len.is_some() {
         let at = fields.at_key("payload").span;
-        fields.conflict::<()>(at, "either `payload` or `payload_bytes`");
+        fields.conflict::<()>(at, "`payload` and `payload_bytes` are mutually exclusive");
     }
     len.map(|len| vec![b'x'; len as usize]).or(text.map(String::into_bytes))
 }

@@ -8,12 +8,12 @@ use crate::{
 };
 
 impl Comparison {
-    /// For the comment of a pull request.
+    /// Renders Markdown for a pull request comment.
     pub fn markdown(&self) -> String {
         build(self).markdown()
     }
 
-    /// One page with these plots.
+    /// Renders a self-contained HTML report with the given plots.
     pub fn html(&self, plots: &[Plot]) -> String {
         build(self).html(plots, &self.json())
     }
@@ -21,7 +21,7 @@ impl Comparison {
 
 pub(super) fn build(c: &Comparison) -> Document {
     let mut document = Document {
-        title: format!("{} against {}", words::side(&c.b), words::side(&c.a)),
+        title: format!("{} vs. {}", words::side(&c.b), words::side(&c.a)),
         tone: screen::tone(c),
         verdict: c.summary.clone(),
         facts: vec![words::seeds(&c.seeds)],
@@ -34,11 +34,11 @@ pub(super) fn build(c: &Comparison) -> Document {
         file: "compare.json",
     };
     document.add(Visibility::NotInText, "", vec![Block::Notes(c.warnings.clone())]);
-    document.add(Visibility::NotInText, "In short", vec![Block::Table(c.topics())]);
+    document.add(Visibility::NotInText, "Summary", vec![Block::Table(c.topics())]);
     let conditions = c.conditions.iter().map(|j| {
         vec![Cell::passed(Some(j.passed)), j.condition.as_str().into(), j.why.as_str().into()]
     });
-    let conditions = Table::new(&["", "must not be worse", "why it fails"], conditions);
+    let conditions = Table::new(&["", "regression check", "reason"], conditions);
     let thresholds = c.thresholds.iter().map(|t| {
         let name = format!("{}: {}", t.metric, t.expression);
         vec![name.into(), Cell::passed(Some(t.a)), Cell::passed(Some(t.b))]
@@ -51,10 +51,10 @@ pub(super) fn build(c: &Comparison) -> Document {
         vec![s.key.as_str().into(), value(&s.a), value(&s.b)]
     });
     let settings = Table::new(&["setting", "A", "B"], settings);
-    document.add(Visibility::Everywhere, "Settings that differ", vec![Block::Table(settings)]);
+    document.add(Visibility::Everywhere, "Changed settings", vec![Block::Table(settings)]);
     let noted = c.figures.iter().filter(|row| !words::notes(row).is_empty());
     let notes = noted.map(|row| format!("{}: {}", row.figure, words::notes(row)));
-    let left_out = c.left_out.iter().map(|absent| format!("left out: {absent}"));
+    let left_out = c.left_out.iter().map(|absent| format!("skipped {absent}"));
     let mut notes: Vec<String> = notes.chain(left_out).collect();
     if !c.figures.is_empty() {
         notes.push(words::reading_guide(c));
@@ -64,13 +64,13 @@ pub(super) fn build(c: &Comparison) -> Document {
         Block::Table(figures(&c.figures)),
         Block::Notes(notes),
     ];
-    document.add(Visibility::Folded, "Figures", blocks);
-    let again = Step { why: "To compare them again:".to_owned(), command: c.command.clone() };
+    document.add(Visibility::Folded, "Metrics", blocks);
+    let again = Step { why: "Reproduce:".to_owned(), command: c.command.clone() };
     document.add(Visibility::Folded, "", Block::step(&again));
     document
 }
 
-/// Every figure with its difference.
+/// Every metric with its difference.
 fn figures(rows: &[FigureComparison]) -> Table {
     let row = |row: &FigureComparison| {
         let (mark, word, tone) = words::verdict(row.verdict);
@@ -84,6 +84,6 @@ fn figures(rows: &[FigureComparison]) -> Table {
             Cell::new(format!("{mark} {word}"), tone),
         ]
     };
-    let head = ["figure", ">A", ">B", ">difference (95 %)", "verdict"];
+    let head = ["metric", ">A", ">B", ">change (95% CI)", "verdict"];
     Table::new(&head, rows.iter().map(row))
 }

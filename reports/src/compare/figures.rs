@@ -1,4 +1,4 @@
-//! Chooses the figures that are compared, and judges conditions on them.
+//! Selects the metrics to compare and checks regression conditions.
 
 use wavetank_sim_core::{
     metrics::{METRICS, metric, suggestion},
@@ -17,15 +17,15 @@ use crate::{
 /// Counters that are shown even if they are zero on both sides.
 const INFORMATIVE_ZEROS: [&str; 2] = ["false_positives.episodes", "missed"];
 
-/// Trends whose samples that never happened are in no counter.
+/// Trends whose missing samples are not tracked by any counter.
 const TRENDS_WITHOUT_MISSED_COUNTER: [&str; 2] = ["heal", "reconnect.time"];
 
-/// The default figures for two reports: those of `usual_figures`, without counters that are zero
-/// on both sides, and those of the reports' thresholds.
+/// Returns the default metrics for two reports: the standard set plus every metric with a
+/// threshold. Most counters that are zero on both sides are omitted.
 pub fn default_figures(a: &Report, b: &Report) -> Vec<Figure> {
     let mut figures: Vec<Figure> = usual_figures().collect();
     figures.retain(|f| is_informative(f.metric, a, b) && has(a, f.metric) && has(b, f.metric));
-    // In a small cluster 99 % of the members are all of them.
+    // In a small cluster, 99% of the nodes means all nodes.
     for (part, all) in [("dissemination.t99", "dissemination.t100"), ("event.t99", "event.t100")] {
         let same =
             |report: &Report| report.runs.iter().all(|r| r.metrics.get(part) == r.metrics.get(all));
@@ -51,7 +51,7 @@ pub fn default_figures(a: &Report, b: &Report) -> Vec<Figure> {
     figures
 }
 
-/// The aggregate itself, or its usual name if there are two for the same.
+/// Maps equivalent aggregations to one form, such as `p50` to `med`.
 fn canonical(aggregate: Aggregate) -> Aggregate {
     match aggregate {
         Aggregate::Percentile(MEDIAN) => Aggregate::Median,
@@ -72,8 +72,8 @@ fn has(report: &Report, metric: &Metric) -> bool {
     report.metrics.contains_key(metric.name)
 }
 
-/// The greatest sample of a trend, where a side has samples that never happened and all figures of
-/// the trend are finite nevertheless: a median hides up to half of them.
+/// Returns the trend's `max` if a side has missing samples that no selected aggregation reveals. A
+/// median can hide up to half of them.
 fn max_if_missing_is_hidden(
     figures: &[Figure],
     trend: &'static Metric,
@@ -89,7 +89,7 @@ fn max_if_missing_is_hidden(
     is_hidden.then_some(greatest)
 }
 
-/// The figures of the options, and those of their conditions.
+/// Returns the requested metrics, plus the metrics that the conditions refer to.
 pub(super) fn requested_figures(options: &CompareOptions, a: &Report, b: &Report) -> Vec<Figure> {
     let mut figures = options.figures.clone();
     if figures.is_empty() {
@@ -112,33 +112,35 @@ pub(super) fn requested_figures(options: &CompareOptions, a: &Report, b: &Report
     figures
 }
 
-/// Why a figure could not be compared.
+/// Explains why a metric could not be compared.
 pub(super) fn why_left_out(figure: &Figure, sides: &Sides<'_>) -> String {
     let name = figure.metric.name;
     let why = match sides.runs.map(|runs| runs.iter().any(|run| run.metrics.contains_key(name))) {
-        [true, false] => "only A has it",
-        [false, true] => "only B has it",
-        [false, false] => "neither side has it",
-        [true, true] => "it cannot be computed",
+        [true, false] => "measured only in A",
+        [false, true] => "measured only in B",
+        [false, false] => "not measured in A or B",
+        [true, true] => "cannot be computed",
     };
     format!("{figure}: {why}")
 }
 
-/// `METRIC[:AGG][>MARGIN%]`: the figure must not be worse in B than in A by more than the margin.
+/// A regression check, written `METRIC[:AGG][>MARGIN%]`. It fails if B is worse than A by more than
+/// the margin.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Condition {
-    /// As it was written.
+    /// The condition as written.
     pub text: String,
     /// The metric.
     pub metric: &'static Metric,
-    /// `None`: every figure of the metric.
+    /// The aggregation to check, or `None` for every compared aggregation of the metric.
     pub aggregate: Option<Aggregate>,
-    /// As a share of A's value; `None`: the comparison's margin.
+    /// The margin as a fraction of A's value, or `None` to use the comparison's margin.
     pub margin: Option<f64>,
 }
 
 impl Condition {
-    /// Parses a condition. Errors: what is wrong, and what to write instead.
+    /// Parses a condition. Returns an error for an unknown metric, an invalid aggregation or an
+    /// invalid margin.
     pub fn parse(text: &str) -> Result<Self, String> {
         let (what, margin) = match text.split_once('>') {
             Some((what, share)) => (what.trim(), Some(margin(share)?)),
@@ -150,7 +152,7 @@ impl Condition {
         } else {
             let Some(metric) = metric(what) else {
                 let hint = suggestion(what)
-                    .unwrap_or_else(|| "write METRIC, METRIC:AGG or METRIC:AGG>2%".to_owned());
+                    .unwrap_or_else(|| "expected METRIC, METRIC:AGG or METRIC:AGG>2%".to_owned());
                 return Err(format!("`{text}`: unknown metric `{what}`; {hint}"));
             };
             (metric, None)
@@ -158,8 +160,9 @@ impl Condition {
         Ok(Self { text: text.trim().to_owned(), metric, aggregate, margin })
     }
 
-    /// Whether it holds; it does not if the figure was not measured, if runs of B `ended_early`, or
-    /// if it is worse but there are so few runs that no difference could be shown.
+    /// Checks the condition. Besides a regression, it also fails if the metric was not measured, if
+    /// B's runs `ended_early`, or if B looks worse and there are too few runs for any difference to
+    /// be significant.
     pub(super) fn judge(
         &self,
         rows: &[FigureComparison],
@@ -191,26 +194,27 @@ impl Condition {
             .iter()
             .find(|row| row.verdict == Verdict::None && !row.enough_runs && points_to_worse(row));
         let why = match (bad.as_slice(), undecided) {
-            _ if rows.is_empty() => "not measured on both sides, so it cannot pass".to_owned(),
-            ([], _) if ended_early => "runs of B ended early, so it cannot pass".to_owned(),
+            _ if rows.is_empty() => "not measured in both A and B".to_owned(),
+            ([], _) if ended_early => "some runs of B ended early".to_owned(),
             ([], None) => String::new(),
             ([], Some(undecided)) => {
-                format!("too few seeds to tell {}, so it cannot pass", undecided.figure)
+                format!("too few seeds to compare {}", undecided.figure)
             }
-            (bad, _) => format!("{} worse", bad.join(", ")),
+            (bad, _) => format!("{} regressed", bad.join(", ")),
         };
         ConditionResult { condition: self.text.clone(), passed: why.is_empty(), why }
     }
 }
 
-/// Reads a margin, `2%` or `0.02`. Errors: anything else.
+/// Parses a margin such as `2%` or `0.02` into a fraction. Returns an error for a negative value,
+/// or for a bare number of 1 or more.
 pub fn margin(text: &str) -> Result<f64, String> {
     let text = text.trim();
     let wrong = || format!("expected a margin such as `2%`, found `{text}`");
     let number = |t: &str| t.trim().parse::<f64>().ok().filter(|n| n.is_finite() && *n >= 0.0);
     match text.strip_suffix('%') {
         Some(percent) => number(percent).map(|n| n / 100.0),
-        // A plain 2 is more likely 2 % than twice as much.
+        // A bare `2` more likely means 2% than 200%, so reject it.
         None => number(text).filter(|n| *n < 1.0),
     }
     .ok_or_else(wrong)

@@ -1,39 +1,35 @@
-//! Differences of many figures, one below the other: how much more B has than A, as a share of A,
-//! with its interval; the line of no difference runs through all of them.
+//! A forest plot of each metric's relative difference between B and A, with confidence intervals.
 
 use super::{Comparison, FigureComparison, Verdict, claims};
-use crate::{
-    answers::capitalized,
-    plots::{
-        Plot,
-        sheet::{
-            Anchor, BLUE, EDGE, Font, GRID, INK, PAPER, Rgb, SECONDARY, Sheet, Stroke, Swatch,
-            TEXT, VERMILION, WIDTH, shorten, text_width, tint,
-        },
-        ticks::Axis,
+use crate::plots::{
+    Plot,
+    sheet::{
+        Anchor, BLUE, EDGE, Font, GRID, INK, PAPER, Rgb, SECONDARY, Sheet, Stroke, Swatch, TEXT,
+        VERMILION, WIDTH, shorten, text_width, tint,
     },
+    ticks::Axis,
 };
 
-/// Height of a figure's row: its name, then its interval.
+/// Height of a metric's row: its name, then its interval.
 const ROW_HEIGHT: f64 = 34.0;
-/// Differences that the title names.
+/// The maximum number of differences named in the title.
 const MAX_CLAIMS: usize = 2;
-/// The axis shows no more than this share; an arrow stands for a dot beyond it.
+/// The largest relative difference on the axis. Larger values are drawn as arrows.
 const MAX_DIFFERENCE: f64 = 4.0;
 
-/// The plot of a comparison; absent when no figure has a relative difference.
+/// Plots a comparison. Returns `None` if no metric has a relative difference.
 pub(super) fn plot(c: &Comparison) -> Option<Plot> {
     let rows: Vec<&FigureComparison> = c.figures.iter().filter(|r| r.relative.is_some()).collect();
     if rows.is_empty() {
         return None;
     }
     let title = claims(c, MAX_CLAIMS).map_or_else(
-        || "No difference is shown between A and B".to_owned(),
-        |claims| format!("B has {claims}"),
+        || "No significant difference between A and B".to_owned(),
+        |claims| format!("B vs. A: {claims}"),
     );
     let sheet = sheet(c, &rows, &title);
-    let caption = "A dot is the difference as a share of A's value, the bar its 95 % interval. Blue is better, \
-        vermilion worse, grey not decided; an open end has no bound on that side.";
+    let caption = "Dots show the difference relative to A, and bars show the 95% CI. Blue is better, \
+        orange is worse, and gray is not significant. An open end is unbounded or extends past the axis.";
     Some(Plot::new("compare".into(), title, caption, sheet))
 }
 
@@ -42,13 +38,13 @@ fn sheet(c: &Comparison, rows: &[&FigureComparison], title: &str) -> Sheet {
     let legend: Vec<(Swatch, String)> = [
         (Verdict::Better, "B is better"),
         (Verdict::Worse, "B is worse"),
-        (Verdict::None, "not decided"),
+        (Verdict::None, "not significant"),
     ]
     .into_iter()
     .filter(|(verdict, _)| rows.iter().any(|r| shown_as(r.verdict) == *verdict))
     .map(|(verdict, words)| (Swatch::Line(Stroke::solid(color(verdict), 3.0)), words.to_owned()))
     .collect();
-    sheet.header(title, &capitalized(&c.verdict_counts()), &legend);
+    sheet.header(title, &c.verdict_counts(), &legend);
     let axis = axis(rows);
     let (left, right) = (EDGE + 8.0, WIDTH - EDGE - 8.0);
     let at = |share: f64| left + axis.share(share) * (right - left);
@@ -73,22 +69,22 @@ fn sheet(c: &Comparison, rows: &[&FigureComparison], title: &str) -> Sheet {
         sheet.text((x, bottom + 5.0 + TEXT / 2.0), label, Anchor::Middle, INK);
     }
     let middle = f64::midpoint(left, right);
-    let words = "B less than A   ←   difference   →   B more than A";
+    let words = "lower in B   ←   difference   →   higher in B";
     sheet.text((middle, bottom + 5.0 + TEXT * 1.95), words, Anchor::Middle, SECONDARY);
     sheet.height = bottom + 5.0 + TEXT * 2.6 + EDGE;
     sheet
 }
 
-/// One figure: name and numbers above, bar and dot below.
+/// One metric: name and numbers above, bar and dot below.
 fn mark(sheet: &mut Sheet, row: &FigureComparison, y: f64, axis: &Axis, (left, right): (f64, f64)) {
     let at = |share: f64| left + axis.share(share) * (right - left);
     let color = color(row.verdict);
     let share = row.relative.unwrap_or(0.0);
-    let numbers = format!("{}{} %", if share > 0.0 { "+" } else { "" }, percent(share));
+    let numbers = format!("{}{}%", if share > 0.0 { "+" } else { "" }, percent(share));
     let width = text_width(&numbers, Font::TEXT);
     let noun = row.noun();
     let name = shorten(&noun, Font::TEXT, right - left - width - 12.0);
-    // Paper below the words, so that no grid line runs through them.
+    // Clear the background so that grid lines do not cross the text.
     let name_width = text_width(&name, Font::TEXT);
     for (from, to) in [(left - 2.0, left + name_width + 2.0), (right - width - 2.0, right + 2.0)] {
         sheet.bar((from, y + 3.0), (to, y + 3.0 + TEXT * 1.25), PAPER);
@@ -101,7 +97,7 @@ fn mark(sheet: &mut Sheet, row: &FigureComparison, y: f64, axis: &Axis, (left, r
     if low.is_some() || high.is_some() {
         let ends = [low.unwrap_or(axis.low), high.unwrap_or(axis.high)].map(at);
         sheet.line(vec![(ends[0], y), (ends[1], y)], Stroke::solid(color, 3.0));
-        // A closed end where the bound is on the axis.
+        // Cap each end whose bound is within the axis.
         for (bound, x) in [(low, ends[0]), (high, ends[1])] {
             if bound.is_some_and(|b| b >= axis.low && b <= axis.high) {
                 sheet.line(vec![(x, y - 4.0), (x, y + 4.0)], Stroke::solid(color, 1.5));
@@ -109,7 +105,7 @@ fn mark(sheet: &mut Sheet, row: &FigureComparison, y: f64, axis: &Axis, (left, r
         }
     }
     let ends = row.relative_interval.map(|b| b.map_or_else(|| "…".to_owned(), percent));
-    let tooltip = format!("{noun}: {numbers} ({} to {} %)", ends[0], ends[1]);
+    let tooltip = format!("{noun}: {numbers} ({}% to {}%)", ends[0], ends[1]);
     sheet.tooltips.push(([(left, y - 25.0), (right, y - 25.0 + ROW_HEIGHT)], tooltip));
     let x = at(share);
     let beyond = share > axis.high || share < axis.low;
@@ -122,11 +118,11 @@ fn mark(sheet: &mut Sheet, row: &FigureComparison, y: f64, axis: &Axis, (left, r
     sheet.area(points, color);
 }
 
-/// From the least to the greatest difference and the bounds near them, always with zero.
+/// Returns an axis that covers zero, all differences and their nearby bounds.
 fn axis(rows: &[&FigureComparison]) -> Axis {
     let values = rows.iter().flat_map(|r| {
         let dot = r.relative.unwrap_or(0.0);
-        // A bound far beyond its dot must not leave the others too little room.
+        // A distant bound must not compress the other rows.
         let near = libm::fabs(dot) * 2.0 + 0.5;
         let bounds = r.relative_interval.into_iter().flatten();
         [Some(dot)]
@@ -144,7 +140,7 @@ fn axis(rows: &[&FigureComparison]) -> Axis {
     let mut axis = Axis::between((low - room) * 100.0, (high + room) * 100.0, 5);
     for (value, label) in &mut axis.ticks {
         *value /= 100.0;
-        *label += " %";
+        *label += "%";
     }
     axis.low = low - room;
     axis.high = high + room;
@@ -158,7 +154,7 @@ fn percent(share: f64) -> String {
     text.replace('-', "\u{2212}")
 }
 
-/// The verdict in the legend: equal values are not decided either.
+/// Maps a verdict to its legend entry. Equal values are shown as not significant.
 fn shown_as(verdict: Verdict) -> Verdict {
     if verdict == Verdict::Equal { Verdict::None } else { verdict }
 }

@@ -1,9 +1,9 @@
-//! Compares two sets of runs: the difference of each figure, its uncertainty, and a verdict.
+//! Compares two sets of runs and reports each metric's difference, uncertainty and verdict.
 //!
-//! [`Comparison::new`] takes two reports, pairs their runs by seed and tests every figure (`test`);
-//! the probability that any `better` or `worse` is false is at most 5 % (Holm). The other files
-//! write a comparison as text, Markdown, JSON (schema `wavetank.compare/1`), CSV, GitHub annotations
-//! and a plot. `docs/compare.md` explains each number.
+//! [`Comparison::new`] pairs the runs of two reports by seed and tests every metric. The Holm
+//! correction keeps the probability of any false `better` or `worse` verdict at or below 5%. A
+//! comparison can be rendered as text, Markdown, JSON (schema `wavetank.compare/1`), CSV, GitHub
+//! annotations or a plot.
 
 mod document;
 mod figures;
@@ -35,81 +35,81 @@ pub use phrases::rate_in_words;
 pub use sentence::changes;
 pub(crate) use sentence::{claimed_figures, claims, too_few_seeds};
 
-/// The schema of the JSON form.
+/// The schema identifier of the JSON output.
 pub const SCHEMA: &str = "wavetank.compare/1";
-/// The greatest probability that any `better` or `worse` of a comparison is false.
+/// The maximum probability that a comparison contains a false `better` or `worse` verdict.
 const SIGNIFICANCE: f64 = 0.05;
 
-/// What is compared, and how.
+/// Options for a comparison.
 #[derive(Clone, Debug, Default)]
 pub struct CompareOptions {
-    /// The figures; empty: [`default_figures`].
+    /// The metrics to compare. If empty, [`default_figures`] selects them.
     pub figures: Vec<Figure>,
-    /// Whether the sentence mentions only one figure of each topic, even if [`Self::figures`] names
+    /// Whether the summary mentions only one metric per topic, even if [`Self::figures`] lists
     /// several.
     pub by_topic: bool,
-    /// The share of A's value below which a difference counts as none.
+    /// Differences below this fraction of A's value are ignored.
     pub margin: f64,
-    /// Figures that must not be worse.
+    /// The metrics that must not regress.
     pub conditions: Vec<Condition>,
-    /// The names of A and B, as on the command line.
+    /// The names of A and B as given on the command line.
     pub labels: [String; 2],
-    /// The settings in which they differ.
+    /// The settings that differ between A and B.
     pub settings: Vec<SettingDifference>,
-    /// The command that repeats this comparison, word by word; may be empty.
+    /// The arguments of the command that reproduces this comparison. May be empty.
     pub command: Vec<String>,
-    /// The same command without `--seeds`, to suggest it with more of them; empty if a side is a
-    /// report, whose runs cannot be continued.
+    /// The command without `--seeds`, used to suggest a run with more seeds. Empty if either side
+    /// is a saved report, which cannot be extended.
     pub more_seeds_command: Vec<String>,
-    /// Number of comparisons that are shown beside this one. The 5 % hold for the verdicts of all
-    /// of them together.
+    /// The number of other comparisons shown with this one. The 5% significance level applies to
+    /// all of their verdicts together.
     pub other_comparisons: usize,
 }
 
-/// A setting in which the sides differ.
+/// A setting that differs between A and B.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SettingDifference {
-    /// Path in the scenario file.
+    /// The setting's path in the scenario file.
     pub key: String,
     /// A's value, if A has the setting.
     pub a: Option<String>,
     /// B's value, if B has the setting.
     pub b: Option<String>,
-    /// Whether it differs only because the presets do.
+    /// Whether the setting differs only because the presets differ.
     #[serde(rename = "follows")]
     pub from_preset: bool,
 }
 
-/// A and B, compared.
+/// The result of comparing A and B.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Comparison {
     /// Always [`SCHEMA`].
     pub schema: &'static str,
-    /// Version of the program that compares.
+    /// The Wavetank version that made the comparison.
     pub version: String,
-    /// The reference.
+    /// The baseline.
     pub a: SideInfo,
-    /// What is compared with the reference.
+    /// The side that is compared against the baseline.
     pub b: SideInfo,
     /// How runs of A and B were paired.
     pub seeds: Pairing,
-    /// Whether every pair of runs has the same history.
+    /// Whether every pair of runs has the same digest.
     pub identical: bool,
-    /// Whether all conditions hold.
+    /// Whether all conditions pass.
     pub passed: bool,
-    /// The share of A's value below which a difference counts as none.
+    /// Differences below this fraction of A's value are ignored.
     pub margin: f64,
-    /// The effect of the difference, in a sentence that can be quoted; without a full stop.
+    /// A one-sentence summary, without a final period.
     pub summary: String,
-    /// What makes the sides hard to compare.
+    /// Warnings that the two sides may not be comparable.
     pub warnings: Vec<String>,
-    /// Settings in which they differ.
+    /// The settings that differ between A and B.
     pub settings: Vec<SettingDifference>,
-    /// The figures, in the order of the catalogue or as asked for.
+    /// The compared metrics, in catalog order or in the order requested.
     pub figures: Vec<FigureComparison>,
-    /// Figures that could not be compared, each with the reason.
+    /// Metrics that could not be compared, each with the reason.
     pub left_out: Vec<String>,
-    /// Thresholds that both sides have.
+    /// The thresholds that both sides define.
     pub thresholds: Vec<SharedThreshold>,
     /// Results of the conditions.
     pub conditions: Vec<ConditionResult>,
@@ -117,116 +117,116 @@ pub struct Comparison {
     command: Vec<String>,
     #[serde(skip)]
     more_seeds_command: Vec<String>,
-    /// Whether the user named the figures.
+    /// Whether the user named the metrics.
     #[serde(skip)]
     figures_named: bool,
 }
 
-/// A threshold that both sides have.
+/// A threshold that both sides define.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SharedThreshold {
-    /// Metric.
+    /// The metric name.
     pub metric: String,
-    /// Condition as written.
+    /// The threshold expression as written.
     pub expression: String,
-    /// Whether it holds with A.
+    /// Whether the threshold passes for A.
     pub a: bool,
-    /// Whether it holds with B.
+    /// Whether the threshold passes for B.
     pub b: bool,
 }
 
-/// One side.
+/// One side of a comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SideInfo {
-    /// Its name on the command line.
+    /// The name given on the command line.
     pub label: String,
-    /// Name of the scenario.
+    /// The scenario name.
     pub name: String,
-    /// Hash of the scenario.
+    /// The scenario hash.
     pub hash: String,
-    /// Digest of all its runs.
+    /// The combined digest of all runs.
     pub digest: String,
 }
 
 /// How runs of A and B were paired.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Pairing {
-    /// Whether runs of equal seeds are compared with each other.
+    /// Whether runs are paired by seed.
     pub paired: bool,
-    /// How many runs of A are compared.
+    /// The number of compared runs of A.
     pub a: usize,
-    /// How many runs of B are compared.
+    /// The number of compared runs of B.
     pub b: usize,
-    /// The least seed.
+    /// The lowest seed.
     pub first: Option<u64>,
-    /// The greatest seed.
+    /// The highest seed.
     pub last: Option<u64>,
-    /// Runs of A whose seed B does not have.
+    /// The number of A's runs skipped because B lacks their seed.
     pub left_out_a: usize,
-    /// Runs of B whose seed A does not have.
+    /// The number of B's runs skipped because A lacks their seed.
     pub left_out_b: usize,
 }
 
-/// A figure of both sides. Values are in the figure's unit. If the value of a side is `None`, it is
-/// infinite: what is measured never happened.
+/// The comparison of one metric. Values are in the metric's unit. A value of `None` is infinite:
+/// the measured event never happened.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct FigureComparison {
-    /// `METRIC:AGG`.
+    /// The metric and aggregation, as `METRIC:AGG`.
     pub figure: String,
-    /// Unit of the values; of a rate it is per node-hour.
+    /// The unit of the values. Rates are per node-hour.
     pub unit: &'static str,
-    /// `higher` or `lower`.
+    /// The direction that is better: `higher` or `lower`.
     pub better: &'static str,
     /// A's value.
     pub a: Option<f64>,
     /// B's value.
     pub b: Option<f64>,
-    /// For A and B: the number of samples that never happened, and of all samples. `None` for
+    /// The number of missing samples and the total number of samples, for A and for B. `None` for
     /// counters and gauges.
     pub missing: Option<[[u64; 2]; 2]>,
     /// B - A.
     pub difference: Option<f64>,
-    /// Its 95 % interval.
+    /// The 95% CI of the difference.
     pub interval: Interval<f64>,
-    /// The difference as a share of A.
+    /// The difference as a fraction of A's value.
     pub relative: Option<f64>,
-    /// Its 95 % interval.
+    /// The 95% CI of the relative difference.
     pub relative_interval: Interval<f64>,
-    /// How it was tested.
+    /// The name of the statistical test.
     pub test: &'static str,
     /// The p-value of the test.
     #[serde(rename = "chance")]
     pub p_value: f64,
-    /// The p-value, adjusted for testing all figures together (Holm).
+    /// The p-value, adjusted for testing all metrics together (Holm).
     #[serde(rename = "adjusted")]
     pub adjusted_p_value: f64,
     /// Which side is better.
     pub verdict: Verdict,
-    /// The smallest difference, as a share of A, that this number of seeds would detect with a
-    /// probability of 80 %.
+    /// The smallest difference, as a fraction of A's value, that this number of seeds detects with
+    /// 80% power.
     #[serde(rename = "smallest")]
     pub smallest_detectable: Option<f64>,
-    /// About how many more seeds it takes to detect the observed difference.
+    /// The estimated number of additional seeds needed to detect the observed difference.
     pub more_seeds: Option<u64>,
-    /// What to keep in mind; may be empty.
+    /// Caveats about the result. May be empty.
     pub note: String,
-    /// Events and node-hours of A and B; `None` if the figure does not count events.
+    /// Events and node-hours of A and B; `None` if the metric does not count events.
     pub events: Option<[(u64, f64); 2]>,
-    /// Whether there are enough runs for any difference at all to be detected.
+    /// Whether there are enough runs to detect any difference.
     #[serde(skip)]
     enough_runs: bool,
-    /// Positive if B is greater, negative if A is, also where one never happened.
+    /// Positive if B is greater and negative if A is greater, even if one value is infinite.
     #[serde(skip)]
     direction: f64,
-    /// The figure, parsed.
+    /// The parsed metric and aggregation.
     #[serde(skip)]
     spec: Figure,
-    /// The figure of each run of A and B, in the order of seeds.
+    /// The value in each run of A and B, ordered by seed.
     #[serde(skip)]
     runs: [Vec<(u64, Option<f64>)>; 2],
 }
 
-/// Which side is better in a figure.
+/// The outcome of comparing one metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
@@ -240,14 +240,14 @@ pub enum Verdict {
     Equal,
 }
 
-/// A condition and whether it holds.
+/// The result of checking a condition.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ConditionResult {
-    /// As it was written.
+    /// The condition as written.
     pub condition: String,
-    /// Whether it holds.
+    /// Whether the condition passes.
     pub passed: bool,
-    /// Which figures are worse, or why it cannot be judged.
+    /// The reason for a failure. Empty if the condition passes.
     pub why: String,
 }
 
@@ -320,31 +320,32 @@ impl Comparison {
         comparison
     }
 
-    /// How many figures have this verdict.
+    /// Returns the number of metrics with this verdict.
     pub fn count(&self, verdict: Verdict) -> usize {
         self.figures.iter().filter(|r| r.verdict == verdict).count()
     }
 
-    /// Everything, schema [`SCHEMA`].
+    /// Renders the full comparison as JSON with the schema [`SCHEMA`].
     pub fn json(&self) -> String {
-        // Strings, numbers, arrays and objects with string keys: nothing that could fail.
+        // Serializing strings, numbers, arrays and string-keyed objects cannot fail.
         sanitize_json(&serde_json::to_string_pretty(self).unwrap_or_default()).into_owned() + "\n"
     }
 
-    /// A plot of the relative differences with their intervals; `None` if there is none to draw.
+    /// Plots the relative differences with their confidence intervals. Returns `None` if no metric
+    /// has a relative difference.
     pub fn plot(&self) -> Option<Plot> {
         forest::plot(self)
     }
 }
 
 impl FigureComparison {
-    /// The name of the figure in words, for a picture.
+    /// Returns the metric's display name for a plot.
     pub(crate) fn noun(&self) -> String {
         with_spaces(&noun(&self.spec), &self.spec)
     }
 }
 
-/// The runs that are compared: those with common seeds, or all if there are none.
+/// Selects the runs to compare: the runs with common seeds, or all runs if no seed is common.
 fn pair<'a>(a: &'a Report, b: &'a Report) -> ([Vec<&'a Run>; 2], Pairing) {
     let has = |report: &Report, seed: u64| report.runs.iter().any(|r| r.seed == seed);
     let common_runs = |report: &'a Report, other: &Report| -> Vec<&'a Run> {
@@ -370,10 +371,10 @@ fn pair<'a>(a: &'a Report, b: &'a Report) -> ([Vec<&'a Run>; 2], Pairing) {
     (runs, seeds)
 }
 
-/// Thresholds that both reports have, and whether they hold over the runs that are compared.
+/// Evaluates the thresholds that both reports define over the compared runs.
 fn shared_thresholds([a, b]: [&Report; 2], runs: &[Vec<&Run>; 2]) -> Vec<SharedThreshold> {
     let holds = |side: usize, of: &Report, verdict: &report::ThresholdVerdict| {
-        // The report's own verdict rests on all its runs.
+        // The report's own verdict is based on all of its runs.
         let left_out = runs[side].len() < of.runs.len();
         let Some(threshold) = verdict.threshold().filter(|_| left_out) else {
             return verdict.passed;
@@ -396,8 +397,8 @@ fn shared_thresholds([a, b]: [&Report; 2], runs: &[Vec<&Run>; 2]) -> Vec<SharedT
     kept.collect()
 }
 
-/// What makes the sides hard to compare; with `facts` also facts that differ, for sides whose
-/// settings are not known.
+/// Lists reasons why the sides may not be comparable. With `facts`, also lists differing scenario
+/// facts, which is useful when the settings are unknown.
 fn warnings(a: &Report, b: &Report, seeds: &Pairing, facts: bool) -> Vec<String> {
     let mut warnings = Vec::new();
     for (side, report) in [("A", a), ("B", b)] {
@@ -405,13 +406,13 @@ fn warnings(a: &Report, b: &Report, seeds: &Pairing, facts: bool) -> Vec<String>
     }
     if !seeds.paired && seeds.a + seeds.b > 0 {
         warnings.push(
-            "no seed is common to both: compared without pairing, which needs more runs".to_owned(),
+            "A and B have no seeds in common; an unpaired comparison needs more runs".to_owned(),
         );
     }
     for (count, has, lacks) in [(seeds.left_out_a, 'A', 'B'), (seeds.left_out_b, 'B', 'A')] {
         if count > 0 {
             let runs = plural(count, "run");
-            warnings.push(format!("{runs} of {has} left out: {lacks} has no such seed"));
+            warnings.push(format!("skipped {runs} of {has} with no matching seed in {lacks}"));
         }
     }
     if a.scenario.name != b.scenario.name {
@@ -423,16 +424,13 @@ fn warnings(a: &Report, b: &Report, seeds: &Pairing, facts: bool) -> Vec<String>
         }
     }
     if a.version != b.version {
-        warnings.push(format!(
-            "made by different versions of the program: {} and {}",
-            a.version, b.version
-        ));
+        warnings.push(format!("different Wavetank versions: {} and {}", a.version, b.version));
     }
     warnings
 }
 
-/// A figure of both sides with its verdict. `adjusted` is its p-value after Holm, `level` the
-/// significance level of a single figure when all are tested together.
+/// Builds the comparison and verdict for one metric. `adjusted` is the Holm-adjusted p-value, and
+/// `level` is the per-metric significance level.
 fn compare_figure(
     sides: &test::Sides<'_>,
     figure: &Figure,
@@ -468,14 +466,14 @@ fn compare_figure(
     let power = power::analyse(sides, found, level);
     let mut note = found.notes.clone();
     if verdict == Verdict::None && adjusted <= SIGNIFICANCE && small {
-        note.push("there is a difference, below the margin".to_owned());
+        note.push("the difference is significant but below the margin".to_owned());
     } else if verdict == Verdict::None && found.p_value <= SIGNIFICANCE && adjusted > SIGNIFICANCE {
-        note.push("alone it would count; among all these figures it may be chance".to_owned());
+        note.push("not significant after correcting for multiple comparisons".to_owned());
     }
     if margin > 0.0
         && matches!(relative_interval, [Some(low), Some(high)] if low > -margin && high < margin)
     {
-        note.push("whatever difference there is, it is below the margin".to_owned());
+        note.push("the entire 95% CI is below the margin".to_owned());
     }
     let undecided = verdict == Verdict::None && !small;
     FigureComparison {
@@ -504,7 +502,7 @@ fn compare_figure(
     }
 }
 
-/// Events and node-hours of both sides, if the figure counts events.
+/// Returns the event count and node-hours of each side, if the metric counts events.
 fn events(sides: &test::Sides<'_>, figure: &Figure) -> Option<[(u64, f64); 2]> {
     let countable = figure.metric.kind == MetricKind::Counter && figure.metric.unit == Unit::Count;
     let events_and_hours = |runs: &[&Run]| {

@@ -1,7 +1,7 @@
-//! Differences in words: `7 times fewer false deaths`, `2.1 s later detection`.
+//! Describes differences in words, such as `7 times fewer false positives`.
 //!
-//! Large differences are given as a factor, others as a difference. A figure gets a phrase only if
-//! its difference is significant, both by the adjusted verdict and by the figure's own interval.
+//! Large differences are given as a factor. A metric gets a phrase only if both its adjusted
+//! verdict and its own confidence interval show a significant difference.
 
 use wavetank_sim_core::outcome::{MetricKind, Unit};
 
@@ -13,25 +13,26 @@ use crate::{
     vocabulary::{metric_noun, noun},
 };
 
-/// From this factor on, the difference of two times is given as a factor.
+/// The smallest ratio at which a difference in time is given as a factor.
 const MIN_TIME_FACTOR: f64 = 3.0;
-/// The same for counts and costs.
+/// The smallest ratio at which a difference in a count or cost is given as a factor.
 const MIN_FACTOR: f64 = 2.0;
 
-/// The words for less and for more of a figure, then the same after a factor: `3 times faster`.
+/// Returns the words for a decrease and an increase, followed by the forms used after a factor
+/// (`3 times faster`).
 fn comparatives(figure: &Figure) -> [&'static str; 4] {
     const LATE: [&str; 4] = ["earlier", "later", "faster", "slower"];
     const SLOW: [&str; 4] = ["faster", "slower", "faster", "slower"];
+    const LONG: [&str; 4] = ["shorter", "longer", "shorter", "longer"];
     const MANY: [&str; 4] = ["fewer", "more", "fewer", "as many"];
     const MUCH: [&str; 4] = ["less", "more", "less", "as much"];
     const HIGH: [&str; 4] = ["lower", "higher", "lower", "higher"];
     match (figure.metric.name, figure.metric.kind) {
         _ if figure.unit() != figure.metric.unit => MANY,
-        ("detection.suspect" | "detection.first" | "detection.all" | "notifications.time", _) => {
-            LATE
-        }
-        ("missed" | "bandwidth.node" | "bandwidth.zone" | "queue.depth", _) => MUCH,
+        ("detection.suspect" | "detection.first" | "detection.all", _) => LATE,
+        ("bandwidth.node" | "bandwidth.zone", _) => MUCH,
         ("packets.node", _) | (_, MetricKind::Counter) => MANY,
+        (_, MetricKind::Trend) if metric_noun(figure).ends_with(" time") => LONG,
         (_, MetricKind::Trend) => SLOW,
         (_, MetricKind::Gauge) => HIGH,
     }
@@ -40,14 +41,14 @@ fn comparatives(figure: &Figure) -> [&'static str; 4] {
 /// A significant difference in words.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Phrase {
-    /// For a sentence, with the noun: `2.1 s later detection`, or `3 to 16 times fewer false
-    /// deaths` if the interval is wide.
+    /// The form for a sentence, with the metric name: `2.1s later failure detection`, or
+    /// `3 to 16 times fewer false positives` if the interval is wide.
     pub clause: String,
-    /// For a table, without the noun but with the 95 % interval: `7 times fewer (3 to 16)`.
+    /// The form for a table cell, with the 95% CI instead of the name: `7 times fewer (3 to 16)`.
     pub cell: String,
 }
 
-/// The difference of a figure in words; `None` if it is not significant.
+/// Describes a metric's difference, or returns `None` if it is not significant.
 pub(super) fn phrase(row: &FigureComparison) -> Option<Phrase> {
     if !matches!(row.verdict, Verdict::Better | Verdict::Worse) || interval_contains_zero(row) {
         return None;
@@ -55,15 +56,16 @@ pub(super) fn phrase(row: &FigureComparison) -> Option<Phrase> {
     let noun = noun(&row.spec);
     if let (true, Some([[ma, na], [mb, nb]])) = (row.a.is_none() || row.b.is_none(), row.missing) {
         let cell = if mb == 0 {
-            format!("always instead of never in {ma} of {na} cases")
+            format!("always completed (was {} of {na} cases)", na - ma)
         } else {
-            format!("never in {mb} of {nb} cases instead of {ma} of {na}")
+            format!("never completed in {mb} of {nb} cases (was {ma} of {na})")
         };
-        return Some(Phrase { clause: format!("{} {cell}", metric_noun(&row.spec)), cell });
+        let process = metric_noun(&row.spec).trim_end_matches(" time");
+        return Some(Phrase { clause: format!("{process} {cell}"), cell });
     }
     let time = row.spec.unit() == Unit::Nanoseconds;
-    // There is no factor where a side is 0. Of times the difference is told then: a healing that
-    // takes no time is not one that never comes.
+    // A ratio is undefined if one side is 0. Report times as a difference in that case, because
+    // "none" would suggest that the event never happened.
     let ratio = row.relative.map(|share| 1.0 + share).filter(|ratio| *ratio > 0.0);
     let Some(difference) = row.difference.filter(|_| time || ratio.is_some()) else {
         return Some(phrase_with_zero_side(row, &noun));
@@ -96,13 +98,11 @@ pub(super) fn phrase(row: &FigureComparison) -> Option<Phrase> {
         ));
     }
     let share = libm::fabs(row.relative.unwrap_or_default());
-    let word = format!("% {word}");
-    Some(phrase_with_interval(share, sizes(row.relative_interval), &percent, &word, &noun))
+    Some(phrase_with_interval(share, sizes(row.relative_interval), &percent, word, &noun))
 }
 
-/// A size and its interval before a word such as `later`. A sentence gets the size if the interval
-/// is narrow, and else the interval, so that nobody quotes a number that is more precise than the
-/// runs.
+/// Builds a phrase from a size, its interval and a word such as `later`. The sentence form uses the
+/// interval instead of the size if the interval is wide, to avoid false precision.
 fn phrase_with_interval(
     size: f64,
     interval: Interval<f64>,
@@ -120,7 +120,7 @@ fn phrase_with_interval(
     Phrase { clause: format!("{quoted} {word} {noun}"), cell: format!("{text} {word} ({range})") }
 }
 
-/// Whether the figure's own interval contains zero.
+/// Whether the metric's own interval contains zero.
 fn interval_contains_zero(row: &FigureComparison) -> bool {
     let contains_zero = |interval: Interval<f64>| match interval {
         [None, None] => false,
@@ -130,10 +130,10 @@ fn interval_contains_zero(row: &FigureComparison) -> bool {
     contains_zero(if relative { row.relative_interval } else { row.interval })
 }
 
-/// The phrase for a figure that is zero on one side, so that there is no factor.
+/// The phrase for a metric that is zero on one side, so that there is no factor.
 fn phrase_with_zero_side(row: &FigureComparison, noun: &str) -> Phrase {
     let value = |side: usize| match row.events {
-        // Counts say more than rates, as long as both sides ran equally long.
+        // Counts are clearer than rates if both sides ran for about the same time.
         Some([a, b]) if libm::fabs(a.1 - b.1) <= 0.1 * a.1 => {
             brief([a, b][side].0 as f64, Unit::Count)
         }
@@ -152,25 +152,26 @@ fn phrase_with_zero_side(row: &FigureComparison, noun: &str) -> Phrase {
     Phrase { clause: format!("{} {noun} instead of none", value(1)), cell }
 }
 
-/// A factor: one decimal below ten.
+/// Formats a factor, with one decimal below 10.
 fn format_factor(factor: f64) -> String {
     let text = if factor < 9.95 { format!("{factor:.1}") } else { format!("{factor:.0}") };
     text.strip_suffix(".0").unwrap_or(&text).to_owned()
 }
 
-/// A share as a percentage without its sign: whole from one on.
+/// Formats a fraction as a percentage, with one decimal below 1%.
 fn percent(share: f64) -> String {
     let percent = 100.0 * share;
-    if percent < 0.95 { format!("{percent:.1}") } else { format!("{percent:.0}") }
+    if percent < 0.95 { format!("{percent:.1}%") } else { format!("{percent:.0}%") }
 }
 
-/// `3 to 16`, `at least 3`; empty without bounds, or if both are shown alike.
+/// Formats an interval as `3 to 16` or `at least 3`. Returns an empty string if there are no bounds
+/// or both bounds format identically.
 fn range(bounds: Interval<f64>, show: &dyn Fn(f64) -> String) -> String {
     match bounds.map(|bound| bound.map(show)) {
         [None, None] => String::new(),
         [Some(low), Some(high)] if low == high => String::new(),
         [Some(low), Some(high)] => {
-            // The unit once, where it is the same.
+            // Write a shared unit only once.
             let unit = |text: &str| text.split_once(' ').map(|(_, unit)| unit.to_owned());
             match low.split_once(' ') {
                 Some((number, of)) if unit(&high).as_deref() == Some(of) => {
@@ -184,8 +185,9 @@ fn range(bounds: Interval<f64>, show: &dyn Fn(f64) -> String) -> String {
     }
 }
 
-/// An upper bound for the rate of events that neither side had: `at most one in 5.7 node-hours`.
-/// `None` if there were events, or if the figure does not count events.
+/// Returns an upper bound on the rate of an event that neither side saw:
+/// `at most one in 5.7 node-hours`. Returns `None` if there were events or the metric does not
+/// count events.
 pub(super) fn bound_without_events(row: &FigureComparison) -> Option<String> {
     let events = row.events?;
     let none = events.iter().all(|(count, hours)| *count == 0 && *hours > 0.0);
@@ -193,11 +195,11 @@ pub(super) fn bound_without_events(row: &FigureComparison) -> Option<String> {
     none.then(|| format!("at most {}", rate_in_words(poisson::interval(0).1 / hours)))
 }
 
-/// A rate per node-hour; a rate below one as `one in ... node-hours`.
+/// Formats a rate per node-hour. A rate below 1 is written as `one in N node-hours`.
 pub fn rate_in_words(rate: f64) -> String {
     if rate < 1.0 {
         format!("one in {} node-hours", brief(1.0 / rate, Unit::Count))
     } else {
-        format!("{} a node-hour", brief(rate, Unit::Count))
+        format!("{} per node-hour", brief(rate, Unit::Count))
     }
 }

@@ -1,8 +1,8 @@
-//! Power analysis: which difference this number of runs could have detected, and how many more it
-//! would take to detect the observed one.
+//! Power analysis: the smallest detectable difference, and the number of additional runs needed to
+//! detect the observed one.
 //!
-//! Both with a power of 80 %, at the significance level of a single figure when all are tested
-//! together (Bonferroni, which is at least as strict as Holm).
+//! Both use 80% power and a Bonferroni-corrected significance level, which is at least as strict as
+//! Holm.
 
 use super::test::{Sides, TestResult};
 use crate::stats::{
@@ -10,25 +10,25 @@ use crate::stats::{
     student::critical_value,
 };
 
-/// Twice the 20 % that a power of 80 % leaves: [`critical_value`] is two-sided.
+/// Beta for 80% power, doubled because [`critical_value`] is two-sided.
 const TWO_SIDED_BETA: f64 = 0.4;
 /// Degrees of freedom at which the t distribution equals the normal one.
 const NORMAL_DEGREES_OF_FREEDOM: f64 = 1e6;
-/// Numbers of seeds above this multiple of those run are not reported.
+/// Seed estimates above this multiple of the current seed count are not reported.
 const MAX_SEEDS_FACTOR: f64 = 10_000.0;
 
-/// What more or other seeds could show about a figure.
+/// The result of a power analysis for one metric.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct PowerAnalysis {
-    /// The smallest difference that would be detected, in the figure's unit.
+    /// The smallest difference that would be detected, in the metric's unit.
     pub smallest: Option<f64>,
     /// Further seeds needed to detect the observed difference.
     pub more_seeds: Option<u64>,
-    /// Whether there are enough runs for any difference at all to be detected.
+    /// Whether there are enough runs to detect any difference.
     pub enough_runs: bool,
 }
 
-/// For a figure that was tested at the significance level `level`.
+/// Analyzes the power of a test at the significance level `level`.
 pub(super) fn analyse(sides: &Sides<'_>, found: &TestResult, level: f64) -> PowerAnalysis {
     let [seeds_a, seeds_b] = sides.runs.map(|runs| runs.len() as f64);
     let seeds = seeds_a.min(seeds_b);
@@ -60,19 +60,20 @@ pub(super) fn analyse(sides: &Sides<'_>, found: &TestResult, level: f64) -> Powe
     }
 }
 
-/// The smallest p-value that exchanged runs can give: that of sides which do not overlap.
+/// Returns the smallest p-value that a permutation test can produce, which occurs when the sides do
+/// not overlap.
 fn least_p_value(paired: bool, [a, b]: [u32; 2]) -> f64 {
     if paired {
         return libm::exp2(1.0 - f64::from(a));
     }
-    // Of all choices of A's runs among those of both, one is so far from zero; with equal numbers
-    // of runs also the one that swaps A and B.
+    // Only one assignment of runs to A is this extreme. With equal run counts, the assignment that
+    // swaps A and B is too.
     let choices = (1..=a).fold(1.0, |all, i| all * f64::from(b + i) / f64::from(i));
     if a == b { 2.0 / choices } else { 1.0 / choices }
 }
 
-/// The same for rare events, from those of A and of B: the smallest count of B that differs from
-/// A's, and how many more runs it takes if both rates stay the same. `value_a` is the figure of A.
+/// Analyzes the power for rare events: the smallest count in B that differs significantly from A,
+/// and the additional runs needed if both rates stay constant. `value_a` is A's value.
 fn analyse_counts(
     a: EventsAndExposure,
     b: EventsAndExposure,
@@ -94,7 +95,7 @@ fn analyse_counts(
         high += high / 20;
     }
     let more = decided(high).then(|| libm::ceil(seeds * (high as f64 / 100.0 - 1.0)) as u64);
-    // The figure may be a rate or a sum, so it is scaled.
+    // The metric may be a rate or a sum, so it is scaled.
     let difference = |n: u64| value_a * (n as f64 / b.1 / (a.0 as f64 / a.1) - 1.0);
     let more_seeds = more.map(|m| m.max(1));
     PowerAnalysis { smallest: smallest.map(difference), more_seeds, enough_runs: true }

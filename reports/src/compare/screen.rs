@@ -1,5 +1,5 @@
-//! A comparison on a terminal: a row for each topic, thresholds, what to do next, and the summary
-//! last. It fits 24 lines of 80 columns; rows that do not fit are left out and counted.
+//! Renders a comparison for a terminal: one row per topic, thresholds, next steps and the summary.
+//! The output fits 24 lines of 80 columns. Rows that do not fit are only counted.
 
 use wavetank_sim_core::sanitize::sanitize;
 
@@ -19,25 +19,25 @@ use crate::{
     vocabulary,
 };
 
-/// The longest name of a figure.
+/// The maximum width of a metric's display name.
 const MAX_NAME_WIDTH: usize = 30;
-/// Lines of settings where the sentence does not name them.
+/// The maximum number of lines for settings that the summary does not name.
 const MAX_SETTINGS_LINES: usize = 2;
-/// With fewer seeds the rows do not say how many more are needed; the suggested command has at least
-/// this many.
+/// The minimum seed count to suggest. With fewer seeds, rows do not estimate how many more are
+/// needed.
 const MIN_SEEDS: u64 = 12;
-/// More additional seeds than this multiple of those run (taken as at least [`MIN_SEEDS`]) are not
-/// suggested.
+/// The maximum number of additional seeds to suggest, as a multiple of the current count (or of
+/// [`MIN_SEEDS`], if that is larger).
 const MAX_SEEDS_FACTOR: u64 = 4;
 
 impl Comparison {
-    /// For a terminal: a row for each topic and the summary, on 24 lines. With `full` all figures
-    /// stand before it.
+    /// Renders a 24-line terminal summary with one row per topic. With `full`, all metrics are
+    /// listed first.
     pub fn text(&self, options: &RenderOptions) -> String {
         sanitize(&render(self, options), options.color).into_owned()
     }
 
-    /// A row for each topic.
+    /// Returns a table with one row per topic.
     pub(crate) fn topics(&self) -> Table {
         table(&sentence::representative_rows(self))
     }
@@ -52,7 +52,7 @@ fn render(c: &Comparison, options: &RenderOptions) -> String {
     head(&mut page, c);
     let changes = sentence::changes(&c.settings);
     if !options.full && !changes.is_empty() && !c.summary.starts_with(&changes) {
-        let changes = without_controls(&format!("B has {changes}"));
+        let changes = without_controls(&format!("Changes in B: {changes}"));
         for line in wrap_to(&changes, page.width, MAX_SETTINGS_LINES) {
             page.line(&line);
         }
@@ -68,7 +68,7 @@ fn render(c: &Comparison, options: &RenderOptions) -> String {
     page.out + &end.out
 }
 
-/// Whether the comparison is good or bad news.
+/// Returns the overall tone of the comparison.
 pub(super) fn tone(c: &Comparison) -> Tone {
     match (c.passed, c.count(Verdict::Worse), c.count(Verdict::Better)) {
         (false, ..) | (_, 1.., 0) => Tone::Bad,
@@ -88,16 +88,16 @@ fn head(page: &mut TextPage, c: &Comparison) {
     }
 }
 
-/// Thresholds, with the sides on which they hold, and conditions.
+/// Writes the threshold results for each side, then the conditions.
 fn thresholds_and_conditions(page: &mut TextPage, c: &Comparison) {
     if c.thresholds.len() + c.conditions.len() > 0 {
         page.line("");
     }
     for t in c.thresholds.iter().filter(|t| !(t.a && t.b)) {
         let who = match (t.a, t.b) {
-            (true, _) => "holds with A, not with B",
-            (_, true) => "holds with B, not with A",
-            _ => "holds with neither",
+            (true, _) => "passes for A, fails for B",
+            (_, true) => "fails for A, passes for B",
+            _ => "fails for A and B",
         };
         let (mark, code) = if t.b { ("✓", style::NONE) } else { ("✗", style::RED) };
         page.paragraph(2, code, &format!("{mark} {}: {} {who}", t.metric, t.expression));
@@ -106,11 +106,11 @@ fn thresholds_and_conditions(page: &mut TextPage, c: &Comparison) {
     let words = match (holding, c.thresholds.len()) {
         (0, _) => String::new(),
         (n, all) if n == all => all_hold(all),
-        (1, _) => "1 more threshold holds".to_owned(),
-        (n, _) => format!("{n} more thresholds hold"),
+        (1, _) => "1 more threshold passes".to_owned(),
+        (n, _) => format!("{n} more thresholds pass"),
     };
     if !words.is_empty() {
-        page.line(&format!("  {} {words} with A and B", page.style(style::GREEN, "✓")));
+        page.line(&format!("  {} {words} for A and B", page.style(style::GREEN, "✓")));
     }
     for judged in &c.conditions {
         let (mark, code, why) = if judged.passed {
@@ -118,18 +118,18 @@ fn thresholds_and_conditions(page: &mut TextPage, c: &Comparison) {
         } else {
             ("✗", style::RED, format!(": {}", judged.why))
         };
-        page.paragraph(2, code, &format!("{mark} must not be worse: {}{why}", judged.condition));
+        page.paragraph(2, code, &format!("{mark} regression check: {}{why}", judged.condition));
     }
 }
 
-/// The command that runs more seeds, and where all figures and pictures are.
+/// Writes the command that runs more seeds, and where to find the full report.
 fn next_steps(page: &mut TextPage, c: &Comparison, options: &RenderOptions) {
     let more = sentence::representative_rows(c).into_iter().filter_map(seeds_to_decide).max();
     let all = more.map(|more| (c.seeds.a as u64 + more).max(MIN_SEEDS));
     let seeds = all.zip(c.seeds.first).and_then(|(all, first)| seeds_option(first, all));
     if let Some(seeds) = seeds.filter(|_| !c.more_seeds_command.is_empty()) {
         let step = Step {
-            why: "To decide what is open:".to_owned(),
+            why: "Run more seeds:".to_owned(),
             command: [&c.more_seeds_command[..], &["--seeds".to_owned(), seeds]].concat(),
         };
         for line in page.step(&step) {
@@ -142,14 +142,14 @@ fn next_steps(page: &mut TextPage, c: &Comparison, options: &RenderOptions) {
     };
     let figures = match c.figures.len() {
         _ if options.full => String::new(),
-        1 => format!("More on the figure{settings}: --full. "),
-        n => format!("All {n} figures{settings}: --full. "),
+        1 => format!("Metric details{settings}: --full. "),
+        n => format!("All {n} metrics{settings}: --full. "),
     };
     let picture = options.pictures("compare.html");
-    page.paragraph(0, style::FAINT, &format!("{figures}Picture: {picture}"));
+    page.paragraph(0, style::FAINT, &format!("{figures}Report: {picture}"));
 }
 
-/// A row for each figure with a finding, at most `max_rows`, and the names of the others.
+/// Writes up to `max_rows` metrics with findings, then the names of the unchanged metrics.
 fn topics(page: &mut TextPage, all: &[&FigureComparison], max_rows: usize) {
     let (found, same): (Vec<&FigureComparison>, Vec<&FigureComparison>) =
         all.iter().partition(|row| has_finding(row));
@@ -164,18 +164,18 @@ fn topics(page: &mut TextPage, all: &[&FigureComparison], max_rows: usize) {
     }
     if !same.is_empty() {
         let names: Vec<String> = same.iter().map(|row| vocabulary::noun(&row.spec)).collect();
-        page.paragraph(2, style::FAINT, &format!("= the same with both: {}", names.join(", ")));
+        page.paragraph(2, style::FAINT, &format!("= unchanged: {}", names.join(", ")));
     }
 }
 
-/// Whether there is more to say about a figure than that it is the same on both sides.
+/// Returns whether a metric deserves its own row.
 fn has_finding(row: &FigureComparison) -> bool {
     phrases::phrase(row).is_some()
         || row.verdict == Verdict::None
         || vocabulary::priority(&row.spec) == 0
 }
 
-/// Figures in words: both values, and the difference.
+/// Metrics in words: both values, and the difference.
 fn table(rows: &[&FigureComparison]) -> Table {
     let row = |row: &&FigureComparison| {
         let noun = vocabulary::noun(&row.spec);
@@ -190,25 +190,24 @@ fn table(rows: &[&FigureComparison]) -> Table {
         let [a, b] = [row.a, row.b].map(|v| Cell::from(words::value(row, v)));
         vec![Cell::new(format!("{mark} {name}"), tone), a, b, Cell::new(words, tone)]
     };
-    Table::new(&["", ">A", ">B", "B (95 % interval)"], rows.iter().map(row))
+    Table::new(&["", ">A", ">B", "B vs. A (95% CI)"], rows.iter().map(row))
 }
 
-/// How many more seeds would decide an open figure, if that is a reasonable number.
+/// Returns the additional seeds needed to resolve an inconclusive metric, if that number is
+/// practical.
 fn seeds_to_decide(row: &FigureComparison) -> Option<u64> {
     let seeds = row.runs[0].len() as u64;
     let more = row.more_seeds.filter(|_| row.verdict == Verdict::None)?;
     (more <= MAX_SEEDS_FACTOR * seeds.max(MIN_SEEDS)).then_some(more)
 }
 
-/// Why no difference is shown, and how many more seeds may show one.
+/// Describes a result that is not significant.
 fn undecided(row: &FigureComparison) -> String {
     match (phrases::bound_without_events(row), seeds_to_decide(row)) {
         (Some(most), _) => most,
-        (None, _) if row.verdict == Verdict::Equal => "the same".to_owned(),
-        (None, Some(_)) if (row.runs[0].len() as u64) < MIN_SEEDS => {
-            "too few seeds to tell".to_owned()
-        }
-        (None, Some(more)) => format!("open; about {more} more seeds may tell"),
-        _ => "no difference shown".to_owned(),
+        (None, _) if row.verdict == Verdict::Equal => "unchanged".to_owned(),
+        (None, Some(_)) if (row.runs[0].len() as u64) < MIN_SEEDS => "too few seeds".to_owned(),
+        (None, Some(more)) => format!("needs about {more} more seeds"),
+        _ => "not significant".to_owned(),
     }
 }

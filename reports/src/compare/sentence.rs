@@ -1,26 +1,25 @@
-//! A comparison in one sentence that can be quoted: what was changed, its effect, and on how many
-//! seeds that rests.
+//! Summarizes a comparison in one sentence: the change, its effect and the number of seeds.
 
 use super::{Comparison, FigureComparison, SettingDifference, Verdict, phrases, words};
 use crate::{keys, report::Figure, vocabulary};
 
-/// Largest number of differences in a sentence; the others are counted.
+/// The maximum number of differences named in a sentence. The rest are only counted.
 const MAX_CLAIMS: usize = 3;
-/// Largest number of changed settings that a sentence names, and the longest value of one.
+/// The maximum number of changed settings named in a sentence.
 const MAX_SETTINGS: usize = 3;
 const MAX_VALUE_CHARS: usize = 24;
-/// The longest name of a side.
+/// The maximum length of a side's label.
 const MAX_LABEL_CHARS: usize = 40;
-/// Largest number of thresholds that a sentence names.
+/// Maximum number of thresholds that a sentence names.
 const MAX_THRESHOLDS: usize = 2;
 
-/// `suspicion_mult 6 instead of 4: 7 times fewer false deaths (20 seeds, 95 % sure)`, without a
-/// full stop.
+/// Returns the summary without a final period: `suspicion_mult 6 instead of 4: 7 times fewer false
+/// positives (20 seeds, 95% confidence)`.
 pub(super) fn summary(c: &Comparison) -> String {
     format!("{}: {}", subject(c), findings(c))
 }
 
-/// The subject of the sentence: what was changed from A to B.
+/// Describes the change from A to B.
 fn subject(c: &Comparison) -> String {
     let long = |s: &&SettingDifference| {
         [&s.a, &s.b].into_iter().flatten().any(|v| v.chars().count() > MAX_VALUE_CHARS)
@@ -33,7 +32,7 @@ fn subject(c: &Comparison) -> String {
         [&c.a, &c.b].map(|side| if side.label.is_empty() { &side.name } else { &side.label });
     let short = |label: &String| !label.is_empty() && label.chars().count() <= MAX_LABEL_CHARS;
     match own.len() {
-        0 if a == b && short(a) => format!("{a} against itself"),
+        0 if a == b && short(a) => format!("{a} vs. itself"),
         n if n > 0 && b.starts_with(&format!("{a} with ")) => format!("{n} settings changed"),
         _ if a != b && short(a) && short(b) => format!("{b} instead of {a}"),
         _ => "B instead of A".to_owned(),
@@ -47,7 +46,7 @@ pub fn changes(settings: &[SettingDifference]) -> String {
     let paths: Vec<String> = settings.iter().map(|s| s.key.clone()).collect();
     let change = |(setting, name): (&&SettingDifference, String)| {
         let name = match setting.key.as_str() {
-            // Names of presets speak for themselves.
+            // A preset name needs no label.
             "cluster.preset" | "preset" => String::new(),
             key if key.starts_with("timeline.") => name.replace('.', " ") + " ",
             _ => name + " ",
@@ -62,24 +61,24 @@ pub fn changes(settings: &[SettingDifference]) -> String {
     settings.iter().zip(keys::short_names(&paths)).map(change).collect::<Vec<_>>().join(", ")
 }
 
-/// What the runs show, and what they leave open.
+/// Describes the significant and the inconclusive results.
 fn findings(c: &Comparison) -> String {
     if c.figures.is_empty() {
-        return "no figure is on both sides".to_owned();
+        return "A and B have no metrics in common".to_owned();
     }
-    // What is counted by labels can differ though the histories are the same.
+    // Metrics that depend on labels can differ even if the digests match.
     if c.identical && c.count(Verdict::Equal) == c.figures.len() {
-        return "no difference at all, since every run has the same history".to_owned();
+        return "no difference, all runs are identical".to_owned();
     }
     let (runs, rows) = (words::runs(&c.seeds), rows_to_mention(c));
     let claims = claims(c, MAX_CLAIMS);
     if claims.is_none() && c.seeds.a.min(c.seeds.b) < 2 {
-        return "no difference shown, since one run says nothing about the next".to_owned();
+        return "a single run is too few to show a difference".to_owned();
     }
     let mut parts = undecided(&rows, claims.is_none());
     parts.extend(too_few_seeds([c]));
     match claims {
-        Some(claims) => parts.insert(0, format!("{claims} ({runs}, 95 % sure)")),
+        Some(claims) => parts.insert(0, format!("{claims} ({runs}, 95% confidence)")),
         None => {
             if let Some(last) = parts.last_mut() {
                 *last = format!("{last} ({runs})");
@@ -91,14 +90,14 @@ fn findings(c: &Comparison) -> String {
 }
 
 impl Comparison {
-    /// What the runs show, in a few words: at most `max` differences, and thresholds that only one
-    /// side breaks.
+    /// Returns a short summary: up to `max` differences, and the thresholds that fail on only one
+    /// side.
     pub fn briefly(&self, max: usize) -> String {
-        let claims = claims(self, max).unwrap_or_else(|| "no difference shown".to_owned());
+        let claims = claims(self, max).unwrap_or_else(|| "no significant difference".to_owned());
         [claims].into_iter().chain(broken_thresholds(self)).collect::<Vec<_>>().join("; ")
     }
 
-    /// What is worse in B, leaving out the topics of these figures: at most `max` differences.
+    /// Describes up to `max` regressions in B outside the topics of the given metrics. Returns
     /// `None` if there are none.
     pub fn regressions_besides(&self, figures: &[Figure], max: usize) -> Option<String> {
         let is_loss = |row: &&FigureComparison| {
@@ -114,12 +113,13 @@ impl Comparison {
     }
 }
 
-/// At most `max` significant differences, and how many more there are; `None` if there are none.
+/// Describes up to `max` significant differences and counts the rest. Returns `None` if there are
+/// none.
 pub(crate) fn claims(c: &Comparison, max: usize) -> Option<String> {
     claims_about(&rows_to_mention(c), max)
 }
 
-/// The figures that [`claims`] names, each with a number that is positive if B is greater.
+/// The metrics that [`claims`] names, each with a number that is positive if B is greater.
 pub(crate) fn claimed_figures(c: &Comparison, max: usize) -> Vec<(Figure, f64)> {
     let rows = rows_to_mention(c).into_iter().filter(|row| phrases::phrase(row).is_some());
     rows.take(max).map(|row| (row.spec, row.direction)).collect()
@@ -135,8 +135,8 @@ fn claims_about(rows: &[&FigureComparison], max: usize) -> Option<String> {
     (!claims.is_empty()).then(|| claims[..claims.len().min(max)].join(", ") + &more)
 }
 
-/// The figures that the sentence mentions. Causes and symptoms ([`vocabulary::is_primary_outcome`])
-/// are left out if a more important figure differs, unless the user named the figures.
+/// Selects the metrics to mention. Causes and symptoms (see [`vocabulary::is_primary_outcome`]) are
+/// omitted if a more important metric differs, unless the user requested them.
 fn rows_to_mention(c: &Comparison) -> Vec<&FigureComparison> {
     let mut rows = representative_rows(c);
     let is_primary =
@@ -147,9 +147,10 @@ fn rows_to_mention(c: &Comparison) -> Vec<&FigureComparison> {
     rows
 }
 
-/// Figures without a significant difference: with `all` every one, else only false deaths.
+/// Describes the metrics without a significant difference: all of them if `all` is set, otherwise
+/// only false positives.
 fn undecided(rows: &[&FigureComparison], all: bool) -> Vec<String> {
-    const FALSE_POSITIVES: &str = "false deaths";
+    const FALSE_POSITIVES: &str = "false positives";
     let insignificant = rows.iter().filter(|row| phrases::phrase(row).is_none());
     let (none, some): (Vec<&FigureComparison>, Vec<&FigureComparison>) = insignificant
         .filter(|row| !lacks_seeds(row) && (all || vocabulary::topic(&row.spec) == FALSE_POSITIVES))
@@ -157,24 +158,24 @@ fn undecided(rows: &[&FigureComparison], all: bool) -> Vec<String> {
     let names: Vec<&str> = some.iter().map(|row| vocabulary::topic(&row.spec)).collect();
     let mut parts = Vec::new();
     if !names.is_empty() {
-        parts.push(format!("no difference shown in {}", topic_list(&names)));
+        parts.push(format!("no significant difference in {}", topic_list(&names)));
     }
     let of_false_positives =
         none.iter().find(|row| vocabulary::topic(&row.spec) == FALSE_POSITIVES);
     parts.extend(
-        of_false_positives.map(|row| format!("no {} with either", vocabulary::noun(&row.spec))),
+        of_false_positives.map(|row| format!("no {} on either side", vocabulary::noun(&row.spec))),
     );
     parts
 }
 
-/// The first of these topics, and whether there are more.
+/// Lists the first few topics, with an ellipsis if there are more.
 fn topic_list(topics: &[&str]) -> String {
     let more = if topics.len() > MAX_CLAIMS + 1 { ", ..." } else { "" };
     topics[..topics.len().min(MAX_CLAIMS + 1)].join(", ") + more
 }
 
-/// Names the topics in which so few seeds could show no difference, however large; `None` if there
-/// are none.
+/// Names the topics that have too few seeds for any difference to be significant, or returns
+/// `None`.
 pub(crate) fn too_few_seeds<'a>(
     comparisons: impl IntoIterator<Item = &'a Comparison>,
 ) -> Option<String> {
@@ -188,12 +189,12 @@ pub(crate) fn too_few_seeds<'a>(
     (!topics.is_empty()).then(|| format!("too few seeds to compare {}", topic_list(&topics)))
 }
 
-/// Whether the sides differ in a figure, and no difference could be shown with so few seeds.
+/// Returns whether the values differ but there are too few seeds for significance.
 fn lacks_seeds(row: &FigureComparison) -> bool {
     row.direction != 0.0 && !row.enough_runs && row.more_seeds.is_some()
 }
 
-/// Thresholds that only one side breaks.
+/// Describes the thresholds that fail on only one side.
 fn broken_thresholds(c: &Comparison) -> Vec<String> {
     let held_by = |a: bool, b: bool| -> Vec<String> {
         let limits = c.thresholds.iter().filter(|t| t.a == a && t.b == b);
@@ -206,16 +207,16 @@ fn broken_thresholds(c: &Comparison) -> Vec<String> {
     let (broken, mended) = (held_by(true, false), held_by(false, true));
     let mut parts = Vec::new();
     if !broken.is_empty() {
-        parts.push(format!("breaks {}", list(&broken)));
+        parts.push(format!("now fails {}", list(&broken)));
     }
     if !mended.is_empty() {
-        parts.push(format!("keeps {}, which the other breaks", list(&mended)));
+        parts.push(format!("now passes {}", list(&mended)));
     }
     parts
 }
 
-/// The figures to show: those that the user named, or else one for each topic. That is the most
-/// important one with a significant difference, and another one if it differs in the other
+/// Selects the metrics to show: the requested ones, or else one per topic. A topic is represented
+/// by its most important significant difference, plus a second metric if one moves in the opposite
 /// direction.
 pub(super) fn representative_rows(c: &Comparison) -> Vec<&FigureComparison> {
     let mut rows: Vec<&FigureComparison> = c.figures.iter().collect();
@@ -232,7 +233,7 @@ pub(super) fn representative_rows(c: &Comparison) -> Vec<&FigureComparison> {
         }
         topics.push(topic);
         let of_topic = || rows.iter().filter(|r| vocabulary::topic(&r.spec) == topic);
-        // That something never happens matters more than how long it takes otherwise.
+        // An event that never completes matters more than its duration in other cases.
         let shown = |verdict: Verdict| {
             of_topic()
                 .filter(|r| r.verdict == verdict && phrases::phrase(r).is_some())

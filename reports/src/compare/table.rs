@@ -12,7 +12,7 @@ use crate::format::{
 const MAX_ANNOTATIONS: usize = 10;
 
 impl Comparison {
-    /// A line for each figure.
+    /// Renders CSV with one row per metric.
     pub fn csv(&self) -> String {
         let mut out = String::from(
             "figure,unit,better,a,b,difference,low,high,relative,relative_low,relative_high,test,chance,adjusted,\
@@ -49,8 +49,8 @@ impl Comparison {
         out
     }
 
-    /// A line for each figure, side and seed. The value is empty if what is measured never happened
-    /// or if the run does not have it.
+    /// Renders CSV with one row per metric, side and seed. The value is empty if it is infinite or
+    /// the run lacks the metric.
     pub fn runs_csv(&self) -> String {
         let mut out = String::from("figure,side,seed,value,unit\n");
         for row in &self.figures {
@@ -66,16 +66,17 @@ impl Comparison {
         out
     }
 
-    /// GitHub annotations: errors for conditions that fail, warnings for other figures that are
-    /// worse. Those beyond the number that GitHub shows follow as plain lines.
+    /// Renders GitHub annotations: errors for failed conditions and warnings for regressions.
+    /// Annotations beyond GitHub's limit are printed as plain lines.
     pub fn github(&self) -> String {
         let broken = self.conditions.iter().filter(|condition| !condition.passed);
-        let broken =
-            broken.map(|c| format!("must not be worse: {}: {}", c.condition, c.why)).collect();
+        let broken = broken
+            .map(|c| format!("regression check failed: {}: {}", c.condition, c.why))
+            .collect();
         let worse = self.figures.iter().filter(|row| row.verdict == Verdict::Worse);
         let worse = worse.map(|row| {
             let [a, b] = [row.a, row.b].map(|v| words::value(row, v));
-            format!("{}: worse, {a} to {b}, {}", row.figure, words::difference(row))
+            format!("{} regressed from {a} to {b}: {}", row.figure, words::difference(row))
         });
         let (mut out, mut more) = (String::new(), Vec::new());
         for (level, mut texts) in [("error", broken), ("warning", worse.collect::<Vec<String>>())] {

@@ -1,13 +1,13 @@
-//! Tests a figure of both sides, with the test that fits it.
+//! Selects and runs the statistical test for a metric.
 //!
-//! | figure | test |
+//! | metric | test |
 //! |---|---|
-//! | means of samples, levels; bytes; counts of many | t over runs ([`Difference`]) |
-//! | percentiles, extremes | exchanged runs ([`PooledRuns`]) |
-//! | counts of few and small shares, when runs look independent | two Poisson rates ([`rates`]) |
-//! | other shares | as means: the sum of parts over the sum of wholes |
-//! | means where samples are missing | signed ranks of the runs |
-//! | percentiles that are infinite | share of missing samples, exchanged runs |
+//! | means of samples or gauges; bytes; large counts | t-test over runs ([`Difference`]) |
+//! | percentiles, min, max | permutation test over runs ([`PooledRuns`]) |
+//! | small counts and fractions of independent events | two Poisson rates ([`rates`]) |
+//! | other fractions | t-test on the ratio of sums |
+//! | means with missing samples | signed-rank test over runs |
+//! | infinite percentiles | permutation test on the fraction of missing samples |
 
 use wavetank_sim_core::{
     outcome::{Metric, MetricKind, Unit},
@@ -31,31 +31,31 @@ use crate::{
 
 /// With more events per run than this, a count is treated as a sum, not as a number of rare events.
 const MAX_POISSON_EVENTS: f64 = 20.0;
-/// From this share on, events are too frequent among their cases for the Poisson distribution.
+/// At or above this fraction, events are too frequent for the Poisson approximation.
 const MAX_POISSON_SHARE: f64 = 0.1;
-/// The p-value below which runs differ too much for independent events.
+/// The p-value below which the runs vary too much for the events to be independent.
 const OVERDISPERSION_LEVEL: f64 = 0.05;
-/// The least and the greatest are percentiles too.
+/// The minimum and maximum are treated as percentiles.
 const LEAST: Percent = Percent::thousandths(0);
 const GREATEST: Percent = Percent::thousandths(100_000);
 
 /// The runs that are compared.
 pub(super) struct Sides<'a> {
-    /// Of A and of B; where they are paired, by seed.
+    /// The runs of A and of B, ordered by seed if they are paired.
     pub runs: [&'a [&'a Run]; 2],
     pub paired: bool,
     pub permutations: &'a Permutations,
 }
 
 impl Sides<'_> {
-    /// The number of runs over which counts are added up. Sums over different numbers of runs
-    /// cannot be compared, so the count is then that of one run.
+    /// Returns the number of runs that counts are summed over. If the sides have different numbers
+    /// of runs, counts are compared per run instead.
     fn summed_runs(&self) -> f64 {
         let [a, b] = self.runs.map(<[_]>::len);
         if a == b { a as f64 } else { 1.0 }
     }
 
-    /// The values of a figure; `None` if a side does not have it.
+    /// Returns the values for A and B, or `None` if either side lacks the metric.
     fn values(&self, figure: &Figure) -> Option<[f64; 2]> {
         let value = |runs: &[&Run]| {
             let value = figure.value_over(runs.iter().copied())?;
@@ -66,20 +66,20 @@ impl Sides<'_> {
     }
 }
 
-/// What a test found.
+/// The result of a statistical test.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TestResult {
-    /// A's value of the figure.
+    /// A's value.
     pub a: f64,
-    /// B's value of the figure.
+    /// B's value.
     pub b: f64,
     /// B - A.
     pub difference: f64,
     /// Positive if B is greater, negative if A is, zero if that is unknown.
     pub direction: f64,
-    /// 95 % interval of the difference.
+    /// 95% CI of the difference.
     pub interval: Interval<f64>,
-    /// 95 % interval of the quotient of B and A, for tests that give one.
+    /// The 95% CI of the ratio B / A, for tests that provide one.
     pub ratio: Option<Interval<f64>>,
     pub p_value: f64,
     /// Name of the test, as reports show it.
@@ -88,13 +88,13 @@ pub(super) struct TestResult {
     pub standard_error: Option<(f64, f64)>,
     /// Events and exposure of A and B, where they were tested.
     pub counts: Option<[(u64, f64); 2]>,
-    /// For A and B: the number of samples that never happened, and of all samples.
+    /// The number of missing samples and the total number of samples, for A and for B.
     pub missing: Option<[[u64; 2]; 2]>,
-    /// What to keep in mind.
+    /// Caveats about the result.
     pub notes: Vec<String>,
 }
 
-/// Tests a figure; `None` if a side does not have it.
+/// Tests a metric. Returns `None` if either side lacks it.
 pub(super) fn test(sides: &Sides<'_>, figure: &Figure) -> Option<TestResult> {
     let [a, b] = sides.values(figure)?;
     let (difference, direction) = (b - a, minus(b, a));
@@ -129,10 +129,10 @@ fn mean(sides: &Sides<'_>, part: impl Fn(&Run) -> (f64, f64), base: TestResult) 
     }
 }
 
-const ONE_RUN: &str = "one run says nothing about the next";
+const ONE_RUN: &str = "a single run is too few to estimate variance";
 
-/// Tests a count as the mean over the runs. The figure is their sum, if there are as many on both
-/// sides.
+/// Tests a count through its per-run mean. The reported value is the sum if both sides have the
+/// same number of runs.
 fn count(sides: &Sides<'_>, part: impl Fn(&Run) -> (f64, f64), base: TestResult) -> TestResult {
     let (difference, runs) = (base.difference, sides.summed_runs());
     let found = mean(sides, part, base);
@@ -151,7 +151,7 @@ fn counter(sides: &Sides<'_>, figure: &Figure, base: TestResult) -> TestResult {
         Some(RunMetric::Count(count)) => Some(*count),
         _ => None,
     };
-    // The count of a run, and what it is divided by.
+    // A run's count and its denominator.
     let counted = |run: &Run| {
         let weight = match figure.aggregate {
             Aggregate::Rate => run.exposure_of(figure.metric.name),
@@ -193,8 +193,8 @@ fn counter(sides: &Sides<'_>, figure: &Figure, base: TestResult) -> TestResult {
     let is_sum = figure.aggregate == Aggregate::Count;
     let mut found = if is_sum { count(sides, floats, base) } else { mean(sides, floats, base) };
     if figure.metric.unit == Unit::Count && (sum_a.0 == 0 || sum_b.0 == 0) {
-        // Runs without events do not differ, so their spread says nothing about how rare events
-        // are. Events that come in clumps tell less than as many independent ones.
+        // Runs without events have no variance, so it cannot bound the event rate. Clustered events
+        // carry less information than independent ones.
         let [a, b] = [(&a, sum_a), (&b, sum_b)].map(|(runs, (events, weight))| {
             let dispersion = poisson::overdispersion(runs, OVERDISPERSION_LEVEL).unwrap_or(1.0);
             (libm::rint(events as f64 / dispersion) as u64, weight)
@@ -202,18 +202,18 @@ fn counter(sides: &Sides<'_>, figure: &Figure, base: TestResult) -> TestResult {
         found.ratio = Some(rates::ratio_interval(a, b));
     }
     if figure.metric.unit == Unit::Count && few && overdispersed {
-        found.notes.push("events come in clumps, so whole runs were compared".to_owned());
+        found.notes.push("events are clustered, so per-run totals were compared".to_owned());
     }
     found
 }
 
-/// The note for a counter that is zero on both sides: how much it may be. `weights` are the
+/// Returns a note with the upper bound of a counter that is zero on both sides. `weights` are the
 /// node-hours, cases or runs of A and B.
 fn zero_count_note(aggregate: Aggregate, weights: [f64; 2]) -> String {
     let per = match aggregate {
-        Aggregate::Rate => "per node-hour",
+        Aggregate::Rate => " per node-hour",
         Aggregate::Share => "%",
-        _ => "per run",
+        _ => " per run",
     };
     let bounds = weights.map(|weight| {
         units::digits(match aggregate {
@@ -222,8 +222,8 @@ fn zero_count_note(aggregate: Aggregate, weights: [f64; 2]) -> String {
         })
     });
     match bounds {
-        [a, b] if a == b => format!("none on either side; each is at most {a} {per} (95 %)"),
-        [a, b] => format!("none on either side; A at most {a}, B {b} {per} (95 %)"),
+        [a, b] if a == b => format!("none in A or B; each is at most {a}{per} (95% CI)"),
+        [a, b] => format!("none in A or B; at most {a}{per} in A and {b}{per} in B (95% CI)"),
     }
 }
 
@@ -243,7 +243,7 @@ fn trend(sides: &Sides<'_>, figure: &Figure, mut base: TestResult) -> TestResult
     let share = |missing: u64, all: u64| missing as f64 / all.max(1) as f64;
     let more_missing = share(mb, nb) - share(ma, na);
     if ma + mb > 0 {
-        base.notes.push(format!("never happened: A {ma} of {na}, B {mb} of {nb}"));
+        base.notes.push(format!("never completed: {ma} of {na} in A, {mb} of {nb} in B"));
     }
     let percentile = match figure.aggregate {
         Aggregate::Count => return count(sides, |run| (samples(&run).len() as f64, 1.0), base),
@@ -258,7 +258,7 @@ fn trend(sides: &Sides<'_>, figure: &Figure, mut base: TestResult) -> TestResult
     if !found.test.is_empty() {
         return found;
     }
-    // The percentile is infinite on a side: compare the shares of samples that never happened.
+    // The percentile is infinite on one side, so compare the fractions of missing samples.
     let part = |run: &Vec<Option<f64>>| {
         (run.iter().filter(|v| v.is_none()).count() as f64, run.len() as f64)
     };
@@ -271,8 +271,8 @@ fn trend(sides: &Sides<'_>, figure: &Figure, mut base: TestResult) -> TestResult
     }
 }
 
-/// Compares the means of the runs by rank; a mean is infinite if a sample is missing. Runs without
-/// samples are left out. `more_missing` tells how much more often the samples of B never happened.
+/// Compares the per-run means by rank. A mean is infinite if a sample is missing, and runs without
+/// samples are skipped. `more_missing` is B's fraction of missing samples minus A's.
 fn rank_test(
     sides: &Sides<'_>,
     figure: &Figure,
@@ -289,10 +289,10 @@ fn rank_test(
         let [a, b] = [a, b].map(|runs| runs.into_iter().flatten().collect::<Vec<f64>>());
         ("rank sum", rank_sum(&Permutations::unpaired(a.len(), b.len()), &a, &b))
     };
-    // A single missing sample makes the pooled mean infinite, whatever the other runs say.
+    // One missing sample makes the pooled mean infinite, regardless of the other runs.
     let agree = direction * more_missing > 0.0;
     if direction != 0.0 && !agree {
-        base.notes.push("the means of the runs do not differ that way".to_owned());
+        base.notes.push("the per-run means do not show the same trend".to_owned());
     }
     TestResult { direction: if agree { direction } else { 0.0 }, p_value, test, ..base }
 }
@@ -305,7 +305,7 @@ fn extreme(sides: &Sides<'_>, figure: &Figure, base: TestResult, p: Percent) -> 
     permutation_test(sides, &a, &b, base, p)
 }
 
-/// Tests a percentile by exchanging runs; returns `base` if the percentile is infinite.
+/// Runs a permutation test on a percentile. Returns `base` if the percentile is infinite.
 fn permutation_test(
     sides: &Sides<'_>,
     a: &[Vec<Option<f64>>],

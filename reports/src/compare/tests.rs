@@ -6,11 +6,7 @@ use wavetank_sim_core::{
 };
 
 use super::*;
-use crate::{
-    format::{Format, RenderOptions, render},
-    report::ScenarioInfo,
-    vocabulary,
-};
+use crate::{format::RenderOptions, report::ScenarioInfo, vocabulary};
 
 const SECOND: f64 = 1e9;
 
@@ -156,7 +152,7 @@ fn clumped_events_are_not_taken_for_independent_ones() {
 #[test]
 fn events_in_clumps_do_not_tell_how_much_rarer_they_are() {
     // Eight of 20 runs have ten events each, the others none. By the spread of the runs that is
-    // worth 13 independent events, of which at most 24.7 % are B's.
+    // worth 13 independent events, of which at most 24.7% are B's.
     let side = |each: u64, digest| {
         let made = |i| Made {
             detection: vec![],
@@ -167,7 +163,7 @@ fn events_in_clumps_do_not_tell_how_much_rarer_they_are() {
     };
     let figures = options(&["false_positives.episodes:rate"]);
     let said = Comparison::new(&side(10, ""), &side(0, "b"), figures).summary;
-    assert!(said.contains("no false deaths instead of 80 (at least 3 times fewer)"), "{said}");
+    assert!(said.contains("no false positives instead of 80 (at least 3 times fewer)"), "{said}");
 }
 
 #[test]
@@ -181,7 +177,7 @@ fn an_estimate_of_more_seeds_is_no_lower_bound() {
     };
     let figures = options(&["false_positives.episodes:rate"]);
     let c = Comparison::new(&side(0, ""), &side(3, "b"), figures);
-    assert_eq!(words::notes(&c.figures[0]), "about 18 more seeds would decide");
+    assert_eq!(words::notes(&c.figures[0]), "needs about 18 more seeds");
 }
 
 #[test]
@@ -209,13 +205,17 @@ fn a_sentence_claims_no_more_than_the_runs_carry() {
             Comparison::new(&a, &b, options).summary
         })
         .collect();
-    expect![[r"
-        suspicion_mult 6 instead of 4: 3.6 to 15 times fewer false deaths, 2 s later detection (10 seeds, 95 % sure)
-        suspicion_mult 6 instead of 4: 1.3 to 55 times fewer false deaths, 2 s later detection (10 seeds, 95 % sure)
-        suspicion_mult 6 instead of 4: 2 s later detection (10 seeds, 95 % sure); no difference shown in false deaths
-        suspicion_mult 6 instead of 4: 2 s later detection (10 seeds, 95 % sure); no false deaths with either
-        suspicion_mult 6 instead of 4: no false deaths instead of 8 (at least 1.7 times fewer), 2 s later detection (10 seeds, 95 % sure)
-    "]].assert_eq(&(said.join("\n") + "\n"));
+    expect![[r#"
+        suspicion_mult 6 instead of 4: 3.6 to 15 times fewer false positives, 2s later failure detection (10 seeds, 95% confidence)
+        suspicion_mult 6 instead of 4: 1.3 to 55 times fewer false positives, 2s later failure detection (10 seeds, 95% confidence)
+        suspicion_mult 6 instead of 4: 2s later failure detection (10 seeds, 95% confidence); no significant difference in false positives
+        suspicion_mult 6 instead of 4: 2s later failure detection (10 seeds, 95% confidence); no false positives on either side
+        suspicion_mult 6 instead of 4: no false positives instead of 8 (at least 1.7 times fewer), 2s later failure detection (10 seeds, 95% confidence)
+    "#]].assert_eq(&(said.join("\n") + "\n"));
+}
+
+fn verdicts(c: &Comparison) -> Vec<(&str, Verdict)> {
+    c.figures.iter().map(|r| (r.figure.as_str(), r.verdict)).collect()
 }
 
 #[test]
@@ -243,10 +243,10 @@ fn an_effect_is_found_and_has_its_direction() {
     assert!((relative - 0.3).abs() < 0.03, "{relative}");
     let turned = Comparison::new(&b, &a, CompareOptions::default());
     assert_eq!(turned.figures.last().map(|r| r.verdict), Some(Verdict::Better));
-    expect![[r"
-        x against itself: 3.7 to 19 times as many false deaths, 885 ms to 1.6 s later detection, 30 % more traffic (20 seeds, 95 % sure)
-        x against itself: 3.7 to 19 times fewer false deaths, 885 ms to 1.6 s earlier detection, 23 % less traffic (20 seeds, 95 % sure)
-    "]].assert_eq(&format!("{}\n{}\n", c.summary, turned.summary));
+    expect![[r#"
+        x vs. itself: 3.7 to 19 times as many false positives, 885ms to 1.6s later failure detection, 30% more bandwidth (20 seeds, 95% confidence)
+        x vs. itself: 3.7 to 19 times fewer false positives, 885ms to 1.6s earlier failure detection, 23% less bandwidth (20 seeds, 95% confidence)
+    "#]].assert_eq(&format!("{}\n{}\n", c.summary, turned.summary));
     // Below the margin nothing counts.
     let wide =
         CompareOptions { margin: 5.0, ..options(&["detection.all:med", "bandwidth.node:avg"]) };
@@ -265,17 +265,14 @@ fn same_histories_are_called_identical() {
     let (a, b) = (report("x", 1, &made, "h"), report("x", 1, &made, "h"));
     let c = Comparison::new(&a, &b, options(&FIGURES));
     assert!(c.identical);
-    assert_eq!(
-        c.summary,
-        "x against itself: no difference at all, since every run has the same history"
-    );
+    assert_eq!(c.summary, "x vs. itself: no difference, all runs are identical");
     assert_eq!(c.count(Verdict::Equal), c.figures.len());
     // Labels change what crosses zones, but not the history.
     let labelled: Vec<Made> =
         made.iter().map(|m| Made { bandwidth: 4.0 * m.bandwidth, ..m.clone() }).collect();
     let c = Comparison::new(&a, &report("x", 1, &labelled, "h"), options(&FIGURES));
-    assert!(c.identical && c.summary.contains("4 times as much traffic"), "{}", c.summary);
-    // The same figures from other histories are equal, not identical.
+    assert!(c.identical && c.summary.contains("4 times as much bandwidth"), "{}", c.summary);
+    // The same metrics from other histories are equal, not identical.
     let c = Comparison::new(&a, &report("x", 1, &made, "other"), options(&FIGURES));
     assert!(!c.identical);
     assert_eq!(c.count(Verdict::Equal), c.figures.len());
@@ -296,11 +293,11 @@ fn common_seeds_are_paired_and_others_left_out() {
     );
     // Seed by seed the difference is 1; the runs themselves vary by a hundred.
     assert_eq!(c.figures[0].verdict, Verdict::Worse);
-    assert!(c.warnings.iter().any(|w| w == "3 runs of A left out: B has no such seed"));
+    assert!(c.warnings.iter().any(|w| w == "skipped 3 runs of A with no matching seed in B"));
     assert!(c.warnings.iter().any(|w| w == "different scenarios: x and y"));
     let far = report("x", 100, &shifted, "");
     let c = Comparison::new(&a, &far, options(&["bandwidth.node:avg"]));
-    assert!(!c.seeds.paired && c.warnings[0].contains("no seed is common"));
+    assert!(!c.seeds.paired && c.warnings[0].contains("no seeds in common"));
     assert_eq!(c.figures[0].verdict, Verdict::None);
     assert_eq!(c.figures[0].test, "Welch's t");
 }
@@ -323,7 +320,9 @@ fn a_time_of_zero_is_sooner_and_not_absent() {
     let made = |seconds: f64| Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
     // A tenth of a nanosecond is rounded to none.
     let [a, b] = [10.0, 1e-10].map(|seconds| report("x", 1, &vec![made(seconds); 10], ""));
-    for (a, b, said) in [(&a, &b, "10 s earlier detection"), (&b, &a, "10 s later detection")] {
+    for (a, b, said) in
+        [(&a, &b, "10s earlier failure detection"), (&b, &a, "10s later failure detection")]
+    {
         let c = Comparison::new(a, b, options(&["detection.all:avg"]));
         assert!(c.summary.contains(said), "{}", c.summary);
     }
@@ -341,7 +340,7 @@ fn what_never_happened_is_compared_by_rank_and_share() {
         Comparison::new(&report("x", 1, &a, ""), &report("x", 1, &never, ""), options(&figures));
     for row in &c.figures {
         assert_eq!((row.verdict, row.b, row.difference), (Verdict::Worse, None, None), "{row:?}");
-        assert!(row.note.contains("A 0 of 12, B 12 of 12"), "{}", row.note);
+        assert!(row.note.contains("0 of 12 in A, 12 of 12 in B"), "{}", row.note);
     }
     let back =
         Comparison::new(&report("x", 1, &never, ""), &report("x", 1, &a, ""), options(&figures));
@@ -493,7 +492,7 @@ fn undecided_figures_say_what_would_decide_them() {
     );
     // Normal: (2.2414 + 0.8416)^2 is 9.505 times five seeds: 48.
     assert_eq!((row.verdict, row.more_seeds), (Verdict::None, Some(43)));
-    // Exchanging five pairs cannot reject: the least chance is 1/16; below 0.025 it takes seven.
+    // Exchanging five pairs cannot reject: the smallest chance is 1/16; below 0.025 it takes seven.
     let row = &c.figures[1];
     assert_eq!(
         (row.p_value >= 1.0 / 16.0, row.smallest_detectable, row.more_seeds),
@@ -508,7 +507,7 @@ fn the_sentence_names_what_so_few_seeds_cannot_tell() {
         report("x", 1, &vec![made; 5], "")
     };
     let c = Comparison::new(&side(5.0), &side(9.0), options(&["detection.all:med"]));
-    assert_eq!(c.summary, "x against itself: too few seeds to compare detection (5 seeds)");
+    assert_eq!(c.summary, "x vs. itself: too few seeds to compare failure detection (5 seeds)");
 }
 
 #[test]
@@ -564,10 +563,10 @@ fn cuts_that_never_heal_count_beside_finite_medians() {
     let conditions = vec![Condition::parse("heal").expect("one")];
     let options = CompareOptions { conditions, ..CompareOptions::default() };
     // The others heal as soon with B, or later.
-    for (others, worse) in [(10.0, "heal:max worse"), (30.0, "heal:med, heal:max worse")] {
+    for (others, worse) in [(10.0, "heal:max regressed"), (30.0, "heal:med, heal:max regressed")] {
         let c = Comparison::new(&heals(0, 10.0), &heals(12, others), options.clone());
         assert_eq!(c.conditions[0].why, worse);
-        let told = "healing never in 12 of 40 cases instead of 0 of 40";
+        let told = "heal never completed in 12 of 40 cases (was 0 of 40)";
         assert!(c.summary.contains(told), "{}", c.summary);
     }
 }
@@ -584,10 +583,10 @@ fn a_condition_that_so_few_seeds_could_not_break_does_not_hold() {
         let options = CompareOptions { conditions, ..options(&["detection.all:med"]) };
         Comparison::new(&a, &b, options).conditions.remove(0)
     };
-    // The least chance that five pairs can have is 1/16, that of six 1/32.
+    // The smallest chance that five pairs can have is 1/16, that of six 1/32.
     let few = judged(5.0, 50.0, 5);
-    assert_eq!(few.why, "too few seeds to tell detection.all:med, so it cannot pass");
-    assert_eq!(judged(5.0, 50.0, 6).why, "detection.all:med worse");
+    assert_eq!(few.why, "too few seeds to compare detection.all:med");
+    assert_eq!(judged(5.0, 50.0, 6).why, "detection.all:med regressed");
     assert!(judged(50.0, 5.0, 5).passed && judged(5.0, 5.0, 5).passed);
 }
 
@@ -607,14 +606,14 @@ fn a_detection_that_never_comes_is_worse_with_few_seeds_and_with_others() {
         let [a, b] = [report("x", 1, &runs(a, seeds), ""), report("x", first, &runs(b, seeds), "")];
         judged("detection.all:max", &a, &b).why
     };
-    let few = "too few seeds to tell detection.all:max, so it cannot pass";
-    // 0 stands for never. The least chance of five pairs is 1/16, that of six 1/32.
+    let few = "too few seeds to compare detection.all:max";
+    // 0 stands for never. The smallest chance of five pairs is 1/16, that of six 1/32.
     assert_eq!(judged(5.0, 0.0, 1, 5), few);
-    assert_eq!(judged(5.0, 0.0, 1, 6), "detection.all:max worse");
+    assert_eq!(judged(5.0, 0.0, 1, 6), "detection.all:max regressed");
     assert_eq!(judged(0.0, 5.0, 1, 5), "");
     // Without common seeds: 2 of the 20 choices of three runs among six, 2 of the 70 of four.
     assert_eq!(judged(5.0, 50.0, 101, 3), few);
-    assert_eq!(judged(5.0, 50.0, 101, 4), "detection.all:max worse");
+    assert_eq!(judged(5.0, 50.0, 101, 4), "detection.all:max regressed");
 }
 
 #[test]
@@ -629,7 +628,7 @@ fn traffic_of_runs_that_ended_early_is_not_less() {
         count: 0,
         nodes: vec![],
     });
-    let why = "runs of B ended early, so it cannot pass";
+    let why = "some runs of B ended early";
     assert_eq!(judged("bandwidth.node:avg", &a, &b).why, why);
 }
 
@@ -666,7 +665,8 @@ fn every_form_is_well_formed() {
     assert!(text.contains("cluster.config.gossip_nodes  3  (none)"), "{text}");
     assert!(text.contains("✗ worse") && !text.contains('\u{1b}'), "{text}");
     let color = RenderOptions { color: true, ..full };
-    assert!(c.text(&color).contains("\u{1b}[31m✗ worse"));
+    let colored = c.text(&color);
+    assert!(colored.contains("\u{1b}[31m✗ worse"), "{colored}");
     let json: serde_json::Value = serde_json::from_str(&c.json()).expect("JSON");
     assert_eq!(json["schema"], SCHEMA);
     assert_eq!(json["figures"][0]["verdict"], "worse");

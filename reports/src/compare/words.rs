@@ -1,4 +1,4 @@
-//! Words and numbers that text and Markdown share.
+//! Formatting shared by the text and Markdown output.
 
 use std::fmt::Write;
 
@@ -12,19 +12,19 @@ use crate::{
 };
 
 impl Comparison {
-    /// How many figures differ: `B is worse in 1 of 9, better in 2.`
+    /// Summarizes the verdicts: `B is worse in 1 of 9 metrics and better in 2.`
     pub(crate) fn verdict_counts(&self) -> String {
-        let all = self.figures.len();
+        let all = plural(self.figures.len(), "metric");
         match (self.count(Verdict::Worse), self.count(Verdict::Better)) {
-            (0, 0) => format!("no difference seen in {all}."),
-            (0, better) => format!("B is better in {better} of {all}, worse in none."),
+            (0, 0) => format!("No significant difference in {all}."),
+            (0, better) => format!("B is better in {better} of {all} and worse in none."),
             (worse, 0) => format!("B is worse in {worse} of {all}."),
-            (worse, better) => format!("B is worse in {worse} of {all}, better in {better}."),
+            (worse, better) => format!("B is worse in {worse} of {all} and better in {better}."),
         }
     }
 }
 
-/// The name of a side: its scenario and its name on the command line.
+/// Returns a side's display name: its scenario name and its command-line label.
 pub(super) fn side(side: &SideInfo) -> String {
     if side.label.is_empty() || side.label.starts_with(&side.name) {
         [&side.label, &side.name][usize::from(side.label.is_empty())].clone()
@@ -33,7 +33,7 @@ pub(super) fn side(side: &SideInfo) -> String {
     }
 }
 
-/// `paired by seed: 20 seeds (1 to 20)`.
+/// Describes the pairing: `paired by seed: 20 seeds (1 to 20)`.
 pub(super) fn seeds(seeds: &Pairing) -> String {
     let range = match (seeds.first, seeds.last) {
         (Some(first), Some(last)) if first != last => format!(" ({first} to {last})"),
@@ -47,7 +47,7 @@ pub(super) fn seeds(seeds: &Pairing) -> String {
     }
 }
 
-/// How many runs a statement rests on: `20 seeds`.
+/// Describes the sample size: `20 seeds`.
 pub(super) fn runs(seeds: &Pairing) -> String {
     if seeds.paired {
         format!("{} seeds", seeds.a)
@@ -66,12 +66,12 @@ pub(super) fn value(row: &FigureComparison, value: Option<f64>) -> String {
     }
 }
 
-/// A plain number, whole ones without a point.
+/// Formats a number, without a decimal point if it is an integer.
 fn short(v: f64) -> String {
     crate::report::whole(v).filter(|n| *n < 100_000).map_or_else(|| digits(v), |n| n.to_string())
 }
 
-/// The difference with its interval: relative if that is defined, else in the figure's unit.
+/// The difference with its interval: relative if that is defined, else in the metric's unit.
 pub(super) fn difference(row: &FigureComparison) -> String {
     if row.verdict == Verdict::Equal {
         return "0".to_owned();
@@ -85,12 +85,12 @@ pub(super) fn difference(row: &FigureComparison) -> String {
     };
     if let Some(share) = row.relative {
         let percent = |share: f64| signed(share * 100.0, &|v| percentage(v));
-        return format!("{} %{}", percent(share), bounds(row.relative_interval, &percent));
+        return format!("{}%{}", percent(share), bounds(row.relative_interval, &percent));
     }
     let Some(difference) = row.difference else {
         return match (row.a, row.b) {
-            (None, Some(_)) => "never → at last".to_owned(),
-            (Some(_), None) => "→ never".to_owned(),
+            (None, Some(_)) => "never → finite".to_owned(),
+            (Some(_), None) => "finite → never".to_owned(),
             _ => "–".to_owned(),
         };
     };
@@ -120,7 +120,7 @@ fn signed(v: f64, show: &dyn Fn(f64) -> String) -> String {
     format!("{sign}{text}")
 }
 
-/// The mark and the word for a verdict, and whether it is good or bad news.
+/// Returns the symbol, label and tone of a verdict.
 pub(super) fn verdict(verdict: Verdict) -> (&'static str, &'static str, Tone) {
     match verdict {
         Verdict::Better => ("✓", "better", Tone::Good),
@@ -130,22 +130,23 @@ pub(super) fn verdict(verdict: Verdict) -> (&'static str, &'static str, Tone) {
     }
 }
 
-/// What to keep in mind about a figure; may be empty.
+/// Returns the caveats for a metric. May be empty.
 pub(super) fn notes(row: &FigureComparison) -> String {
     let mut parts = Vec::new();
     match (row.smallest_detectable, row.more_seeds) {
         (Some(smallest), more) => {
-            let shows = format!("would show from {} % on", percentage(smallest * 100.0));
+            let shows =
+                format!("smallest detectable difference is {}%", percentage(smallest * 100.0));
             parts.push(
                 shows + &more.map(|n| format!("; {}", more_seeds_phrase(n))).unwrap_or_default(),
             );
         }
-        // Of what A has none of, no difference is a share.
+        // A's value is zero, so there is no relative difference.
         (None, Some(more)) if row.enough_runs => parts.push(more_seeds_phrase(more)),
         // With so few seeds no difference could be significant.
         (None, Some(more)) => {
             let more = plural(more, "more seed");
-            parts.push(format!("too few seeds to tell: at least {more}"));
+            parts.push(format!("too few seeds: needs at least {more}"));
         }
         (None, None) => {}
     }
@@ -155,24 +156,24 @@ pub(super) fn notes(row: &FigureComparison) -> String {
     parts.join("; ")
 }
 
-/// A number of seeds, rounded to two digits, as it is an estimate.
+/// Formats an estimated number of seeds, rounded up to two significant digits.
 fn more_seeds_phrase(n: u64) -> String {
     let mut step = 1;
     while n / step >= 100 {
         step *= 10;
     }
-    format!("about {} would decide", plural(n.div_ceil(step) * step, "more seed"))
+    format!("needs about {}", plural(n.div_ceil(step) * step, "more seed"))
 }
 
-/// How to read the verdicts.
+/// Explains how to read the verdicts.
 pub(super) fn reading_guide(c: &Comparison) -> String {
     let mut out = format!(
-        "Differences are B − A, as a share of A where A is not zero, with 95 % intervals. \
-         For all {} verdicts together the chance of any false better or worse is at most 5 % (Holm).",
+        "Differences are B − A, relative to A unless A is zero, with 95% confidence intervals. \
+         Across all {} verdicts, the probability of any false \"better\" or \"worse\" is at most 5% (Holm correction).",
         c.figures.len()
     );
     if c.margin > 0.0 {
-        let _ = write!(out, " Differences below {} % count as none.", percentage(c.margin * 100.0));
+        let _ = write!(out, " Differences below {}% are ignored.", percentage(c.margin * 100.0));
     }
     out
 }

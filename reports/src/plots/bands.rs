@@ -1,5 +1,5 @@
-//! A figure over a numeric key: a line with its 95 % band, or several lines with whiskers, and the
-//! limits that thresholds set. Further keys give panels one below the other, on the same axes.
+//! Plots a metric against a numeric key: one line with a 95% confidence band, or several lines with
+//! whiskers, plus threshold limits. Additional keys become stacked panels with common axes.
 
 use std::borrow::Cow;
 
@@ -20,9 +20,9 @@ pub(crate) struct Bands {
     pub subtitle: String,
     pub key_axis: KeyAxis,
     pub unit: Unit,
-    /// What the vertical axis shows.
+    /// The y-axis title.
     pub y: String,
-    /// Values and words of thresholds on the figure.
+    /// The limit and label of each threshold on the metric.
     pub limits: Vec<(f64, String)>,
     pub panels: Vec<PanelData>,
 }
@@ -50,13 +50,13 @@ pub(crate) struct KeyAxis {
 /// The data of one panel: lines on common axes.
 #[derive(Clone, Debug)]
 pub(crate) struct PanelData {
-    /// What holds for all of its lines; may be empty.
+    /// The settings common to all lines in the panel. May be empty.
     pub title: String,
     /// At most as many as [`SERIES`]; the same names in every panel.
     pub lines: Vec<Line>,
 }
 
-/// A line: by value of the axis, an estimate; `None` where there is no point.
+/// A line, with one estimate per x value. `None` marks a missing point.
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
     pub name: String,
@@ -160,10 +160,10 @@ fn legend(bands: &Bands, y: &Scale, several: bool) -> Vec<(Swatch, String)> {
         }
     } else {
         let band = Swatch::Band(SERIES[0].0, tint(BLUE, 0.25));
-        legend.push((band, "all seeds, and the 95 % interval".into()));
+        legend.push((band, "estimate with 95% CI".into()));
     }
     for (value, words) in &bands.limits {
-        let out = if y.contains(*value) { "" } else { " (off this axis)" };
+        let out = if y.contains(*value) { "" } else { " (off scale)" };
         legend.push((Swatch::Line(LIMIT_LINE), format!("threshold {words}{out}")));
     }
     legend
@@ -196,7 +196,7 @@ struct LineStyle<'a> {
     shift: f64,
 }
 
-/// The estimates of a line with their coordinates, in the order of these.
+/// Returns a line's estimates with their x coordinates, sorted by x.
 fn points<'a>(line: &'a Line, style: &LineStyle<'_>) -> Vec<(f64, &'a Estimate)> {
     let pairs = style.positions.iter().zip(&line.estimates);
     let mut points: Vec<(f64, &Estimate)> =
@@ -205,8 +205,7 @@ fn points<'a>(line: &'a Line, style: &LineStyle<'_>) -> Vec<(f64, &'a Estimate)>
     points
 }
 
-/// Draws the intervals, which lie below all lines: the band of a single line, or the whiskers of
-/// several.
+/// Draws the intervals underneath the lines: a band for a single line, or whiskers for several.
 fn intervals(sheet: &mut Sheet, panel: &Panel, y: &Scale, line: &Line, style: &LineStyle<'_>) {
     if !style.has_intervals {
         return;

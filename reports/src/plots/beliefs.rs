@@ -1,6 +1,5 @@
-//! What observers believed over time about a member that crashed or left: a row for each observer,
-//! with a bar for each belief. The height of a bar means the same as its colour, for prints without
-//! colours.
+//! Plots each observer's view of a node that crashed or left, with one row per observer and one bar
+//! per member state. Bar height duplicates color, so the plot works in grayscale.
 
 use wavetank_sim_core::outcome::{BeliefTimeline, BelievedStatus};
 
@@ -13,10 +12,10 @@ use super::{
 };
 use crate::units::plural;
 
-/// Names that are wider are cut in their middle.
+/// Wider names are shortened in the middle.
 const MAX_NAME_WIDTH: f64 = 90.0;
 
-/// The colour of a bar, its share of the row's height, and the name of the status.
+/// The color of a bar, its fraction of the row's height, and the name of the status.
 fn bar_style(belief: BelievedStatus) -> (Rgb, f64, &'static str) {
     match belief {
         BelievedStatus::Unknown => (Rgb(0x8A, 0x93, 0x9E), 0.12, "unknown"),
@@ -47,7 +46,7 @@ pub(super) fn sheet(seed: u64, timeline: &BeliefTimeline) -> Option<Sheet> {
         (Swatch::Bar(color, share), name.to_string())
     };
     let subtitle = format!(
-        "{} in the run of seed {seed}, earliest to learn on top; {} at {}.",
+        "{} for seed {seed}, earliest first. Event: {} at {}.",
         plural(timeline.observers.len(), "observer"),
         timeline.occurrence,
         duration_text(timeline.at)
@@ -56,7 +55,7 @@ pub(super) fn sheet(seed: u64, timeline: &BeliefTimeline) -> Option<Sheet> {
     sheet.height += 6.0;
 
     let mut rows: Vec<_> = timeline.observers.iter().collect();
-    // Ordered by when they knew of the crash; equal ones stay in slot order.
+    // Sort by when each observer learned of the crash. Ties stay in slot order.
     rows.sort_by_key(|(_, changes)| when_known_dead(changes));
     let (row_height, size) = if rows.len() > 32 { (11.0, 10.0) } else { (15.0, 11.0) };
     let (x, unit) = Axis::time(before, after, 5);
@@ -97,8 +96,8 @@ pub(super) fn sheet(seed: u64, timeline: &BeliefTimeline) -> Option<Sheet> {
     Some(sheet)
 }
 
-/// After how long the last of the observers shown held the member dead or left, or how many of them
-/// never did.
+/// Returns the title: how long the last observer took to mark the node dead or left, or how many
+/// observers never did.
 pub(super) fn finding(timeline: &BeliefTimeline) -> String {
     let subject = &timeline.subject;
     let known = timeline.observers.iter().map(|(_, changes)| when_known_dead(changes));
@@ -109,17 +108,17 @@ pub(super) fn finding(timeline: &BeliefTimeline) -> String {
         0 => {
             let last = known.iter().map(|(_, at)| *at).max().unwrap_or(timeline.at);
             let after = duration_text(last.saturating_sub(timeline.at));
-            format!("{observers} know{s} within {after} that {subject} is gone")
+            format!("{observers} mark{s} {subject} dead or left within {after}")
         }
         never if never == known.len() => {
-            format!("{observers} never learn{s} that {subject} is gone")
+            format!("{observers} never mark{s} {subject} dead or left")
         }
-        never => format!("{never} of {observers} never learn that {subject} is gone"),
+        never => format!("{never} of {observers} never mark {subject} dead or left"),
     }
 }
 
-/// Whether an observer never held the member dead or left, and when it first did; if never, when it
-/// last changed its mind.
+/// Returns whether an observer never marked the node dead or left, and the time when it first did.
+/// If it never did, the time is that of its last state change.
 fn when_known_dead(changes: &[(u64, BelievedStatus)]) -> (bool, u64) {
     let gone = changes.iter().find(|c| matches!(c.1, BelievedStatus::Dead | BelievedStatus::Left));
     gone.map_or((true, changes.last().map_or(0, |c| c.0)), |c| (false, c.0))
@@ -147,10 +146,10 @@ mod tests {
         let knows = |at| ("a".to_owned(), vec![alive, (at * SECOND, BelievedStatus::Dead)]);
         let never = ("c".to_owned(), vec![alive]);
         for (observers, title) in [
-            (vec![knows(12), knows(13)], "2 observers know within 3.00 s that b is gone"),
-            (vec![knows(12)], "1 observer knows within 2.00 s that b is gone"),
-            (vec![knows(12), never.clone()], "1 of 2 observers never learn that b is gone"),
-            (vec![never], "1 observer never learns that b is gone"),
+            (vec![knows(12), knows(13)], "2 observers mark b dead or left within 3.00s"),
+            (vec![knows(12)], "1 observer marks b dead or left within 2.00s"),
+            (vec![knows(12), never.clone()], "1 of 2 observers never mark b dead or left"),
+            (vec![never], "1 observer never marks b dead or left"),
         ] {
             assert_eq!(finding(&timeline(observers)), title);
         }
@@ -162,6 +161,6 @@ mod tests {
             vec![(10 * SECOND, BelievedStatus::Alive), (12 * SECOND, BelievedStatus::Dead)];
         let sheet = sheet(1, &timeline(vec![("a".into(), changes)])).expect("a plot");
         let tooltips: Vec<&str> = sheet.tooltips.iter().map(|tooltip| tooltip.1.as_str()).collect();
-        assert_eq!(tooltips, ["a: alive until 2.00 s", "a: dead until the end"]);
+        assert_eq!(tooltips, ["a: alive until 2.00s", "a: dead until the end"]);
     }
 }

@@ -1,6 +1,5 @@
-//! Plots for delegates. For all: how their messages spread. For Serf: how user events and queries
-//! spread, when acks arrived, lengths of queues, differences of clocks, errors of coordinates,
-//! reconnections, and troubles.
+//! Plots for delegates: message dissemination for all of them, and user events, queries, acks,
+//! queue depths, clock skew, coordinate error, reconnects and problems for Serf.
 
 use wavetank_sim_core::outcome::Unit;
 
@@ -10,61 +9,56 @@ use super::{
     levels_plot, numbered,
     sheet::{BLUE, ORANGE, Rgb, VERMILION},
     spread::{self, SpreadLabels},
-    waiting_phrase,
 };
-use crate::units::brief;
+use crate::units::{brief, plural};
 
-/// The words of plots of how a kind of message spreads.
+/// The labels for the dissemination plots of one kind of message.
 struct SpreadKind {
-    /// The name of its files.
+    /// The file name, without an extension.
     name: &'static str,
-    /// The titles of both axes, and the words for a member that has the message.
+    /// The x-axis title, the y-axis title, and a verb phrase for completion.
     words: [&'static str; 3],
-    /// Whether the closed formula of Serf's simulator applies.
+    /// Whether the formula from Serf's convergence simulator applies.
     formula: bool,
     caption: &'static str,
 }
 
 const MESSAGES: SpreadKind = SpreadKind {
     name: "messages",
-    words: ["time since it began", "share of live, reachable members that have it", "had it"],
+    words: [
+        "time since the message was sent",
+        "nodes that received the message",
+        "reach all nodes",
+    ],
     formula: false,
-    caption: "Members are those that ran and could be reached when it began. A late step is an exchange of state, which \
+    caption: "Includes the nodes that were running and reachable when the message was sent. A late step is a push/pull sync that \
         repairs what gossip missed.",
 };
 
 const EVENTS: SpreadKind = SpreadKind {
     name: "event",
-    words: [
-        "time since it was sent",
-        "share of live, reachable members that heard it",
-        "had heard it",
-    ],
+    words: ["time since the event was sent", "nodes that received the event", "reach all nodes"],
     formula: true,
-    caption: "Members are those that ran and could be reached when it was sent. A late step is a push/pull, \
-        which repairs what gossip missed. The dashed line is the closed form of Serf's former convergence \
-        simulator; it knows no latency, no retransmit limit and no push/pull.",
+    caption: "Includes the nodes that were running and reachable when the event was sent. A late step is a push/pull sync \
+        that repairs what gossip missed. The dashed line is the formula from Serf's former convergence \
+        simulator, which ignores latency, the retransmit limit and push/pull syncs.",
 };
 
 const QUERIES: SpreadKind = SpreadKind {
     name: "query",
-    words: [
-        "time since it was asked",
-        "share of live, reachable members that heard it",
-        "had heard it",
-    ],
+    words: ["time since the query was sent", "nodes that received the query", "reach all nodes"],
     formula: false,
-    caption: "Whether or not its filters mean them. What gossip misses no push/pull repairs: a query is not kept.",
+    caption: "Includes nodes that the query's filters exclude. Queries are not stored, so push/pull syncs cannot repair what gossip missed.",
 };
 
 const ACKS: SpreadKind = SpreadKind {
     name: "query-acks",
-    words: ["time since it was asked", "share of the expected acks", "had acknowledged"],
+    words: ["time since the query was sent", "expected acks received", "collect all acks"],
     formula: false,
-    caption: "Each ack is one datagram to the asker, which nobody repeats; relays, where asked for, carry copies.",
+    caption: "Each ack is a single UDP packet to the querying node and is never retransmitted. If the query sets a relay factor, other nodes forward copies.",
 };
 
-/// How messages, events and queries spread, and how acks came in.
+/// Plots the dissemination of messages, events and queries, and the arrival of acks.
 pub(super) fn spreads(inputs: &Inputs) -> Vec<Plot> {
     let mut plots = Vec::new();
     for (kind, entries) in [
@@ -100,43 +94,43 @@ const fn level(curve: &'static str, y: &'static str, color: Rgb) -> LevelCurve<'
     LevelCurve { curve, y, color, whole: true, factor: 1.0 }
 }
 
-/// How soon those held failed were taken back.
+/// Plots how long failed members took to reconnect.
 pub(super) fn reconnects(inputs: &Inputs) -> Option<Plot> {
     let title = ecdf::finding_of_reconnects(inputs);
-    let caption = "From the end of a cut or the start of a process until the first node that held the member failed \
-        takes it back. A curve that ends below 100 % counts those whom nobody had taken back when the run ended.";
+    let caption = "Time from the end of a partition or a restart until the first node that had marked the member failed \
+        marks it alive again. The curve ends below 100% if some members never reconnected.";
     let sheet = ecdf::reconnects(inputs, &title)?;
     Some(Plot::new("reconnect".into(), title, caption, sheet))
 }
 
-/// Plots of the levels that are sampled at all nodes, without curves that are always 0.
+/// Plots the gauges sampled across all nodes, omitting curves that are always 0.
 pub(super) fn levels(inputs: &Inputs) -> Vec<Plot> {
     let queues = [
-        level("queue.intent", "intents, deepest queue", BLUE),
-        level("queue.query", "queries, deepest queue", ORANGE),
-        level("queue.event", "user events, deepest queue", VERMILION),
+        level("queue.intent", "max intent queue depth", BLUE),
+        level("queue.query", "max query queue depth", ORANGE),
+        level("queue.event", "max event queue depth", VERMILION),
     ];
     let clocks = [
-        level("clock.member.skew", "member clocks, spread", BLUE),
-        level("clock.event.skew", "event clocks, spread", ORANGE),
-        level("clock.query.skew", "query clocks, spread", VERMILION),
+        level("clock.member.skew", "member clock skew", BLUE),
+        level("clock.event.skew", "event clock skew", ORANGE),
+        level("clock.query.skew", "query clock skew", VERMILION),
     ];
     let troubles = [
-        level("member.flap", "flaps so far", BLUE),
-        level("left_as_failed", "leavers held failed so far", ORANGE),
-        level("queue.pruned", "messages pruned so far", VERMILION),
+        level("member.flap", "flaps (cumulative)", BLUE),
+        level("left_as_failed", "leaves seen as failures (cumulative)", ORANGE),
+        level("queue.pruned", "pruned messages (cumulative)", VERMILION),
     ];
     let share = |curve, y, color| LevelCurve { curve, y, color, whole: false, factor: 100.0 };
     let coordinates = [
-        share("coordinate.error", "median error, %", BLUE),
-        share("coordinate.error.p90", "90th percentile, %", BLUE),
+        share("coordinate.error", "median error (%)", BLUE),
+        share("coordinate.error.p90", "p90 error (%)", BLUE),
     ];
     let most =
         |levels: &[LevelCurve]| levels.iter().map(|l| inputs.peak(l.curve)).fold(0.0, f64::max);
     let wrong = troubles.iter().filter(|l| inputs.is_ever_nonzero(l.curve));
     let wrong: Vec<String> = wrong
         .map(|level| {
-            format!("{} {}", level.y.trim_end_matches(" so far"), inputs.peak(level.curve))
+            format!("{}: {}", level.y.trim_end_matches(" (cumulative)"), inputs.peak(level.curve))
         })
         .collect();
     let error = inputs.curve("coordinate.error").iter().filter_map(|series| series.points.last());
@@ -144,31 +138,31 @@ pub(super) fn levels(inputs: &Inputs) -> Vec<Plot> {
     [
         (
             "serf-queues",
-            format!("Up to {} in a queue of Serf's", waiting_phrase(most(&queues), "message")),
-            "The deepest queue of any node between two looks; a look is once a second.",
+            format!("Serf queue depth peaks at {}", plural(most(&queues), "message")),
+            "The maximum queue depth on any node in each one-second interval.",
             &queues[..],
         ),
         (
             "clocks",
-            format!("Lamport clocks are up to {} apart", most(&clocks)),
-            "Greatest less least clock of the running nodes. Events more than the buffer (512) behind a node's \
-             clock are dropped there as old.",
+            format!("Lamport clock skew peaks at {}", most(&clocks)),
+            "The difference between the highest and lowest clock among running nodes. A node drops events that trail its \
+             clock by more than the buffer size (512).",
             &clocks[..],
         ),
         (
             "troubles",
-            format!("At most in a run: {}", wrong.join(", ")),
-            "A flap: a member held failed was taken back within the flap time. A leaver held failed: somebody missed \
-             its leave. Pruned: dropped from a queue beyond its limit, hence perhaps never heard by somebody.",
+            format!("Serf problems, max per run ({})", wrong.join(", ")),
+            "A flap is a failed member that returns within the flap timeout. A leave is seen as a failure when a node misses \
+             the leave intent. Pruned messages were dropped from a full queue and may not have reached all nodes.",
             &troubles[..],
         ),
         (
             "coordinates",
             format!(
-                "In the end coordinates tell half of the round trips to within {}",
+                "Median coordinate error ends at {}",
                 brief(error, Unit::Share)
             ),
-            "Estimated against true round trip, relative to the true one, over pairs spread evenly over the cluster.",
+            "The relative error of the estimated round-trip time, over node pairs sampled evenly across the cluster.",
             &coordinates[..],
         ),
     ]

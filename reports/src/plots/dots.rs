@@ -1,5 +1,5 @@
-//! A row for each named value, with a dot and its 95 % interval. Vertical lines show thresholds and
-//! the value that the rows are compared with, if there is one.
+//! A dot plot with one row per value and its 95% CI. Vertical lines mark thresholds and the
+//! baseline, if there is one.
 
 use std::borrow::Cow;
 
@@ -23,11 +23,11 @@ pub(crate) struct Dots {
     pub title: String,
     pub subtitle: String,
     pub unit: Unit,
-    /// What the axis shows.
+    /// The x-axis title.
     pub x: String,
-    /// Values and words of thresholds on the figure.
+    /// The limit and label of each threshold on the metric.
     pub limits: Vec<(f64, String)>,
-    /// What the rows are compared with, and its name.
+    /// The baseline value and its label.
     pub base: Option<(f64, String)>,
     pub rows: Vec<Row>,
 }
@@ -38,9 +38,9 @@ pub(crate) struct Row {
     pub label: String,
     /// `None` without samples.
     pub estimate: Option<Estimate>,
-    /// Whether the thresholds on the figure hold.
+    /// Whether the thresholds on the metric pass.
     pub passed: Option<bool>,
-    /// Drawn larger: the best, or the one that others are compared with.
+    /// Whether the dot is drawn larger, for the best row or the baseline.
     pub is_highlighted: bool,
 }
 
@@ -146,14 +146,14 @@ fn legend(dots: &Dots, x: &Scale) -> Vec<(Swatch, String)> {
         Swatch::Marked(Some(Stroke::solid(color, 1.0)), Marker::filled(shape, color, 3.4))
     };
     if judged {
-        legend.push((dot(Shape::Circle, BLUE), "thresholds hold, 95 % interval".into()));
+        legend.push((dot(Shape::Circle, BLUE), "passes thresholds (95% CI)".into()));
         if dots.rows.iter().any(|r| r.passed == Some(false)) {
-            legend.push((dot(Shape::Square, VERMILION), "a threshold fails".into()));
+            legend.push((dot(Shape::Square, VERMILION), "fails a threshold".into()));
         }
     } else {
-        legend.push((dot(Shape::Circle, BLUE), "all seeds, and the 95 % interval".into()));
+        legend.push((dot(Shape::Circle, BLUE), "estimate with 95% CI".into()));
     }
-    let off = |value: f64| if x.contains(value) { "" } else { " (off this axis)" };
+    let off = |value: f64| if x.contains(value) { "" } else { " (off scale)" };
     for (value, words) in &dots.limits {
         legend.push((Swatch::Line(LIMIT_LINE), format!("threshold {words}{}", off(*value))));
     }
@@ -163,9 +163,9 @@ fn legend(dots: &Dots, x: &Scale) -> Vec<(Swatch, String)> {
     legend
 }
 
-/// The value beside a row.
+/// Formats the value shown next to a row.
 fn words(row: &Row, unit: Unit) -> String {
     let Some(estimate) = row.estimate else { return "no samples".into() };
     let value = estimate.value.is_finite().then_some(estimate.value);
-    units::human_or_never(value, unit).replace('\u{202f}', "\u{a0}")
+    units::human_or_never(value, unit)
 }

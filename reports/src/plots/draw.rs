@@ -48,7 +48,7 @@ pub(super) fn svg(sheet: &Sheet, name: &str, title: &str) -> String {
     }
     let Rgb(r, g, b) = SEED_COLOR;
     let seed = format!(" stroke=\"#{r:02X}{g:02X}{b:02X}\"");
-    // It contains names from the scenario.
+    // The body contains user-provided names.
     let body = sanitize_plain(body)
         .replace(" font-family=\"sans-serif\"", "")
         .replace(" opacity=\"1\"", "")
@@ -62,7 +62,7 @@ pub(super) fn svg(sheet: &Sheet, name: &str, title: &str) -> String {
     )
 }
 
-/// The same without its title, for a page that has a heading above it.
+/// Crops the title from the SVG, for an HTML report that has its own heading.
 pub(super) fn untitled(sheet: &Sheet, svg: &str) -> String {
     let (width, height) = size(sheet, SVG_SCALE);
     let top = (sheet.title_end * SVG_SCALE) as u32;
@@ -114,9 +114,9 @@ type DrawResult<DB> = Result<(), DrawingAreaErrorKind<<DB as DrawingBackend>::Er
 struct FontMetrics {
     /// Pixels per unit.
     scale: f64,
-    /// The size that `plotters` has to be given for a font of size 1 in this backend.
+    /// The size to pass to `plotters` for a font of size 1 in this backend.
     plotters_size: f64,
-    /// How much too high it places vertically centred text, as a share of the size.
+    /// The downward correction for vertically centered text, as a fraction of the font size.
     baseline_shift: f64,
 }
 
@@ -174,7 +174,7 @@ const fn color(Rgb(red, green, blue): Rgb) -> RGBColor {
     RGBColor(red, green, blue)
 }
 
-/// Makes the embedded font known as `sans-serif`, whose metrics all layout uses.
+/// Registers the embedded font as `sans-serif`. All layout uses its metrics.
 fn register_fonts() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -189,7 +189,7 @@ fn register_fonts() {
 /// Width of a text in units.
 pub(crate) fn text_width(text: &str, font: Font) -> f64 {
     register_fonts();
-    // Measured large, because the measure is in whole pixels.
+    // Measure at a large size, because the result is rounded to whole pixels.
     let style = if font.bold { FontStyle::Bold } else { FontStyle::Normal };
     let font = ("sans-serif", font.size * 100.0 * FONT_HEIGHT, style)
         .into_font()

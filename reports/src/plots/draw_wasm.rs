@@ -1,5 +1,5 @@
-//! Replaces `draw` in WebAssembly, where the page draws its own pictures: `plotters` would need the
-//! browser's fonts.
+//! A stub for `draw` in WebAssembly, where `plotters` would need the browser's fonts. The
+//! playground draws its own plots.
 
 use super::sheet::{Font, Sheet};
 

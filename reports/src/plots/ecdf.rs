@@ -1,6 +1,5 @@
-//! Cumulative distributions of times: the share of crashes that the first node, and all nodes, had
-//! detected by then; the share of members held failed that were taken back. Curves end below 100 %
-//! if some never were.
+//! Cumulative distributions of failure detection and reconnect times. A curve ends below 100% if
+//! some samples never completed.
 
 use wavetank_protocol::Nanos;
 
@@ -20,13 +19,13 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<Sheet> {
     }
     let found = first.iter().chain(all).filter_map(|v| *v).max();
     let marks = inputs.plan_facts.suspicion.map_or(vec![], |(min, max)| {
-        let mut marks = vec![(min, "least suspicion time")];
+        let mut marks = vec![(min, "min suspicion timeout")];
         if max > min {
-            marks.push((max, "greatest suspicion time"));
+            marks.push((max, "max suspicion timeout"));
         }
         marks
     });
-    // A greatest suspicion time far beyond everything observed would leave the curves little room.
+    // A suspicion timeout far beyond the observed times would compress the curves.
     let longest = found.unwrap_or(0).max(1);
     let marks: Vec<_> =
         marks.into_iter().filter(|m| found.is_none() || m.0 <= longest * 2).collect();
@@ -36,16 +35,16 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<Sheet> {
     let by_all = Stroke::dashed(VERMILION, 2.5, 9.0, 3.5);
     let mut legend = Vec::new();
     if !first.is_empty() {
-        legend.push((Swatch::Line(by_first), "declared dead by the first node".to_string()));
+        legend.push((Swatch::Line(by_first), "first node marks it dead".to_string()));
     }
     if !all.is_empty() {
-        legend.push((Swatch::Line(by_all), "held dead by all live, reachable members".to_string()));
+        legend.push((Swatch::Line(by_all), "all reachable nodes mark it dead".to_string()));
     }
     let mut sheet = Sheet::new();
     let many = if crashes == 1 { "1 crash".into() } else { format!("{crashes} crashes") };
     let runs = if inputs.runs == 1 { "1 run".into() } else { format!("{} runs", inputs.runs) };
-    let by_first_words = words(first, "a first node declared", "never declared");
-    let by_all_words = words(all, "all knew of", "never known to all");
+    let by_first_words = words(first, "first detection", "never detected");
+    let by_all_words = words(all, "detection by all nodes", "never detected by all nodes");
     let subtitle = format!("{many} in {runs}; {by_first_words}; {by_all_words}.");
     sheet.header(&finding(inputs), &subtitle, &legend);
     let (x, unit) = Axis::time(0.0, end, 5);
@@ -56,7 +55,7 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<Sheet> {
         .map(|(at, name)| (*at as f64, format!("{name} {}", duration_text(*at))))
         .collect();
     let annotations = Annotations { named: &words, shows_words: true };
-    let y_title = "share of crashes detected by then";
+    let y_title = "crashes detected";
     let panel =
         sheet.panel(left_margin([&y]), (x, Some(&title)), (y, y_title), &annotations, 190.0);
     for (samples, stroke) in [(first, by_first), (all, by_all)] {
@@ -67,23 +66,23 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<Sheet> {
     Some(sheet)
 }
 
-/// Draws how soon Serf's members took back a member that they held failed; `None` without samples.
+/// Plots how long failed Serf members took to reconnect. Returns `None` if there are no samples.
 pub(super) fn reconnects(inputs: &Inputs, title: &str) -> Option<Sheet> {
     let samples = &inputs.reconnects;
     let occasions = match samples.len() {
         0 => return None,
-        1 => "1 return".into(),
-        n => format!("{n} returns"),
+        1 => "1 returning member".into(),
+        n => format!("{n} returning members"),
     };
     let runs = if inputs.runs == 1 { "1 run".into() } else { format!("{} runs", inputs.runs) };
     let last = samples.iter().filter_map(|v| *v).max().unwrap_or(inputs.simulated).max(1);
     let end = last as f64 * 1.06;
     let mut sheet = Sheet::new();
-    let words = words(samples, "somebody reached", "never reached");
+    let words = words(samples, "reconnection", "never reconnected");
     sheet.header(title, &format!("{occasions} in {runs}; {words}."), &[]);
     let (x, unit) = Axis::time(0.0, end, 5);
-    let x_title = format!("time since the member could be reached again ({unit})");
-    let (y, y_title) = (Axis::percent(), "share of members taken back by then");
+    let x_title = format!("time since the member became reachable ({unit})");
+    let (y, y_title) = (Axis::percent(), "members reconnected");
     let annotations = Annotations { named: &[], shows_words: false };
     let panel =
         sheet.panel(left_margin([&y]), (x, Some(&x_title)), (y, y_title), &annotations, 190.0);
@@ -91,38 +90,38 @@ pub(super) fn reconnects(inputs: &Inputs, title: &str) -> Option<Sheet> {
     Some(sheet)
 }
 
-/// How soon half of all crashes are known to all.
+/// Returns a title with the median time until all nodes detect a crash.
 pub(super) fn finding(inputs: &Inputs) -> String {
     match (inputs.detection_all.len(), median(&inputs.detection_all)) {
-        (0, _) => "How soon a crash is detected".to_owned(),
-        (1, Some(after)) => format!("All know of the crash after {}", duration_text(after)),
-        (1, None) => "Not all know of the crash".to_owned(),
+        (0, _) => "Failure detection time".to_owned(),
+        (1, Some(after)) => format!("All nodes detect the crash within {}", duration_text(after)),
+        (1, None) => "Some nodes never detect the crash".to_owned(),
         (_, Some(after)) => {
-            format!("Half of the crashes are known to all within {}", duration_text(after))
+            format!("Median failure detection time is {}", duration_text(after))
         }
-        (_, None) => "Most crashes are not known to all".to_owned(),
+        (_, None) => "Most crashes are never detected by all nodes".to_owned(),
     }
 }
 
-/// How soon half of those held failed were taken back.
+/// Returns a title with the median reconnect time.
 pub(super) fn finding_of_reconnects(inputs: &Inputs) -> String {
     match median(&inputs.reconnects) {
         Some(after) => {
-            format!("Half of those held failed are taken back within {}", duration_text(after))
+            format!("Median reconnect time is {}", duration_text(after))
         }
-        None => "Most of those held failed are not taken back".to_owned(),
+        None => "Most failed members never reconnect".to_owned(),
     }
 }
 
-/// The median of ascending samples, as reports have it. Where just half of them happened it is the
-/// last of these. `None` if fewer did, or without samples.
+/// Returns the median of sorted samples, as computed in reports. If exactly half are missing,
+/// returns the largest finite sample. Returns `None` if more are missing or there are no samples.
 fn median(samples: &[Option<Nanos>]) -> Option<Nanos> {
     let at = |index: usize| samples.get(index).copied().flatten();
     let lower = at(samples.len().saturating_sub(1) / 2)?;
     Some(lower.midpoint(at(samples.len() / 2).unwrap_or(lower)))
 }
 
-/// The steps of a curve of shares; absent samples are never reached.
+/// Returns the steps of the cumulative distribution. Missing samples are never reached.
 fn ecdf_points(panel: &Panel, samples: &[Option<Nanos>], end: f64) -> Vec<(f64, f64)> {
     let mut corners = vec![(0.0, 0.0)];
     let mut share = 0.0;
@@ -135,14 +134,14 @@ fn ecdf_points(panel: &Panel, samples: &[Option<Nanos>], end: f64) -> Vec<(f64, 
     decimate(corners.into_iter().map(|(t, v)| panel.at(t, v)))
 }
 
-/// The time of the last sample in words, or how many never happened.
+/// Describes the slowest sample, or counts the missing ones.
 fn words(samples: &[Option<Nanos>], done: &str, not_done: &str) -> String {
     let missing = samples.iter().filter(|v| v.is_none()).count();
     let not_done = format!("{} {not_done}", if missing == 1 { "was" } else { "were" });
     let last = samples.iter().filter_map(|v| *v).max();
     match (missing, last) {
-        (0, Some(only)) if samples.len() == 1 => format!("{done} it after {}", duration_text(only)),
-        (0, Some(last)) => format!("{done} each within {}", duration_text(last)),
+        (0, Some(only)) if samples.len() == 1 => format!("{done} took {}", duration_text(only)),
+        (0, Some(last)) => format!("{done} took up to {}", duration_text(last)),
         (0, None) => "not measured".into(),
         (missing, _) => format!("{missing} {not_done}"),
     }
@@ -159,8 +158,8 @@ mod tests {
             finding(&Inputs { detection_all: detection_all.to_vec(), ..Inputs::default() })
         };
         let [seven, eleven] = [7, 11].map(|seconds| Some(seconds * SECOND));
-        assert_eq!(title(&[seven, eleven]), "Half of the crashes are known to all within 9.00 s");
-        assert_eq!(title(&[seven, None]), "Half of the crashes are known to all within 7.00 s");
-        assert_eq!(title(&[seven, None, None]), "Most crashes are not known to all");
+        assert_eq!(title(&[seven, eleven]), "Median failure detection time is 9.00s");
+        assert_eq!(title(&[seven, None]), "Median failure detection time is 7.00s");
+        assert_eq!(title(&[seven, None, None]), "Most crashes are never detected by all nodes");
     }
 }

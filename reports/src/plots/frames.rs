@@ -1,5 +1,5 @@
-//! The axes, series and tooltips of a plot as JSON, in the coordinates of the SVG: a page shows the
-//! values under the pointer from them.
+//! Exports a plot's axes, series and tooltips as JSON in SVG coordinates. The HTML report uses them
+//! to show the values under the pointer.
 
 use serde_json::{Value, json};
 
@@ -37,7 +37,7 @@ fn frame(Frame { panel, x, y }: &Frame) -> Value {
     })
 }
 
-/// An axis: whether it is logarithmic, and of each tick the place, the label and the number.
+/// Serializes an axis: whether it is logarithmic, and each tick's position, label and value.
 fn axis(axis: &Axis, place: impl Fn(f64) -> f64) -> Value {
     let number = |at: f64| if axis.log { libm::exp(at) } else { at };
     let ticks = axis.ticks.iter().map(|(at, label)| json!([place(*at), label, number(*at)]));

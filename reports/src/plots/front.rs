@@ -1,8 +1,8 @@
-//! Two goals of a search, one on each axis: a marker for every candidate, a staircase through the
-//! Pareto front, and shaded areas beyond the limits of thresholds.
+//! A scatter plot of two goals, with a marker per candidate, a step line through the Pareto front,
+//! and shading beyond threshold limits.
 //!
-//! Dots on the front carry the numbers that the table of the front gives them; a label is written
-//! only where it hides neither another label nor a marker that matters.
+//! Dots on the Pareto front are labeled with their table row. A label is drawn only where it hides
+//! no other label or important marker.
 
 use std::borrow::Cow;
 
@@ -31,12 +31,12 @@ pub(crate) struct Scatter {
 /// An axis.
 #[derive(Clone, Debug)]
 pub(crate) struct Goal {
-    /// What it shows.
+    /// The axis title.
     pub title: String,
     pub unit: Unit,
-    /// Whether less is better.
+    /// Whether lower is better.
     pub less_is_better: bool,
-    /// The last value that a threshold allows.
+    /// The threshold limit, if any.
     pub limit: Option<f64>,
 }
 
@@ -49,19 +49,19 @@ pub(crate) struct Dot {
     pub feasible: bool,
     pub on_front: bool,
     pub role: Role,
-    /// Written beside it, where there is room; may be empty.
+    /// The label drawn next to the marker if there is room. May be empty.
     pub label: String,
 }
 
-/// The part that a candidate has in a search.
+/// The role of a candidate in a search.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
-    /// None of the others.
+    /// An ordinary candidate.
     #[default]
     Other,
     /// The product's defaults.
     Default,
-    /// Today's settings.
+    /// The current settings.
     Today,
     /// The recommended settings.
     Winner,
@@ -71,7 +71,7 @@ const FRONT_LINE: Stroke = Stroke::solid(BLUE, 1.6);
 const OTHER: Marker = Marker::filled(Shape::Circle, half_tint(BLUE), 2.4);
 const INFEASIBLE: Marker = Marker::hollow(Shape::Circle, half_tint(SECONDARY), 2.8);
 
-/// A colour mixed with as much white, as [`tint`] with 0.5.
+/// A color mixed with as much white, as [`tint`] with 0.5.
 const fn half_tint(c: Rgb) -> Rgb {
     const fn half(c: u8) -> u8 {
         u8::midpoint(c, 255)
@@ -205,8 +205,8 @@ fn legend(scatter: &Scatter) -> Vec<(Swatch, String)> {
     };
     for (role, words) in [
         (Role::Winner, "recommended"),
-        (Role::Today, "today's settings"),
-        (Role::Default, "the product's defaults"),
+        (Role::Today, "current settings"),
+        (Role::Default, "product defaults"),
     ] {
         legend.extend(sample(role).map(|s| (s, words.to_owned())));
     }
@@ -223,7 +223,7 @@ fn legend(scatter: &Scatter) -> Vec<(Swatch, String)> {
     if other(false) {
         legend.push((
             Swatch::Marked(None, INFEASIBLE),
-            "fails a threshold, or shown too few seeds".into(),
+            "fails a threshold or has too few seeds".into(),
         ));
     }
     if scatter.x.limit.is_some() || scatter.y.limit.is_some() {
@@ -232,8 +232,7 @@ fn legend(scatter: &Scatter) -> Vec<(Swatch, String)> {
     legend
 }
 
-/// Shades what a threshold forbids and draws the limits, then the horizontal axis again, over the
-/// shading.
+/// Shades the regions that fail a threshold, draws the limits, and redraws the x-axis on top.
 fn shade(sheet: &mut Sheet, panel: &Panel, scatter: &Scatter, x: &Scale, y: &Scale) {
     let fill = tint(ORANGE, 0.16);
     let edge = Stroke::dashed(ORANGE, 1.2, 5.0, 3.0);
@@ -263,7 +262,8 @@ fn shade(sheet: &mut Sheet, panel: &Panel, scatter: &Scatter, x: &Scale, y: &Sca
     );
 }
 
-/// The corners of the front of these two goals alone, in values, from the best x to the worst.
+/// Returns the corners of the Pareto front for these two goals, in data coordinates, from the best
+/// x to the worst.
 pub(crate) fn staircase(scatter: &Scatter) -> Vec<(f64, f64)> {
     let signed = |v: f64, goal: &Goal| if goal.less_is_better { v } else { -v };
     let mut front: Vec<(f64, f64)> = scatter
@@ -294,7 +294,7 @@ fn around((x, y): (f64, f64), radius: f64) -> [f64; 4] {
     [x - radius, x + radius, y - radius, y + radius]
 }
 
-/// Writes labels beside their markers: those of the winner and of today first.
+/// Draws labels next to their markers, starting with the recommended and current settings.
 fn label(sheet: &mut Sheet, panel: &Panel, dots: &[((f64, f64), &Dot)], obstacles: &[[f64; 4]]) {
     let frame = [panel.left, panel.right, panel.top, panel.bottom];
     for (dot, own) in labels(frame, dots, obstacles) {
@@ -308,10 +308,9 @@ fn size(dot: &Dot) -> f64 {
     if dot.role == Role::Other { 9.5 } else { TEXT }
 }
 
-/// Where each label stands: where it hides no marker and no other label, and lies so much nearer to
-/// its own marker than to any other that it cannot be taken for another's. A name may cover the
-/// `obstacles` if need be, a number may not. A label without a place is left out; names are
-/// in the legend too.
+/// Places each label where it hides no marker or other label and is clearly closest to its own
+/// marker. Names may cover `obstacles`, but numbers may not. A label that cannot be placed is
+/// omitted; names also appear in the legend.
 fn labels<'a>(
     frame: [f64; 4],
     dots: &[((f64, f64), &'a Dot)],
@@ -364,7 +363,7 @@ fn labels<'a>(
             })
             .filter(|(_, own)| inside(own) && clear(own) && !taken.iter().any(|t| overlaps(own, t)))
             .collect();
-        // To cover one of the `obstacles` costs less than a step away from the marker.
+        // Covering an obstacle costs less than moving one step away from the marker.
         let hidden = |own: &[f64; 4]| obstacles.iter().filter(|b| overlaps(own, b)).count();
         let best = places.iter().map(|(far, own)| (2 * hidden(own) + 3 * far, own));
         let best = best.min_by_key(|(cost, _)| *cost).filter(|(cost, _)| named || *cost == 0);
@@ -376,7 +375,7 @@ fn labels<'a>(
     labels
 }
 
-/// How far a point lies from a rectangle.
+/// Returns the distance from a point to a rectangle.
 fn distance(from: &[f64; 4], (x, y): (f64, f64)) -> f64 {
     let beyond = |low: f64, high: f64, at: f64| (low - at).max(at - high).max(0.0);
     beyond(from[0], from[1], x).hypot(beyond(from[2], from[3], y))

@@ -1,8 +1,8 @@
-//! A figure over two keys as a grid of cells, each with a colour and a number.
+//! A heat map of a metric over two keys.
 //!
-//! The scale runs from light to dark in one hue, in even steps of lightness, so that it can be read
-//! in grey and with any colour vision. What never happened is hatched, what fails a threshold has a
-//! mark, and the best cell has a frame.
+//! The scale runs from light to dark in one hue, so it is readable in grayscale and with color
+//! blindness. Infinite values are hatched, cells that fail a threshold are marked, and the best
+//! cell is outlined.
 
 use std::borrow::Cow;
 
@@ -25,22 +25,22 @@ pub(crate) struct HeatMap {
     pub title: String,
     pub subtitle: String,
     pub unit: Unit,
-    /// The key across: its name and values.
+    /// The name and values of the key on the x-axis.
     pub columns: (String, Vec<String>),
-    /// The key upwards: its name and values.
+    /// The name and values of the key on the y-axis.
     pub rows: (String, Vec<String>),
     /// By row, then by column.
     pub cells: Vec<Vec<Option<HeatCell>>>,
-    /// What a cell with a mark fails; may be empty.
+    /// The threshold expression that marked cells fail. May be empty.
     pub limit: String,
 }
 
 /// A cell.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct HeatCell {
-    /// Infinite: never.
+    /// Infinite if the measured event never happened.
     pub value: f64,
-    /// Whether it fails a threshold on the figure.
+    /// Whether it fails a threshold on the metric.
     pub fails: bool,
     /// Whether no other is better.
     pub best: bool,
@@ -74,10 +74,8 @@ fn sheet(heat: &HeatMap) -> Option<Sheet> {
     if let Some(color_scale) = &color_scale {
         color_scale.bar(&mut sheet, heat.unit);
     }
-    let numbers =
-        if in_unit.is_empty() { String::new() } else { format!("; numbers in {in_unit}") };
-    for line in wrap(&format!("{} (upwards){numbers}", heat.rows.0), Font::TEXT, WIDTH - 2.0 * EDGE)
-    {
+    let numbers = if in_unit.is_empty() { String::new() } else { format!("; values in {in_unit}") };
+    for line in wrap(&format!("rows: {}{numbers}", heat.rows.0), Font::TEXT, WIDTH - 2.0 * EDGE) {
         sheet.text((EDGE, sheet.height + TEXT * 0.65), &line, Anchor::Start, SECONDARY);
         sheet.height += TEXT * 1.3;
     }
@@ -148,7 +146,7 @@ fn sheet(heat: &HeatMap) -> Option<Sheet> {
     Some(sheet)
 }
 
-/// Lines of paper between the cells.
+/// Draws white lines between the cells.
 fn grid(
     sheet: &mut Sheet,
     (left, top): (f64, f64),
@@ -167,8 +165,7 @@ fn grid(
     }
 }
 
-/// Labels of the columns. If one row has no room for them there are two, and if these have none
-/// either, some labels are left out.
+/// Draws the column labels, in two rows if necessary. If they still do not fit, some are omitted.
 fn columns(sheet: &mut Sheet, heat: &HeatMap, (left, bottom): (f64, f64), cell_width: f64) {
     let labels = &heat.columns.1;
     let widest = labels.iter().map(|l| text_width(l, Font::TEXT)).fold(0.0, f64::max) + 5.0;
@@ -208,7 +205,7 @@ fn legend(heat: &HeatMap) -> Vec<(Swatch, String)> {
     }
     if cells().any(|c| c.fails) {
         let corner = Marker::filled(Shape::TriangleUp, VERMILION, 4.0);
-        legend.push((Swatch::Marked(None, corner), format!("not {}", heat.limit)));
+        legend.push((Swatch::Marked(None, corner), format!("fails {}", heat.limit)));
     }
     if cells().any(|c| c.value.is_infinite()) {
         legend.push((Swatch::Hatched, "never".into()));
@@ -216,18 +213,18 @@ fn legend(heat: &HeatMap) -> Vec<(Swatch, String)> {
     legend
 }
 
-/// The texts of the cells, each with its font size, and the unit that they leave out. They have
-/// units if all fit so, else all are in that one unit; if that has no room either, there are none.
+/// Returns each cell's text and font size, and the unit if the texts omit it. Texts include their
+/// units if they all fit, and otherwise use one common unit. If they still do not fit, no texts are
+/// returned.
 fn words(
     values: &[f64],
     unit: Unit,
     cell_width: f64,
     cell_height: f64,
 ) -> (Vec<(String, f64)>, &'static str) {
-    let plain = |text: String| text.replace('\u{202f}', "\u{a0}");
     let human: Vec<String> = values
         .iter()
-        .map(|v| if v.is_finite() { plain(units::human(*v, unit)) } else { "never".into() })
+        .map(|v| if v.is_finite() { units::human(*v, unit) } else { "never".into() })
         .collect();
     let (short, name) = units::in_common_unit(values, unit);
     let most = if cell_height < 20.0 { 9.5 } else { 11.0 };
@@ -241,7 +238,7 @@ fn words(
     (Vec::new(), "")
 }
 
-/// A scale of colours, from the least value to the greatest, linear or logarithmic.
+/// A scale of colors, from the smallest value to the largest, linear or logarithmic.
 struct ColorScale {
     low: f64,
     high: f64,
@@ -273,8 +270,7 @@ impl ColorScale {
     /// The scale with its ends, below the header.
     fn bar(&self, sheet: &mut Sheet, unit: Unit) {
         const STEPS: usize = 48;
-        let plain = |v: f64| units::human(v, unit).replace('\u{202f}', "\u{a0}");
-        let (low, high) = (plain(self.low), plain(self.high));
+        let (low, high) = (units::human(self.low, unit), units::human(self.high, unit));
         let y = sheet.height + TEXT * 0.6;
         let start = EDGE + text_width(&low, Font::TEXT) + 6.0;
         let bar_width = 120.0;
@@ -284,13 +280,13 @@ impl ColorScale {
             let color = shade((i as f64 + 0.5) / STEPS as f64);
             sheet.bar((x(i), y - 5.0), (x(i + 1), y + 5.0), color);
         }
-        let log = if self.log { ", logarithmic" } else { "" };
+        let log = if self.log { ", log scale" } else { "" };
         sheet.text((start + bar_width + 6.0, y), &format!("{high}{log}"), Anchor::Start, INK);
         sheet.height += TEXT * 1.9;
     }
 }
 
-/// The colour of a share of the scale: light to dark, one hue, lightness falling evenly.
+/// The color of a fraction of the scale: light to dark, one hue, lightness falling evenly.
 fn shade(share: f64) -> Rgb {
     const STOPS: [[f64; 3]; 5] = [
         [236.0, 243.0, 249.0],
@@ -307,7 +303,7 @@ fn shade(share: f64) -> Rgb {
     Rgb(mix(0), mix(1), mix(2))
 }
 
-/// Ink or paper, whichever can be read on a colour.
+/// Returns the text color that is readable on this background.
 fn ink_on(Rgb(r, g, b): Rgb) -> Rgb {
     let light = 0.299 * f64::from(r) + 0.587 * f64::from(g) + 0.114 * f64::from(b);
     if light > 135.0 { INK } else { tint(PAPER, 1.0) }

@@ -16,21 +16,21 @@ const FALSE_POSITIVES: &str = "false_positives.episodes";
 /// More annotations than this would hide the curves.
 const MAX_COMMON_ENTRIES: usize = 12;
 
-/// Facts of a plan that plots show beside the results, and that reports do not contain. All are
-/// optional.
+/// Optional values from the plan that plots show but reports do not contain.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PlanFacts {
-    /// What the closed formula of Serf's former convergence simulator needs.
+    /// The parameters for the formula from Serf's former convergence simulator.
     pub convergence_formula: Option<ConvergenceFormula>,
-    /// Least and greatest suspicion time of any member, in nanoseconds.
+    /// The minimum and maximum suspicion timeout of any node, in nanoseconds.
     pub suspicion: Option<(Nanos, Nanos)>,
-    /// How long the cluster is partitioned, if the timeline has one partition and no other cut.
+    /// The partition's duration in nanoseconds, if the timeline has exactly one partition and no
+    /// other event that blocks traffic.
     pub partition_duration: Option<Nanos>,
 }
 
 impl PlanFacts {
-    /// The facts of a plan, with the settings of the first group that runs from the start and the
-    /// loss of the default link.
+    /// Extracts the facts from a plan, using the settings of the first initially running group and
+    /// the loss of the default link.
     pub fn from_plan(plan: &Plan) -> Self {
         let running = |g: &&wavetank_sim_core::plan::Group| !g.stopped;
         let Some(group) = plan.cluster.groups.iter().find(running) else { return Self::default() };
@@ -54,8 +54,8 @@ impl PlanFacts {
     }
 }
 
-/// The least and the greatest suspicion time in a cluster of which `running` nodes run at first:
-/// settings may differ or change, and the others may join.
+/// Returns the minimum and maximum suspicion timeout for a cluster that starts with `running`
+/// nodes. Accounts for per-group settings, configuration changes and nodes that join later.
 fn suspicion_range(plan: &Plan, running: u32) -> Option<(Nanos, Nanos)> {
     let cluster = &plan.cluster;
     let mut settings: BTreeSet<u16> = cluster.groups.iter().map(|group| group.config).collect();
@@ -73,8 +73,8 @@ fn suspicion_range(plan: &Plan, running: u32) -> Option<(Nanos, Nanos)> {
     ranges.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)))
 }
 
-/// How long the only partition lasts. With other cuts, or with the next occurrence, it could last
-/// longer than its entry says.
+/// Returns the duration of the only partition. Returns `None` if other events or an overlapping
+/// repeat could extend it.
 fn only_partition_duration(plan: &Plan) -> Option<Nanos> {
     let can_cut = |entry: &&Entry| match &entry.action {
         Action::Partition { .. } | Action::Block { .. } => true,
@@ -99,25 +99,26 @@ fn only_partition_duration(plan: &Plan) -> Option<Nanos> {
 pub struct ConvergenceFormula {
     /// Number of nodes.
     pub nodes: u64,
-    /// Targets of a gossip tick.
+    /// The number of gossip targets per interval.
     pub fanout: u32,
-    /// Gossip period, in nanoseconds; above 0.
+    /// The gossip interval in nanoseconds. Must be positive.
     pub interval: Nanos,
-    /// Share of datagrams lost.
+    /// The fraction of packets lost.
     pub loss: f64,
-    /// Share of nodes failed.
+    /// The fraction of nodes that have failed.
     pub failed: f64,
 }
 
 impl ConvergenceFormula {
-    /// The share that knows after a time in nanoseconds.
+    /// Returns the fraction of nodes reached after `after` nanoseconds.
     pub fn share(&self, after: f64) -> f64 {
         let spread = f64::from(self.fanout) * (1.0 - self.loss) * (1.0 - self.failed) / 2.0;
         let rounds = after / self.interval as f64;
         1.0 / (1.0 + (self.nodes as f64 + 1.0) * libm::exp(-spread * rounds))
     }
 
-    /// The time in nanoseconds until it says that this share knows; infinite if never.
+    /// Returns the time in nanoseconds to reach this fraction of nodes, or infinity if it is never
+    /// reached.
     pub fn time(&self, share: f64) -> f64 {
         let spread = f64::from(self.fanout) * (1.0 - self.loss) * (1.0 - self.failed) / 2.0;
         let odds = (1.0 / share - 1.0) / (self.nodes as f64 + 1.0);
@@ -125,16 +126,16 @@ impl ConvergenceFormula {
     }
 }
 
-/// How one change spread in one run.
+/// The dissemination of one change in one run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SpreadCurve<'a> {
     /// Seed of the run.
     pub seed: u64,
-    /// How long the run went on after the change.
+    /// The time from the change to the end of the run.
     pub time_left: Nanos,
-    /// How many live, reachable members there were.
+    /// The number of live, reachable nodes.
     pub members: u64,
-    /// Nanoseconds since the change, and how many members have it from then on.
+    /// Pairs of nanoseconds since the change and the number of nodes reached.
     pub points: &'a [(Nanos, f64)],
 }
 
@@ -149,62 +150,61 @@ pub struct Series<'a> {
     pub points: &'a [(Nanos, f64)],
 }
 
-/// Times, and the value from each on.
+/// A step function: pairs of a time and the value from that time on.
 pub type Points = Vec<(Nanos, f64)>;
 
-/// A performed timeline entry that has the same time in every run.
+/// A timeline event that occurred at the same time in every run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommonEntry {
-    /// Its time.
+    /// The simulated time of the event.
     pub at: Nanos,
-    /// Its verb.
+    /// The event's action.
     pub label: String,
 }
 
-/// Everything the plots show.
+/// The input data for all plots of a report.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Inputs<'a> {
     /// Facts of the plan.
     pub plan_facts: PlanFacts,
-    /// How many runs.
+    /// The number of runs.
     pub runs: usize,
     /// The longest run, in nanoseconds.
     pub simulated: Nanos,
-    /// Per timeline entry that changed something: how it spread, a line per occurrence and run.
+    /// Dissemination curves of membership changes by timeline event, one per occurrence and run.
     pub dissemination: BTreeMap<String, Vec<SpreadCurve<'a>>>,
-    /// Per timeline entry by which an application spreads something: who had it.
+    /// Dissemination curves of application messages, by timeline event.
     pub messages: BTreeMap<String, Vec<SpreadCurve<'a>>>,
-    /// Per timeline entry that sent user events: how they were heard.
+    /// Dissemination curves of user events, by timeline event.
     pub events: BTreeMap<String, Vec<SpreadCurve<'a>>>,
-    /// Per timeline entry that asked: how the queries were heard.
+    /// Dissemination curves of queries, by timeline event.
     pub queries: BTreeMap<String, Vec<SpreadCurve<'a>>>,
-    /// Per timeline entry that asked: how the acks came in.
+    /// Arrival curves of query acks, by timeline event.
     pub acks: BTreeMap<String, Vec<SpreadCurve<'a>>>,
-    /// Per timeline entry that crashed nodes: how the news of each crash spread.
+    /// Failure detection curves of crashes, by timeline event.
     pub detection: BTreeMap<String, Vec<SpreadCurve<'a>>>,
-    /// Per timeline entry, how many of its changes have no curve.
+    /// The number of changes without a curve, by timeline event.
     pub undrawn: BTreeMap<&'a str, u64>,
-    /// Samples of `detection.first`, ascending; absent ones are infinite and last.
+    /// Sorted samples of `detection.first`. Missing samples are infinite and sort last.
     pub detection_first: Vec<Option<Nanos>>,
-    /// Samples of `detection.all`, likewise.
+    /// Sorted samples of `detection.all`, with missing samples last.
     pub detection_all: Vec<Option<Nanos>>,
-    /// Samples of `reconnect.time`, likewise.
+    /// Sorted samples of `reconnect.time`, with missing samples last.
     pub reconnects: Vec<Option<Nanos>>,
-    /// Seed and end of each run, and how many running members somebody held dead, from each time
-    /// on.
+    /// Each run's seed, end time and number of running nodes marked dead over time.
     pub false_positives: Vec<(u64, Nanos, Points)>,
-    /// Whether there were more false deaths than those, as a run lists only the worst.
+    /// Whether some false positives are not plotted, because a run lists only the worst ones.
     pub has_unlisted_false_positives: bool,
-    /// The first run's seed, and what its nodes believed about those that crashed or left.
+    /// The first run's seed, and its nodes' views of the nodes that crashed or left.
     pub beliefs: (u64, &'a [BeliefTimeline]),
     /// Curves over the whole run, by name.
     pub curves: BTreeMap<String, Vec<Series<'a>>>,
-    /// The entries that are annotated in plots over the whole run.
+    /// The timeline events to annotate in plots of the whole run.
     pub common_entries: Vec<CommonEntry>,
 }
 
 impl<'a> Inputs<'a> {
-    /// The data of a report's plots.
+    /// Collects the plot data from a report.
     pub fn new(report: &'a Report, plan_facts: PlanFacts) -> Self {
         let mut inputs = Self {
             plan_facts,
@@ -266,7 +266,7 @@ impl<'a> Inputs<'a> {
         inputs
     }
 
-    /// The runs of a curve, or none.
+    /// Returns a curve's series, one per run. Empty if the curve does not exist.
     pub(super) fn curve(&self, name: &str) -> &[Series<'a>] {
         self.curves.get(name).map_or(&[], Vec::as_slice)
     }
@@ -276,7 +276,7 @@ impl<'a> Inputs<'a> {
         self.curve(name).iter().any(|series| series.end < self.simulated)
     }
 
-    /// The greatest value of a curve in any run.
+    /// The largest value of a curve in any run.
     pub(super) fn peak(&self, name: &str) -> f64 {
         let points = self.curve(name).iter().flat_map(|series| series.points);
         points.map(|point| point.1).fold(0.0, f64::max)
@@ -295,12 +295,12 @@ fn samples(report: &Report, metric: &str) -> Vec<Option<Nanos>> {
     values
 }
 
-/// The false deaths that a run lists.
+/// Returns the false positives that a run lists.
 fn false_positives(run: &Run) -> impl Iterator<Item = &Incident> {
     run.troubles.iter().filter(|incident| incident.metric == FALSE_POSITIVES)
 }
 
-/// How many running members somebody held dead, from each time on.
+/// Returns the number of running nodes marked dead by at least one node, over time.
 fn held_dead(run: &Run) -> Vec<(Nanos, f64)> {
     let mut steps: Vec<(Nanos, f64)> = false_positives(run)
         .flat_map(|case| [Some((case.from, 1.0)), case.until.map(|until| (until, -1.0))])
@@ -315,8 +315,8 @@ fn held_dead(run: &Run) -> Vec<(Nanos, f64)> {
     std::iter::once((0, 0.0)).chain(sum).collect()
 }
 
-/// The entries that were performed at the same time in all runs; random times would be right for
-/// only one of them.
+/// Returns the timeline events that occurred at the same time in all runs. An event with a random
+/// time would be misplaced for all but one run.
 fn common_entries(report: &Report) -> Vec<CommonEntry> {
     let Some((first, rest)) = report.runs.split_first() else { return Vec::new() };
     let rest: Vec<BTreeSet<(&str, Nanos)>> = rest

@@ -1,5 +1,5 @@
-//! Levels over the whole run: one panel per curve on a common time axis, the mean over runs as a
-//! line and the range between the least and the greatest run as a band.
+//! Plots gauges over the whole run, with one panel per curve. The line is the mean over runs, and
+//! the band spans the minimum and maximum.
 
 use wavetank_protocol::Nanos;
 
@@ -13,17 +13,17 @@ use super::{
 /// Bins over the run.
 const BINS: usize = 180;
 
-/// A curve with its words and colour.
+/// A curve with its label and color.
 #[derive(Clone, Copy)]
 pub(super) struct LevelCurve<'a> {
-    /// Its name in the report.
+    /// The curve's name in the report.
     pub curve: &'a str,
-    /// What the vertical axis shows.
+    /// The y-axis title.
     pub y: &'a str,
     pub color: Rgb,
     /// Whether values are whole numbers, and so are the ticks.
     pub whole: bool,
-    /// The factor by which values are multiplied: 100 for shares in per cent.
+    /// The scale factor for values: 100 to show fractions as percentages.
     pub factor: f64,
 }
 
@@ -37,7 +37,7 @@ pub(super) fn sheet(inputs: &Inputs, title: &str, levels: &[LevelCurve]) -> Opti
     let first = &present[0];
     let mean = Stroke::solid(first.color, 2.0);
     let legend = if inputs.runs > 1 {
-        let until = if inputs.has_early_end(first.curve) { ", each until it ended" } else { "" };
+        let until = if inputs.has_early_end(first.curve) { " (some ended early)" } else { "" };
         let words = format!("mean and range of {} runs{until}", inputs.runs);
         vec![(Swatch::Band(mean, tint(first.color, 0.3)), words)]
     } else {
@@ -77,7 +77,7 @@ pub(super) fn sheet(inputs: &Inputs, title: &str, levels: &[LevelCurve]) -> Opti
     Some(sheet)
 }
 
-/// Per bin the mean of the runs that had not ended, the least and the greatest value of any.
+/// Returns each bin's mean, minimum and maximum over the runs that had not yet ended.
 fn pooled(series: &[Series], end: Nanos, factor: f64) -> Vec<Bin> {
     let end = end as f64;
     let runs: Vec<_> =
@@ -96,7 +96,7 @@ fn pooled(series: &[Series], end: Nanos, factor: f64) -> Vec<Bin> {
         .collect()
 }
 
-/// The entries of the timeline to annotate: time and verb.
+/// Returns the time and action of each timeline event to annotate.
 pub(super) fn entry_annotations(inputs: &Inputs) -> Vec<(f64, String)> {
     inputs.common_entries.iter().map(|m| (m.at as f64, m.label.clone())).collect()
 }

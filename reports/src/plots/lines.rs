@@ -1,5 +1,4 @@
-//! Several lines on common axes, linear or logarithmic: for plots that no report of a scenario has,
-//! such as cost against size.
+//! A general-purpose line plot with linear or logarithmic axes, such as cost against cluster size.
 
 use super::{
     Plot,
@@ -13,19 +12,19 @@ use super::{
 /// An axis from its first tick to its last.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LabelledAxis {
-    /// What it shows, with its unit.
+    /// The axis title, including the unit.
     pub title: String,
-    /// Values and their labels, ascending; of a logarithmic axis above 0.
+    /// Tick values and labels in ascending order. Values on a logarithmic axis must be positive.
     pub ticks: Vec<(f64, String)>,
-    /// Whether it is logarithmic.
+    /// Whether the axis is logarithmic.
     pub log: bool,
 }
 
 /// A line.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Line {
-    /// Its words in the legend. If empty, the line is Serf's closed formula for the line before it:
-    /// dashed, in the same colour.
+    /// The legend label. An empty label marks Serf's convergence formula for the previous line,
+    /// drawn dashed in the same color.
     pub words: String,
     /// Points, ascending.
     pub points: Vec<(f64, f64)>,
@@ -36,13 +35,13 @@ pub struct Line {
 pub struct Lines {
     /// File name without extension.
     pub name: String,
-    /// What it shows.
+    /// The title.
     pub title: String,
-    /// Below the title.
+    /// The subtitle.
     pub subtitle: String,
-    /// Horizontal.
+    /// The x-axis.
     pub x: LabelledAxis,
-    /// Vertical.
+    /// The y-axis.
     pub y: LabelledAxis,
     /// The lines.
     pub lines: Vec<Line>,
@@ -85,10 +84,8 @@ impl Lines {
         let mut legend: Vec<_> =
             named.map(|(line, stroke)| (Swatch::Line(*stroke), line.words.clone())).collect();
         if self.lines.iter().any(|line| line.words.is_empty()) {
-            legend.push((
-                Swatch::Line(Stroke::dashed(INK, 1.5, 6.0, 4.0)),
-                "Serf's closed formula".into(),
-            ));
+            legend
+                .push((Swatch::Line(Stroke::dashed(INK, 1.5, 6.0, 4.0)), "Serf's formula".into()));
         }
         let mut sheet = Sheet::new();
         sheet.header(&self.title, &self.subtitle, &legend);

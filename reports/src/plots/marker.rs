@@ -1,6 +1,6 @@
 //! Draws single values: markers, whiskers and hatching.
 //!
-//! Markers differ in shape as well as in colour, so that they can be told apart without colour.
+//! Markers differ in shape as well as in color, so that they can be told apart without color.
 
 use std::f64::consts::FRAC_1_SQRT_2;
 
@@ -25,7 +25,7 @@ pub(crate) enum Shape {
     Star,
 }
 
-/// A marker: its outline, colour, radius, and whether it is filled.
+/// A marker: its outline, color, radius, and whether it is filled.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Marker {
     pub shape: Shape,
@@ -52,15 +52,15 @@ pub(crate) struct Whisker {
     pub color: Rgb,
 }
 
-/// What the subtitle of a plot says about intervals without an end.
+/// Returns the subtitle note that explains open-ended intervals.
 pub(super) fn open_ends_note(estimates: &[Estimate], scale: &Scale) -> String {
     let drawn = || estimates.iter().filter(|e| e.value.is_finite()).map(|e| e.interval);
     let mut words = String::new();
     if drawn().any(|[low, high]| low.is_some() != high.is_some()) {
-        words += " An arrow: too few samples for a bound on that side.";
+        words += " An arrow means too few samples to bound that side.";
     }
     if drawn().any(|ends| ends.into_iter().flatten().any(|bound| !scale.contains(bound))) {
-        words += " Intervals that reach the edge go on beyond it.";
+        words += " Some intervals extend past the axis.";
     }
     words
 }
@@ -75,7 +75,7 @@ pub(super) const SERIES: [(Stroke, Shape); 6] = [
     (Stroke::dashed(INK, 1.5, 6.0, 4.0), Shape::Star),
 ];
 
-/// The line of a threshold's limit, dotted and in a colour that no series has.
+/// The line of a threshold's limit, dotted and in a color that no series has.
 pub(super) const LIMIT_LINE: Stroke = Stroke::dashed(PURPLE, 1.6, 1.6, 3.2);
 
 impl Sheet {
@@ -90,10 +90,9 @@ impl Sheet {
         }
     }
 
-    /// An interval about a marker, from its lower bound to its upper on the sheet, upright or
-    /// level; with each bound stands whether the axis holds it. A side without a bound ends in an
-    /// arrow after a short way, one beyond the axis at its end; without any bound there is nothing
-    /// to draw.
+    /// Draws a vertical or horizontal interval around a marker. Each bound is a sheet coordinate
+    /// and whether it is within the axis. An unbounded side ends in a short arrow, and a bound
+    /// beyond the axis ends in an arrow at the edge. Draws nothing if both sides are unbounded.
     pub fn interval(
         &mut self,
         panel: &Panel,
@@ -108,7 +107,7 @@ impl Sheet {
         let Whisker { vertical, color } = whisker;
         let stroke = Stroke::solid(color, 1.0);
         for (end, upper) in ends.into_iter().zip([false, true]) {
-            // Upwards is towards smaller coordinates.
+            // Up is toward smaller coordinates.
             let away = if vertical == upper { -1.0 } else { 1.0 };
             let (own, low, high) = if vertical {
                 (at.1, panel.top, panel.bottom)
@@ -129,7 +128,7 @@ impl Sheet {
         }
     }
 
-    /// Slanted lines over a rectangle, for values that have no colour on a scale.
+    /// Slanted lines over a rectangle, for values that have no color on a scale.
     pub fn hatch(&mut self, from: (f64, f64), to: (f64, f64)) {
         const SPACING: f64 = 5.0;
         let (width, height) = (to.0 - from.0, to.1 - from.1);
@@ -150,8 +149,7 @@ impl Sheet {
         }
     }
 
-    /// The labels of a horizontal axis where each has room: the first and the last before those
-    /// between.
+    /// Draws the x-axis labels that fit, giving priority to the first and the last.
     pub fn x_labels(&mut self, panel: &Panel, labels: &[(f64, String)], title: &str) {
         if let Some(frame) = self.frames.last_mut() {
             frame.panel.x.ticks = labels.to_vec();

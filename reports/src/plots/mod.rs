@@ -1,11 +1,14 @@
-//! Plots of runs, sweeps, comparisons and searches, as SVG and PNG, without any font or library of
-//! the system.
+//! SVG and PNG plots for runs, sweeps, comparisons and searches, with no dependency on system fonts
+//! or libraries.
 //!
-//! A plot is first a list of marks on a sheet as wide as a phone; two backends turn it into a file.
-//! Colours differ in lightness as well, so that a plot can be read when printed in grey. Legends
-//! stand above the data, never on it. Equal inputs give equal bytes.
+//! A plot is built as a list of marks on a phone-width sheet, then rendered by one of two backends.
+//! Colors also differ in lightness, so plots are readable in grayscale. Legends go above the data.
+//! Output is deterministic.
 
-#![cfg_attr(target_arch = "wasm32", allow(dead_code, reason = "a page draws its own pictures"))]
+#![cfg_attr(
+    target_arch = "wasm32",
+    allow(dead_code, reason = "the playground draws its own plots")
+)]
 
 pub(crate) mod bands;
 mod beliefs;
@@ -39,7 +42,7 @@ use levels::LevelCurve;
 use sheet::{BLUE, ORANGE, Sheet, VERMILION};
 use spread::SpreadLabels;
 
-/// Largest number of timeline entries that have a plot of their own, for each kind of plot.
+/// The maximum number of timeline events that get their own plot, per kind of plot.
 const MAX_ENTRY_PLOTS: usize = 6;
 
 /// A finished plot.
@@ -47,13 +50,13 @@ const MAX_ENTRY_PLOTS: usize = 6;
 pub struct Plot {
     /// File name without extension, unique within a report.
     pub name: String,
-    /// What it shows, in a few words.
+    /// The title, which states the main result.
     pub title: String,
-    /// How to read it, in a sentence.
+    /// A short explanation of how to read the plot.
     pub caption: Cow<'static, str>,
     /// The plot as an SVG document that scales to the width it is given.
     pub svg: String,
-    /// Its axes and series as JSON, from which a page shows values under the pointer.
+    /// The axes and series as JSON, used for tooltips in the HTML report.
     pub(crate) frames: String,
     sheet: Sheet,
 }
@@ -75,42 +78,44 @@ impl Plot {
         }
     }
 
-    /// The SVG without its title, for a page that has that above it.
+    /// Returns the SVG without its title, for an HTML report that has its own heading.
     pub(crate) fn untitled(&self) -> String {
         draw::untitled(&self.sheet, &self.svg)
     }
 }
 
-/// The plot as a PNG, 400 times `scale` pixels wide; scales outside 1 to 8 are brought inside.
+/// Renders the plot as a PNG that is 400 times `scale` pixels wide. `scale` is clamped to 1 through
+/// 8.
 pub fn png(plot: &Plot, scale: u32) -> Vec<u8> {
     draw::png(&plot.sheet, &plot.name, scale)
 }
 
-/// The text in a picture that marks it as this program's, for its file name without extension. Only
-/// pictures that contain the signature of their own name are replaced.
+/// Returns the marker text that Wavetank embeds in the plot file `name` (without extension). An
+/// existing file is overwritten only if it contains this signature.
 pub fn signature(name: &str) -> String {
     let plain = |c: char| if c.is_ascii_graphic() { c } else { '-' };
     format!("(wavetank: {})", name.chars().map(plain).collect::<String>())
 }
 
-/// All plots for which the inputs have data, in the order of a report.
+/// Returns every plot that has data, in report order.
 pub fn all(inputs: &Inputs) -> Vec<Plot> {
     let mut plots = Vec::new();
     for (i, (entry, spreads)) in inputs.dissemination.iter().take(MAX_ENTRY_PLOTS).enumerate() {
-        let title = spread::finding(entry, "had it", spreads);
+        let title = spread::finding(entry, "reach all nodes", spreads);
         let labels = SpreadLabels {
             title: &title,
             x: "time since the change",
-            y: "share of live, reachable members that have it",
-            done: "had it",
+            y: "nodes that received the update",
+            done: "reach all nodes",
             undrawn: inputs.undrawn.get(entry.as_str()).copied().unwrap_or(0),
         };
         let formula = inputs.plan_facts.convergence_formula.as_ref();
         let mut caption =
-            "Members are those that ran and could be reached when the change happened.".to_owned();
+            "Includes the nodes that were running and reachable when the change happened."
+                .to_owned();
         if formula.is_some() {
-            caption += " The dashed line is the closed form of Serf's former convergence simulator; it knows no \
-                latency, no retransmit limit, no piggybacking on probes and no push/pull.";
+            caption += " The dashed line is the formula from Serf's former convergence simulator, which ignores \
+                latency, the retransmit limit, piggybacking on probes and push/pull syncs.";
         }
         if let Some(sheet) = spread::sheet(&labels, spreads, formula) {
             plots.push(Plot::new(numbered("dissemination", i), title, caption, sheet));
@@ -118,35 +123,34 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
     }
     plots.extend(delegates::spreads(inputs));
     if let Some(sheet) = ecdf::sheet(inputs) {
-        let caption = "A curve that ends below 100 % counts crashes that were not detected.";
+        let caption = "A curve ends below 100% if some crashes were never detected.";
         plots.push(Plot::new("detection".into(), ecdf::finding(inputs), caption, sheet));
     }
     plots.extend(delegates::reconnects(inputs));
     for (i, (entry, spreads)) in inputs.detection.iter().take(MAX_ENTRY_PLOTS).enumerate() {
-        let title = spread::finding(entry, "knew", spreads);
+        let title = spread::finding(entry, "be detected by all nodes", spreads);
         let labels = SpreadLabels {
             title: &title,
             x: "time since the crash",
-            y: "share of live, reachable members that hold it dead",
-            done: "knew",
+            y: "nodes that marked the crashed node dead",
+            done: "be detected by all nodes",
             undrawn: inputs.undrawn.get(entry.as_str()).copied().unwrap_or(0),
         };
-        let caption = "The flat start is the time until a probe fails and the suspicion runs out.";
+        let caption = "The curve is flat until a probe fails and the suspicion timeout expires.";
         if let Some(sheet) = spread::sheet(&labels, spreads, None) {
             plots.push(Plot::new(numbered("detection-spread", i), title, caption, sheet));
         }
     }
     let (seed, timelines) = &inputs.beliefs;
     for (i, timeline) in timelines.iter().enumerate() {
-        let caption = "Taller bars are worse news: alive, suspect, dead. The dotted line is the moment it happened. Of \
-            more than 64 observers only some are drawn.";
+        let caption = "Bars grow taller from alive to suspect to dead. The dotted line marks the crash or leave. With \
+            more than 64 observers, only a sample is shown.";
         if let Some(sheet) = beliefs::sheet(*seed, timeline) {
             let title = beliefs::finding(timeline);
             plots.push(Plot::new(numbered("beliefs", i), title, caption, sheet));
         }
     }
-    let caption =
-        "A record is what one node believes about another; the panels have their own scales.";
+    let caption = "A record is one node's view of another node. Each panel has its own scale.";
     let counts = [
         LevelCurve { curve: "alive", y: "alive records", color: BLUE, whole: true, factor: 1.0 },
         LevelCurve {
@@ -164,73 +168,65 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
             factor: 1.0,
         },
     ];
-    let say = |n: f64| format!("{} say{}", plural(n, "record"), if n == 1.0 { "s" } else { "" });
+    let dead_records = |n: f64| plural(n, "dead or left record");
     let title = match ["suspect", "dead"].map(|curve| inputs.peak(curve)) {
-        [0.0, 0.0] => "Nobody holds anybody suspect or dead".to_owned(),
-        [0.0, dead] => format!("Up to {} dead or left", say(dead)),
-        [suspect, 0.0] => format!("Up to {} suspect", say(suspect)),
-        [suspect, dead] => format!("Up to {} suspect, up to {dead} dead or left", say(suspect)),
+        [0.0, 0.0] => "No node is suspected or marked dead".to_owned(),
+        [0.0, dead] => format!("Up to {}", dead_records(dead)),
+        [suspect, 0.0] => format!("Up to {}", plural(suspect, "suspect record")),
+        [suspect, dead] => format!("Up to {suspect} suspect and {}", dead_records(dead)),
     };
     plots.extend(levels_plot(inputs, "records", title, caption, &counts));
     plots.extend(false_positives(inputs));
     if let Some((sheet, title)) = stack::sheet(inputs) {
-        let caption = "Payload of datagrams and streams, without the headers of UDP, TCP and IP.";
+        let caption = "UDP and TCP payload bytes, excluding UDP, TCP and IP headers.";
         plots.push(Plot::new("bandwidth".into(), title, caption, sheet));
     }
-    let caption = "Broadcasts that wait to be sent; a queue that does not drain is a cluster that cannot keep up.";
+    let caption = "Broadcasts waiting to be sent. A queue that does not drain means that the cluster cannot keep up.";
     let queue = [
         LevelCurve {
             curve: "queue.depth",
-            y: "broadcasts queued, mean over nodes",
+            y: "mean queue depth per node",
             color: BLUE,
             whole: false,
             factor: 1.0,
         },
         LevelCurve {
             curve: "queue.depth.max",
-            y: "broadcasts queued, greatest of the nodes",
+            y: "max queue depth on any node",
             color: BLUE,
             whole: true,
             factor: 1.0,
         },
     ];
     if queue.iter().any(|level| inputs.is_ever_nonzero(level.curve)) {
-        let title = format!(
-            "Up to {} at a node",
-            waiting_phrase(inputs.peak("queue.depth.max"), "broadcast")
-        );
+        let title =
+            format!("Queue depth peaks at {}", plural(inputs.peak("queue.depth.max"), "broadcast"));
         plots.extend(levels_plot(inputs, "queue", title, caption, &queue));
     }
     plots.extend(delegates::levels(inputs));
-    let caption =
-        "Lifeguard's score of a node's own health: 0 is well, every point slows its probes down.";
+    let caption = "Lifeguard's local health score. 0 is healthy, and each additional point slows the node's probes.";
     let health = [
         LevelCurve {
             curve: "health.score",
-            y: "health score, mean over nodes",
+            y: "mean health score per node",
             color: BLUE,
             whole: false,
             factor: 1.0,
         },
         LevelCurve {
             curve: "health.score.max",
-            y: "health score, worst of the nodes",
+            y: "max health score on any node",
             color: BLUE,
             whole: true,
             factor: 1.0,
         },
     ];
     let title = match inputs.peak("health.score.max") {
-        0.0 => "All nodes think that they are well".to_owned(),
-        worst => format!("The worst health score of a node is {worst}"),
+        0.0 => "Health score stays at 0 on all nodes".to_owned(),
+        worst => format!("Health score peaks at {worst}"),
     };
     plots.extend(levels_plot(inputs, "health", title, caption, &health));
     plots
-}
-
-/// `1 broadcast waits`, `2 broadcasts wait`.
-fn waiting_phrase(count: f64, noun: &str) -> String {
-    format!("{} wait{}", plural(count, noun), if count == 1.0 { "s" } else { "" })
 }
 
 fn levels_plot(
@@ -244,9 +240,9 @@ fn levels_plot(
     Some(Plot::new(name.into(), title, caption, sheet))
 }
 
-/// A plot of how many running members somebody held dead; `None` if there were none.
+/// Plots the number of running nodes marked dead. Returns `None` if there were no false positives.
 fn false_positives(inputs: &Inputs) -> Option<Plot> {
-    const CURVE: &str = "false deaths";
+    const CURVE: &str = "false positives";
     let runs = &inputs.false_positives;
     runs.iter().find(|(.., points)| points.len() > 1)?;
     let series =
@@ -260,18 +256,18 @@ fn false_positives(inputs: &Inputs) -> Option<Plot> {
     };
     let level = LevelCurve {
         curve: CURVE,
-        y: "running members that somebody holds dead",
+        y: "running nodes marked dead",
         color: VERMILION,
         whole: true,
         factor: 1.0,
     };
     let (most, caption) = if inputs.has_unlisted_false_positives {
-        ("At least", "Of many cases only the worst are listed and drawn.")
+        ("At least", "There were too many false positives to list, so only the worst are shown.")
     } else {
-        ("Up to", "Each of them could be reached by the one who declared it dead.")
+        ("Up to", "Each of these nodes was reachable from the node that declared it dead.")
     };
-    let members = plural(own.peak(CURVE), "running member");
-    let title = format!("{most} {members} held dead at once");
+    let members = plural(own.peak(CURVE), "running node");
+    let title = format!("{most} {members} marked dead at the same time");
     levels_plot(&own, "false-positives", title, caption, &[level])
 }
 
@@ -414,7 +410,7 @@ pub(crate) mod tests {
         assert_eq!(named(&inputs), [true, true]);
         // The plot has two panels. There is none for leavers held failed, since there were none.
         let troubles = all(&inputs).into_iter().find(|p| p.name == "troubles").expect("a plot");
-        assert!(troubles.svg.contains("flaps so far") && !troubles.svg.contains("leavers"));
+        assert!(troubles.svg.contains("flaps (cumulative)") && !troubles.svg.contains("leaves"));
         for name in ["member.flap", "queue.pruned"] {
             for series in inputs.curves.get_mut(name).into_iter().flatten() {
                 series.points = &[(0, 0.0)];
@@ -438,8 +434,8 @@ pub(crate) mod tests {
             };
             super::false_positives(&inputs).expect("a plot").title
         };
-        assert_eq!(title(false), "Up to 64 running members held dead at once");
-        assert_eq!(title(true), "At least 64 running members held dead at once");
+        assert_eq!(title(false), "Up to 64 running nodes marked dead at the same time");
+        assert_eq!(title(true), "At least 64 running nodes marked dead at the same time");
     }
 
     #[test]
@@ -452,9 +448,9 @@ pub(crate) mod tests {
             all(&inputs).into_iter().find(|plot| plot.name == name).expect("a plot").title
         };
         let records = |curve, level| title(curve, level, "records");
-        assert_eq!(records("dead", 9.0), "Up to 9 records say dead or left");
-        assert_eq!(records("suspect", 1.0), "Up to 1 record says suspect");
-        assert_eq!(title("queue.depth.max", 1.0, "queue"), "Up to 1 broadcast waits at a node");
+        assert_eq!(records("dead", 9.0), "Up to 9 dead or left records");
+        assert_eq!(records("suspect", 1.0), "Up to 1 suspect record");
+        assert_eq!(title("queue.depth.max", 1.0, "queue"), "Queue depth peaks at 1 broadcast");
     }
 
     #[test]

@@ -9,10 +9,10 @@ const TRUE_COLOUR: [u8; 5] = [8, 2, 0, 0, 0];
 /// The filter `Up`: each line is written as its difference from the one above, since plots have
 /// many equal lines.
 const UP: u8 = 2;
-/// Compression level; higher ones hardly make smaller files.
+/// The compression level. Higher levels barely reduce the file size.
 const LEVEL: u8 = 6;
 
-/// A file with these pixels, line by line, and the name of the software that made it.
+/// Encodes row-major RGB pixels as a PNG, with `software` in its metadata.
 pub(super) fn encode(width: u32, height: u32, pixels: &[u8], software: &str) -> Vec<u8> {
     let line = width as usize * 3;
     let mut lines = Vec::with_capacity(pixels.len() + height as usize);

@@ -1,18 +1,17 @@
-//! Axes for values of any unit, linear or logarithmic.
+//! Linear and logarithmic axes for values of any unit.
 //!
-//! An axis is logarithmic if the greatest value is more than [`LOG_RATIO`] times the least.
-//! Infinite values, of what never happened, are drawn beyond the end of the axis at a tick called
-//! `never`.
+//! An axis is logarithmic if the maximum is more than [`LOG_RATIO`] times the minimum. Infinite
+//! values are drawn past the end of the axis, at a tick labeled `never`.
 
 use wavetank_sim_core::outcome::Unit;
 
 use super::ticks::{Axis, tick_label};
 use crate::units;
 
-/// Above this ratio of the greatest to the least value, an axis is logarithmic.
+/// Above this ratio of the largest to the smallest value, an axis is logarithmic.
 pub(super) const LOG_RATIO: f64 = 20.0;
 
-/// The share of an axis that `never` takes.
+/// The fraction of the axis reserved for `never`.
 const NEVER_SHARE: f64 = 0.13;
 
 /// An axis, and the coordinates of values on it.
@@ -27,10 +26,10 @@ pub(super) struct Scale {
     never: Option<f64>,
 }
 
-/// A value and its 95 % interval, for a plot.
+/// A value and its 95% CI, for a plot.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Estimate {
-    /// Infinite: never.
+    /// Infinite if the measured event never happened.
     pub value: f64,
     /// Lower and upper bound; `None` if it is unbounded on that side.
     pub interval: [Option<f64>; 2],
@@ -48,7 +47,8 @@ impl Estimate {
         estimates.iter().flat_map(|e| e.interval).flatten().collect()
     }
 
-    /// The values that an axis must hold. Where nothing ever happened, these are the bounds too.
+    /// Returns the values that the axis must cover. If all estimates are zero, their bounds are
+    /// included.
     pub fn values(estimates: &[Self]) -> Vec<f64> {
         let mut values: Vec<f64> = estimates.iter().map(|e| e.value).collect();
         if values.iter().all(|v| *v == 0.0) {
@@ -58,12 +58,12 @@ impl Estimate {
     }
 }
 
-/// What an axis has to hold.
+/// The range that an axis must cover.
 #[derive(Clone, Debug)]
 pub(super) struct Extent<'a> {
     /// Values that must be on it; infinite ones add the tick `never`.
     pub values: &'a [f64],
-    /// Values that it should hold if they are not far off: bounds of intervals, limits.
+    /// Values to cover if they are nearby, such as interval bounds and threshold limits.
     pub soft_bounds: &'a [f64],
     /// Whether it begins at zero if it is linear.
     pub from_zero: bool,
@@ -72,7 +72,7 @@ pub(super) struct Extent<'a> {
 }
 
 impl Scale {
-    /// An axis that holds the extent's values.
+    /// Creates an axis that covers the extent.
     pub fn new(extent: &Extent<'_>, unit: Unit) -> Self {
         let finite: Vec<f64> = extent.values.iter().copied().filter(|v| v.is_finite()).collect();
         let never = extent.values.iter().any(|v| v.is_infinite());
@@ -121,7 +121,7 @@ impl Scale {
         if value > 0.0 { libm::log(value) } else { self.axis.low }
     }
 
-    /// Whether a value lies between the ends of what is finite.
+    /// Returns whether a value is within the finite part of the axis.
     pub fn contains(&self, value: f64) -> bool {
         let end = if self.never.is_some() {
             self.axis.low + (1.0 - NEVER_SHARE * 0.8) * (self.axis.high - self.axis.low)
@@ -133,12 +133,12 @@ impl Scale {
             && (self.axis.low..=end).contains(&self.coordinate(value))
     }
 
-    /// Words and the unit that the labels leave out.
+    /// Returns the axis title, with the unit that the tick labels omit.
     pub fn title(&self, words: &str) -> String {
-        let log = if self.log { ", logarithmic" } else { "" };
+        let log = if self.log { ", log scale" } else { "" };
         match (self.unit.as_str(), log) {
             ("", "") => words.to_owned(),
-            ("", _) => format!("{words} (logarithmic)"),
+            ("", _) => format!("{words} (log scale)"),
             (unit, log) => format!("{words} ({unit}{log})"),
         }
     }
@@ -155,7 +155,7 @@ impl Scale {
                 axis.high /= 100.0;
                 for (value, label) in &mut axis.ticks {
                     *value /= 100.0;
-                    label.push_str(" %");
+                    label.push('%');
                 }
                 (axis, String::new())
             }
@@ -196,12 +196,12 @@ fn default_axis_length(unit: Unit) -> f64 {
     }
 }
 
-/// How a title names a unit; a number needs none.
+/// Returns the unit name for an axis title. Counts have none.
 fn unit_in_title(unit: Unit) -> String {
     if unit == Unit::Count { String::new() } else { crate::units::name(unit).to_owned() }
 }
 
-/// Round values between two positive ones: 1, 2, 5 times powers of ten, for times those of a clock.
+/// Returns the round values in a positive range: 1, 2 or 5 times a power of ten, or clock units.
 /// The `bool` is true for the main ones, which keep their label when there is no room for all.
 fn round_values(low: f64, high: f64, unit: Unit) -> Vec<(f64, bool)> {
     // Seconds of minutes, hours and days.
@@ -264,14 +264,14 @@ mod tests {
         for (values, unit, wanted) in [
             (&[2e9, 9e9][..], ns, "0 | 2 | 4 | 6 | 8 [x (s)]"),
             (&[2e9, 9e9, f64::INFINITY], ns, "0 | 2 | 4 | 6 | 8 | never [x (s)]"),
-            (&[0.1e9, 90e9], ns, "100 ms | 1 s | 10 s | 1 min [x (logarithmic)]"),
+            (&[0.1e9, 90e9], ns, "100ms | 1s | 10s | 1m [x (log scale)]"),
             (&[f64::INFINITY], ns, "0 | 500 | 1000 | never [x (ms)]"),
             (&[0.0, 0.0], Unit::Count, "0 | 0.2 | 0.4 | 0.6 | 0.8 | 1.0 [x]"),
-            (&[0.01, 0.05], Unit::Share, "0 % | 2 % | 4 % [x]"),
+            (&[0.01, 0.05], Unit::Share, "0% | 2% | 4% [x]"),
             (
                 &[100.0, 4000.0],
                 Unit::BytesPerSecond,
-                "100 | 200 | 500 | 1k | 2k [x (B/s, logarithmic)]",
+                "100 | 200 | 500 | 1k | 2k [x (B/s, log scale)]",
             ),
         ] {
             assert_eq!(labels(values, unit), wanted);

@@ -33,12 +33,12 @@ pub(crate) const INK: Rgb = Rgb(0x1F, 0x24, 0x2B);
 pub(crate) const SECONDARY: Rgb = Rgb(0x55, 0x5E, 0x6A);
 /// Grid lines.
 pub(crate) const GRID: Rgb = Rgb(0xDF, 0xE3, 0xE8);
-/// The paper.
+/// The background.
 pub(crate) const PAPER: Rgb = Rgb(0xFF, 0xFF, 0xFF);
-/// The colour of lines of single seeds, and of nothing else: by it they get a class in the SVG,
-/// with which a page can hide them.
+/// The color reserved for per-seed lines. It identifies them in the SVG, so that the HTML report
+/// can hide them.
 pub(crate) const SEED_COLOR: Rgb = Rgb(0x7D, 0xA7, 0xC9);
-// The palette of Okabe and Ito, told apart by people with any colour vision.
+// The Okabe-Ito palette, which is safe for color blindness.
 pub(crate) const BLUE: Rgb = Rgb(0x00, 0x72, 0xB2);
 pub(crate) const SKY: Rgb = Rgb(0x56, 0xB4, 0xE9);
 pub(crate) const ORANGE: Rgb = Rgb(0xE6, 0x9F, 0x00);
@@ -91,7 +91,7 @@ impl Font {
     }
 }
 
-/// A piece of text, centred vertically on its point.
+/// A piece of text, centered vertically on its point.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Label {
     pub at: (f64, f64),
@@ -110,14 +110,14 @@ pub(crate) enum Mark {
     Text(Label),
 }
 
-/// What a legend shows beside its words.
+/// The symbol next to a legend label.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Swatch {
     /// A line.
     Line(Stroke),
     /// A line in the middle of a band.
     Band(Stroke, Rgb),
-    /// A bar of this share of the row's height.
+    /// A bar of this fraction of the row's height.
     Bar(Rgb, f64),
     /// A marker, on a line where there is one.
     Marked(Option<Stroke>, Marker),
@@ -126,7 +126,7 @@ pub(crate) enum Swatch {
 }
 
 impl Swatch {
-    /// The colour of what it stands for.
+    /// Returns the color of the series, if it has one.
     const fn color(&self) -> Option<Rgb> {
         match self {
             Self::Line(stroke) | Self::Band(stroke, _) | Self::Marked(Some(stroke), _) => {
@@ -147,9 +147,9 @@ pub(crate) struct Sheet {
     pub marks: Vec<Mark>,
     /// Panels on whose axes values can be read.
     pub frames: Vec<Frame>,
-    /// The colours of the legend, with their words.
+    /// The colors of the legend, with their labels.
     pub series: Vec<(Rgb, String)>,
-    /// Texts that a page shows when the pointer is in a rectangle, given by two corners.
+    /// Tooltips for the HTML report, each with two corners of its hover area.
     pub tooltips: Vec<([(f64, f64); 2], String)>,
 }
 
@@ -174,9 +174,9 @@ pub(crate) struct Panel {
 
 /// Times that are marked on the horizontal axis.
 pub(crate) struct Annotations<'a> {
-    /// The times in ascending order, each with its words.
+    /// The times in ascending order, each with its label.
     pub named: &'a [(f64, String)],
-    /// Whether the words are written, and not only the lines drawn.
+    /// Whether to draw the labels as well as the lines.
     pub shows_words: bool,
 }
 
@@ -217,9 +217,7 @@ impl Sheet {
 
     /// Puts title, subtitle and legend at the top; what follows goes below `height`.
     pub fn header(&mut self, title: &str, subtitle: &str, legend: &[(Swatch, String)]) {
-        // The embedded font has no narrow space.
-        let title = title.replace('\u{202f}', "\u{a0}");
-        for line in wrap(&title, Font::TITLE, WIDTH - 2.0 * EDGE) {
+        for line in wrap(title, Font::TITLE, WIDTH - 2.0 * EDGE) {
             self.row(&line, Font::TITLE, INK);
         }
         self.title_end = self.height;
@@ -276,9 +274,8 @@ impl Sheet {
         }
     }
 
-    /// Makes a panel below everything so far: the vertical axis' title above it, then the
-    /// annotations, grid, ticks, and, where given, the horizontal axis' title below it. It starts
-    /// at `left`, which [`left_margin`] gives.
+    /// Adds a panel below the existing content, with its y-axis title, annotations, grid, ticks and
+    /// optional x-axis title. `left` comes from [`left_margin`].
     pub fn panel(
         &mut self,
         left: f64,
@@ -312,8 +309,8 @@ impl Sheet {
         panel
     }
 
-    /// Draws a dotted line through the panel for each annotation, and its words above the panel.
-    /// Words for which three rows have no room are left out.
+    /// Draws a dotted line for each annotation, with its label above the panel. Labels that do not
+    /// fit in three rows are omitted.
     fn annotate(&mut self, panel: &mut Panel, annotations: &Annotations) {
         let row = TEXT * 1.25;
         let mut ends = [f64::NEG_INFINITY; 3];
@@ -381,7 +378,7 @@ impl Sheet {
         self.marks.push(Mark::Rect { from, to, color });
     }
 
-    /// Ordinary text, centred vertically on its point.
+    /// Ordinary text, centered vertically on its point.
     pub fn text(&mut self, at: (f64, f64), text: &str, anchor: Anchor, color: Rgb) {
         self.sized_text(at, text, TEXT, anchor, color);
     }
@@ -400,8 +397,8 @@ impl Sheet {
     }
 }
 
-/// A colour mixed with that of the paper, of which `share` remains. Unlike opacity, it looks the
-/// same in both backends.
+/// Blends a color with the background, keeping the fraction `share` of the color. Unlike opacity,
+/// this looks the same in both backends.
 pub(crate) fn tint(color: Rgb, share: f64) -> Rgb {
     let mix = |c: u8| (f64::from(c) * share + 255.0 * (1.0 - share)).round() as u8;
     Rgb(mix(color.0), mix(color.1), mix(color.2))
@@ -424,7 +421,7 @@ pub(crate) fn wrap(text: &str, font: Font, width: f64) -> Vec<String> {
     lines
 }
 
-/// The words of a text; a number and its unit are one.
+/// Splits text into words, keeping each number with its unit.
 fn words(text: &str) -> Vec<String> {
     const UNITS: [&str; 7] = ["s", "ms", "us", "ns", "m", "h", "%"];
     let mut words: Vec<String> = Vec::new();

@@ -1,6 +1,6 @@
-//! How a change spreads: the share of live, reachable members over time, a thin line for each
-//! change of each run, their median and the middle 80 %, and the closed formula of Serf's former
-//! simulator beneath for comparison.
+//! Plots dissemination: the percentage of live, reachable nodes reached over time. Shows a thin
+//! line per change and run, the median, the p10 to p90 band, and the formula from Serf's former
+//! convergence simulator.
 
 use super::{
     input::{ConvergenceFormula, SpreadCurve},
@@ -10,18 +10,18 @@ use super::{
 };
 use crate::units::plural;
 
-/// Largest number of single curves that are drawn; more would hide each other.
+/// Maximum number of single curves that are drawn; more would hide each other.
 const MAX_LINES: usize = 40;
 /// Times at which runs are pooled.
 const POOLED_POINTS: usize = 200;
 
-/// The words of a plot of how a change spread.
+/// The labels of a dissemination plot.
 pub(super) struct SpreadLabels<'a> {
     /// The title, from [`finding`].
     pub title: &'a str,
     pub x: &'a str,
     pub y: &'a str,
-    /// The words for a member that has the change, such as `had it`.
+    /// A verb phrase for completion, such as `reach all nodes`.
     pub done: &'a str,
     /// Number of changes without a curve.
     pub undrawn: u64,
@@ -46,15 +46,15 @@ pub(super) fn sheet(
         let each = if shown < spreads.len() {
             format!("first {shown} curves")
         } else {
-            "each curve".into()
+            "individual curves".into()
         };
         legend.push((Swatch::Line(Stroke::solid(SEED_COLOR, 1.0)), each));
-        legend.push((Swatch::Band(median, tint(BLUE, 0.22)), "median, 10 to 90 %".into()));
+        legend.push((Swatch::Band(median, tint(BLUE, 0.22)), "median, p10 to p90".into()));
     } else {
         legend.push((Swatch::Line(median), "this run".into()));
     }
     if formula.is_some() {
-        legend.push((Swatch::Line(formula_stroke), "Serf's closed formula".into()));
+        legend.push((Swatch::Line(formula_stroke), "Serf's formula".into()));
     }
 
     let mut sheet = Sheet::new();
@@ -96,12 +96,12 @@ pub(super) fn sheet(
     Some(sheet)
 }
 
-/// Where the time axis ends, and a sentence if some points lie beyond: a single member that only
-/// the next push/pull reached must not compress all the others.
+/// Returns the end of the time axis, and a note if some points are beyond it. One straggler that
+/// waits for the next push/pull sync must not compress the rest of the plot.
 fn axis_end(spreads: &[SpreadCurve]) -> Option<(f64, String)> {
     let last = spreads.iter().filter_map(|s| s.points.last()).map(|p| p.0).max()?;
     if last == 0 {
-        // Nobody was reached.
+        // No node was reached.
         let left = spreads.iter().map(|s| s.time_left).max()?.max(1);
         return Some((left as f64, String::new()));
     }
@@ -118,30 +118,29 @@ fn axis_end(spreads: &[SpreadCurve]) -> Option<(f64, String)> {
     if last as f64 <= 3.0 * bulk {
         return Some((last as f64, String::new()));
     }
-    Some((
-        2.0 * bulk,
-        format!("The last, after {}, lie beyond the right edge.", duration_text(last)),
-    ))
+    Some((2.0 * bulk, format!("The slowest nodes (up to {}) are off scale.", duration_text(last))))
 }
 
-/// The result of an entry as a title: `“update”: half the time all had it within 575 ms`. `done`
-/// says what all did: `had it`.
+/// Returns the title for a timeline event: `“update”: median time to reach all nodes is 575ms`.
+/// `done` is a verb phrase such as `reach all nodes`.
 pub(super) fn finding(entry: &str, done: &str, spreads: &[SpreadCurve]) -> String {
     let times = completion_times(spreads);
     let middle = steps::quantile(&times, 0.5);
     let never = times.iter().filter(|t| t.is_infinite()).count();
     match (spreads.len(), middle.is_finite()) {
-        (1, true) => format!("“{entry}”: all {done} after {}", duration_text(middle as u64)),
-        (1, false) => format!("“{entry}”: not all {done}"),
+        (1, true) => format!("“{entry}”: took {} to {done}", duration_text(middle as u64)),
+        (1, false) => format!("“{entry}”: failed to {done}"),
         (_, true) => {
-            format!("“{entry}”: half the time all {done} within {}", duration_text(middle as u64))
+            format!("“{entry}”: median time to {done} is {}", duration_text(middle as u64))
         }
-        (many, false) if 2 * never == many => format!("“{entry}”: half the time not all {done}"),
-        (_, false) => format!("“{entry}”: most of the time not all {done}"),
+        (many, false) if 2 * never == many => {
+            format!("“{entry}”: failed to {done} in half of the cases")
+        }
+        (_, false) => format!("“{entry}”: failed to {done} in most cases"),
     }
 }
 
-/// After how long all had it, ascending; infinite: never.
+/// Returns the sorted times to reach all nodes. A time is infinite if some node was never reached.
 fn completion_times(spreads: &[SpreadCurve]) -> Vec<f64> {
     let all =
         |s: &SpreadCurve| s.points.iter().find(|p| p.1 >= member_count(s)).map(|p| p.0 as f64);
@@ -150,7 +149,7 @@ fn completion_times(spreads: &[SpreadCurve]) -> Vec<f64> {
     times
 }
 
-/// How many members there were, how many changes, and how many of these never reached all.
+/// Returns the subtitle: the number of nodes, of changes, and of changes that never completed.
 fn subtitle(words: &SpreadLabels, spreads: &[SpreadCurve]) -> String {
     let done = words.done;
     let never = completion_times(spreads).iter().filter(|t| t.is_infinite()).count();
@@ -158,20 +157,17 @@ fn subtitle(words: &SpreadLabels, spreads: &[SpreadCurve]) -> String {
     let most = spreads.iter().map(member_count).fold(0.0, f64::max);
     let who = if least < most { format!("{least:.0} to {most:.0}") } else { format!("{most:.0}") };
     let many = spreads.len();
-    let missed = if never > 0 && many > 1 {
-        format!("{never} times some never {done}.")
-    } else {
-        String::new()
-    };
+    let missed =
+        if never > 0 && many > 1 { format!("{never} failed to {done}.") } else { String::new() };
     let times = match words.undrawn {
         0 if many == 1 => String::new(),
-        0 => format!(", {many} times"),
-        more => format!("; {many} of {} changes are drawn", many as u64 + more),
+        0 => format!(", {many} occurrences"),
+        more => format!(", {many} of {} occurrences shown", many as u64 + more),
     };
-    format!("{}{times}. {missed}", plural(who, "live, reachable member"))
+    format!("{}{times}. {missed}", plural(who, "live, reachable node"))
 }
 
-/// The number of live, reachable members; if that is unknown, the greatest value of the curve.
+/// The number of live, reachable members; if that is unknown, the largest value of the curve.
 fn member_count(spread: &SpreadCurve) -> f64 {
     if spread.members > 0 {
         spread.members as f64
@@ -180,7 +176,7 @@ fn member_count(spread: &SpreadCurve) -> f64 {
     }
 }
 
-/// 10th percentile, median and 90th percentile of the shares at a time.
+/// 10th percentile, median and 90th percentile of the fractions at a time.
 fn quantiles_at(spreads: &[SpreadCurve], time: f64) -> [f64; 3] {
     let mut shares: Vec<f64> =
         spreads.iter().map(|s| steps::at(s.points, time) / member_count(s)).collect();
@@ -201,7 +197,7 @@ fn outline(spread: &SpreadCurve, end: f64) -> Vec<(f64, f64)> {
     corners
 }
 
-/// Keeps the first and the last point of each half unit of width: more cannot be seen.
+/// Keeps only the first and last point in each half unit of width, since more are not visible.
 pub(super) fn decimate(points: impl Iterator<Item = (f64, f64)>) -> Vec<(f64, f64)> {
     let column = |x: f64| (x * 2.0).round() as i64;
     let mut kept: Vec<(f64, f64)> = Vec::new();
@@ -231,7 +227,7 @@ mod tests {
         let curve = |points| SpreadCurve { seed: 1, time_left: SECOND, members: 100, points };
         assert_eq!(axis_end(&[curve(&near)]), Some((2_000.0, String::new())));
         let (end, words) = axis_end(&[curve(&far)]).expect("there are points");
-        assert_eq!((end, words.contains("30.0 s")), (2_000.0, true));
+        assert_eq!((end, words.contains("30.0s")), (2_000.0, true));
         assert_eq!(axis_end(&[]), None);
         let nobody_reached = [curve(&[(0, 1.0)])];
         assert_eq!(axis_end(&nobody_reached), Some((1e9, String::new())));
@@ -244,11 +240,11 @@ mod tests {
             let points = |i| if i < never { &short } else { &full };
             let curve =
                 |i| SpreadCurve { seed: 1, time_left: SECOND, members: 2, points: points(i) };
-            finding("up", "had it", &(0..many).map(curve).collect::<Vec<_>>())
+            finding("up", "reach all nodes", &(0..many).map(curve).collect::<Vec<_>>())
         };
-        assert_eq!(title(1, 3), "“up”: half the time all had it within 500 ms");
-        assert_eq!(title(1, 2), "“up”: half the time not all had it");
-        assert_eq!(title(2, 3), "“up”: most of the time not all had it");
+        assert_eq!(title(1, 3), "“up”: median time to reach all nodes is 500ms");
+        assert_eq!(title(1, 2), "“up”: failed to reach all nodes in half of the cases");
+        assert_eq!(title(2, 3), "“up”: failed to reach all nodes in most cases");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Where the bytes go: bandwidth by kind of traffic, stacked, mean over runs.
+//! A stacked area plot of bandwidth by traffic type, averaged over runs.
 
 use wavetank_sim_core::outcome::Unit;
 
@@ -13,22 +13,22 @@ use super::{
 };
 use crate::units::human;
 
-/// Curves from the bottom up; neighbours differ in lightness.
+/// Curves from the bottom up; neighbors differ in lightness.
 const KINDS: [(&str, &str, Rgb); 4] = [
     ("bandwidth.probe", "probes", BLUE),
     ("bandwidth.gossip", "gossip", SKY),
     ("bandwidth.pushpull", "push/pull", YELLOW),
-    ("bandwidth.stream_ping", "stream pings", VERMILION),
+    ("bandwidth.stream_ping", "TCP fallback pings", VERMILION),
 ];
 
-/// The plot, and its title with the greatest value; `None` without these curves.
+/// Returns the plot and its title, or `None` if there are no bandwidth curves.
 pub(super) fn sheet(inputs: &Inputs) -> Option<(Sheet, String)> {
     let present: Vec<_> = KINDS.iter().filter(|k| !inputs.curve(k.0).is_empty()).collect();
     if present.is_empty() || inputs.simulated == 0 {
         return None;
     }
     let end = inputs.simulated as f64;
-    // All curves have the same points, as far as their runs go.
+    // All curves have the same sample times, up to the end of their run.
     let longest = inputs.curve(present[0].0).iter().max_by_key(|run| run.points.len())?;
     let times = longest.points.iter().map(|point| point.0 as f64);
     let times: Vec<f64> = times.filter(|time| *time < end).collect();
@@ -49,11 +49,11 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<(Sheet, String)> {
     let subtitle = match inputs.runs {
         1 => String::new(),
         runs if inputs.has_early_end(present[0].0) => {
-            format!("Mean of {runs} runs, each until it ended.")
+            format!("Mean of {runs} runs (some ended early).")
         }
         runs => format!("Mean of {runs} runs."),
     };
-    let title = format!("Together the nodes send up to {}", human(high, Unit::BytesPerSecond));
+    let title = format!("Total bandwidth peaks at {}", human(high, Unit::BytesPerSecond));
     sheet.header(&title, &subtitle, &swatches.collect::<Vec<_>>());
     let (x, time) = Axis::time(0.0, end, 6);
     let x_title = format!("simulated time ({time})");
@@ -96,6 +96,6 @@ mod tests {
         let curves = [("bandwidth.gossip".to_owned(), series)].into();
         let inputs = Inputs { runs: 1, simulated: 240, curves, ..Inputs::default() };
         let (_, title) = sheet(&inputs).expect("a plot");
-        assert_eq!(title, "Together the nodes send up to 20.0 kB/s");
+        assert_eq!(title, "Total bandwidth peaks at 20.0 kB/s");
     }
 }

@@ -1,5 +1,4 @@
-//! Curves as step functions: a value holds from its point to the next. Pooling several runs needs
-//! their values at the same times.
+//! Treats curves as step functions, so that several runs can be sampled at the same times.
 
 use wavetank_protocol::Nanos;
 
@@ -9,14 +8,14 @@ pub(super) fn at(points: &[(Nanos, f64)], time: f64) -> f64 {
     if next == 0 { 0.0 } else { points[next - 1].1 }
 }
 
-/// What a curve did between two times.
+/// The statistics of a curve over one time interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Bin {
     /// Mean over time.
     pub mean: f64,
-    /// Least value.
+    /// The minimum value.
     pub min: f64,
-    /// Greatest value.
+    /// The maximum value.
     pub max: f64,
 }
 
@@ -44,8 +43,7 @@ pub(super) fn bins(points: &[(Nanos, f64)], end: f64, count: usize) -> Vec<Bin> 
         .collect()
 }
 
-/// The quantile of ascending values, linear between them (type 7); 0 of none. Values may be
-/// infinite.
+/// Returns the type 7 quantile of sorted values, or 0 if there are none. Values may be infinite.
 pub(super) fn quantile(ascending: &[f64], share: f64) -> f64 {
     let Some(last) = ascending.len().checked_sub(1) else { return 0.0 };
     let place = share * last as f64;

@@ -1,7 +1,7 @@
-//! Axes: where ticks go and how numbers with units are written.
+//! Tick placement and labels for axes.
 //!
-//! Steps are 1, 2 or 5 times a power of ten, found by multiplication alone, so that every platform
-//! places the same ticks.
+//! Steps are 1, 2 or 5 times a power of ten. They are computed with basic arithmetic only, so ticks
+//! are identical on every platform.
 
 use wavetank_protocol::{
     Nanos,
@@ -20,19 +20,19 @@ pub(crate) struct Axis {
     pub high: f64,
     /// Values with a tick and their labels, ascending.
     pub ticks: Vec<(f64, String)>,
-    /// Whether the values here are the natural logarithms of what it shows.
+    /// Whether the coordinates are natural logarithms of the data values.
     pub log: bool,
 }
 
 impl Axis {
-    /// Where a value lies, as a share of the axis; outside values lie on its ends.
+    /// Returns a value's position as a fraction of the axis, clamped to its ends.
     pub fn share(&self, value: f64) -> f64 {
         ((value - self.low) / (self.high - self.low)).clamp(0.0, 1.0)
     }
 
-    /// From 0 to 1, labelled in per cent.
+    /// Returns an axis from 0 to 1, labeled in percent.
     pub fn percent() -> Self {
-        let ticks = [0, 25, 50, 75, 100].map(|p| (f64::from(p) / 100.0, format!("{p} %")));
+        let ticks = [0, 25, 50, 75, 100].map(|p| (f64::from(p) / 100.0, format!("{p}%")));
         Self { low: 0.0, high: 1.0, ticks: ticks.to_vec(), log: false }
     }
 
@@ -77,7 +77,7 @@ impl Axis {
     fn fill(&mut self, step: f64, label: impl Fn(f64, f64) -> String) {
         let first = (self.low / step - 1e-9).ceil() as i64;
         let last = (self.high / step + 1e-9).floor() as i64;
-        // Only the absurd numbers of a damaged report would give more.
+        // Only a corrupt report would produce more ticks.
         for i in (first..=last).take(100) {
             let value = i as f64 * step;
             self.ticks.push((value, label(value, step)));
@@ -85,7 +85,7 @@ impl Axis {
     }
 }
 
-/// The least of 1, 2, 5 times a power of ten that is at least `raw`.
+/// Rounds `raw` up to 1, 2 or 5 times a power of ten.
 fn round_step(raw: f64) -> f64 {
     let raw = raw.min(1e300);
     let mut base = 1.0;
@@ -144,12 +144,12 @@ fn with_si_prefix(value: f64, step: f64) -> String {
     decimal(value, step)
 }
 
-/// A round value with its unit, as short as can be: `50 ms`, `2k`, `5 %`.
+/// Formats a round value compactly with its unit: `50ms`, `2k`, `5%`.
 pub(super) fn tick_label(value: f64, unit: Unit) -> String {
     const TIMES: [(f64, &str); 7] = [
         (86400e9, "d"),
         (3600e9, "h"),
-        (60e9, "min"),
+        (60e9, "m"),
         (1e9, "s"),
         (1e6, "ms"),
         (1e3, "µs"),
@@ -162,21 +162,21 @@ pub(super) fn tick_label(value: f64, unit: Unit) -> String {
                 .into_iter()
                 .find(|(divisor, _)| value >= divisor * 0.9999)
                 .unwrap_or((1.0, "ns"));
-            format!("{} {unit}", short(value / divisor))
+            format!("{}{unit}", short(value / divisor))
         }
-        Unit::Share => format!("{} %", short(value * 100.0)),
+        Unit::Share => format!("{}%", short(value * 100.0)),
         _ => with_si_prefix(value, value),
     }
 }
 
-/// A number without zeros at its end.
+/// Formats a number without trailing zeros.
 fn short(value: f64) -> String {
     let text = format!("{value:.6}");
     let text = text.trim_end_matches('0').trim_end_matches('.');
     if text.is_empty() { "0".into() } else { text.to_owned() }
 }
 
-/// A span for a reader.
+/// Formats a duration for display.
 pub(super) fn duration_text(ns: Nanos) -> String {
     units::human(ns as f64, Unit::Nanoseconds)
 }

@@ -1,10 +1,11 @@
-//! Correction for multiple tests: the probability that any difference is found where there is none
-//! stays at most the significance level.
+//! The Holm correction for multiple tests, which keeps the family-wise error rate at or below the
+//! significance level.
 //!
 //! Holm, "A simple sequentially rejective multiple test procedure", Scandinavian Journal of
-//! Statistics 6, 1979. It holds for figures that depend on each other, too.
+//! Statistics 6, 1979. The correction is also valid for dependent tests.
 
-/// The adjusted p-values, in the same order; each may be compared with the significance level.
+/// Returns the adjusted p-values in input order. Each can be compared directly with the
+/// significance level.
 pub fn adjust(p_values: &[f64]) -> Vec<f64> {
     let mut order: Vec<usize> = (0..p_values.len()).collect();
     order.sort_by(|&a, &b| p_values[a].total_cmp(&p_values[b]));

@@ -1,8 +1,8 @@
-//! Statistics of reports: percentiles, intervals, and the special functions under them.
+//! Statistics for reports: percentiles, confidence intervals, hypothesis tests and special
+//! functions.
 //!
-//! Percentiles and means of nanoseconds are exact integers. Intervals need gamma and beta
-//! functions; those use `libm` and plain arithmetic in a fixed order, so they are equal on every
-//! platform.
+//! Percentiles and means of nanosecond values are exact integers. The gamma and beta functions use
+//! `libm` and a fixed order of operations, so results are identical on every platform.
 
 pub mod holm;
 pub mod order;
@@ -17,8 +17,8 @@ pub mod shift;
 pub mod special;
 pub mod student;
 
-/// The probability outside a two-sided 95 % interval on each side.
+/// The probability outside a two-sided 95% CI on each side.
 pub const TAIL: f64 = 0.025;
 
-/// A lower and an upper bound; `None` if it is unbounded on that side.
+/// A lower and an upper bound. `None` means unbounded on that side.
 pub type Interval<T> = [Option<T>; 2];

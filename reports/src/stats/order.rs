@@ -1,9 +1,8 @@
-//! Intervals of percentiles from order statistics, without assumptions about the distribution.
+//! Distribution-free confidence intervals for percentiles, based on order statistics.
 //!
-//! The number of samples below the true p-quantile is binomial(n, p). So the interval between two
-//! order statistics covers the quantile with a probability that depends on their ranks alone (David
-//! and Nagaraja, "Order Statistics", 3rd ed., section 7.1). The chance of lying outside is at most
-//! 2.5 % on each side.
+//! The number of samples below the true p-quantile is binomial(n, p). The coverage of the interval
+//! between two order statistics therefore depends only on their ranks (David and Nagaraja, "Order
+//! Statistics", 3rd ed., section 7.1). Each tail has a probability of at most 2.5%.
 
 use wavetank_sim_core::threshold::Percent;
 
@@ -13,17 +12,18 @@ use super::{
     special::{binomial_at_least, binomial_at_most},
 };
 
-/// A percentage as a share from 0 to 1.
+/// Converts a percentage to a fraction from 0 to 1.
 pub fn share(p: Percent) -> f64 {
     p.numerator() as f64 / Percent::WHOLE as f64
 }
 
-/// Ranks (from 1) of the order statistics that bound the quantile; `None` if no sample does.
+/// Returns the 1-based ranks of the order statistics that bound the quantile. A bound is `None` if
+/// there are too few samples.
 pub fn ranks(n: u64, p: Percent) -> Interval<u64> {
     let p = share(p);
-    // The greatest rank with P(at most rank - 1 below) within the tail.
+    // The largest rank with P(at most rank - 1 below) within the tail.
     let lower = partition_point(n, |rank| binomial_at_most(rank - 1, n, p) <= TAIL);
-    // The least rank with P(at least rank below) within the tail.
+    // The smallest rank with P(at least rank below) within the tail.
     let upper = partition_point(n, |rank| binomial_at_least(rank, n, p) > TAIL) + 1;
     [(lower >= 1).then_some(lower), (upper <= n).then_some(upper)]
 }
@@ -42,20 +42,19 @@ fn partition_point(n: u64, holds: impl Fn(u64) -> bool) -> u64 {
     low
 }
 
-/// 95 % interval of a percentile; a bound is `None` if it is infinite or unknown.
+/// Returns the 95% CI of a percentile. A bound is `None` if it is infinite or unknown.
 ///
-/// The percentile lies between two order statistics, and with few samples the rank that bounds it
-/// may be the one on its other side. A bound is then the percentile itself: an interval holds its
-/// estimate, and being wider it covers no less.
+/// The percentile is interpolated between two order statistics, so with few samples a bounding rank
+/// can fall on the wrong side of it. The interval is then widened to include the estimate.
 pub fn interval(samples: &Samples, p: Percent) -> Interval<u64> {
     let [low, high] = ranks(samples.count(), p).map(|rank| rank.and_then(|r| samples.at_rank(r)));
-    // Nothing finite is above an infinite percentile.
+    // An infinite percentile has no finite upper bound.
     let Some(value) = samples.percentile(p) else { return [low, None] };
     [low.map(|low| low.min(value)), high.map(|high| high.max(value))]
 }
 
-/// The least number of samples of which the greatest is an upper bound of this percentile: the
-/// least n with p^n at most 2.5 %. `None` for 100 %.
+/// Returns the number of samples needed for the maximum to be an upper bound on this percentile:
+/// the smallest n with p^n at most 2.5%. Returns `None` for the 100th percentile.
 pub fn min_samples(p: Percent) -> Option<u64> {
     let p = share(p);
     (p < 1.0).then(|| if p <= TAIL { 1 } else { libm::ceil(libm::log(TAIL) / libm::log(p)) as u64 })

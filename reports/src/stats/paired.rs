@@ -17,15 +17,16 @@ use super::{
 pub struct Difference {
     /// B - A.
     pub value: f64,
-    /// Its standard error.
+    /// The standard error of the difference.
     pub standard_error: f64,
     /// Degrees of freedom of the error.
     pub degrees_of_freedom: f64,
 }
 
 impl Difference {
-    /// From (value, weight) of the runs of A and B, in the same order of seeds. `None` with fewer
-    /// than two runs of positive weight on a side.
+    /// Computes a paired difference from the `(value, weight)` of each run, in matching seed order.
+    /// Returns `None` if the lengths differ or either side has fewer than two runs with positive
+    /// weight.
     pub fn paired(a: &[(f64, f64)], b: &[(f64, f64)]) -> Option<Self> {
         let [a_side, b_side] = [PooledMean::of(a)?, PooledMean::of(b)?];
         if a.len() != b.len() {
@@ -48,8 +49,8 @@ impl Difference {
         })
     }
 
-    /// From (value, weight) of the runs of either side. `None` with fewer than two runs of positive
-    /// weight on a side.
+    /// Computes an unpaired difference from the `(value, weight)` of each run. Returns `None` if
+    /// either side has fewer than two runs with positive weight.
     pub fn unpaired(a: &[(f64, f64)], b: &[(f64, f64)]) -> Option<Self> {
         let sides = [(a, PooledMean::of(a)?), (b, PooledMean::of(b)?)];
         let [(va, fa), (vb, fb)] = sides.map(|(runs, mean)| {
@@ -65,7 +66,7 @@ impl Difference {
         Some(Self { value, standard_error: libm::sqrt(variance), degrees_of_freedom })
     }
 
-    /// The two-sided p-value.
+    /// Returns the two-sided p-value.
     pub fn p_value(&self) -> f64 {
         match (self.value == 0.0, self.standard_error == 0.0) {
             (true, _) => 1.0,
@@ -76,15 +77,15 @@ impl Difference {
         }
     }
 
-    /// 95 % interval.
+    /// Returns the 95% CI of the difference.
     pub fn interval(&self) -> Interval<f64> {
         let half_width = critical_value(2.0 * TAIL, self.degrees_of_freedom) * self.standard_error;
         [Some(self.value - half_width), Some(self.value + half_width)]
     }
 }
 
-/// The variance of a mean over `runs` runs, from the sum of squared residuals. Only `weighted` runs
-/// have a weight; the others have no residual and say nothing about the spread.
+/// Returns the variance of a mean over `runs` runs, given the sum of squared residuals. Only
+/// `weighted` of the runs have a weight and contribute a residual.
 fn variance(squares: f64, runs: usize, weighted: f64) -> f64 {
     let runs = runs as f64;
     squares / (runs * (weighted - 1.0)) * (weighted / runs)

@@ -2,7 +2,7 @@
 
 use wavetank_sim_core::threshold::Percent;
 
-/// Samples in ascending order; missing ones count as infinite and stand at the end.
+/// Samples in ascending order. Missing samples count as infinite and sort last.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Samples {
     finite: Vec<u64>,
@@ -10,7 +10,7 @@ pub struct Samples {
 }
 
 impl Samples {
-    /// From values in any order; `None` is a missing sample.
+    /// Collects values in any order. `None` is a missing sample.
     pub fn new(values: impl IntoIterator<Item = Option<u64>>) -> Self {
         let mut samples = Self::default();
         for value in values {
@@ -33,28 +33,28 @@ impl Samples {
         self.missing
     }
 
-    /// Those that happened, ascending.
+    /// Returns the finite samples in ascending order.
     pub fn finite(&self) -> &[u64] {
         &self.finite
     }
 
-    /// The sample of a rank (from 1); `None` if it is missing or out of range.
+    /// Returns the sample at a 1-based rank, or `None` if it is missing or out of range.
     pub fn at_rank(&self, rank: u64) -> Option<u64> {
         self.finite.get(usize::try_from(rank.checked_sub(1)?).ok()?).copied()
     }
 
-    /// Least; `None` if there are no samples or all are missing.
+    /// Returns the minimum, or `None` if there are no finite samples.
     pub fn min(&self) -> Option<u64> {
         self.finite.first().copied()
     }
 
-    /// Greatest; `None` if there are no samples or one is missing.
+    /// Returns the maximum, or `None` if there are no samples or any is missing.
     pub fn max(&self) -> Option<u64> {
         self.finite.last().copied().filter(|_| self.missing == 0)
     }
 
-    /// Mean, rounded to whole numbers, ties to even; `None` if there are no samples or one is
-    /// missing.
+    /// Returns the mean rounded to an integer (ties to even), or `None` if there are no samples or
+    /// any is missing.
     pub fn mean(&self) -> Option<u64> {
         if self.missing > 0 || self.finite.is_empty() {
             return None;
@@ -63,10 +63,11 @@ impl Samples {
         u64::try_from(divide_rounded(sum, self.finite.len() as u128)).ok()
     }
 
-    /// Percentile, linear between order statistics: with n samples, position (n - 1) p (type 7 of
-    /// Hyndman and Fan, "Sample quantiles in statistical packages", The American Statistician 50,
-    /// 1996). Rounded to whole numbers, ties to even; `None` if it is infinite or there are no
-    /// samples.
+    /// Returns a percentile rounded to an integer (ties to even), or `None` if it is infinite or
+    /// there are no samples.
+    ///
+    /// Interpolates linearly at position (n - 1) p, which is type 7 in Hyndman and Fan, "Sample
+    /// quantiles in statistical packages", The American Statistician 50, 1996.
     pub fn percentile(&self, p: Percent) -> Option<u64> {
         let whole = u128::from(Percent::WHOLE);
         let position = u128::from(self.count().checked_sub(1)?) * u128::from(p.numerator());

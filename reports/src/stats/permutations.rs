@@ -1,24 +1,23 @@
-//! Permutation tests: if the settings make no difference, the runs of A and B are exchangeable.
+//! Permutation tests. Under the null hypothesis, the runs of A and B are exchangeable.
 //!
-//! The runs are in one list, those of A first. An assignment says for each run whether it counts as
-//! one of B; the first one is what was observed. Paired: for each seed, the runs of A and B are
-//! exchanged or not. Unpaired: any runs may count as B's, as many as B has. With up to
-//! `MAX_EXACT_PAIRS` pairs all assignments are used, but only one of each two that have A and B
-//! swapped: their differences have the same size. With more pairs, and always without pairing,
-//! assignments are drawn, with a fixed key, so that equal inputs give equal ones.
+//! All runs are in one list, with A's first. An assignment labels each run as A or B, and the first
+//! assignment is the observed one. A paired test may swap the two runs of each seed. An unpaired
+//! test may label any runs as B, keeping the group sizes. Up to `MAX_EXACT_PAIRS` pairs, all
+//! assignments are enumerated except mirror images, whose differences have the same magnitude.
+//! Otherwise, assignments are sampled with a fixed key, so results are deterministic.
 //!
-//! The test assumes no distribution, and works with infinite values (Fisher, "The Design of
-//! Experiments", 1935, section 21; Pitman, "Significance tests which may be applied to samples from
-//! any populations", 1937).
+//! The test is distribution-free and supports infinite values (Fisher, "The Design of Experiments",
+//! 1935, section 21; Pitman, "Significance tests which may be applied to samples from any
+//! populations", 1937).
 
 use wavetank_protocol::rng::{Rng, chacha};
 
 /// Up to this number of pairs, all assignments are used.
 const MAX_EXACT_PAIRS: usize = 11;
-/// Number of assignments if not all are used: the observed one, then random ones. So it is for more
-/// pairs, and always for unpaired runs.
+/// The number of sampled assignments, including the observed one. Used for unpaired runs and for
+/// too many pairs to enumerate.
 const RANDOM_ASSIGNMENTS: usize = 2000;
-/// The key of the draws; any number would do.
+/// An arbitrary fixed key for the random number generator.
 const RNG_KEY: u64 = 0x5741_5645;
 
 /// Assignments of the runs to A and B.
@@ -31,7 +30,7 @@ pub struct Permutations {
 }
 
 impl Permutations {
-    /// For a number of pairs.
+    /// Creates the assignments for `pairs` paired runs.
     pub fn paired(pairs: usize) -> Self {
         let mut is_b = Vec::new();
         let mut add = |exchanged: &dyn Fn(usize) -> bool| {
@@ -55,7 +54,7 @@ impl Permutations {
         Self { runs: 2 * pairs, is_b }
     }
 
-    /// For `a` runs of A and `b` runs of B.
+    /// Creates the assignments for `a` runs of A and `b` runs of B, without pairing.
     pub fn unpaired(a: usize, b: usize) -> Self {
         let mut assignment: Vec<bool> = (0..a + b).map(|i| i >= a).collect();
         let mut is_b = assignment.clone();
@@ -67,13 +66,13 @@ impl Permutations {
         Self { runs: a + b, is_b }
     }
 
-    /// The assignments: for each run, whether it counts as one of B.
+    /// Returns the assignments. Each has one flag per run, which is true if the run is labeled B.
     pub fn assignments(&self) -> impl Iterator<Item = &[bool]> {
         self.is_b.chunks(self.runs.max(1))
     }
 
-    /// The p-value: the share of assignments whose difference is at least as far from zero as the
-    /// observed one.
+    /// Returns the p-value: the fraction of assignments whose difference is at least as far from
+    /// zero as the observed one.
     pub fn p_value(&self, difference: impl Fn(&[bool]) -> f64) -> f64 {
         p_value(self.assignments(), difference)
     }

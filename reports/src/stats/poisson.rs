@@ -9,12 +9,12 @@ use super::{
 /// millionth.
 const EXACT_UP_TO: u64 = 100_000;
 
-/// 97.5 % quantile of the normal distribution.
+/// 97.5% quantile of the normal distribution.
 const Z: f64 = 1.959_963_984_540_054;
 
-/// 95 % interval of the mean of a Poisson variable that was observed to be `count`: half the
-/// chi-squared quantiles at 2 count and 2 count + 2 degrees of freedom (Garwood, "Fiducial limits
-/// for the Poisson distribution", Biometrika 28, 1936).
+/// Returns the 95% CI of a Poisson mean, given an observed `count`. The bounds are half the
+/// chi-squared quantiles at `2 * count` and `2 * count + 2` degrees of freedom (Garwood, "Fiducial
+/// limits for the Poisson distribution", Biometrika 28, 1936).
 pub fn interval(count: u64) -> (f64, f64) {
     let lower = if count == 0 { 0.0 } else { gamma_quantile(count, TAIL, -Z) };
     (lower, gamma_quantile(count + 1, 1.0 - TAIL, Z))
@@ -32,9 +32,9 @@ fn gamma_quantile(shape: u64, level: f64, z: f64) -> f64 {
     invert(level, 0.0, a + 10.0 * libm::sqrt(a) + 10.0, |x| gamma_p(a, x))
 }
 
-/// The dispersion index of the counts of runs (count and exposure of each), if they vary more than
-/// Poisson counts with one rate would, with a p-value below `level`. `None` otherwise, and for
-/// fewer than two runs or no events.
+/// Tests the `(count, exposure)` of each run for overdispersion. Returns the dispersion index if
+/// the p-value is below `level`. Returns `None` otherwise, or if there are no events or fewer than
+/// two runs.
 pub fn overdispersion(runs: &[(u64, f64)], level: f64) -> Option<f64> {
     let count: u64 = runs.iter().map(|r| r.0).sum();
     let exposure: f64 = runs.iter().map(|r| r.1).sum();

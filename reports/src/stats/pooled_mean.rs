@@ -1,15 +1,15 @@
-//! Intervals of pooled means and rates, from the differences between runs: samples of one run are
-//! not independent, but runs are.
+//! Confidence intervals for pooled means and rates. Samples within a run are correlated, so the
+//! variance is estimated between runs.
 //!
-//! The mean over all samples is a ratio of two sums over runs (values, and how many or how long).
-//! Its variance is estimated from the residuals of the runs (Cochran, "Sampling Techniques", 3rd
-//! ed., sections 2.11 and 9A.1). With equally many samples in each run this is the t interval over
-//! the run means.
+//! The pooled mean is a ratio of two sums over runs: values, and counts or durations. Its variance
+//! is estimated from the per-run residuals (Cochran, "Sampling Techniques", 3rd ed., sections 2.11
+//! and 9A.1). If every run has the same number of samples, this is the t interval over the run
+//! means.
 
 use super::{Interval, student::critical_value_95};
 
-/// 95 % interval of `sum of values / sum of weights` from (value, weight) of each run; no bounds
-/// with fewer than two runs of positive weight.
+/// Returns the 95% CI of `sum of values / sum of weights`, given the `(value, weight)` of each run.
+/// The interval is unbounded if fewer than two runs have positive weight.
 pub fn interval(runs: &[(f64, f64)]) -> Interval<f64> {
     let runs: Vec<_> = runs.iter().filter(|r| r.1 > 0.0).collect();
     if runs.len() < 2 {

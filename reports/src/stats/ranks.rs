@@ -1,18 +1,19 @@
-//! Tests for values of which some are infinite: by rank, and by the share that is missing.
+//! Tests that support infinite values: rank tests, and a test on the fraction of missing samples.
 
 use super::permutations::Permutations;
 
 /// A statistic, which is positive if B is greater, and its p-value.
 pub type RankTest = (f64, f64);
 
-/// The signed-rank test (Wilcoxon, "Individual comparisons by ranking methods", Biometrics Bulletin
-/// 1, 1945), from one value of each seed and side. An infinite value differs from a finite one by
-/// the greatest difference, and from an infinite one not at all. Equal differences share their
-/// ranks; differences of zero have none.
+/// Runs the signed-rank test (Wilcoxon, "Individual comparisons by ranking methods", Biometrics
+/// Bulletin 1, 1945) on one value per seed and side.
+///
+/// An infinite and a finite value have the largest possible difference, and two infinite values are
+/// equal. Ties get their mean rank, and zero differences are dropped.
 pub fn signed_rank(permutations: &Permutations, a: &[f64], b: &[f64]) -> RankTest {
     let differences: Vec<f64> = a.iter().zip(b).map(|(&a, &b)| minus(b, a)).collect();
     let sizes: Vec<f64> = differences.iter().map(|d| libm::fabs(*d)).collect();
-    // Differences of zero have the lowest ranks, which are taken off the others.
+    // Zero differences occupy the lowest ranks, so subtract them from the other ranks.
     let zeros = sizes.iter().filter(|size| **size == 0.0).count() as f64;
     let ranks: Vec<f64> = ranks(&sizes).into_iter().map(|rank| rank - zeros).collect();
     test(permutations, |is_b| {
@@ -30,8 +31,8 @@ pub fn signed_rank(permutations: &Permutations, a: &[f64], b: &[f64]) -> RankTes
     })
 }
 
-/// The rank-sum test (Mann and Whitney, 1947), from one value of each run of either side. Infinite
-/// values are the greatest, and equal.
+/// Runs the rank-sum test (Mann and Whitney, 1947) on one value per run. Infinite values tie for
+/// the highest rank.
 pub fn rank_sum(permutations: &Permutations, a: &[f64], b: &[f64]) -> RankTest {
     let values: Vec<f64> = a.iter().chain(b).copied().collect();
     let ranks = ranks(&values);
@@ -46,7 +47,8 @@ fn test(permutations: &Permutations, statistic: impl Fn(&[bool]) -> f64) -> Rank
     (observed, permutations.p_value(statistic))
 }
 
-/// The p-value of a difference of two shares, from the pairs (part, whole) of all runs, A's first.
+/// Returns the p-value for the difference of two fractions, given the `(part, whole)` of every run,
+/// with A's runs first.
 pub fn share_test(permutations: &Permutations, runs: &[(f64, f64)]) -> f64 {
     permutations.p_value(|is_b| {
         let side = |wanted: bool| {
@@ -61,12 +63,12 @@ pub fn share_test(permutations: &Permutations, runs: &[(f64, f64)]) -> f64 {
     })
 }
 
-/// B - A; zero for two infinite values.
+/// Returns `b - a`, or zero if both are infinite.
 pub fn minus(b: f64, a: f64) -> f64 {
     if a == b { 0.0 } else { b - a }
 }
 
-/// Ranks from 1 in ascending order; equal values have the mean of theirs.
+/// Returns 1-based ascending ranks. Ties get their mean rank.
 fn ranks(values: &[f64]) -> Vec<f64> {
     let mut order: Vec<usize> = (0..values.len()).collect();
     order.sort_by(|&i, &j| values[i].total_cmp(&values[j]));
@@ -94,7 +96,7 @@ mod tests {
         let differences = [8.0, -1.0, 2.0, -3.0, 4.0, 5.0, 6.0, 7.0];
         let a = [0.0; 8];
         assert_eq!(signed_rank(&Permutations::paired(8), &a, &differences), (28.0, 14.0 / 256.0));
-        // An infinite value is the greatest difference; two of them are none at all.
+        // An infinite value is the largest difference; two of them are none at all.
         let with = [NEVER, -1.0, 2.0, -3.0, 4.0, 5.0, 6.0, 7.0];
         assert_eq!(signed_rank(&Permutations::paired(8), &a, &with), (28.0, 14.0 / 256.0));
         assert_eq!(signed_rank(&Permutations::paired(3), &[NEVER; 3], &[NEVER; 3]), (0.0, 1.0));

@@ -1,20 +1,21 @@
-//! Tests two rates of independent events.
+//! Compares two rates of independent events.
 //!
-//! Given the total number of events, those of B are binomial with the share that B's rate and
-//! exposure give them (Przyborowski and Wilenski, "Homogeneity of results in testing samples from
-//! Poisson series", Biometrika 31, 1940). The test is exact, twice the smaller tail; the interval
-//! of the ratio of the rates comes from Clopper and Pearson's interval of that share, so the two
-//! agree.
+//! Given the total count, B's count is binomial with a probability set by B's rate and exposure
+//! (Przyborowski and Wilenski, "Homogeneity of results in testing samples from Poisson series",
+//! Biometrika 31, 1940). The exact p-value is twice the smaller tail. The interval for the rate
+//! ratio is derived from the Clopper-Pearson interval for that probability, so the test and the
+//! interval agree.
 
 use super::{
     Interval, TAIL,
     special::{binomial_at_least, binomial_at_most, invert},
 };
 
-/// Events of one side, and over how many hours or runs they were counted.
+/// An event count, and the hours or runs over which it was counted.
 pub type EventsAndExposure = (u64, f64);
 
-/// The p-value for equal rates; 1 without events or exposure.
+/// Returns the p-value for the hypothesis of equal rates, or 1 if there are no events or no
+/// exposure.
 pub fn p_value(a: EventsAndExposure, b: EventsAndExposure) -> f64 {
     let n = a.0 + b.0;
     if n == 0 || a.1 <= 0.0 || b.1 <= 0.0 {
@@ -25,8 +26,8 @@ pub fn p_value(a: EventsAndExposure, b: EventsAndExposure) -> f64 {
     (2.0 * tail).min(1.0)
 }
 
-/// 95 % interval of the probability of something that happened in `some` of `all` cases (Clopper
-/// and Pearson).
+/// Returns the Clopper-Pearson 95% CI for the probability of an event seen in `some` of `all`
+/// cases.
 pub fn share_interval(some: u64, all: u64) -> [f64; 2] {
     let low = match some {
         0 => 0.0,
@@ -34,13 +35,13 @@ pub fn share_interval(some: u64, all: u64) -> [f64; 2] {
     };
     let high = match some {
         _ if some == all => 1.0,
-        // `invert` takes a function that rises, and this one falls.
+        // `invert` requires an increasing function, so negate this one.
         _ => invert(-TAIL, 0.0, 1.0, |share| -binomial_at_most(some, all, share)),
     };
     [low, high]
 }
 
-/// 95 % interval of the quotient of B's and A's rates; an upper bound of `None` is infinite.
+/// Returns the 95% CI of B's rate divided by A's. An upper bound of `None` is infinite.
 pub fn ratio_interval(a: EventsAndExposure, b: EventsAndExposure) -> Interval<f64> {
     let n = a.0 + b.0;
     if n == 0 || a.1 <= 0.0 || b.1 <= 0.0 {

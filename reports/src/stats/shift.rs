@@ -1,16 +1,15 @@
-//! Differences of percentiles of pooled samples, by a permutation test over whole runs.
+//! Compares percentiles of pooled samples with a permutation test over whole runs.
 //!
-//! Samples of a run are correlated but runs are independent, so whole runs are exchanged
-//! ([`super::permutations`]). The interval contains all shifts that the test does not reject: B's
-//! samples are moved by a shift and tested again. So test and interval agree, and neither assumes a
-//! distribution. Bootstrap intervals would be too narrow for maxima, and for medians of few runs.
+//! Samples within a run are correlated but runs are independent, so whole runs are permuted
+//! ([`super::permutations`]). The confidence interval contains every shift of B's samples that the
+//! test does not reject. The test and the interval therefore agree, and both are distribution-free.
+//! Bootstrap intervals would be too narrow for maxima and for medians of few runs.
 //!
-//! Where samples are equal, as times that no chance decides, many exchanges leave both percentiles
-//! as they are, even if A and B lie wholly apart. Of equal differences the means of the runs then
-//! tell which is the farthest from zero.
+//! With tied samples, such as deterministic timeouts, many permutations leave both percentiles
+//! unchanged even if A and B do not overlap. The per-run means break these ties.
 //!
-//! With many samples the interval uses fewer permutations. The level of its test is then moved as
-//! little as it takes to reject a shift of zero if and only if all permutations do.
+//! With many samples, the interval uses fewer permutations. Its significance level is then adjusted
+//! minimally so that it rejects a zero shift if and only if the full test does.
 
 use wavetank_sim_core::threshold::Percent;
 
@@ -22,19 +21,19 @@ use super::{
 
 /// Number of bisection steps for a bound.
 const BISECTIONS: u32 = 16;
-/// Largest number of samples that are read to find a bound, unless that leaves fewer than 250
+/// Maximum number of samples that are read to find a bound, unless that leaves fewer than 250
 /// permutations.
 const MAX_WORK: usize = 20_000_000;
-/// The weight of the runs' means beside the difference of the percentile: too small to matter
-/// unless two differences are equal.
+/// The weight of the per-run means relative to the percentile difference. It is small enough to
+/// matter only for ties.
 const TIE_BREAK: f64 = 1e-6;
 
-/// The runs of both sides, A's first: samples in ascending order, and how many each run has.
+/// The sorted samples of both sides and the sample count of each run, with A's runs first.
 #[derive(Clone, Debug, Default)]
 pub struct PooledRuns {
     /// (value, run) of A's samples and of B's, ascending.
     sides: [Vec<(f64, u32)>; 2],
-    /// All samples of each run, missing ones too.
+    /// The number of samples in each run, including missing ones.
     counts: Vec<u64>,
 }
 
@@ -45,12 +44,12 @@ pub struct PercentileTest {
     pub difference: f64,
     /// The p-value.
     pub p_value: f64,
-    /// 95 % interval of the difference.
+    /// 95% CI of the difference.
     pub interval: Interval<f64>,
 }
 
 impl PooledRuns {
-    /// From the samples of each run; `None` is a missing one.
+    /// Pools the samples of each run. `None` is a missing sample.
     pub fn new(a: &[Vec<Option<f64>>], b: &[Vec<Option<f64>>]) -> Self {
         let mut pool = Self::default();
         for (side, runs) in [a, b].into_iter().enumerate() {
@@ -91,8 +90,8 @@ impl PooledRuns {
         Some(PercentileTest { difference: observed, p_value, interval })
     }
 
-    /// The interval if all samples of one side are equal, but not those of the other. No shift makes
-    /// such sides alike; the difference is as uncertain as the other side's percentile.
+    /// Returns the interval if exactly one side is constant. No shift can make such sides match, so
+    /// the difference is as uncertain as the other side's percentile.
     fn interval_if_one_side_is_constant(&self, p: Percent) -> Option<Interval<f64>> {
         let [a, b] = &self.sides;
         let none_missing = self.counts.iter().sum::<u64>() == (a.len() + b.len()) as u64;
@@ -122,8 +121,8 @@ impl PooledRuns {
     fn bound(&self, rejected: impl Fn(f64) -> bool, observed: f64, direction: f64) -> Option<f64> {
         let ends = |side: &[(f64, u32)]| Some((side.first()?.0, side.last()?.0));
         let (a, b) = (ends(&self.sides[0])?, ends(&self.sides[1])?);
-        // With this shift all samples of one side are below those of the other, so a greater one
-        // changes nothing. Zero may be greater, and the test itself tells whether it is rejected.
+        // At this shift the sides no longer overlap, so a larger shift changes nothing. Zero may be
+        // farther out, in which case the test decides whether it is rejected.
         let mut outside =
             if direction < 0.0 { (b.0 - a.1 - 1.0).min(0.0) } else { (b.1 - a.0 + 1.0).max(0.0) };
         let mut inside = observed;
@@ -183,8 +182,8 @@ impl PooledRuns {
         })
     }
 
-    /// By how much the mean of each run is above that of all; a missing sample counts as the
-    /// greatest. Empty if no two runs of a side have equal samples.
+    /// Returns each run's mean minus the overall mean, treating missing samples as the maximum.
+    /// Empty if there are no ties between the runs of a side.
     fn centred_means(&self, merged: &[(f64, u32)]) -> Vec<f64> {
         let are_equal = |two: &[(f64, u32)]| two[0].0 == two[1].0 && two[0].1 != two[1].1;
         if !self.sides.iter().any(|side| side.windows(2).any(are_equal)) {
@@ -199,8 +198,8 @@ impl PooledRuns {
         means.iter().map(|mean| mean - of_all).collect()
     }
 
-    /// The percentile of either side (type 7) if `is_b` tells which runs are B's. It is infinite if
-    /// it depends on a missing sample, or without samples.
+    /// Returns the type 7 percentile of each side, where `is_b` marks B's runs. A percentile is
+    /// infinite if it depends on a missing sample or there are no samples.
     fn percentiles(&self, merged: &[(f64, u32)], is_b: &[bool], p: Percent) -> [f64; 2] {
         let mut totals = [0_u64; 2];
         for (count, b) in self.counts.iter().zip(is_b) {
@@ -289,7 +288,7 @@ mod tests {
     #[test]
     fn beside_equal_samples_the_other_side_gives_the_interval() {
         let a = [1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, 9.0, 10.0];
-        // The median of ten samples is between the second and the ninth with 97.9 %.
+        // The median of ten samples is between the second and the ninth with 97.9%.
         let found = test(&a, &[0.5; 10], "50").expect("finite");
         assert_eq!((found.difference, found.interval), (-5.0, [Some(-8.5), Some(-1.5)]));
         let found = test(&[0.5; 10], &a, "50").expect("finite");

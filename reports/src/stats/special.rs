@@ -2,14 +2,14 @@
 
 use libm::{exp, fabs, lgamma, log, log1p};
 
-/// The most terms of a series or a continued fraction.
+/// The maximum number of terms in a series or continued fraction.
 const MAX_TERMS: u32 = 20_000;
 /// The relative change below which no more terms are added.
 const PRECISION: f64 = 1e-15;
 /// Replaces zero where a continued fraction divides by it.
 const TINY: f64 = 1e-300;
 
-/// P(a, x), the regularised lower incomplete gamma function, a > 0, x >= 0: by its series (DLMF
+/// P(a, x), the regularized lower incomplete gamma function, a > 0, x >= 0: by its series (DLMF
 /// 8.11.4) for x below a + 1, by the continued fraction of its complement (DLMF 8.9.2) above.
 #[expect(clippy::many_single_char_names, reason = "the names of the formula")]
 pub fn gamma_p(a: f64, x: f64) -> f64 {
@@ -51,7 +51,7 @@ pub fn gamma_p(a: f64, x: f64) -> f64 {
     1.0 - scale * fraction
 }
 
-/// I_x(a, b), the regularised incomplete beta function, a, b > 0, 0 <= x <= 1: by the continued
+/// I_x(a, b), the regularized incomplete beta function, a, b > 0, 0 <= x <= 1: by the continued
 /// fraction DLMF 8.17.22, on the side where it converges fast.
 pub fn beta_i(a: f64, b: f64, x: f64) -> f64 {
     if x <= 0.0 {
@@ -95,8 +95,8 @@ fn away_from_zero(x: f64) -> f64 {
     if fabs(x) < TINY { TINY } else { x }
 }
 
-/// The least x between `low` and `high` at which a function that never falls reaches `level`, by
-/// bisection until both are adjacent floating-point numbers.
+/// Returns the smallest x between `low` and `high` at which the nondecreasing function `f` reaches
+/// `level`. Bisects until the bounds are adjacent floating-point numbers.
 pub fn invert(level: f64, low: f64, high: f64, f: impl Fn(f64) -> f64) -> f64 {
     let (mut low, mut high) = (low, high);
     loop {

@@ -5,7 +5,7 @@ use super::{
     special::{beta_i, invert},
 };
 
-/// The t with P(|T| < t) = 95 % for these degrees of freedom (at least 1). P(|T| < t) is
+/// The t with P(|T| < t) = 95% for these degrees of freedom (at least 1). P(|T| < t) is
 /// 1 - I_{f / (f + t^2)}(f / 2, 1 / 2) (Abramowitz and Stegun, 26.7.1 and 26.5.27).
 pub fn critical_value_95(degrees_of_freedom: u64) -> f64 {
     let f = degrees_of_freedom as f64;

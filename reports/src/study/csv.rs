@@ -1,4 +1,4 @@
-//! The files of a sweep: statistics by point, and every result in long form, as CSV and JSON Lines.
+//! Renders a sweep as CSV and JSON Lines: per-point statistics, and raw results in long format.
 
 use std::fmt::Write;
 
@@ -12,7 +12,7 @@ use crate::{
     stats::Interval,
 };
 
-/// A result with the settings that it was made with.
+/// A result row with the settings that produced it.
 #[derive(Serialize)]
 struct PointRow<'a> {
     point: usize,
@@ -22,8 +22,8 @@ struct PointRow<'a> {
 }
 
 impl Study {
-    /// A row per point, metric and statistic, with 95 % intervals; an empty value is infinite,
-    /// or there are no data for it.
+    /// Renders CSV with one row per point, metric and statistic, including the 95% CI. An empty
+    /// value is infinite or has no data.
     pub fn summary_csv(&self) -> String {
         let mut out = self.head("seeds,metric,kind,statistic,value,ci95_low,ci95_high,unit");
         for (i, point) in self.points.iter().enumerate() {
@@ -43,8 +43,8 @@ impl Study {
         out
     }
 
-    /// Every sample, count and level of every run in long form, with the point's settings; an empty
-    /// value never happened.
+    /// Renders every sample, count and gauge value of every run as long-format CSV, with the
+    /// point's settings. An empty value means that the event never happened.
     pub fn results_csv(&self) -> String {
         let mut out = self.head("seed,metric,event,subject,observer,time_ns,value,unit");
         for (i, point) in self.points.iter().enumerate() {
@@ -64,7 +64,7 @@ impl Study {
         for (i, point) in self.points.iter().enumerate() {
             let settings = self.settings(i);
             results(&point.report, |row| {
-                // Strings and numbers: nothing that could fail.
+                // Serializing strings and numbers cannot fail.
                 let line = serde_json::to_string(&PointRow { point: i, settings: &settings, row });
                 let line = sanitize_json(&line.unwrap_or_default()).into_owned() + "\n";
                 out += &line.repeat(row.count as usize);
@@ -73,7 +73,7 @@ impl Study {
         out
     }
 
-    /// The first line: the number of the point, its keys, and these columns.
+    /// Returns the header row: the point index, the keys and `columns`.
     fn head(&self, columns: &str) -> String {
         let keys = self.keys.iter().map(|key| quote(key) + ",");
         format!("point,{}{columns}\n", keys.collect::<String>())
@@ -86,7 +86,7 @@ impl Study {
     }
 }
 
-/// A statistic of a metric; `None` is an infinite value, or that there are no data for it.
+/// A statistic of a metric. A value of `None` is infinite or has no data.
 struct Statistic {
     name: &'static str,
     value: Option<f64>,

@@ -8,7 +8,7 @@ use crate::{
     vocabulary::{self, metric_noun},
 };
 
-/// Largest number of rows in the table of points.
+/// Maximum number of rows in the table of points.
 const MAX_ROWS: usize = 1000;
 
 pub(super) fn build(summary: &StudySummary<'_>) -> Document {
@@ -26,7 +26,7 @@ pub(super) fn build(summary: &StudySummary<'_>) -> Document {
     };
     let figures = study.figures.iter().enumerate();
     let best = figures.map(|(i, figure)| format!("{figure}: {}", summary.best_words(i))).collect();
-    let basis = Block::Text(format!("The best {}.", summary.basis()));
+    let basis = Block::Text(format!("Best values {}.", summary.basis()));
     document.add(Visibility::Everywhere, "Best", vec![basis, Block::Notes(best)]);
     let tallies = summary.threshold_tallies();
     let rows = tallies.iter().map(|t| {
@@ -38,12 +38,12 @@ pub(super) fn build(summary: &StudySummary<'_>) -> Document {
         let holds = format!("{} of {}", t.holds, plural(t.points, "point"));
         vec![mark, t.metric.into(), t.expression.into(), holds.into()]
     });
-    let thresholds = Table::new(&["", "threshold", "wanted", ">holds at"], rows);
+    let thresholds = Table::new(&["", "threshold", "condition", ">passes at"], rows);
     document.add(Visibility::Everywhere, "Thresholds", vec![Block::Table(thresholds)]);
     let keys = summary.keys.iter().zip(&study.keys).filter(|(short, full)| short != full);
     let mut notes: Vec<String> = keys.map(|(short, full)| format!("{short} is {full}")).collect();
     if summary.has_marks() {
-        notes.push("* the best; all points have the same seeds".to_owned());
+        notes.push("* marks the best value. All points use the same seeds.".to_owned());
     }
     let all: Vec<usize> = (0..study.points.len()).collect();
     let figures: Vec<usize> = (0..study.figures.len()).collect();
@@ -55,11 +55,11 @@ pub(super) fn build(summary: &StudySummary<'_>) -> Document {
         let change = format!("{}.", sentence::key_change(summary, effect));
         [Block::Text(change), Block::Table(effect.topics())]
     });
-    document.add(Visibility::Folded, "What the keys do", effects.collect());
+    document.add(Visibility::Folded, "Effect of each setting", effects.collect());
     document
 }
 
-/// A table of points with their figures; with `full` it has names of metrics, and intervals.
+/// Builds a table of points. With `full`, it shows raw metric names and confidence intervals.
 pub(super) fn points(
     summary: &StudySummary<'_>,
     points: &[usize],
@@ -77,7 +77,7 @@ pub(super) fn points(
             format!(">{}\n{}", metric_noun(figure), vocabulary::aggregate(figure))
         }
     }));
-    head.extend(judged.then(|| ">thresholds".to_owned()));
+    head.extend(judged.then(|| if full { ">thresholds" } else { ">result" }.to_owned()));
     let rows = points.iter().map(|&i| {
         let point = &study.points[i];
         let mut row: Vec<Cell> = point.values.iter().map(|v| v.as_str().into()).collect();

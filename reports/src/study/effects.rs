@@ -16,7 +16,7 @@ pub(super) fn compare_keys(study: &Study) -> Vec<Comparison> {
     };
     let varied: Vec<usize> =
         (0..study.keys.len()).filter(|&key| first.values[key] != last.values[key]).collect();
-    // A share needs what it is a share of, too.
+    // A percentage also needs the counters in its denominator.
     let of_shares =
         study.figures.iter().filter_map(|f| parts_of_whole(f.metric)).flatten().copied();
     let mut metrics: Vec<&str> =
@@ -47,8 +47,8 @@ pub(super) fn compare_keys(study: &Study) -> Vec<Comparison> {
     compared.collect()
 }
 
-/// The runs of some points with some metrics. Runs of equal seeds are merged into one: they share
-/// random numbers, so they are not independent.
+/// Pools the given metrics over several points. Runs with the same seed are merged, because they
+/// share random numbers and are not independent.
 fn pooled<'a>(points: impl Iterator<Item = &'a StudyPoint>, metrics: &[&str]) -> Vec<Run> {
     let mut pooled: Vec<Run> = Vec::new();
     for run in points.flat_map(|point| &point.report.runs) {

@@ -1,5 +1,5 @@
-//! The Pareto front of a search: the candidates that no other beats in every goal, as plots and a
-//! table.
+//! Plots and tabulates the Pareto front of a search: the candidates that no other candidate
+//! dominates.
 
 use std::fmt::Write;
 
@@ -21,15 +21,15 @@ use crate::{
 
 pub use crate::plots::front::Role;
 
-/// Up to this number of rows, the plot shows the numbers of the table.
+/// The maximum number of table rows for which the plot shows row numbers.
 const MAX_NUMBERED: usize = 24;
 
 /// Goals and the candidates that were evaluated.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ParetoFront {
-    /// The figures that are optimised, at least one. There is a plot for each pair.
+    /// The metrics being optimized, at least one. Each pair gets a plot.
     pub goals: Vec<Figure>,
-    /// By goal, the limit that a threshold sets; may be shorter than the goals.
+    /// The threshold limit for each goal. May be shorter than `goals`.
     pub limits: Vec<Option<f64>>,
     /// All candidates.
     pub candidates: Vec<Candidate>,
@@ -40,24 +40,23 @@ pub struct ParetoFront {
 pub struct Candidate {
     /// Keys and values.
     pub settings: Vec<(String, String)>,
-    /// Values by goal; infinite if what is measured never happened.
+    /// The value for each goal. Infinite if the measured event never happened.
     pub values: Vec<f64>,
-    /// 95 % intervals by goal; may be empty.
+    /// 95% CIs by goal; may be empty.
     pub intervals: Vec<[Option<f64>; 2]>,
-    /// Whether every threshold holds on the seeds of the search, and the candidate ran with all of
-    /// them.
+    /// Whether the candidate ran with all search seeds and passed every threshold.
     pub holds_on_search_seeds: bool,
     /// Whether no other feasible candidate is at least as good in all goals and better in one.
     pub on_front: bool,
-    /// Whether it is the recommended one, today's settings or the defaults.
+    /// Whether the candidate is the recommendation, the current settings or the defaults.
     pub role: Role,
-    /// Whether every threshold holds on seeds that the search did not use; `None` if it did not run
-    /// with any.
+    /// Whether every threshold passes on seeds that the search did not use, or `None` if the
+    /// candidate was not validated.
     pub holds_on_fresh_seeds: Option<bool>,
 }
 
 impl Candidate {
-    /// Whether the thresholds hold on all seeds that were tried.
+    /// Returns whether the thresholds pass on all seeds that were run.
     pub fn is_feasible(&self) -> bool {
         self.holds_on_search_seeds && self.holds_on_fresh_seeds != Some(false)
     }
@@ -74,15 +73,15 @@ impl Candidate {
 fn role(role: Role) -> &'static str {
     match role {
         Role::Winner => "recommended",
-        Role::Today => "today",
+        Role::Today => "current",
         Role::Default => "defaults",
         Role::Other => "",
     }
 }
 
 impl ParetoFront {
-    /// The candidates in the table: the front by its first goal, then today's settings and the
-    /// defaults.
+    /// Returns the table rows: the Pareto front sorted by the first goal, then the current settings
+    /// and the defaults.
     fn shown(&self) -> Vec<usize> {
         let all = 0..self.candidates.len();
         let mut front: Vec<usize> = all.clone().filter(|i| self.candidates[*i].on_front).collect();
@@ -96,7 +95,7 @@ impl ParetoFront {
         front.into_iter().chain(named).collect()
     }
 
-    /// A plot for every pair of goals.
+    /// Returns a plot for each pair of goals.
     pub fn plots(&self) -> Vec<Plot> {
         let pairs =
             (0..self.goals.len()).flat_map(|a| (a + 1..self.goals.len()).map(move |b| (a, b)));
@@ -107,7 +106,7 @@ impl ParetoFront {
     fn plot_of_pair(&self, nth: usize, a: usize, b: usize) -> Option<Plot> {
         let shown = self.shown();
         let number = |i: usize| shown.iter().position(|s| *s == i);
-        // If today's settings and the defaults are nearly one point, they get a common label.
+        // The current settings and the defaults get one label if they nearly coincide.
         let of_role = |role: Role| self.candidates.iter().find(|c| c.role == role);
         let is_near = |g: usize| {
             let value = |role: Role| of_role(role).map(|c| c.estimate(g).value);
@@ -124,7 +123,7 @@ impl ParetoFront {
                 (Role::Other, Some(n)) if shown.len() <= MAX_NUMBERED => (n + 1).to_string(),
                 (Role::Other, _) => String::new(),
                 (Role::Default, _) if share_label => String::new(),
-                (Role::Today, _) if share_label => "today, defaults".to_owned(),
+                (Role::Today, _) if share_label => "current, defaults".to_owned(),
                 (named, _) => role(named).to_owned(),
             },
         };
@@ -140,7 +139,7 @@ impl ParetoFront {
         let scatter = Scatter {
             title: self.finding(a, b),
             subtitle: format!(
-                "{} evaluated, {front} on the front; better is towards the {height} {side}.",
+                "{} evaluated, {front} on the Pareto front. The {height} {side} is better.",
                 plural(self.candidates.len(), "candidate")
             ),
             x: goal(a),
@@ -148,24 +147,26 @@ impl ParetoFront {
             dots: self.candidates.iter().enumerate().map(dot).collect(),
         };
         let mut caption = String::from(
-            "No candidate that holds the thresholds is better in all goals than one on the front.",
+            "A candidate is on the Pareto front if no other passing candidate beats it on every goal.",
         );
         if shown.len() <= MAX_NUMBERED {
-            caption.push_str(" Numbers are those of the table.");
+            caption.push_str(" Numbers refer to table rows.");
         }
         if self.candidates.iter().any(|c| c.intervals.iter().flatten().any(Option::is_some)) {
-            caption.push_str(" Thin crosses are 95 % intervals.");
+            caption.push_str(" Thin crosses show the 95% CI.");
         }
         if self.goals.len() > 2 {
-            caption.push_str(" Candidates off the stair are on the front for another goal's sake.");
+            caption.push_str(
+                " Candidates off the line are on the Pareto front because of another goal.",
+            );
         }
         let name = if nth == 0 { "front".to_owned() } else { format!("front-{}", nth + 1) };
-        let _ = write!(caption, " In files: {}, {}.", self.goals[b], self.goals[a]);
+        let _ = write!(caption, " Data: {}, {}.", self.goals[b], self.goals[a]);
         front::plot(name, caption, &scatter)
     }
 
-    /// What is recommended and what there is today: `Recommended: 12.1 s detection, 155 B/s
-    /// traffic. Today: ...`.
+    /// Returns a title that compares the recommended and current settings: `Recommended: 12.1s
+    /// failure detection, 155 B/s bandwidth. Current: ...`.
     fn finding(&self, a: usize, b: usize) -> String {
         let noun = |g: usize| words::noun(&self.goals[g]);
         let value = |c: &Candidate, g: usize| {
@@ -177,7 +178,7 @@ impl ParetoFront {
         });
         let parts: Vec<String> = parts.collect();
         if parts.is_empty() {
-            return format!("{} against {}", capitalized(&noun(b)), noun(a));
+            return format!("{} vs. {}", capitalized(&noun(b)), noun(a));
         }
         parts.join(". ")
     }
@@ -193,7 +194,7 @@ impl ParetoFront {
         keys
     }
 
-    /// The front, today's settings and the defaults.
+    /// Returns a table of the Pareto front, the current settings and the defaults.
     pub fn table(&self) -> Table {
         let keys = self.keys();
         let shown = self.shown();

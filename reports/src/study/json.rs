@@ -1,4 +1,4 @@
-//! A sweep as JSON: settings, figures with intervals, verdicts and pooled metrics of every point.
+//! Renders a sweep as JSON, with the settings, metrics and threshold results of every point.
 
 use serde::Serialize;
 

@@ -1,8 +1,8 @@
-//! Reports on sweeps and searches: points of settings, each with the report of its seeds.
+//! Reports for parameter sweeps and tuning searches.
 //!
-//! Tables, files, plots and a page are made from a [`Study`] alone, so equal studies give equal
-//! bytes. [`front`] shows the trade-off between goals, [`robustness`] how a result depends on loss
-//! and latency.
+//! A [`Study`] is a list of points, each a combination of settings with its report. All output is
+//! derived from the study alone, so it is deterministic. [`front`] shows the trade-off between
+//! goals, and [`robustness`] shows how a result depends on packet loss and latency.
 
 mod csv;
 mod document;
@@ -33,14 +33,14 @@ use crate::{
 /// The schema of [`Study::json`].
 pub const SCHEMA: &str = "wavetank.sweep-summary/1";
 
-/// Points of settings, and the figures to show.
+/// The results of a sweep, and the metrics to show.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Study {
-    /// What was swept: the scenario's name.
+    /// The scenario name.
     pub title: String,
     /// The varied keys, as written: `cluster.config.gossip_interval`.
     pub keys: Vec<String>,
-    /// The figures to tabulate and plot.
+    /// The metrics to tabulate and plot.
     pub figures: Vec<Figure>,
     /// The points, in the order of the cross product.
     pub points: Vec<StudyPoint>,
@@ -49,18 +49,17 @@ pub struct Study {
 /// One combination of values.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StudyPoint {
-    /// By key, as written.
+    /// The value of each key, as written.
     pub values: Vec<String>,
-    /// All seeds of this point, pooled and judged.
+    /// The report over all seeds at this point.
     pub report: Report,
-    /// Whether all thresholds hold; `None` without thresholds.
+    /// Whether all thresholds pass, or `None` if there are no thresholds.
     pub passed: Option<bool>,
 }
 
 impl Study {
-    /// For a terminal: the points and the summary, on 24 lines. If there are too many points, the
-    /// best ones are shown and the others counted. With `full` all figures of all points stand
-    /// before it.
+    /// Renders a 24-line terminal summary. If not all points fit, the best ones are shown. With
+    /// `full`, all metrics for all points are listed first.
     pub fn text(&self, options: &RenderOptions) -> String {
         let summary = StudySummary::new(self);
         let mut text = TextPage::new(options.width, options.color);
@@ -71,18 +70,18 @@ impl Study {
         sanitize(&text.out, options.color).into_owned()
     }
 
-    /// The same as Markdown that fits the comment of a pull request.
+    /// Renders Markdown that fits in a pull request comment.
     pub fn markdown(&self) -> String {
         document::build(&StudySummary::new(self)).markdown()
     }
 
-    /// The figures of every point with their intervals, verdicts and pooled metrics; schema
-    /// [`SCHEMA`].
+    /// Renders every point's metrics, confidence intervals and threshold results as JSON with the
+    /// schema [`SCHEMA`].
     pub fn json(&self) -> String {
         pretty(&json::root(&StudySummary::new(self)))
     }
 
-    /// One self-contained HTML page with these plots.
+    /// Renders a self-contained HTML report with the given plots.
     pub fn html(&self, plots: &[Plot]) -> String {
         let summary = StudySummary::new(self);
         let json = serde_json::to_string(&json::root(&summary)).unwrap_or_default();

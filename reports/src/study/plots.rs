@@ -1,10 +1,10 @@
-//! The plots of a sweep. Each figure has a plot of lines or of dots, and some have a heat map too.
+//! Plots for a sweep. Each metric gets a line plot or a dot plot, and possibly a heat map.
 //!
-//! Lines: the numeric key with the most values is the horizontal axis. Another key, numeric or not,
-//! gives the lines, and each combination of the remaining keys has a panel.
-//! Dots: each point is a row with one dot. That is for sweeps without a numeric key, and for those
-//! of several keys whose numeric ones have only two values, if there are not too many points.
-//! Heat map: for exactly two keys, of any kind, with at least three values each.
+//! - Line plot: the numeric key with the most values is the x-axis. A second key selects the line,
+//!   and each combination of the remaining keys gets a panel.
+//! - Dot plot: one row per point. Used if no key is numeric, or for small multi-key sweeps whose
+//!   numeric keys have only two values.
+//! - Heat map: used for exactly two keys with at least three values each.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,26 +26,26 @@ use crate::{
     vocabulary,
 };
 
-/// Largest number of lines in a panel.
+/// Maximum number of lines in a panel.
 const MAX_LINES: usize = 6;
-/// Largest number of panels in a plot.
+/// Maximum number of panels in a plot.
 const MAX_PANELS: usize = 6;
-/// Largest number of rows of dots.
+/// Maximum number of rows of dots.
 const MAX_ROWS: usize = 40;
-/// Largest number of rows or columns of a heat map.
+/// Maximum number of rows or columns of a heat map.
 const MAX_HEAT_MAP_SIDE: usize = 40;
 
 /// A key with its distinct values.
 struct Key {
     /// Its index in the study's keys.
     index: usize,
-    /// In words.
+    /// The display name.
     name: String,
     values: Vec<String>,
     numbers: Option<Vec<f64>>,
 }
 
-/// What all plots of a study share.
+/// The data shared by all plots of a study.
 struct Grid<'a> {
     summary: &'a StudySummary<'a>,
     /// The keys with more than one value.
@@ -55,7 +55,7 @@ struct Grid<'a> {
 }
 
 impl Study {
-    /// The plots that the keys allow, in the order of the figures.
+    /// Returns the plots for this sweep, ordered by metric.
     pub fn plots(&self) -> Vec<Plot> {
         let summary = StudySummary::new(self);
         let grid = Grid::new(&summary);
@@ -90,7 +90,7 @@ impl<'a> Grid<'a> {
             if values.len() > 1 {
                 let mut numbers = keys::numbers(&values);
                 if let Some(numbers) = &mut numbers {
-                    // Values on an axis stand in its order.
+                    // Sort the values for the axis.
                     let mut sorted: Vec<_> = numbers.drain(..).zip(values).collect();
                     sorted.sort_by(|a, b| a.0.total_cmp(&b.0));
                     (*numbers, values) = sorted.into_iter().unzip();
@@ -107,7 +107,7 @@ impl<'a> Grid<'a> {
         Self { summary, keys: all, points }
     }
 
-    /// The key that is the horizontal axis of lines; `None` if there are to be dots.
+    /// Returns the key for the x-axis of a line plot, or `None` for a dot plot.
     fn axis(&self) -> Option<usize> {
         let numeric = (0..self.keys.len()).filter(|k| self.keys[*k].numbers.is_some());
         let most = numeric.rev().max_by_key(|k| self.keys[*k].values.len())?;
@@ -124,12 +124,12 @@ impl<'a> Grid<'a> {
         &self.summary.study.figures[f]
     }
 
-    /// Lines of a figure over the key `x`; both are given by index.
+    /// Lines of a metric over the key `x`; both are given by index.
     fn bands(&self, f: usize, x: usize, name: String) -> Option<Plot> {
         let figure = self.figure(f);
         let others: Vec<usize> = (0..self.keys.len()).filter(|k| *k != x).collect();
         let size = |k: &usize| self.keys[*k].values.len();
-        // The lines: of the keys with few enough values the one with the most, else that with the
+        // For the lines, pick the key with the most values that still fit, or else the key with the
         // fewest.
         let fits = others.iter().copied().filter(|k| size(k) <= MAX_LINES).rev();
         let lines = fits.max_by_key(size).or_else(|| others.iter().copied().min_by_key(size));
@@ -178,18 +178,18 @@ impl<'a> Grid<'a> {
             panels,
         };
         let mut caption = String::from(match lines {
-            None => "The band is the 95 % interval.",
+            None => "The band shows the 95% CI.",
             Some(_) if bands.has_whiskers() => {
-                "Whiskers are 95 % intervals; lines are moved a little to the side, so that they do not hide \
+                "Whiskers show the 95% CI. Lines are offset slightly so that they do not hide \
                  each other."
             }
-            Some(_) => "95 % intervals are in the table.",
+            Some(_) => "See the table for confidence intervals.",
         });
-        caption.push_str(" All settings ran with the same seeds.");
+        caption.push_str(" All points use the same seeds.");
         if let Some(k) = lines.filter(|k| size(k) > MAX_LINES) {
             let _ = write!(
                 caption,
-                " Of {} values of {} six are drawn; the table has all.",
+                " The plot shows 6 of {} values of {}; the table lists all of them.",
                 size(&k),
                 self.keys[k].name
             );
@@ -251,21 +251,21 @@ impl<'a> Grid<'a> {
             limit: limits.join(" and "),
         };
         let caption = format!(
-            "The frame is the best of the points where all thresholds hold, or of all where they hold nowhere; a red \
-             corner fails a threshold on this figure.{}",
+            "The outlined cell is the best point that passes all thresholds, or the best overall if none passes. A red \
+             corner marks a failed threshold on this metric.{}",
             self.names_in_files(f)
         );
         heat::plot(name, caption, &heat)
     }
 
-    /// A sentence with the names that the figure and the keys have in files.
+    /// Returns a sentence with the raw names of the metric and the keys.
     fn names_in_files(&self, f: usize) -> String {
         let keys = self.keys.iter().map(|key| self.summary.study.keys[key.index].as_str());
-        format!(" In files: {} by {}.", self.figure(f), keys.collect::<Vec<_>>().join(" and "))
+        format!(" Data: {} by {}.", self.figure(f), keys.collect::<Vec<_>>().join(" and "))
     }
 
-    /// The least and the greatest value of a figure, and the key that makes most of the difference:
-    /// `Detection: 5.91 s with nodes 8; 12.6 s with 64`.
+    /// Returns a title with the metric's range and the most influential key: `Failure detection:
+    /// from 5.91s (nodes 8) to 12.6s (nodes 64)`.
     fn finding(&self, f: usize) -> String {
         let (figure, study) = (self.figure(f), self.summary.study);
         let what = capitalized(&words::noun(figure));
@@ -280,10 +280,10 @@ impl<'a> Grid<'a> {
         };
         let value = |value: f64| words::value(Some(value), figure.unit());
         if least.0.total_cmp(&most.0).is_eq() {
-            return format!("{what}: {} everywhere", value(least.0));
+            return format!("{what}: {} at every point", value(least.0));
         }
-        // The two points may differ in several keys. The one with the greatest effect is named: that
-        // whose two settings differ most in the mean of the figure over all points with them.
+        // The two points may differ in several keys. Name the key whose two values differ most in
+        // the metric's mean over all points.
         let setting = |key: &Key, point: usize| &study.points[point].values[key.index];
         let mean = |key: &Key, extreme: &(f64, usize)| {
             let has_setting = |point: usize| setting(key, point) == setting(key, extreme.1);
@@ -298,7 +298,8 @@ impl<'a> Grid<'a> {
         let Some(key) = keys.max_by(|a, b| effect(a).total_cmp(&effect(b))) else { return what };
         let [least, most] =
             [least, most].map(|extreme| (value(extreme.0), setting(key, extreme.1)));
-        format!("{what}: {} with {} {}; {} with {}", least.0, key.name, least.1, most.0, most.1)
+        let name = &key.name;
+        format!("{what}: from {} ({name} {}) to {} ({name} {})", least.0, least.1, most.0, most.1)
     }
 
     fn dots(&self, f: usize, name: String) -> Option<Plot> {
@@ -325,14 +326,14 @@ impl<'a> Grid<'a> {
         let names: Vec<&str> = self.keys.iter().map(|k| k.name.as_str()).collect();
         let plot = Dots {
             title: self.finding(f),
-            subtitle: format!("{} By {}.", words::meaning(figure), names.join(" · ")),
+            subtitle: format!("{} Rows: {}.", words::meaning(figure), names.join(" · ")),
             unit: figure.unit(),
             x: vocabulary::full_name(figure),
             limits: self.summary.limits(figure),
             base: None,
             rows,
         };
-        let mut caption = String::from("Lines are 95 % intervals; the larger dot is the best.");
+        let mut caption = String::from("Lines show the 95% CI. The larger dot is the best point.");
         if self.points.len() > MAX_ROWS {
             let more = self.points.len() - MAX_ROWS;
             let _ = write!(caption, " {more} more points are in the table.");
@@ -342,7 +343,7 @@ impl<'a> Grid<'a> {
     }
 }
 
-/// At most `most` of the indices below `n`, evenly spread, with the first and the last.
+/// Returns up to `most` evenly spaced indices below `n`, including the first and the last.
 fn evenly_spaced(n: usize, most: usize) -> Vec<usize> {
     if n <= most {
         return (0..n).collect();

@@ -1,5 +1,4 @@
-//! How a figure depends on its environment: it is measured again with more or less loss and
-//! latency.
+//! Shows how a metric changes with more or less packet loss and latency.
 
 use super::words;
 use crate::{
@@ -14,29 +13,29 @@ use crate::{
     units, vocabulary,
 };
 
-/// A figure under changes of the environment.
+/// A metric measured under several network conditions.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RobustnessTable {
-    /// What is measured.
+    /// The metric and aggregation.
     pub figure: Figure,
-    /// In the given environment.
+    /// The result under the scenario's own conditions.
     pub base: EnvironmentResult,
-    /// The value and the expression of the threshold on the figure, if there is one.
+    /// The value and the expression of the threshold on the metric, if there is one.
     pub limit: Option<(f64, String)>,
-    /// In changed environments.
+    /// The results under modified conditions.
     pub rows: Vec<EnvironmentResult>,
 }
 
-/// The figure in one environment.
+/// A metric's value under one set of network conditions.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EnvironmentResult {
-    /// What was changed: `loss doubled`.
+    /// A description of the change, such as `loss doubled`.
     pub label: String,
-    /// Infinite if what is measured never happened; `None` without samples.
+    /// Infinite if the measured event never happened, and `None` if there are no samples.
     pub value: Option<f64>,
-    /// Its 95 % interval.
+    /// The 95% CI of the value.
     pub interval: [Option<f64>; 2],
-    /// Whether all thresholds hold there; `None` without thresholds.
+    /// Whether the thresholds pass, or `None` if there are no thresholds.
     pub passed: Option<bool>,
 }
 
@@ -51,7 +50,8 @@ impl RobustnessTable {
         std::iter::once(&self.base).chain(&self.rows)
     }
 
-    /// A plot with a dot for each environment, and a line for the given one; `None` without values.
+    /// Plots one dot per environment, with a line at the baseline. Returns `None` if there are no
+    /// values.
     pub fn plot(&self) -> Option<Plot> {
         let mut values: Vec<f64> = self.all().filter_map(|row| row.value).collect();
         values.sort_by(f64::total_cmp);
@@ -59,8 +59,8 @@ impl RobustnessTable {
         let ends = ends.map(|v| words::value(v.copied(), self.figure.unit()));
         let noun = capitalized(&words::noun(&self.figure));
         let title = match ends {
-            [least, most] if least == most => format!("{noun} stays {least} in other environments"),
-            [least, most] => format!("{noun} is {least} to {most} in other environments"),
+            [least, most] if least == most => format!("{noun}: {least} in all environments"),
+            [least, most] => format!("{noun}: {least} to {most} across environments"),
         };
         let row = |(i, row): (usize, &EnvironmentResult)| dots::Row {
             label: row.label.clone(),
@@ -78,12 +78,11 @@ impl RobustnessTable {
             base: base.map(|v| (v, self.base.label.clone())),
             rows: self.all().enumerate().map(row).collect(),
         };
-        let caption =
-            "The same settings and seeds in changed environments; lines are 95 % intervals.";
+        let caption = "Each row uses the same settings and seeds under different network conditions. Lines show the 95% CI.";
         dots::plot(format!("robust-{}", words::file_name(&self.figure)), caption, &dots)
     }
 
-    /// A row for each environment.
+    /// Returns a table with one row per environment.
     pub fn table(&self) -> Table {
         let rows = self.all().enumerate().map(|(i, row)| {
             let change = match (row.value, self.base.value) {
@@ -93,8 +92,8 @@ impl RobustnessTable {
                     let percent = (v / base - 1.0) * 100.0;
                     match percent.abs() {
                         small if small < 0.05 => "none".to_owned(),
-                        size if percent < 0.0 => format!("−{} %", units::digits(size)),
-                        size => format!("+{} %", units::digits(size)),
+                        size if percent < 0.0 => format!("−{}%", units::digits(size)),
+                        size => format!("+{}%", units::digits(size)),
                     }
                 }
                 _ => String::new(),
@@ -105,6 +104,6 @@ impl RobustnessTable {
             );
             vec![row.label.as_str().into(), value, change.into(), Cell::passed(row.passed)]
         });
-        Table::new(&["environment", ">value (95 %)", ">change", ">thresholds"], rows)
+        Table::new(&["environment", ">value (95% CI)", ">change", ">thresholds"], rows)
     }
 }

@@ -1,4 +1,4 @@
-//! A sweep on a small terminal: the points, thresholds that fail, and the summary last.
+//! Renders a sweep for a terminal: the points, failing thresholds and the summary.
 
 use super::{document, sentence, summary::StudySummary};
 use crate::{
@@ -13,7 +13,7 @@ use crate::{
     vocabulary::{priority, topic},
 };
 
-/// Largest width of a value that names a point.
+/// Maximum width of a value that names a point.
 const MAX_VALUE_WIDTH: usize = 20;
 
 pub(super) fn write(page: &mut TextPage, summary: &StudySummary<'_>, options: &RenderOptions) {
@@ -25,8 +25,8 @@ pub(super) fn write(page: &mut TextPage, summary: &StudySummary<'_>, options: &R
     end.line("");
     if !options.full {
         let pictures = options.pictures("sweep.html");
-        let best = if summary.has_marks() { "* the best. " } else { "" };
-        end.paragraph(0, style::FAINT, &format!("{best}All figures: --full. Pictures: {pictures}"));
+        let best = if summary.has_marks() { "* = best. " } else { "" };
+        end.paragraph(0, style::FAINT, &format!("{best}All metrics: --full. Report: {pictures}"));
     }
     end.verdict(tone, &verdict);
     page.paragraph(0, style::BOLD, &title.join(" · "));
@@ -42,7 +42,7 @@ pub(super) fn write(page: &mut TextPage, summary: &StudySummary<'_>, options: &R
     page.out += &end.out;
 }
 
-/// Thresholds that do not hold everywhere.
+/// Writes the thresholds that fail at one or more points.
 fn thresholds(page: &mut TextPage, summary: &StudySummary<'_>) {
     let tallies = summary.threshold_tallies();
     let failing: Vec<_> = tallies.iter().filter(|tally| tally.holds < tally.points).collect();
@@ -53,12 +53,12 @@ fn thresholds(page: &mut TextPage, summary: &StudySummary<'_>) {
         let mark = if f.holds == 0 { page.style(style::RED, "✗") } else { "~".to_owned() };
         let (holds, of) = (f.holds, plural(f.points, "point"));
         let condition = without_controls(&format!("{}: {}", f.metric, f.expression));
-        page.line(&format!("  {mark} {} holds at {holds} of {of}", clip(&condition, 50)));
+        page.line(&format!("  {mark} {} passes at {holds} of {of}", clip(&condition, 50)));
     }
 }
 
-/// A table of at most `rows` points, with as many figures as fit (one of each topic, the most
-/// important first, then the others), and the number of points that are left out.
+/// Returns a table of up to `rows` points and the number of omitted points. The table has as many
+/// metrics as fit, starting with the most important one of each topic.
 fn points(summary: &StudySummary<'_>, width: usize, rows: usize) -> (Table, usize) {
     let study = summary.study;
     let mut figures: Vec<usize> = (0..study.figures.len()).collect();
@@ -87,7 +87,7 @@ fn points(summary: &StudySummary<'_>, width: usize, rows: usize) -> (Table, usiz
     (fitting, study.points.len() - shown.len())
 }
 
-/// The points to show: all if they fit, else the best ones and the first.
+/// Selects the points to show: all of them if they fit, otherwise the best and then the first ones.
 fn points_to_show(summary: &StudySummary<'_>, figures: &[usize], rows: usize) -> Vec<usize> {
     let all = summary.study.points.len();
     if all <= rows {

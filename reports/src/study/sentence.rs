@@ -1,5 +1,4 @@
-//! A sweep in one sentence that can be quoted: the effect of each key, and where the thresholds
-//! hold.
+//! Summarizes a sweep in one sentence: the effect of each key, and where the thresholds pass.
 
 use super::{effects, summary::StudySummary};
 use crate::{
@@ -10,13 +9,13 @@ use crate::{
     units::plural,
 };
 
-/// Largest number of keys in the sentence, and of differences for each if there are several keys.
+/// The maximum number of keys named in the sentence.
 const MAX_KEYS: usize = 3;
 const MAX_CLAIMS: usize = 2;
-/// Largest number of values of a single key in the sentence.
+/// Maximum number of values of a single key in the sentence.
 const MAX_VALUES: usize = 6;
 
-/// The sentence without a full stop, and its tone.
+/// Returns the tone and the sentence, without a final period.
 pub(super) fn write(summary: &StudySummary<'_>) -> (Tone, String) {
     let study = summary.study;
     let mut parts = match &effects::compare_keys(study)[..] {
@@ -38,23 +37,24 @@ pub(super) fn write(summary: &StudySummary<'_>) -> (Tone, String) {
     (tone, parts.join("; "))
 }
 
-/// `loss 5% instead of 0%: 3 times as much traffic; nodes 64 instead of 8: ... (20 seeds, 95 %
-/// sure)`.
+/// Describes the effect of each key: `loss 5% instead of 0%: 3 times as much bandwidth; ... (20
+/// seeds, 95% confidence)`.
 fn effects_of_keys(summary: &StudySummary<'_>, effects: &[Comparison]) -> String {
     let effect = |c: &Comparison| {
-        let claims = claims(c, MAX_CLAIMS).unwrap_or_else(|| "no difference shown".to_owned());
+        let claims =
+            claims(c, MAX_CLAIMS).unwrap_or_else(|| "no significant difference".to_owned());
         format!("{}: {claims}", key_change(summary, c))
     };
     let mut parts: Vec<String> = effects.iter().take(MAX_KEYS).map(effect).collect();
     if effects.len() > MAX_KEYS {
-        parts.push(format!("{} more with --full", plural(effects.len() - MAX_KEYS, "key")));
+        parts.push(format!("{} with --full", plural(effects.len() - MAX_KEYS, "more setting")));
     }
     let seeds = effects.iter().map(|c| c.seeds.a).min().unwrap_or(0);
-    format!("{} ({}, 95 % sure)", parts.join("; "), plural(seeds, "seed"))
+    format!("{} ({}, 95% confidence)", parts.join("; "), plural(seeds, "seed"))
 }
 
-/// `loss 5% instead of 0%`, and a warning if what is claimed of it, over all points together, does
-/// not hold with some values of the other keys.
+/// Describes a key's change, such as `loss 5% instead of 0%`. Adds a caveat if the pooled effect
+/// does not appear for every value of the other keys.
 pub(super) fn key_change(summary: &StudySummary<'_>, effect: &Comparison) -> String {
     let (study, change) = (summary.study, changes(&effect.settings));
     let [SettingDifference { key, a: Some(first), b: Some(last), .. }] = &effect.settings[..]
@@ -62,7 +62,7 @@ pub(super) fn key_change(summary: &StudySummary<'_>, effect: &Comparison) -> Str
         return change;
     };
     let Some(key) = study.keys.iter().position(|k| k == key) else { return change };
-    // By the order of the points, those that differ in this key alone are equally far apart.
+    // Points that differ only in this key are a constant distance apart in the list.
     let has = |point: usize, value: &String| study.points[point].values[key] == *value;
     let points = 0..study.points.len();
     let distance = points.clone().find(|&point| has(point, last)).unwrap_or(0);
@@ -76,10 +76,10 @@ pub(super) fn key_change(summary: &StudySummary<'_>, effect: &Comparison) -> Str
         })
     };
     let everywhere = claimed_figures(effect, MAX_CLAIMS).into_iter().all(holds);
-    if everywhere { change } else { change + ", not at every point" }
+    if everywhere { change } else { change + " (effect varies by point)" }
 }
 
-/// Names the first point with an unfinished report and says how many there are.
+/// Names the first point with an unfinished report and counts the others.
 fn unfinished(summary: &StudySummary<'_>) -> Option<String> {
     let mut points = summary.study.points.iter().filter(|p| !p.report.unfinished.is_empty());
     let first = points.next()?;
@@ -88,12 +88,12 @@ fn unfinished(summary: &StudySummary<'_>) -> Option<String> {
     let settings: Vec<String> = settings.collect();
     let others = match points.count() {
         0 => String::new(),
-        n => format!(" (and so at {})", plural(n, "other point")),
+        n => format!(" (also at {})", plural(n, "other point")),
     };
     Some(format!("{}: {}{others}", settings.join(", "), first.report.unfinished.join("; ")))
 }
 
-/// Where the thresholds hold: the values of a single key, or the number of points.
+/// Describes where the thresholds pass: by value for a single key, otherwise as a count of points.
 fn thresholds(summary: &StudySummary<'_>) -> (Tone, Option<String>) {
     let points = &summary.study.points;
     let judged = points.iter().filter(|point| point.passed.is_some()).count();
@@ -101,18 +101,18 @@ fn thresholds(summary: &StudySummary<'_>) -> (Tone, Option<String>) {
         points.iter().filter(|p| p.passed.is_some()).partition(|p| p.passed == Some(true));
     let text = match (judged, holds.len()) {
         (0, _) => return (Tone::Plain, None),
-        (_, 0) => return (Tone::Bad, Some("the thresholds hold at no point".to_owned())),
+        (_, 0) => return (Tone::Bad, Some("no point passes the thresholds".to_owned())),
         (all, n) if n == all => {
-            return (Tone::Good, Some("the thresholds hold at every point".to_owned()));
+            return (Tone::Good, Some("all points pass the thresholds".to_owned()));
         }
         (all, _) if summary.keys.len() == 1 && all <= MAX_VALUES => {
             let list = |points: &[&super::StudyPoint]| {
                 let values: Vec<&str> = points.iter().map(|p| p.values[0].as_str()).collect();
                 values.join(", ")
             };
-            format!("the thresholds hold with {}, not with {}", list(&holds), list(&fails))
+            format!("thresholds pass with {} and fail with {}", list(&holds), list(&fails))
         }
-        (all, n) => format!("the thresholds hold at {n} of {}", plural(all, "point")),
+        (all, n) => format!("thresholds pass at {n} of {}", plural(all, "point")),
     };
     (Tone::Plain, Some(text))
 }

@@ -1,5 +1,5 @@
-//! What all views of a study share: the figures of each point, the best points, and where
-//! thresholds hold.
+//! The values shared by all sweep outputs: each point's metrics, the best points and the threshold
+//! results.
 
 use std::fmt::Write;
 
@@ -13,28 +13,28 @@ use crate::{
     units::plural,
 };
 
-/// A figure at a point.
+/// A metric at a point.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct PointFigure {
-    /// Infinite if what is measured never happened; `None` without samples.
+    /// Infinite if the measured event never happened, and `None` if there are no samples.
     pub value: Option<f64>,
     pub interval: Interval<f64>,
-    /// Whether the thresholds on this figure hold; `None` without any.
+    /// Whether the thresholds on this metric pass, or `None` if there are none.
     pub passed: Option<bool>,
 }
 
-/// A study with its figures computed.
+/// A study with its metrics computed.
 pub(super) struct StudySummary<'a> {
     pub study: &'a Study,
     /// Short names of the keys.
     pub keys: Vec<String>,
-    /// The study's figures, by point, then by figure.
+    /// The study's metrics, by point, then by metric.
     pub results: Vec<Vec<PointFigure>>,
-    /// By figure.
+    /// The best points for each metric.
     pub best: Vec<Best>,
 }
 
-/// The best points for a figure.
+/// The best points for a metric.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Best {
     /// Indices of the best points: several if equal, none if no value is finite or all eligible
@@ -42,12 +42,12 @@ pub(super) struct Best {
     pub points: Vec<usize>,
     /// Whether there are several eligible points and all are equal.
     pub all_equal: bool,
-    /// Number of other eligible points within the interval of the best; `None` if that has no bound
-    /// on their side.
+    /// The number of other eligible points within the best point's confidence interval, or `None`
+    /// if the interval is unbounded on that side.
     pub within_interval: Option<usize>,
 }
 
-/// At how many of the points that have a threshold it holds.
+/// The number of points at which a threshold passes.
 pub(super) struct ThresholdTally<'a> {
     pub metric: &'a str,
     pub expression: &'a str,
@@ -75,8 +75,8 @@ impl<'a> StudySummary<'a> {
         summary
     }
 
-    /// Points that may be the best: those where all thresholds hold, or all points if there are
-    /// none.
+    /// Returns the candidates for the best point: the points that pass all thresholds, or all
+    /// points if none does.
     pub fn eligible(&self) -> Vec<usize> {
         let passed = |i: &usize| self.study.points[*i].passed == Some(true);
         let all = 0..self.study.points.len();
@@ -105,7 +105,7 @@ impl<'a> StudySummary<'a> {
         Best { points, all_equal: false, within_interval }
     }
 
-    /// The points that are marked as the best for a figure; none if there is only one point, or if
+    /// The points that are marked as the best for a metric; none if there is only one point, or if
     /// too many are equally good.
     pub fn marked_as_best(&self, figure: usize) -> &[usize] {
         const MAX: usize = 6;
@@ -126,8 +126,8 @@ impl<'a> StudySummary<'a> {
         pairs.join(", ")
     }
 
-    /// The best point for a figure in words:
-    /// `4.2 s at nodes 64; 2 others lie within ...`.
+    /// Describes the best point for a metric: `4.2s at nodes 64; 2 other points are within its 95%
+    /// CI`.
     pub fn best_words(&self, figure: usize) -> String {
         let best = &self.best[figure];
         let unit = self.study.figures[figure].unit();
@@ -135,7 +135,7 @@ impl<'a> StudySummary<'a> {
         let everywhere = if eligible.len() == self.study.points.len() {
             "at every point"
         } else {
-            "at each of them"
+            "at every passing point"
         };
         let values: Vec<f64> =
             eligible.iter().filter_map(|&i| self.results[i][figure].value).collect();
@@ -156,35 +156,35 @@ impl<'a> StudySummary<'a> {
             text.push_str(&self.settings(first));
         }
         if best.points.len() > 1 {
-            let _ = write!(text, " and {} more alike", best.points.len() - 1);
+            let _ = write!(text, " (tied with {} more)", best.points.len() - 1);
         }
         match best.within_interval {
             None | Some(0) => {}
-            Some(1) => text.push_str("; 1 other lies within its 95 % interval"),
+            Some(1) => text.push_str("; 1 other point is within its 95% CI"),
             Some(n) => {
-                let _ = write!(text, "; {n} others lie within its 95 % interval");
+                let _ = write!(text, "; {n} other points are within its 95% CI");
             }
         }
         text
     }
 
-    /// The points that the best were chosen from, in words.
+    /// Describes the set of points that the best values were chosen from.
     pub fn basis(&self) -> String {
         let points = &self.study.points;
         let holds = points.iter().filter(|p| p.passed == Some(true)).count();
         let judged = points.iter().filter(|p| p.passed.is_some()).count();
         match (judged, holds) {
-            (0, _) => format!("of {}", plural(points.len(), "point")),
-            (_, 0) => "of all points, since the thresholds hold at none".into(),
+            (0, _) => format!("among {}", plural(points.len(), "point")),
+            (_, 0) => "among all points (none passes the thresholds)".into(),
             (_, n) if n == points.len() => {
-                format!("of {}; the thresholds hold at all", plural(n, "point"))
+                format!("among {} (all pass the thresholds)", plural(n, "point"))
             }
-            (_, 1) => "of the one point where the thresholds hold".into(),
-            (_, n) => format!("of the {} where the thresholds hold", plural(n, "point")),
+            (_, 1) => "at the only point that passes the thresholds".into(),
+            (_, n) => format!("among the {} that pass the thresholds", plural(n, "point")),
         }
     }
 
-    /// Every threshold, with the number of points at which it holds.
+    /// Returns each threshold with the number of points at which it passes.
     pub fn threshold_tallies(&self) -> Vec<ThresholdTally<'_>> {
         let mut all: Vec<ThresholdTally<'_>> = Vec::new();
         for ThresholdVerdict { metric, expression, passed, .. } in
@@ -201,14 +201,14 @@ impl<'a> StudySummary<'a> {
         all
     }
 
-    /// The number of seeds: `20 seeds a point`.
+    /// Describes the seed count: `20 seeds per point`.
     pub fn seeds(&self) -> String {
         let counts = || self.study.points.iter().map(|p| p.report.runs.len());
         let (least, most) = (counts().min().unwrap_or(0), counts().max().unwrap_or(0));
         if least == most {
-            format!("{} a point", plural(most, "seed"))
+            format!("{} per point", plural(most, "seed"))
         } else {
-            format!("{least} to {most} seeds a point")
+            format!("{least} to {most} seeds per point")
         }
     }
 
@@ -225,7 +225,7 @@ impl<'a> StudySummary<'a> {
         }
     }
 
-    /// Limits that thresholds set on a figure: values and conditions.
+    /// Returns the limit and expression of each threshold on a metric.
     pub fn limits(&self, figure: &Figure) -> Vec<(f64, String)> {
         let mut limits: Vec<(f64, String)> = Vec::new();
         for v in self.study.points.iter().flat_map(|p| &p.report.thresholds) {
@@ -238,12 +238,12 @@ impl<'a> StudySummary<'a> {
     }
 }
 
-/// The threshold of a verdict, if it is on this figure.
+/// The threshold of a verdict, if it is on this metric.
 fn threshold(figure: &Figure, verdict: &ThresholdVerdict) -> Option<Threshold> {
     verdict.threshold().filter(|threshold| Figure::from(threshold) == *figure)
 }
 
-/// Whether all thresholds on a figure hold; `None` without any.
+/// Returns whether all thresholds on a metric pass, or `None` if there are none.
 fn thresholds_hold(figure: &Figure, verdicts: &[ThresholdVerdict]) -> Option<bool> {
     verdicts
         .iter()

@@ -50,7 +50,7 @@ fn every_kind_of_key_has_its_plots() {
         let names: Vec<String> = study.plots().into_iter().map(|p| p.name).collect();
         let fields = names.iter().filter(|n| n.ends_with("-field")).count();
         let wanted = match name {
-            // Two keys, each with at least three values: a heat map for each of the four figures.
+            // Two keys, each with at least three values: a heat map for each of the four metrics.
             "two" | "two-bare" | "names-numbers" | "wide" => 4,
             _ => 0,
         };
@@ -64,7 +64,7 @@ fn a_study_without_keys_or_points_is_no_trouble() {
     assert_eq!(one.points.len(), 1);
     assert!(one.plots().is_empty());
     let text = full(&one);
-    assert!(text.contains("\n  detection.all:p(99): 7.22 s\n") && !text.contains('*'), "{text}");
+    assert!(text.contains("\n  detection.all:p(99): 7.22s\n") && !text.contains('*'), "{text}");
     one.points.clear();
     for text in [short(&one, 80), full(&one), one.markdown(), one.json(), one.html(&[])] {
         assert!(text.contains("alone"));
@@ -102,70 +102,70 @@ fn the_text_of_a_small_sweep() {
     let keys: &[(&str, &[&str])] = &[("cluster.config.gossip_interval", &["200ms", "1s", "5s"])];
     let limits = [("detection.all", "p(99) < 12s"), ("false_positives.episodes", "count < 4")];
     let small = study("zone-cut", keys, 5, &limits);
-    expect![[r"
+    expect![[r#"
         BEST
-          The best of the one point where the thresholds hold.
-          detection.all:p(99): 11.8 s at gossip_interval 5s
-          dissemination.t999:med: 13.3 s at gossip_interval 5s
+          Best values at the only point that passes the thresholds.
+          detection.all:p(99): 11.8s at gossip_interval 5s
+          dissemination.t999:med: 13.3s at gossip_interval 5s
           false_positives.episodes:rate: 0.375 at gossip_interval 5s
           bandwidth.node:avg: 385 B/s at gossip_interval 5s
 
         THRESHOLDS
-             threshold              wanted            holds at
-          ✓  detection.all          p(99) < 12s  3 of 3 points
+             threshold                 condition        passes at
+          ✓  detection.all             p(99) < 12s  3 of 3 points
           ~  false_positives.episodes  count < 4    1 of 3 points
-    "]]
+    "#]]
     .assert_eq(full(&small).split("\nPOINTS").next().expect("a head"));
 }
 
 #[test]
 fn the_short_text_ends_with_what_the_keys_do() {
     let [one, two] = ["one", "two-bare"].map(|name| short(&named(name), 80));
-    expect![[r"
-        zone-cut · 6 points · 20 seeds a point
+    expect![[r#"
+        zone-cut · 6 points · 20 seeds per point
 
-          gossip_interval   false deaths        detection  spread to 99.9 %  thresholds
-                           per node-hour  99th percentile            median
-          50ms                      1.72         * 2.68 s          * 147 ms           ✓
-          100ms                    0.500           7.24 s            2.90 s           ✓
-          200ms                    0.281           11.8 s            12.5 s           ✓
-          500ms                      * 0           16.4 s            33.4 s           ✓
-          1s                           0           20.9 s            69.8 s    ✗ 1 of 2
-          2s                           0           25.5 s           2 m 6 s    ✗ 1 of 2
+          gossip_interval  false positives  failure detection    result
+                             per node-hour                p99
+          50ms                        1.72            * 2.68s         ✓
+          100ms                      0.500              7.24s         ✓
+          200ms                      0.281              11.8s         ✓
+          500ms                        * 0              16.4s         ✓
+          1s                             0              20.9s  ✗ 1 of 2
+          2s                             0              25.5s  ✗ 1 of 2
 
-          ~ detection.all: p(99) < 20s holds at 4 of 6 points
+          ~ detection.all: p(99) < 20s passes at 4 of 6 points
 
-        * the best. All figures: --full. Pictures: --out DIR
-        ○ gossip_interval 2s instead of 50ms: no false deaths instead of 55 (at least
-          14 times fewer), 9.5 times slower p99 detection, 857 times slower spread to
-          99.9 % and 1 more (20 seeds, 95 % sure); the thresholds hold with 50ms, 100ms,
-          200ms, 500ms, not with 1s, 2s.
-    "]]
+        * = best. All metrics: --full. Report: --out DIR
+        ○ gossip_interval 2s instead of 50ms: no false positives instead of 55 (at
+          least 14 times fewer), 9.5 times slower p99 failure detection, 857 times
+          slower dissemination to 99.9% and 1 more (20 seeds, 95% confidence);
+          thresholds pass with 50ms, 100ms, 200ms, 500ms and fail with 1s, 2s.
+    "#]]
     .assert_eq(&one);
-    expect![[r"
-        zone-cut · 20 points · 5 seeds a point
+    expect![[r#"
+        zone-cut · 20 points · 5 seeds per point
 
-          loss  suspicion_mult   false deaths        detection  spread to 99.9 %
-                                per node-hour  99th percentile            median
-          0%    2                        3.25           3.97 s          * 106 ms
-          0%    3                        1.88           2.68 s            157 ms
-          0%    4                        1.50           2.03 s            207 ms
-          0%    6                           1         * 1.63 s            258 ms
-          1%    2                           1           10.7 s            2.08 s
-          1%    3                       0.625           7.24 s            3.08 s
-          1%    4                       0.375           5.47 s            4.08 s
-          1%    6                       0.375           4.39 s            5.08 s
-          2%    2                       0.375           17.5 s            9.01 s
-          2%    3                       0.375           11.8 s            13.3 s
-          2%    4                       0.125           8.91 s            17.7 s
-          10%   2                       0.250           31.0 s            50.2 s
+          loss  suspicion_mult  false positives  failure detection
+                                  per node-hour                p99
+          0%    2                          3.25              3.97s
+          0%    3                          1.88              2.68s
+          0%    4                          1.50              2.03s
+          0%    6                             1            * 1.63s
+          1%    2                             1              10.7s
+          1%    3                         0.625              7.24s
+          1%    4                         0.375              5.47s
+          1%    6                         0.375              4.39s
+          2%    2                         0.375              17.5s
+          2%    3                         0.375              11.8s
+          2%    4                         0.125              8.91s
+          10%   2                         0.250              31.0s
           and 8 more points
 
-        * the best. All figures: --full. Pictures: --out DIR
-        ○ loss 10% instead of 0%: 3.9 to 625 times less traffic; suspicion_mult 6
-          instead of 2: 2.4 times as much traffic (5 seeds, 95 % sure); too few seeds to
-          compare detection, spread.
-    "]]
+        * = best. All metrics: --full. Report: --out DIR
+        ○ loss 10% instead of 0%: 3.9 to 625 times less bandwidth; suspicion_mult 6
+          instead of 2: 2.4 times as much bandwidth (5 seeds, 95% confidence); too few
+          seeds to compare failure detection, dissemination.
+    "#]]
     .assert_eq(&two);
 }
 
@@ -211,7 +211,7 @@ fn an_effect_that_depends_on_the_other_key_is_told_as_such() {
             }
         }
         let text = short(&study, 200);
-        let claim = if everywhere { "0%: " } else { "0%, not at every point: " };
+        let claim = if everywhere { "0%: " } else { "0% (effect varies by point): " };
         assert!(text.contains(&format!("loss 9% instead of {claim}")), "{text}");
     }
 }
@@ -248,7 +248,7 @@ fn equal_points_have_no_best() {
         run.metrics.insert("detection.all".into(), RunMetric::Samples(vec![None]));
     }
     let text = full(&study);
-    assert!(text.contains(" s at preset memberlist-lan and 5 more alike"), "{text}");
+    assert!(text.contains("s at preset memberlist-lan (tied with 5 more)"), "{text}");
 }
 
 /// Fields of a line of CSV without quotes.
@@ -321,7 +321,7 @@ fn markdown_fits_a_comment() {
         let rows: Vec<usize> = text
             .lines()
             .skip_while(|l| *l != "### Points")
-            .take_while(|l| *l != "### What the keys do")
+            .take_while(|l| *l != "### Effect of each setting")
             .filter(|l| l.starts_with('|'))
             .map(bars)
             .collect();
@@ -366,7 +366,7 @@ fn a_front_is_told_from_its_first_goal_on_then_what_it_is_compared_with() {
     let text = front.table().plain_text(100);
     let rows: Vec<&str> = text.lines().filter(|l| l.contains(['✓', '✗'])).collect();
     assert_eq!(rows.len(), 18);
-    for (row, role) in [(15, "recommended"), (16, "today"), (17, "defaults")] {
+    for (row, role) in [(15, "recommended"), (16, "current"), (17, "defaults")] {
         assert!(rows[row].contains(role), "{text}");
     }
     assert!(front.table().plain_text(80).lines().all(|l| l.chars().count() <= 80));
@@ -377,14 +377,14 @@ fn a_front_is_told_from_its_first_goal_on_then_what_it_is_compared_with() {
 
 #[test]
 fn changes_of_the_environment_are_told_beside_the_answer() {
-    expect![[r"
-          environment                     value (95 %)    change  thresholds
-          as given                 12.1 (11.4..12.9) s                     ✓
-          loss half (1 %)          11.7 (11.0..12.5) s   −3.31 %           ✓
-          loss double (4 %)        14.2 (13.3..15.2) s   +17.4 %           ✓
-          latency half             12.1 (11.3..12.9) s  −0.413 %           ✓
-          latency double           16.3 (15.3..17.4) s   +34.7 %           ✗
-          loss and latency double                never                     ✗
-    "]]
+    expect![[r#"
+        environment                  value (95% CI)   change  thresholds
+        as given                 12.1 (11.4..12.9)s                    ✓
+        loss half (1 %)          11.7 (11.0..12.5)s   −3.31%           ✓
+        loss double (4 %)        14.2 (13.3..15.2)s   +17.4%           ✓
+        latency half             12.1 (11.3..12.9)s  −0.413%           ✓
+        latency double           16.3 (15.3..17.4)s   +34.7%           ✗
+        loss and latency double               never                    ✗
+    "#]]
     .assert_eq(&robust().table().plain_text(80).replace("\n  ", "\n").split_off(2));
 }

@@ -1,4 +1,4 @@
-//! Figures in words, and values and intervals for a reader.
+//! Formats metric names and values for sweep output.
 
 use wavetank_sim_core::{outcome::Unit, threshold::Aggregate};
 
@@ -9,19 +9,19 @@ use crate::{
     vocabulary::{self, with_spaces},
 };
 
-/// What a title calls it: `p99 detection`, `false deaths per node-hour`.
+/// Returns the metric's name for a title, such as `false positives per node-hour`.
 pub(super) fn noun(figure: &Figure) -> String {
     let noun = with_spaces(&vocabulary::noun(figure), figure);
     if figure.aggregate == Aggregate::Rate { format!("{noun} per node-hour") } else { noun }
 }
 
-/// The metric's meaning as a sentence, and which way is better.
+/// Returns the metric's description and whether higher or lower is better.
 pub(super) fn meaning(figure: &Figure) -> String {
-    let more = if figure.more_is_better() { "More" } else { "Less" };
+    let more = if figure.more_is_better() { "Higher" } else { "Lower" };
     format!("{} {more} is better.", sentence(figure.metric.help))
 }
 
-/// A value for a reader; `never` if it is infinite, `no samples` if it is `None`.
+/// Formats a value: `never` if it is infinite, and `no samples` if it is `None`.
 pub(super) fn value(value: Option<f64>, unit: Unit) -> String {
     match value {
         None => "no samples".into(),
@@ -29,7 +29,7 @@ pub(super) fn value(value: Option<f64>, unit: Unit) -> String {
     }
 }
 
-/// The name of a figure's plot: `detection.all-p99`.
+/// The name of a metric's plot: `detection.all-p99`.
 pub(super) fn file_name(figure: &Figure) -> String {
     figure.to_string().replace(':', "-").replace(['(', ')'], "")
 }

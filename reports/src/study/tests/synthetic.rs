@@ -14,7 +14,7 @@ use crate::{
     },
 };
 
-/// Parses a figure.
+/// Parses a metric.
 fn figure(text: &str) -> Figure {
     Figure::parse(text).expect("a figure")
 }

@@ -1,7 +1,7 @@
-//! Error messages for wrong JSON. They quote nothing of the file: it may be another one by mistake,
-//! with secrets that must not get into a log.
+//! Error messages for invalid JSON. They never quote the input, because the user may have passed
+//! the wrong file, and its contents could be secret.
 
-/// What is wrong with a text, and where, without quoting it.
+/// Describes a JSON error and its position without quoting the input.
 pub fn describe_error(error: &serde_json::Error) -> String {
     let text = error.to_string();
     if !error.is_data() || text.starts_with("missing field") {
@@ -9,15 +9,16 @@ pub fn describe_error(error: &serde_json::Error) -> String {
     }
     match text.rfind("expected ") {
         Some(at) => text[at..].to_owned(),
-        None => format!("a wrong value at line {} column {}", error.line(), error.column()),
+        None => format!("invalid value at line {} column {}", error.line(), error.column()),
     }
 }
 
-/// The name of a schema for a message; `of another program` if it is not one of this program's.
+/// Returns a schema name that is safe to print: `name` if it is a Wavetank schema, otherwise
+/// `unknown`.
 pub fn known_schema(name: &str) -> &str {
     let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '/';
     let ours = name.strip_prefix("wavetank.").is_some_and(|rest| rest.chars().all(plain));
-    if ours { name } else { "of another program" }
+    if ours { name } else { "unknown" }
 }
 
 #[cfg(test)]
@@ -34,6 +35,6 @@ mod tests {
         let error = from_str::<bool>("tru").expect_err("no JSON");
         assert_eq!(describe_error(&error), error.to_string());
         assert_eq!(known_schema("wavetank.report/2"), "wavetank.report/2");
-        assert_eq!(known_schema("hunter2"), "of another program");
+        assert_eq!(known_schema("hunter2"), "unknown");
     }
 }

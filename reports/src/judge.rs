@@ -1,8 +1,8 @@
-//! Judges thresholds, and whether more seeds could change the verdict.
+//! Evaluates thresholds and estimates whether more seeds could change each verdict.
 //!
-//! A verdict is settled when the 95 % interval of the measured value lies wholly on one side of the
-//! threshold, or when no further sample can move the value back (maxima and counts never fall).
-//! Otherwise the report estimates how many more seeds would settle it, from the runs so far.
+//! A verdict is settled when the 95% confidence interval is entirely on one side of the limit, or
+//! when no further sample can reverse it (maxima and counts never decrease). Otherwise, the report
+//! estimates how many more seeds are needed.
 
 use wavetank_sim_core::{
     outcome::{MetricKind, Unit},
@@ -22,21 +22,22 @@ use crate::{
     units,
 };
 
-/// Numbers of seeds above this multiple of those run are not reported.
+/// Seed estimates above this multiple of the current seed count are not reported.
 const MAX_SEEDS_FACTOR: u64 = 100_000;
 
 /// Whether more seeds could change a verdict.
 #[derive(Debug, PartialEq)]
 enum Stability {
-    /// They are not expected to.
+    /// More seeds are unlikely to change the verdict.
     Settled,
-    /// They could, until there are about this many more.
+    /// About this many more seeds are needed to settle the verdict.
     NeedsSeeds(u64),
-    /// They could, and it is not known how many would settle it. The text says why.
+    /// More seeds could change the verdict, and the number needed is unknown. The text explains
+    /// why.
     Unsettled(String),
 }
 
-/// Judges a threshold over all runs of a report and over each run alone.
+/// Evaluates a threshold over all runs of a report, and for each run individually.
 pub(crate) fn judge(report: &Report, threshold: &Threshold) -> ThresholdVerdict {
     let view = MetricView::new(&report.runs, threshold.metric);
     let found = measure(&view, threshold.aggregate);
@@ -48,14 +49,12 @@ pub(crate) fn judge(report: &Report, threshold: &Threshold) -> ThresholdVerdict 
         match stability(&view, threshold, passed) {
             Stability::Settled => {
                 settled = true;
-                notes.push("more seeds are not expected to change the verdict".into());
+                notes.push("more seeds are unlikely to change the verdict".into());
             }
             Stability::NeedsSeeds(n) => {
                 more_seeds = Some(n);
                 let more = units::plural(n, "more seed");
-                notes.push(format!(
-                    "more seeds could change the verdict: about {more} would settle it"
-                ));
+                notes.push(format!("about {more} needed to confirm the verdict"));
             }
             Stability::Unsettled(words) => notes.push(words),
         }
@@ -81,7 +80,7 @@ fn judge_run(run: &Run, threshold: &Threshold) -> Option<SeedVerdict> {
     Some(SeedVerdict { seed: run.seed, passed, actual: found.finite() })
 }
 
-/// The value of an aggregate; infinite if what is measured never happened. `None` without data.
+/// Returns the value of an aggregation, or `None` without data. Missing samples count as infinite.
 pub(crate) fn measure(view: &MetricView<'_>, aggregate: Aggregate) -> Option<Number> {
     let whole = |v: Option<u64>| Some(v.map_or(Number::NEVER, Number::Whole));
     let samples = view.sorted();
@@ -102,23 +101,21 @@ pub(crate) fn measure(view: &MetricView<'_>, aggregate: Aggregate) -> Option<Num
         (MetricKind::Gauge, Aggregate::Mean | Aggregate::Value) => {
             view.mean().map(Number::Fractional)
         }
-        // The parser lets no other pair through.
+        // The parser rejects all other combinations.
         _ => None,
     }
 }
 
 fn no_data_note(view: &MetricView<'_>) -> String {
     match view.metric().kind {
-        MetricKind::Trend => {
-            "no samples: nothing in the timeline made one, so it cannot pass".into()
-        }
+        MetricKind::Trend => "no samples: no timeline event produced this metric".into(),
         MetricKind::Counter | MetricKind::Gauge => {
-            "not measured in these runs, so it cannot pass".into()
+            "this metric was not measured in these runs".into()
         }
     }
 }
 
-/// Notes about the value itself.
+/// Returns caveats about the measured value.
 fn value_notes(view: &MetricView<'_>, aggregate: Aggregate, found: Number) -> Vec<String> {
     let mut notes = Vec::new();
     let (n, missing) = (view.sorted().count(), view.sorted().missing());
@@ -128,11 +125,11 @@ fn value_notes(view: &MetricView<'_>, aggregate: Aggregate, found: Number) -> Ve
         _ => None,
     };
     if let Some(p) = p.filter(|&p| depends_on_maximum(n, p)) {
-        let near = if n == 1 { "" } else { " or next to it" };
-        notes.push(format!("p{p} of {} is the maximum{near}", units::plural(n, "sample")));
+        let near = if n == 1 { "" } else { "close to " };
+        notes.push(format!("p{p} of {} is {near}the maximum", units::plural(n, "sample")));
     }
     if found.finite().is_none() {
-        notes.push(format!("{missing} of {n} never happened"));
+        notes.push(format!("{missing} of {n} never completed"));
     }
     if aggregate == Aggregate::Rate && is_overdispersed(view) {
         notes.push(OVERDISPERSED.to_owned());
@@ -142,12 +139,12 @@ fn value_notes(view: &MetricView<'_>, aggregate: Aggregate, found: Number) -> Ve
 
 /// The note for counters whose Poisson interval is too narrow.
 pub(crate) const OVERDISPERSED: &str =
-    "runs differ more than independent events would, so the Poisson interval is too narrow";
+    "counts vary more between runs than a Poisson model predicts, so the interval is too narrow";
 
-/// The p-value below which runs differ too much for independent events.
+/// The p-value below which counts are considered overdispersed.
 const OVERDISPERSION_LEVEL: f64 = 0.001;
 
-/// Whether a counter's runs differ more than Poisson counts would.
+/// Returns whether a counter varies more between runs than a Poisson model predicts.
 pub(crate) fn is_overdispersed(view: &MetricView<'_>) -> bool {
     view.metric().unit == Unit::Count
         && poisson::overdispersion(&view.counts(), OVERDISPERSION_LEVEL).is_some()
@@ -174,8 +171,8 @@ fn stability(view: &MetricView<'_>, t: &Threshold, passed: bool) -> Stability {
     }
 }
 
-/// For aggregates that further runs can only raise (maximum, count, a mean that is infinite) or
-/// only lower (minimum).
+/// Returns the stability of an aggregation that more runs can only raise (maximum, count, infinite
+/// mean) or only lower (minimum).
 fn monotone_stability(t: &Threshold, passed: bool, view: &MetricView<'_>) -> Stability {
     let up = t.aggregate != Aggregate::Min;
     let beyond = measure(view, t.aggregate)
@@ -191,10 +188,9 @@ fn monotone_stability(t: &Threshold, passed: bool, view: &MetricView<'_>) -> Sta
     let direction = if up { "raise" } else { "lower" };
     let mut words = match t.aggregate {
         Aggregate::Count => {
-            "more seeds could change the verdict: a count is summed over the runs and can only rise"
-                .to_owned()
+            "more seeds could change the verdict: counts are summed over all runs".to_owned()
         }
-        _ => format!("more seeds could change the verdict: they can only {direction} it"),
+        _ => format!("more seeds could change the verdict: they can only {direction} the value"),
     };
     if let Some(bound) = rare_event_bound(view, t) {
         words = format!("{words}; {bound}");
@@ -202,22 +198,21 @@ fn monotone_stability(t: &Threshold, passed: bool, view: &MetricView<'_>) -> Sta
     Stability::Unsettled(words)
 }
 
-/// An upper bound for how often further runs will have an event, or a sample beyond those seen.
+/// Describes an upper bound on the rate of an unobserved event, or on the fraction of samples
+/// beyond the observed extreme.
 fn rare_event_bound(view: &MetricView<'_>, t: &Threshold) -> Option<String> {
     match (view.metric().kind, t.aggregate) {
         (MetricKind::Counter, Aggregate::Count) if view.count() == 0 => {
             let [_, high] = view.rate_interval();
-            Some(format!(
-                "none was seen, so the rate is at most {} per node-hour (95 %)",
-                units::digits(high?)
-            ))
+            Some(format!("95% upper bound on the rate: {} per node-hour", units::digits(high?)))
         }
         (MetricKind::Trend, Aggregate::Max | Aggregate::Min) => {
             let n = view.sorted().count();
-            // All n on one side: the share p on the other has (1 - p)^n at least 2.5 %.
+            // With all n samples on one side, the fraction p on the other satisfies (1 - p)^n >=
+            // 2.5%.
             let share = 1.0 - libm::exp(libm::log(TAIL) / n as f64);
             Some(format!(
-                "of further samples at most {} % lie beyond those seen (95 %)",
+                "up to {}% of future samples may be more extreme (95% confidence)",
                 units::digits(share * 100.0)
             ))
         }
@@ -225,8 +220,8 @@ fn rare_event_bound(view: &MetricView<'_>, t: &Threshold) -> Option<String> {
     }
 }
 
-/// For percentiles. The percentile p lies below the threshold exactly if a share of more than p of
-/// the samples does, so that share is tested against p with the exact binomial test.
+/// Returns the stability of a percentile. Percentile p is below the limit exactly when more than p
+/// of the samples are, so an exact binomial test compares that fraction with p.
 fn percentile_stability(view: &MetricView<'_>, t: &Threshold, p: Percent) -> Stability {
     let n = view.sorted().count();
     let side = |&v: &u64| match t.op {
@@ -244,7 +239,8 @@ fn percentile_stability(view: &MetricView<'_>, t: &Threshold, p: Percent) -> Sta
     if p.numerator() == 0 || p.numerator() == Percent::WHOLE {
         return Stability::Unsettled("more seeds could change the verdict".into());
     }
-    // Assume that the share stays the same. If all samples are below, p^n alone decides.
+    // Assume that the fraction stays constant. If all samples are below the limit, only p^n
+    // matters.
     let samples = if below == n {
         min_samples(p)
     } else {
@@ -273,7 +269,8 @@ fn rate_stability(view: &MetricView<'_>, t: &Threshold) -> Stability {
     seeds_for(min_size_to_decide(100, decided).map(|h| h as f64 / 100.0), view)
 }
 
-/// For shares. As long as none of n cases counts, the upper bound is the p with (1 - p)^n at 2.5 %.
+/// Returns the stability of a `share` aggregation. With 0 of n cases, the upper bound is the p for
+/// which (1 - p)^n = 2.5%.
 fn share_stability(view: &MetricView<'_>, t: &Threshold) -> Stability {
     match view.share_interval() {
         [_, Some(high)] if view.count() == 0 && t.value <= high => {
@@ -283,8 +280,8 @@ fn share_stability(view: &MetricView<'_>, t: &Threshold) -> Stability {
     }
 }
 
-/// For means and rates with an interval from the runs, whose width shrinks with the square root of
-/// their number.
+/// Returns the stability of a mean or rate whose interval narrows with the square root of the
+/// number of runs.
 fn interval_stability(
     view: &MetricView<'_>,
     t: &Threshold,
@@ -293,7 +290,7 @@ fn interval_stability(
 ) -> Stability {
     let (Some(actual), [Some(low), Some(high)]) = (actual, interval) else {
         return Stability::Unsettled(
-            "more seeds could change the verdict: one run says nothing about the next".into(),
+            "more seeds could change the verdict: one run gives no confidence interval".into(),
         );
     };
     if t.value < low || t.value > high {
@@ -301,15 +298,15 @@ fn interval_stability(
     }
     let (half_width, distance) = ((high - low) / 2.0, libm::fabs(t.value - actual));
     if half_width == 0.0 {
-        // All runs gave exactly the wanted value.
+        // Every run produced exactly the limit value.
         return Stability::Settled;
     }
     let factor = (distance > 0.0).then(|| half_width / distance * (half_width / distance));
     seeds_for(factor, view)
 }
 
-/// The least number above `start` with which the verdict is `decided`, by doubling and bisection.
-/// It is an estimate, as more data may make a verdict undecided again.
+/// Finds the smallest size above `start` for which `decided` is true, by doubling and bisection.
+/// This is an estimate, because more data can unsettle a verdict again.
 fn min_size_to_decide(start: u64, decided: impl Fn(u64) -> bool) -> Option<u64> {
     let mut high = start;
     while !decided(high) {
@@ -327,7 +324,7 @@ fn min_size_to_decide(start: u64, decided: impl Fn(u64) -> bool) -> Option<u64> 
     Some(high)
 }
 
-/// The number of further seeds that gives `factor` times as much data.
+/// Returns the number of additional seeds that yields `factor` times as much data.
 fn seeds_for(factor: Option<f64>, view: &MetricView<'_>) -> Stability {
     let runs = view.run_count() as f64;
     match factor {
@@ -336,7 +333,7 @@ fn seeds_for(factor: Option<f64>, view: &MetricView<'_>) -> Stability {
             Stability::NeedsSeeds(total.saturating_sub(runs as u64).max(1))
         }
         _ => Stability::Unsettled(
-            "more seeds could change the verdict; it is too close to say how many would settle it"
+            "more seeds could change the verdict: the value is too close to the limit to estimate how many"
                 .into(),
         ),
     }
@@ -408,7 +405,7 @@ mod tests {
         levels.iter().enumerate().map(run).collect()
     }
 
-    /// Judges a threshold. `wanted`: whether it passes, whether that is settled, and how many more
+    /// Checks a threshold. `wanted`: whether it passes, whether that is settled, and how many more
     /// seeds would settle it.
     fn check(
         outcomes: Vec<Outcome>,

@@ -1,9 +1,9 @@
-//! Keys and values of a sweep: short but distinct names of keys, and values as numbers for axes.
+//! Short names for the keys of a sweep, and numeric values for plot axes.
 
 use wavetank_sim_core::units;
 
-/// The shortest ends of key paths that are distinct and can be understood without the rest:
-/// `gossip_interval` of `cluster.config.gossip_interval`, but `cut.for` of `timeline.cut.for`.
+/// Returns the shortest suffix of each key path that is unique and meaningful: `gossip_interval`
+/// for `cluster.config.gossip_interval`, but `outage.for` for `timeline.outage.for`.
 pub(crate) fn short_names(keys: &[String]) -> Vec<String> {
     let end = |key: &str, parts: usize| {
         let all: Vec<&str> = key.split('.').collect();
@@ -26,25 +26,25 @@ pub(crate) fn short_names(keys: &[String]) -> Vec<String> {
     }
 }
 
-/// A short name for a picture: `suspicion multiplier` of `suspicion_mult`, `cut lasts` of
-/// `cut.for`.
+/// Converts a short key name to a plot label: `suspicion_mult` becomes `suspicion multiplier`, and
+/// `outage.for` becomes `outage duration`.
 pub fn words(short: &str) -> String {
     let long = |word| match word {
         "mult" => "multiplier",
-        "for" => "lasts",
+        "for" => "duration",
         word => word,
     };
     short.split(['.', '_']).map(long).collect::<Vec<_>>().join(" ")
 }
 
-/// How many of a path's last words are needed to understand it: one for a setting, two for a key of
-/// something else, such as an entry of the timeline.
+/// Returns how many trailing path segments a key needs to be meaningful: one for a setting, and two
+/// for other keys, such as those of a timeline event.
 fn distinctive_parts(key: &str) -> usize {
     let alone = key.split('.').count() < 3 || key.starts_with("cluster.config.");
     if alone { 1 } else { 2 }
 }
 
-/// The kind of a quantity; only numbers of one kind share an axis.
+/// The dimension of a quantity. All values on an axis must have the same dimension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Dimension {
     Number,
@@ -54,12 +54,13 @@ enum Dimension {
     Rate,
 }
 
-/// The values as numbers on one axis; `None` if one is no number, two are equal, or kinds differ.
+/// Parses values as positions on one axis. Returns `None` if a value is not numeric, two values are
+/// equal, or the dimensions differ.
 pub(crate) fn numbers(values: &[String]) -> Option<Vec<f64>> {
     let parsed = values.iter().map(|v| number(v)).collect::<Option<Vec<_>>>()?;
     let kind =
         parsed.iter().map(|p| p.1).find(|k| *k != Dimension::Number).unwrap_or(Dimension::Number);
-    // A number without a unit may be a share, and a zero may be any quantity.
+    // A number without a unit can be a fraction, and zero fits any dimension.
     let fits = |(value, k): &(f64, Dimension)| {
         *k == kind || (*k == Dimension::Number && (kind == Dimension::Share || *value == 0.0))
     };
@@ -68,7 +69,7 @@ pub(crate) fn numbers(values: &[String]) -> Option<Vec<f64>> {
     (distinct && parsed.iter().all(fits)).then_some(numbers)
 }
 
-/// A plain number, a span of time, a share, a size or a rate, as scenario files write them.
+/// Parses a number, duration, percentage, size or rate in scenario file syntax.
 fn number(text: &str) -> Option<(f64, Dimension)> {
     if let Some(number) = text.parse().ok().filter(|number: &f64| number.is_finite()) {
         return Some((number, Dimension::Number));
@@ -111,7 +112,7 @@ mod tests {
     fn a_picture_has_words_and_no_signs() {
         for (short, wanted) in [
             ("suspicion_max_timeout_mult", "suspicion max timeout multiplier"),
-            ("cut.for", "cut lasts"),
+            ("cut.for", "cut duration"),
             ("nodes", "nodes"),
         ] {
             assert_eq!(words(short), wanted);

@@ -1,8 +1,8 @@
-//! Makes reports from the outcomes of runs: statistics, verdicts on thresholds, and many formats.
+//! Statistics, threshold evaluation and report formats for simulation results.
 //!
-//! [`Report::new`] pools the outcomes of all runs and judges the thresholds; [`format::render`]
+//! [`Report::new`] pools the outcomes of all runs and evaluates the thresholds. [`format::render`]
 //! writes the report as text, JSON, Markdown, CSV, JUnit, GitHub annotations or OpenMetrics.
-//! Nothing in a report depends on wall time, host, path, thread count, build profile or platform.
+//! Reports do not depend on wall-clock time, host, path, thread count, build profile or platform.
 
 pub mod answers;
 pub mod compare;

@@ -1,65 +1,64 @@
-//! The data from which a page replays a run: what members believed about each other and which
-//! messages they had, at every time.
+//! Replay data for the browser: each node's view and the messages it has received, over time.
 
 use serde::Serialize;
 
-/// The data of a run that a page needs to replay it.
+/// The data needed to replay one run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Replay {
-    /// The run.
+    /// The seed of the run.
     pub seed: u64,
-    /// Digest of its history.
+    /// The digest of the run.
     pub digest: String,
     /// Simulated time, in nanoseconds.
     pub duration_ns: u64,
-    /// The time at which the data end, if there were more changes than a page can hold.
+    /// The time at which the data ends, if the run had too many changes to include.
     #[serde(rename = "ends_ns")]
     pub truncated_at_ns: Option<u64>,
-    /// The groups, each with its number of members. Slots are numbered through all groups.
+    /// The name and size of each group. Slots are numbered consecutively across groups.
     pub groups: Vec<(String, u32)>,
-    /// Names of the members, by slot.
+    /// Node names, indexed by slot.
     pub names: Vec<String>,
-    /// The performed entries of the timeline.
+    /// The timeline events that were performed.
     #[serde(rename = "acts")]
     pub entries: Vec<ReplayedEntry>,
-    /// Messages that spread, and groups of alerts.
+    /// Disseminated messages and alert groups.
     pub messages: Vec<Message>,
-    /// The changes, in base64. Each is three numbers, encoded by [`Varints::push`]: microseconds
-    /// since the previous change; the observer's slot; and [`Change`] plus 16 times the subject's
-    /// slot or the message's index.
+    /// The changes, in base64. Each consists of three numbers encoded by [`Varints::push`]: the
+    /// microseconds since the previous change, the observer's slot, and the [`Change`] plus 16
+    /// times the subject's slot or the message index.
     pub changes: String,
 }
 
-/// A message that spreads through the cluster, or a group of alerts.
+/// A message that spreads through the cluster, or an alert group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Message {
-    /// The name of its occurrence in the timeline (`ID`, `ID#1`), with ` resolved` behind it if the
-    /// alerts were resolved; or the name of the user event.
+    /// The name of the user event, or of the timeline occurrence (`ID`, `ID#1`). Resolved alerts
+    /// have the suffix ` resolved`.
     pub name: String,
-    /// When it was sent; for alerts, when they fired or were resolved, or when a notification was
-    /// due again and sent.
+    /// When the message was sent. For alerts: when they fired or resolved, or when a repeat
+    /// notification was sent.
     pub at_ns: u64,
-    /// For alerts: the right number of notifications, which is 1, or 0 if a silence mutes them.
+    /// For alerts, the expected number of notifications: 1, or 0 if they are silenced.
     pub notifications: Option<u32>,
 }
 
-/// A performed entry of the timeline.
+/// A timeline event that was performed.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ReplayedEntry {
-    /// Id of the entry.
+    /// The event ID.
     pub entry: String,
-    /// Its verb.
+    /// The action.
     pub verb: &'static str,
-    /// When.
+    /// The start time, in nanoseconds.
     pub at_ns: u64,
-    /// When a condition ended, at the latest with the run. Absent for all else.
+    /// For a lasting condition, the end time, capped at the end of the run. Otherwise `None`.
     pub until_ns: Option<u64>,
-    /// The slots that it affected.
+    /// The slots of the affected nodes.
     #[serde(rename = "places")]
     pub slots: Vec<u32>,
 }
 
-/// A change of an observer's belief about a subject, of the observer itself, or of a message.
+/// A change to an observer's view of a subject, to the observer's process, or to a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
     /// Alive.
@@ -70,41 +69,41 @@ pub enum Change {
     Dead = 2,
     /// Left.
     Left = 3,
-    /// Not known any more.
+    /// The subject is removed from the observer's view.
     Forgotten = 4,
-    /// The observer's process stops and believes nothing.
+    /// The observer's process stops, and its view is cleared.
     Stops = 5,
-    /// The observer's process starts and knows itself.
+    /// The observer's process starts with only itself in its view.
     Starts = 6,
-    /// The observer knows all who have started, as the run begins.
+    /// The observer starts the run with all started nodes in its view.
     KnowsAll = 7,
-    /// The observer's process freezes.
+    /// The observer is paused.
     Freezes = 8,
-    /// The observer's process continues.
+    /// The observer resumes.
     Thaws = 9,
-    /// The process on the subject's slot has another name: that of the observer's slot, or, if they
-    /// are the same, a new one, which nobody knows yet.
+    /// The process in the subject's slot takes the name of the observer's slot. If the two slots
+    /// are the same, it takes a new name that no node knows yet.
     Renamed = 10,
-    /// A message is sent that is for all running members.
+    /// A message is sent to all running nodes.
     Spreads = 11,
-    /// The observer needs a message that it does not have: one that is for some members, or an
-    /// older one that it has lost or never had.
+    /// The observer is waiting for a message: either one addressed to specific nodes, or an older
+    /// one that it lost or never received.
     Awaits = 12,
     /// The observer has the message.
     Has = 13,
-    /// The observer notifies somebody of the alerts.
+    /// The observer sends a notification for the alerts.
     Notifies = 14,
-    /// The message no longer matters, since the container that it announced is gone.
+    /// The message is obsolete, because the container that it announced is gone.
     Withdraws = 15,
 }
 
-/// Numbers encoded for a page.
+/// A buffer of variable-length integers.
 #[derive(Clone, Debug, Default)]
 pub struct Varints(Vec<u8>);
 
 impl Varints {
-    /// Adds a number as a variable-length integer (LEB128): seven bits a byte, the least
-    /// significant first; the eighth bit is set if more bytes follow.
+    /// Appends a number in LEB128 encoding: seven bits per byte, least significant first, with the
+    /// high bit set if more bytes follow.
     pub fn push(&mut self, mut number: u64) {
         while number >= 0x80 {
             self.0.push(number as u8 | 0x80);
@@ -113,13 +112,13 @@ impl Varints {
         self.0.push(number as u8);
     }
 
-    /// The numbers as text.
+    /// Returns the buffer as base64.
     pub fn text(&self) -> String {
         base64(&self.0)
     }
 }
 
-/// Bytes in base64, which JavaScript's `atob` decodes.
+/// Encodes bytes as base64 for JavaScript's `atob`.
 pub fn base64(bytes: &[u8]) -> String {
     const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);

@@ -1,10 +1,10 @@
-//! Names of units in files, and quantities for readers.
+//! Unit names for report files, and human-readable number formatting.
 
 use std::fmt;
 
 use wavetank_sim_core::outcome::Unit;
 
-/// How files name units.
+/// The unit names used in report files.
 const NAMES: [(Unit, &str); 6] = [
     (Unit::Nanoseconds, "ns"),
     (Unit::BytesPerSecond, "B/s"),
@@ -14,18 +14,18 @@ const NAMES: [(Unit, &str); 6] = [
     (Unit::Share, "share"),
 ];
 
-/// How files name a unit.
+/// Returns the name of a unit in report files.
 pub fn name(unit: Unit) -> &'static str {
     NAMES.iter().find(|(known, _)| *known == unit).map_or("", |(_, name)| name)
 }
 
-/// The unit with this name in files; [`Unit::Count`] if it is unknown.
+/// Returns the unit with the given name, or [`Unit::Count`] if the name is unknown.
 pub fn from_name(name: &str) -> Unit {
     NAMES.iter().find(|(_, known)| *known == name).map_or(Unit::Count, |(unit, _)| *unit)
 }
 
-/// A value for a reader in the unit that fits, with three digits, or all of a whole count:
-/// `12.3s`, `1.25 MB/s`. Times from two minutes on are written as `3m20s`.
+/// Formats a value with three significant digits and a scaled unit: `12.3s`, `1.25 MB/s`. Whole
+/// counts are exact, and times of two minutes or more look like `3m20s`.
 pub fn human(value: f64, unit: Unit) -> String {
     if unit == Unit::Nanoseconds && value >= 119.95e9 {
         return long_duration(value);
@@ -34,7 +34,7 @@ pub fn human(value: f64, unit: Unit) -> String {
     format!("{}{name}", number(value / divisor, unit))
 }
 
-/// A value for a sentence, without superfluous digits: `9.1s`, `233ms`, `18.7/s`, `4m`.
+/// Formats a value compactly: `9.1s`, `233ms`, `18.7/s`, `4m`.
 pub fn brief(value: f64, unit: Unit) -> String {
     if unit == Unit::Nanoseconds && value >= 119.95e9 {
         let text = long_duration(value);
@@ -58,13 +58,13 @@ pub fn brief(value: f64, unit: Unit) -> String {
     format!("{number}{name}")
 }
 
-/// As [`human`], but `never` for `None` and for infinity.
+/// Formats a value like [`human`], or returns `never` for `None` and infinity.
 pub fn human_or_never(value: Option<f64>, unit: Unit) -> String {
     value.filter(|v| v.is_finite()).map_or_else(|| "never".to_owned(), |v| human(v, unit))
 }
 
-/// A value and its interval in one unit: `12.3 (11.8..13.0)s`; without bounds just the value, an
-/// open bound as `…`.
+/// Formats a value and its interval in a common unit: `12.3 (11.8..13.0)s`. A missing bound is
+/// shown as `…`, and the interval is omitted if both are missing.
 pub fn human_with_interval(value: Option<f64>, interval: [Option<f64>; 2], unit: Unit) -> String {
     let (Some(v), true) = (value, interval.iter().any(Option::is_some)) else {
         return human_or_never(value, unit);
@@ -75,14 +75,17 @@ pub fn human_with_interval(value: Option<f64>, interval: [Option<f64>; 2], unit:
     format!("{} ({low}..{high}){name}", number(v / divisor, unit))
 }
 
-/// `1 seed`, `3 seeds`.
+/// Formats a count and its noun: `1 seed`, `3 seeds`.
 pub fn plural(n: impl fmt::Display, noun: &str) -> String {
     let n = n.to_string();
-    let s = if n == "1" { "" } else { "s" };
-    format!("{n} {noun}{s}")
+    match noun.strip_suffix("query") {
+        _ if n == "1" => format!("{n} {noun}"),
+        Some(start) => format!("{n} {start}queries"),
+        None => format!("{n} {noun}s"),
+    }
 }
 
-/// A subject within a sentence: `Stale DNS` as `stale DNS`.
+/// Lowercases the first letter of a label: `Stale DNS` becomes `stale DNS`.
 pub(crate) fn uncapitalized(subject: &str) -> String {
     let mut subject = subject.to_owned();
     if let Some(first) = subject.get_mut(..1) {
@@ -91,7 +94,8 @@ pub(crate) fn uncapitalized(subject: &str) -> String {
     subject
 }
 
-/// Values as numbers in a common multiple of their unit, that of the median, and its name.
+/// Formats values in the scaled unit that suits their median. Returns the numbers and the unit
+/// name.
 pub(crate) fn in_common_unit(values: &[f64], unit: Unit) -> (Vec<String>, &'static str) {
     let mut finite: Vec<f64> = values.iter().copied().filter(|v| v.is_finite()).collect();
     finite.sort_by(f64::total_cmp);
@@ -101,7 +105,7 @@ pub(crate) fn in_common_unit(values: &[f64], unit: Unit) -> (Vec<String>, &'stat
     (values.iter().map(write).collect(), name.trim_start())
 }
 
-/// The divisor and name of the multiple of a unit in which a value is between 1 and 1000.
+/// Returns the divisor and unit name that scale a value to between 1 and 1000.
 fn scale(value: f64, unit: Unit) -> (f64, &'static str) {
     const TIMES: [(f64, &str); 4] = [(1e9, "s"), (1e6, "ms"), (1e3, "us"), (1.0, "ns")];
     const BYTES: [(f64, &str); 5] =
@@ -120,7 +124,7 @@ fn scale(value: f64, unit: Unit) -> (f64, &'static str) {
     fits.or(multiples.last()).copied().unwrap_or((1.0, ""))
 }
 
-/// A long span: `3m20s`, `2h5m`.
+/// Formats a long duration: `3m20s`, `2h5m`.
 fn long_duration(ns: f64) -> String {
     let [seconds, minutes] = [1e9, 60e9].map(|unit| (ns / unit + 0.5) as u64);
     if seconds < 3600 {
@@ -130,13 +134,13 @@ fn long_duration(ns: f64) -> String {
     }
 }
 
-/// Writes the number that stands before a unit: whole counts in groups of three digits, others to
+/// Formats the number before a unit: whole counts with thousands separators, other values with
 /// three significant digits.
 fn number(value: f64, unit: Unit) -> String {
     if unit == Unit::Count { count(value) } else { digits(value) }
 }
 
-/// A whole count in groups of three digits; another number to three digits.
+/// Formats a whole count with thousands separators, or a fraction with three significant digits.
 fn count(value: f64) -> String {
     let Some(whole) = crate::report::whole(value) else {
         return digits(value);
@@ -152,7 +156,8 @@ fn count(value: f64) -> String {
     out
 }
 
-/// At least three significant digits, without a power of ten between 0.001 and a million.
+/// Formats a number with at least three significant digits. Uses scientific notation below 0.001
+/// and from one million.
 pub fn digits(value: f64) -> String {
     let size = value.abs();
     if size == 0.0 {

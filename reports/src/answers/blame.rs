@@ -1,4 +1,4 @@
-//! Why a threshold failed: the worst case or sample, or else the runs in which it does not hold.
+//! Explains why a threshold failed: the worst case, the worst sample, or the failing seeds.
 
 use wavetank_sim_core::{
     outcome::{MetricKind, Unit},
@@ -11,32 +11,32 @@ use crate::{
     units::brief,
 };
 
-/// What made a threshold fail.
+/// The cause of a threshold failure.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Blame {
-    /// In a few words, to be shown beside the threshold; may be empty.
+    /// A short explanation to show next to the threshold. May be empty.
     pub words: String,
-    /// More about the worst case, if there is one.
+    /// A longer description of the worst case, if there is one.
     pub detail: Option<String>,
-    /// Where to find it.
+    /// The location of the worst case or sample.
     pub location: Option<RunLocation>,
 }
 
-/// A place in the history of a run, for `wavetank trace`.
+/// A point in a run, for use with `wavetank trace`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunLocation {
-    /// The run.
+    /// The seed of the run.
     pub seed: u64,
-    /// The metric that was measured there.
+    /// The metric that was measured.
     pub metric: String,
-    /// The member it is about; may be empty.
+    /// The affected node. May be empty.
     pub about: String,
-    /// Simulated time.
+    /// The simulated time, in nanoseconds.
     pub at_ns: u64,
 }
 
 impl Blame {
-    /// The details and the threshold's note, for formats that show nothing else of the verdict.
+    /// Returns the explanation and the threshold's note, for formats that show no other details.
     pub fn in_full(self, verdict: &ThresholdVerdict) -> Vec<String> {
         let mut lines = vec![self.detail.unwrap_or(self.words), verdict.note.clone()];
         lines.retain(|line| !line.is_empty());
@@ -45,10 +45,10 @@ impl Blame {
     }
 }
 
-/// Finds out why a threshold failed.
+/// Returns the cause of a threshold failure.
 pub fn find(report: &Report, verdict: &ThresholdVerdict) -> Blame {
     if verdict.by_seed.is_empty() {
-        // Nothing was measured, and the note says why.
+        // Nothing was measured, and the note explains why.
         let words = verdict.note.trim_start_matches("no samples: ").to_owned();
         return Blame { words, ..Blame::default() };
     }
@@ -66,13 +66,13 @@ pub fn find(report: &Report, verdict: &ThresholdVerdict) -> Blame {
         })
 }
 
-/// The worst case behind a counter. Only a threshold that wants less can fail because of cases.
+/// Finds the worst case behind a counter. Cases can only explain the failure of an upper limit.
 fn by_case(report: &Report, verdict: &ThresholdVerdict, wants_less: bool) -> Option<Blame> {
     let cases = cases::find(report, case_metric(&verdict.metric));
     let worst = cases.first().filter(|_| wants_less)?;
     let more = match cases.len() as u64 - 1 {
         0 => String::new(),
-        n => format!(", {} more", number(n)),
+        n => format!(" (+{} more)", number(n)),
     };
     let (whom, seed) = (worst.subject(), worst.seed);
     Some(Blame {
@@ -82,7 +82,7 @@ fn by_case(report: &Report, verdict: &ThresholdVerdict, wants_less: bool) -> Opt
     })
 }
 
-/// The worst sample of a metric of times, if its subject or occurrence is known.
+/// Finds the worst sample of a time metric, if its node or event is known.
 fn by_sample(report: &Report, threshold: &Threshold, wants_less: bool) -> Option<Blame> {
     let of_times = Figure::from(threshold).unit() == Unit::Nanoseconds;
     if threshold.metric.kind != MetricKind::Trend || !of_times {
@@ -90,7 +90,7 @@ fn by_sample(report: &Report, threshold: &Threshold, wants_less: bool) -> Option
     }
     let samples = report.metric(threshold.metric.name).samples();
     let size = |sample: &&LocatedSample<'_>| sample.value.unwrap_or(u64::MAX);
-    // The first of equals, so that the lowest seed is named.
+    // Break ties in favor of the lowest seed.
     let worst = if wants_less {
         samples.iter().rev().max_by_key(size)?
     } else {
@@ -107,7 +107,7 @@ fn by_sample(report: &Report, threshold: &Threshold, wants_less: bool) -> Option
     };
     let more = match samples.iter().filter(beyond).count() {
         0 | 1 => String::new(),
-        n => format!(", {} more", number(n as u64 - 1)),
+        n => format!(" (+{} more)", number(n as u64 - 1)),
     };
     let value = worst.value.map_or("never".to_owned(), |v| brief(v as f64, Unit::Nanoseconds));
     let place = RunLocation {
@@ -120,7 +120,7 @@ fn by_sample(report: &Report, threshold: &Threshold, wants_less: bool) -> Option
     Some(Blame { words, detail: None, location: Some(place) })
 }
 
-/// The runs in which a threshold does not hold.
+/// Lists the seeds for which a threshold fails.
 fn by_seed(verdict: &ThresholdVerdict, threshold: Option<&Threshold>) -> String {
     const SHOWN: usize = 4;
     let is_count = threshold.is_some_and(|t| t.aggregate == Aggregate::Count);
@@ -128,9 +128,9 @@ fn by_seed(verdict: &ThresholdVerdict, threshold: Option<&Threshold>) -> String 
     let list = |seeds: &[u64]| seeds.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
     match failed.len() {
         _ if verdict.by_seed.len() == 1 => String::new(),
-        0 if is_count => "each run holds, their sum does not".to_owned(),
-        0 => "holds in each run alone".to_owned(),
-        n if n == verdict.by_seed.len() => "in every run".to_owned(),
+        0 if is_count => "each run passes, but the total fails".to_owned(),
+        0 => "each run passes individually".to_owned(),
+        n if n == verdict.by_seed.len() => "fails in every run".to_owned(),
         1 => format!("seed {}", failed[0]),
         n if n <= SHOWN => format!("seeds {}", list(&failed)),
         n => format!("seeds {} and {} more", list(&failed[..SHOWN - 1]), n - SHOWN + 1),

@@ -1,6 +1,8 @@
-//! The incidents behind a counter, such as false deaths: which member, at which observers, when and
-//! for how long. The worst come first: those that last to the end of the run, then those with the
-//! longest time, summed over the observers.
+//! The individual incidents behind a counter such as false positives: the affected node, the
+//! observers, the start time and the duration.
+//!
+//! Cases are sorted worst first: cases that are unresolved at the end of the run, then the rest by
+//! duration summed over all observers.
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
@@ -9,19 +11,19 @@ use wavetank_sim_core::outcome::{Incident, PerformedEntry, Unit};
 use super::blame::RunLocation;
 use crate::{report::Report, units::brief};
 
-/// An incident and its run.
+/// An incident in a specific run.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Case<'a> {
-    /// The run.
+    /// The seed of the run.
     pub seed: u64,
-    /// What happened in it.
+    /// The incident.
     pub incident: &'a Incident,
-    /// Whether all other members observed it, at least three. Members that the timeline had stopped
-    /// and not started again do not count.
+    /// Whether all other nodes (at least three) observed the incident. Nodes that the timeline had
+    /// stopped are not counted.
     by_all_others: bool,
 }
 
-/// The cases of a metric in all runs, the worst first.
+/// Returns the cases of a metric in all runs, worst first.
 pub fn find<'a>(report: &'a Report, metric: &str) -> Vec<Case<'a>> {
     let nodes = report.scenario.facts.get("nodes").and_then(|nodes| nodes.parse::<u64>().ok());
     let mut cases = Vec::new();
@@ -42,8 +44,8 @@ pub fn find<'a>(report: &'a Report, metric: &str) -> Vec<Case<'a>> {
     cases
 }
 
-/// How many of the members that entries name were stopped after each one, with its time. Those that
-/// left by a `scale` are not counted, as its entry does not say who left.
+/// Returns the time of each timeline event and the number of stopped nodes after it. Nodes removed
+/// by `scale` are not counted, because that event does not record which nodes left.
 fn stopped_counts(happened: &[PerformedEntry]) -> Vec<(u64, u64)> {
     let mut stopped = BTreeSet::new();
     let after_each = happened.iter().map(|PerformedEntry { verb, at, nodes, .. }| {
@@ -62,46 +64,47 @@ fn stopped_counts(happened: &[PerformedEntry]) -> Vec<(u64, u64)> {
 }
 
 impl Case<'_> {
-    /// Where to find it in the run.
+    /// Returns the location of the case in its run.
     pub fn location(&self) -> RunLocation {
         let Incident { metric, subject, from, .. } = self.incident;
         let (metric, about) = (metric.clone(), subject.clone());
         RunLocation { seed: self.seed, metric, about, at_ns: *from }
     }
 
-    /// The member it is about; if a report names none, the occurrence.
+    /// Returns the affected node, or the timeline event if the incident names no node.
     pub fn subject(&self) -> &str {
         let Incident { occurrence, subject, .. } = self.incident;
         if subject.is_empty() { occurrence } else { subject }
     }
 
-    /// The observers: names of one or two, else their number.
+    /// Describes the observers: by name if there are one or two, otherwise by count.
     pub fn observers(&self) -> String {
         match (self.incident.count, &self.incident.observers[..]) {
             (1, [one]) => format!("by {one}"),
             (2, [one, other]) => format!("by {one} and {other}"),
-            (1, _) => "by one member".to_owned(),
-            (n, _) if self.by_all_others => format!("by all {n}"),
-            (n, _) => format!("by {n} others"),
+            (1, _) => "by 1 node".to_owned(),
+            (n, _) if self.by_all_others => format!("by all {n} nodes"),
+            (n, _) => format!("by {n} nodes"),
         }
     }
 
-    /// When it began and how long it lasted, and the time at each observer if that is much shorter.
+    /// Describes the start time and duration, plus the mean duration per observer if that is much
+    /// shorter.
     pub fn time(&self) -> String {
         let t = self.incident;
         let begun = format!("at {}", instant(t.from));
-        // A missed change lasts until a newer one replaces it, or to the end.
+        // A missed update lasts until a newer one replaces it or the run ends.
         let missed = t.metric.ends_with("missed");
         let Some(until) = t.until else {
-            return if missed { begun } else { format!("{begun}, to the end") };
+            return if missed { begun } else { format!("{begun}, unresolved") };
         };
         let whole = until.saturating_sub(t.from);
         if missed {
-            return format!("{begun}, overtaken after {}", time(whole));
+            return format!("{begun}, superseded after {}", time(whole));
         }
         let each = t.held / t.count.max(1);
         let at_each = if t.count > 1 && each < whole / 2 {
-            format!(", {} each", time(each))
+            format!(" ({} per node)", time(each))
         } else {
             String::new()
         };
@@ -109,28 +112,28 @@ impl Case<'_> {
     }
 }
 
-/// A line about cases that are not shown: their number, and how many of them last to the end or
-/// have a single observer.
+/// Summarizes the cases that are not shown: their number, and how many are unresolved or have a
+/// single observer.
 pub fn summary_of_others(cases: &[Case<'_>], unlisted: u64) -> String {
     let more = cases.len() as u64 + unlisted;
     let mut out = format!("{} more", brief(more as f64, Unit::Count));
     let lasting = cases.iter().filter(|case| case.incident.until.is_none()).count();
     let single = cases.iter().filter(|case| case.incident.count == 1).count();
-    // If all last to the end, that is not mentioned: missed changes mostly do.
-    let remarks = [(lasting, "to the end"), (single, "by a single member")];
+    // Omit a remark that applies to every case. Missed updates are usually all unresolved.
+    let remarks = [(lasting, "unresolved"), (single, "on a single node")];
     for (n, how) in remarks.into_iter().filter(|&(n, _)| n > 0 && (n as u64) < more) {
-        out += &format!(", {} of them {how}", brief(n as f64, Unit::Count));
+        out += &format!(", {} {how}", brief(n as f64, Unit::Count));
     }
     if single as u64 == more {
-        out += if more == 1 { ", by a single member" } else { ", each by a single member" };
+        out += if more == 1 { ", on a single node" } else { ", each on a single node" };
     }
     out
 }
 
-/// A point in time, in seconds rather than minutes up to 1000 s, as one would write it for `--from`.
+/// Formats a point in time. Times below 1000s are in seconds, ready to pass to `--from`.
 fn instant(ns: u64) -> String {
     match ns as f64 / 1e9 {
-        seconds if (119.0..1000.0).contains(&seconds) => format!("{seconds:.0} s"),
+        seconds if (119.0..1000.0).contains(&seconds) => format!("{seconds:.0}s"),
         _ => time(ns),
     }
 }

@@ -1,11 +1,11 @@
-//! A report as a document: the answers, then all metrics.
+//! Converts a report to a document: the main results, followed by all metrics.
 
 use wavetank_sim_core::{
     metrics::metric,
     outcome::{Metric, Unit},
 };
 
-use super::{Answer, blame, cases, headline, next_steps, sentence, verdict};
+use super::{Answer, blame, capitalized, cases, headline, next_steps, sentence, verdict};
 use crate::{
     document::{Block, Cell, Document, Table, Visibility},
     plots::{PlanFacts, Plot},
@@ -13,22 +13,22 @@ use crate::{
     report::{CounterSummary, OrderedMap, Report, Run, Summary},
     stats::Interval,
     terminal::bars::{bars, bins},
-    units::{from_name, human},
+    units::{from_name, human, plural},
 };
 
-/// Largest number of cases in the table of a trouble.
+/// The maximum number of cases listed for one problem.
 const MAX_CASES: usize = 20;
-/// Largest number of rows in other tables.
+/// The maximum number of rows in other tables.
 const MAX_ROWS: usize = 200;
 
 impl Report {
-    /// The report as a document. `scenario` is how commands name what ran, as in
-    /// [`next_steps::steps`].
+    /// Returns the report as a document. `scenario` holds the command-line arguments that identify
+    /// the scenario, as in [`next_steps::steps`].
     pub fn document(&self, scenario: Option<&[String]>) -> Document {
         let answers = super::all(self);
         let (tone, verdict) = verdict::sentence(self, &answers);
         let about = &self.scenario;
-        let facts = about.facts.iter().map(|(name, value)| format!("{name} {value}"));
+        let facts = about.facts.iter().map(|(name, value)| format!("{name}: {value}"));
         let origin =
             [("wavetank", &self.version), ("scenario", &about.hash), ("digest", &self.digest)];
         let mut document = Document {
@@ -45,34 +45,34 @@ impl Report {
             (answer.subject.to_owned(), answer.tone, sentences)
         });
         document.add(Visibility::NotInText, "", vec![Block::Answers(answer_texts.collect())]);
-        document.add(Visibility::NotInText, "Troubles", answers.iter().flat_map(trouble).collect());
+        document.add(Visibility::NotInText, "Problems", answers.iter().flat_map(trouble).collect());
         document.add(Visibility::NotInText, "Thresholds", vec![Block::Table(thresholds(self))]);
         let steps = next_steps::steps(self, &answers, scenario);
         let steps = steps.iter().flat_map(Block::step).collect();
-        document.add(Visibility::NotInText, "What to do next", steps);
+        document.add(Visibility::NotInText, "Next steps", steps);
         document.add(Visibility::Folded, "", vec![Block::Text(about.description.clone())]);
         metrics(&mut document, self);
-        document.add(Visibility::TextOnly, "Shapes", vec![Block::Table(histograms(self))]);
+        document.add(Visibility::TextOnly, "Distributions", vec![Block::Table(histograms(self))]);
         add_timeline(&mut document, self);
         if let Some(run) = self.runs.first() {
-            let intro = "The worst sample of each run. Equal digests mean equal histories.";
+            let intro = "The worst sample of each run. Runs with the same digest are identical.";
             let blocks = vec![Block::Text(intro.to_owned()), Block::Table(runs(self))];
-            document.add(Visibility::HtmlOnly, "Run by run", blocks);
-            let intro = "The scenario.yaml beside this page has every default written out. It gives the same report, \
-                byte for byte, on any machine and with any number of threads.";
+            document.add(Visibility::HtmlOnly, "Runs", blocks);
+            let intro = "The scenario.yaml file next to this report includes all defaults. It reproduces the report \
+                byte for byte on any machine and with any number of threads.";
             let again = format!(
-                "wavetank run scenario.yaml\nwavetank run scenario.yaml --seed {0}     # one run alone\n\
-                 wavetank trace scenario.yaml --seed {0}   # everything that happened in it",
+                "wavetank run scenario.yaml\nwavetank run scenario.yaml --seed {0}     # repeat one run\n\
+                 wavetank trace scenario.yaml --seed {0}   # trace that run",
                 run.seed
             );
             let blocks = vec![Block::Text(intro.to_owned()), Block::Code("sh", again)];
-            document.add(Visibility::HtmlOnly, "Run it again", blocks);
+            document.add(Visibility::HtmlOnly, "Reproduce this report", blocks);
         }
         document
     }
 
-    /// One page with these plots, the run to be replayed, and the report as JSON, without its
-    /// curves and timelines of beliefs, which the plots show.
+    /// Renders the HTML report with the given plots and an optional replay. The page embeds the
+    /// report as JSON, without the curves and view histories that the plots already show.
     pub fn html(&self, plots: &[Plot], plan_facts: &PlanFacts, replay: Option<&Replay>) -> String {
         let mut report = self.clone();
         report.curves = OrderedMap::default();
@@ -83,12 +83,12 @@ impl Report {
     }
 }
 
-/// The worst cases of a trouble, and a line about the others.
+/// Returns the worst cases of a problem and a summary of the rest.
 fn trouble(answer: &Answer<'_>) -> Vec<Block> {
     let Some(trouble) = &answer.trouble else { return Vec::new() };
     let (shown, others) = trouble.cases.split_at(trouble.cases.len().min(MAX_CASES));
     let row = |c: &cases::Case<'_>| {
-        // `observers` names up to two itself; the names of more are shown as help.
+        // `observers` names up to two nodes. Longer lists go in the help text.
         let observers = Cell::from(c.observers());
         let many = c.incident.count > 2;
         vec![
@@ -102,7 +102,8 @@ fn trouble(answer: &Answer<'_>) -> Vec<Block> {
             Cell::number(c.seed.to_string(), c.seed as f64),
         ]
     };
-    let table = Table::new(&[answer.subject, "by whom", "when", ">seed"], shown.iter().map(row));
+    let name = capitalized(trouble.noun);
+    let table = Table::new(&[&name, "observers", "time", ">seed"], shown.iter().map(row));
     let more = others.len() as u64 + trouble.unlisted > 0 && !shown.is_empty();
     let more = more.then(|| cases::summary_of_others(others, trouble.unlisted));
     vec![Block::Table(table), Block::Notes(more.into_iter().collect())]
@@ -120,20 +121,20 @@ fn thresholds(report: &Report) -> Table {
             Cell::from(words).help(why.in_full(v).join("; ")),
         ]
     });
-    Table::new(&["", "threshold", "wanted", ">found", "remarks"], rows)
+    Table::new(&["", "metric", "threshold", ">actual", "details"], rows)
 }
 
-/// An interval of whole numbers as floats.
+/// Converts an integer interval to floats.
 fn floats(interval: Interval<u64>) -> Interval<f64> {
     interval.map(|bound| bound.map(|b| b as f64))
 }
 
-/// A table for each kind of metric, with its notes.
+/// Adds one table for each kind of metric, with its notes.
 fn metrics(document: &mut Document, report: &Report) {
     let mut tables = [
-        Table::new(&["metric", ">n", ">median (95 %)", ">p90", ">p99", ">max"], []),
-        Table::new(&["metric", ">count", ">per node-hour (95 %)"], []),
-        Table::new(&["metric", ">mean (95 %)", ">least", ">greatest"], []),
+        Table::new(&["metric", ">n", ">median (95% CI)", ">p90", ">p99", ">max"], []),
+        Table::new(&["metric", ">count", ">per node-hour (95% CI)"], []),
+        Table::new(&["metric", ">mean (95% CI)", ">min", ">max"], []),
     ];
     // For each kind of metric: notes, with the metrics that have them.
     let mut notes: [Vec<(&str, Vec<&str>)>; 3] = Default::default();
@@ -182,18 +183,18 @@ fn metrics(document: &mut Document, report: &Report) {
     });
     if !zeros.is_empty() {
         let most = bound
-            .map(|b| format!("; each at most {} per node-hour, 95 %", human(b, Unit::Count)))
+            .map(|b| format!(" (95% upper bound: {} per node-hour each)", human(b, Unit::Count)))
             .unwrap_or_default();
-        notes[1].push(format!("none of: {}{most}", zeros.join(", ")));
+        notes[1].push(format!("zero count: {}{most}", zeros.join(", ")));
     }
-    for ((title, table), notes) in ["Times", "Counts", "Levels"].iter().zip(tables).zip(notes) {
+    for ((title, table), notes) in ["Times", "Counters", "Gauges"].iter().zip(tables).zip(notes) {
         document.add(Visibility::Folded, title, vec![Block::Table(table), Block::Notes(notes)]);
     }
 }
 
 fn counter(c: &CounterSummary) -> Vec<Cell> {
     let unit = from_name(&c.unit);
-    // Without any events their rate is a plain number.
+    // A rate of zero has no unit.
     let rate = if c.exposure_node_hours > 0.0 {
         let scale = if c.count == 0 { Unit::Count } else { unit };
         Cell::estimate(c.rate_per_node_hour, c.rate_ci95, scale)
@@ -203,7 +204,7 @@ fn counter(c: &CounterSummary) -> Vec<Cell> {
     vec![Cell::number(human(c.count as f64, unit), c.count as f64), rate]
 }
 
-/// A histogram of each trend with enough samples, from its least to its greatest.
+/// Returns a histogram for each trend that has enough samples.
 fn histograms(report: &Report) -> Table {
     let row = |(name, summary): (&String, &Summary)| {
         let Summary::Trend(trend) = summary else { return None };
@@ -216,10 +217,10 @@ fn histograms(report: &Report) -> Table {
         (finite.len() >= 8 && low != high)
             .then(|| vec![name.as_str().into(), low, shape.into(), high])
     };
-    Table::new(&["metric", ">least", "", "greatest"], report.metrics.iter().filter_map(row))
+    Table::new(&["metric", ">min", "", "max"], report.metrics.iter().filter_map(row))
 }
 
-/// The timeline as it was performed in the first run.
+/// Adds the timeline as it was performed in the first run.
 fn add_timeline(document: &mut Document, report: &Report) {
     let Some(run) = report.runs.first() else { return };
     let rows = run.happened.iter().map(|h| {
@@ -232,21 +233,17 @@ fn add_timeline(document: &mut Document, report: &Report) {
             abbreviated_names(&h.nodes, h.count).into(),
         ]
     });
-    let mut table = Table::new(&[">when", "entry", "verb", "nodes"], rows).at_most(MAX_ROWS);
+    let mut table = Table::new(&[">time", "event", "action", "nodes"], rows).at_most(MAX_ROWS);
     table.more += run.unlisted.happened;
     let intro = if report.runs.len() > 1 && !table.rows.is_empty() {
-        format!("In the run of seed {}; random times and picks differ from run to run.", run.seed)
+        format!("Events for seed {}. Random times and node choices vary by seed.", run.seed)
     } else {
         String::new()
     };
-    document.add(
-        Visibility::Folded,
-        "What happened",
-        vec![Block::Text(intro), Block::Table(table)],
-    );
+    document.add(Visibility::Folded, "Timeline", vec![Block::Text(intro), Block::Table(table)]);
 }
 
-/// The first names, and how many more of the `count` nodes there are.
+/// Lists the first few names, followed by the number of remaining nodes out of `count`.
 pub(super) fn abbreviated_names(nodes: &[String], count: u64) -> String {
     const SHOWN: usize = 4;
     let shown = nodes.len().min(SHOWN);
@@ -259,7 +256,7 @@ pub(super) fn abbreviated_names(nodes: &[String], count: u64) -> String {
     }
 }
 
-/// A row for each run, with the metrics in which runs usually differ.
+/// Returns one row per run, with the metrics that usually vary between runs.
 fn runs(report: &Report) -> Table {
     const COLUMNS: [&str; 7] = [
         "detection.first",
@@ -295,16 +292,14 @@ fn runs(report: &Report) -> Table {
     table
 }
 
-/// `20 runs`, with their seeds where they do not begin with 1.
+/// Describes the seeds, such as `20 seeds`, `3 seeds (7 to 9)` or `seed 7`.
 pub(crate) fn runs_and_seeds(report: &Report) -> String {
+    let seeds = plural(report.runs.len(), "seed");
     match (report.runs.first(), report.runs.last()) {
-        (Some(first), Some(last)) if first.seed == 1 && last.seed > 1 => {
-            format!("{} runs", report.runs.len())
+        (Some(first), Some(last)) if first.seed != 1 && first.seed != last.seed => {
+            format!("{seeds} ({} to {})", first.seed, last.seed)
         }
-        (Some(first), Some(last)) if first.seed != last.seed => {
-            format!("{} runs (seeds {} to {})", report.runs.len(), first.seed, last.seed)
-        }
-        (Some(only), _) => format!("one run (seed {})", only.seed),
-        _ => "no runs".to_owned(),
+        (Some(only), _) if only.seed != 1 => format!("seed {}", only.seed),
+        _ => seeds,
     }
 }

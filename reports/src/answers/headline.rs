@@ -1,12 +1,17 @@
-//! The headline of a page: the most important result in one sentence, its uncertainty, and the
-//! metric on which it rests.
+//! The headline of the HTML report and the playground: the most important result in one sentence,
+//! with its uncertainty and its underlying metric.
 
 use wavetank_sim_core::{
     metrics::{metric, parts_of_whole},
     outcome::Unit,
 };
 
-use super::{Answer, Tone, capitalized, number, only_about, sentence, times::TOO_LITTLE_TIME};
+use super::{
+    Answer, FALSE_POSITIVE_RATE, Tone,
+    apps::percentage,
+    number, only_about, sentence,
+    times::{ENDED_TOO_SOON, is_convergence_notable},
+};
 use crate::{
     document::{Headline, MetricByRun},
     judge::is_overdispersed,
@@ -17,7 +22,7 @@ use crate::{
 };
 
 impl MetricByRun {
-    /// The metric of a report; `None` if no metric has this name.
+    /// Returns the per-run values of a metric, or `None` if the metric name is unknown.
     pub fn of(report: &Report, name: &str) -> Option<Self> {
         let metric = metric(name)?;
         let values: Vec<(u64, f64)> = report
@@ -56,7 +61,7 @@ impl MetricByRun {
     }
 }
 
-/// The greatest of a run's samples, its count or its level; infinite if a sample never happened.
+/// Returns a run's maximum sample, count or gauge value. A missing sample counts as infinite.
 pub(super) fn worst_value(run: &Run, name: &str) -> Option<f64> {
     match run.metrics.get(name)? {
         RunMetric::Count(count) => Some(*count as f64),
@@ -87,23 +92,34 @@ fn of_runs(some: usize, runs: &[(u64, Option<f64>)]) -> String {
     }
 }
 
-/// The headline for the most important answer of a report. `plan_facts` has the length of a
-/// partition.
+/// Returns the headline for the most important result of a report. `plan_facts` provides the
+/// partition duration.
 pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
     let mut answers = super::all(report);
-    // Without samples there is no worst run to be shown.
-    answers.retain(|answer| report.metrics.contains_key(answer.metric));
-    let about = |subject: &str| answers.iter().find(|answer| answer.subject == subject);
+    let has = |metric: &str| report.metrics.contains_key(metric);
+    answers.retain(|answer| match answer.metric {
+        "detection.first" if has("detection.all") => false,
+        "convergence" => is_convergence_notable(report),
+        // Without samples, there is no worst run to show.
+        metric => has(metric) && answer.subject != FALSE_POSITIVE_RATE,
+    });
+    let about = |metric: &str| answers.iter().find(|answer| answer.metric == metric);
     let bad = |answer: &&Answer<'_>| answer.tone == Tone::Bad;
-    let chosen = about("Cut")
-        .filter(bad)
-        .or_else(|| about("False deaths").filter(bad))
-        .or_else(|| about("Lost alerts"))
-        .or_else(|| about("Notification").filter(bad))
-        .or_else(|| about("Silence").filter(bad))
-        .or_else(|| about("Cut").filter(|_| plan_facts.partition_duration.is_some()))
-        .or_else(|| answers.iter().find(bad))
-        .or_else(|| about("Member lists").filter(|_| is_about_starting_members(answers.first())))
+    let most_serious = [
+        "heal",
+        "false_positives.episodes",
+        "notifications.missed",
+        "notifications.duplicates",
+        "notifications.time",
+        "silences.late",
+        "silences.t100",
+    ];
+    let chosen = most_serious
+        .into_iter()
+        .find_map(|metric| about(metric).filter(bad))
+        .or_else(|| about("heal").filter(|_| plan_facts.partition_duration.is_some()))
+        .or_else(|| answers.iter().filter(bad).find(|answer| answer.metric != "convergence"))
+        .or_else(|| about("convergence").filter(|_| is_about_starting_members(answers.first())))
         .or_else(|| answers.first());
     let Some(answer) = chosen.filter(|_| report.unfinished.is_empty()) else {
         let why = report.unfinished.join("; ");
@@ -112,19 +128,18 @@ pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
     let report = &only_about(report, answer.subject, answer.metric);
     let basis = MetricByRun::of(report, answer.metric).unwrap_or_default();
     let basis = MetricByRun { subject: answer.subject, ..basis };
-    let (before, finding, after) =
-        sentence_parts(answer, &basis, plan_facts, has_mixed_run(report, &basis));
+    let [before, finding, after] = sentence_parts(report, answer, &basis, plan_facts);
     let uncertainty = uncertainty(report, &basis);
     Headline { tone: answer.tone, before, finding, after, uncertainty, basis }
 }
 
-/// Whether an answer is about members that start. Their own lists matter more, if they are told of:
-/// who starts together with a member is not among those whom it has to be known to.
+/// Returns whether a result is about nodes that start. Convergence matters more in that case,
+/// because dissemination time ignores other nodes that start at the same time.
 fn is_about_starting_members(answer: Option<&Answer<'_>>) -> bool {
-    answer.is_some_and(|a| ["Join", "Restart", "Scaling", "Settings"].contains(&a.subject))
+    answer.is_some_and(|a| ["Join", "Restart", "Scaling", "Config change"].contains(&a.subject))
 }
 
-/// Whether some run has samples that never happened beside others that did.
+/// Returns whether any run has both missing and completed samples.
 fn has_mixed_run(report: &Report, basis: &MetricByRun) -> bool {
     report.runs.iter().any(|run| {
         let samples = || run.metrics.get(basis.metric).into_iter().flat_map(RunMetric::samples);
@@ -132,124 +147,105 @@ fn has_mixed_run(report: &Report, basis: &MetricByRun) -> bool {
     })
 }
 
-/// The words before the finding, the finding, and those after it. `mixed` tells whether of several
-/// events of a run only some never came to their end.
+/// Returns the text before the finding, the finding, and the text after it.
 fn sentence_parts(
+    report: &Report,
     answer: &Answer<'_>,
     basis: &MetricByRun,
     plan_facts: &PlanFacts,
-    mixed: bool,
-) -> (String, String, String) {
-    let never = basis.runs.iter().filter(|run| run.1.is_none()).count();
-    let runs = of_runs(never, &basis.runs);
-    let [before, finding] = match answer.subject {
-        subject if matches!(basis.metric, "silences.late" | "notifications.duplicates") => {
-            // `12.8 % missed some peer until an exchange of state; 780 silences: ...`
-            let sentence =
-                answer.sentences.first().and_then(|sentence| sentence.split([';', ',']).next());
-            [
-                format!("Of all {}s, ", subject.to_lowercase()),
-                sentence.unwrap_or_default().to_owned(),
-            ]
-        }
-        "Cut" if mixed => [format!("In {runs} "), "not every cut heals".to_owned()],
-        "Crash" | "Update" | "Join" | "Restart" | "Leave" | "Broadcast" | "Silence" if mixed => {
-            let event = answer.subject.to_lowercase();
-            let first = basis.metric == "detection.first";
-            let done = if first { "is detected" } else { "becomes known to all" };
-            [format!("In {runs} "), format!("not every {event} {done}")]
-        }
-        "Cut" => {
-            let span = plan_facts
-                .partition_duration
-                .map(|span| format!(" for {}", brief(span as f64, Unit::Nanoseconds)));
-            let before = format!("Cut apart{}, the cluster ", span.unwrap_or_default());
-            let finding = match (never, basis.words.as_str()) {
-                (0, "0 s" | "0 ns") => "is one again when the cut ends".to_owned(),
-                (0, after) => format!("is one again {after} after the cut"),
-                _ => format!("never becomes one again in {runs}"),
-            };
-            [before, finding]
-        }
-        // Nobody was left who could still learn of it.
-        "Crash" if basis.metric == "detection.first" && never > 0 => {
-            ["A crash is ".to_owned(), format!("never detected in {runs}")]
-        }
-        "Crash" if basis.metric == "detection.first" => {
-            ["A crash is detected ".to_owned(), format!("after {}", basis.words)]
-        }
-        "Crash" if never > 0 => {
-            ["A crash ".to_owned(), format!("never becomes known to all in {runs}")]
-        }
-        "Crash" => ["A crash is known to all ".to_owned(), format!("after {}", basis.words)],
-        "False deaths" if answer.tone == Tone::Bad => {
-            let finding = match basis.runs.len() {
-                1 => format!("declared dead {}", basis.words),
-                runs => format!("declared dead {} in {runs} runs", basis.words),
-            };
-            ["A running member is ".to_owned(), finding]
-        }
-        "Notification" if never == 0 => {
-            ["A notification is sent ".to_owned(), format!("after {}", basis.words)]
-        }
-        "Update" | "Join" | "Restart" | "Leave" | "Broadcast" | "Silence" if never > 0 => {
-            [with_article(answer.subject), format!("never becomes known to all in {runs}")]
-        }
-        "Update" | "Join" | "Restart" | "Leave" | "Broadcast" | "Silence" => {
-            [with_article(answer.subject) + "is known to all ", format!("after {}", basis.words)]
-        }
-        subject => {
-            let sentence = answer.sentences.first().map_or("", String::as_str);
-            if answer.trouble.is_none() {
-                return (format!("{subject}: "), sentence.to_owned(), ".".to_owned());
-            }
-            // `41 leaves` were recorded as failures.
-            let number =
-                sentence.find(|c: char| !c.is_ascii_digit() && !c.is_whitespace()).unwrap_or(0);
-            let (finding, after) =
-                sentence.split_at(number + sentence[number..].find(' ').unwrap_or(0));
-            return (String::new(), capitalized(finding), format!("{after}."));
-        }
+) -> [String; 3] {
+    if let Some(times) = &answer.times {
+        let [before, finding] = time_parts(report, times.noun, basis, plan_facts);
+        let after = if times.ended_too_soon { ENDED_TOO_SOON } else { "" };
+        return [before, finding, format!("{after}.")];
+    }
+    let runs = match basis.runs.len() {
+        1 => "this run".to_owned(),
+        runs => format!("{runs} runs"),
     };
-    let too_late = answer.sentences.first().is_some_and(|text| text.contains(TOO_LITTLE_TIME));
-    (before, finding, format!("{}.", if too_late { TOO_LITTLE_TIME } else { "" }))
+    let fraction = |whole, after: &str| {
+        let finding = format!("{} of {whole}", percentage(report, answer.metric, whole));
+        [String::new(), finding, format!(" {after}.")]
+    };
+    match (answer.metric, &answer.problem) {
+        ("silences.late", _) => fraction("silences", "need a push/pull sync to reach all peers"),
+        ("notifications.duplicates", _) => fraction("notifications", "are sent twice"),
+        ("false_positives.episodes", Some(_)) => [
+            "A running node is ".to_owned(),
+            format!("declared dead {} in {runs}", basis.words),
+            ".".to_owned(),
+        ],
+        (_, Some(problem)) => [String::new(), problem.clone(), format!(" in {runs}.")],
+        (_, None) => [format!("{}: ", answer.subject), answer.sentences[0].clone(), ".".to_owned()],
+    }
 }
 
-/// The subject of an answer with its article, to begin a sentence: `An update `.
-fn with_article(subject: &str) -> String {
-    let article = if subject.starts_with('U') { "An" } else { "A" };
-    format!("{article} {} ", subject.to_lowercase())
+/// Returns the text before the finding and the finding, for a result that is a time.
+fn time_parts(
+    report: &Report,
+    noun: &str,
+    basis: &MetricByRun,
+    plan_facts: &PlanFacts,
+) -> [String; 2] {
+    let never = basis.runs.iter().filter(|run| run.1.is_none()).count();
+    let is_mixed = has_mixed_run(report, basis);
+    let subject = match basis.metric {
+        _ if is_mixed => format!("At least one {noun}"),
+        "heal" => {
+            let span = plan_facts.partition_duration.map(|ns| brief(ns as f64, Unit::Nanoseconds));
+            let span = span.map(|span| format!(" of {span}")).unwrap_or_default();
+            format!("After a partition{span}, the cluster")
+        }
+        "convergence" => "The cluster".to_owned(),
+        _ if noun == "update" => "An update".to_owned(),
+        _ => format!("A {noun}"),
+    };
+    let (success, failure) = match basis.metric {
+        "heal" if is_mixed => ("heals", "never heals"),
+        "heal" => ("recovers", "stays split"),
+        "convergence" => ("converges", "never converges"),
+        "detection.first" => ("is detected", "goes undetected"),
+        "detection.all" => ("is detected by all nodes", "goes undetected by some nodes"),
+        "notifications.time" => ("is sent", "is never sent"),
+        "direct.t100" => ("arrives", "never arrives"),
+        _ => ("reaches all nodes", "fails to reach all nodes"),
+    };
+    match (never, basis.words.as_str()) {
+        (0, "0s") => [format!("{subject} {success} "), "immediately".to_owned()],
+        (0, time) => [format!("{subject} {success} "), format!("in {time}")],
+        _ => [format!("{subject} "), format!("{failure} in {}", of_runs(never, &basis.runs))],
+    }
 }
 
-/// The uncertainty of the finding: what these runs say about further ones.
+/// Returns a sentence that gives the 95% confidence interval of the finding.
 fn uncertainty(report: &Report, basis: &MetricByRun) -> String {
     let (never, all) = (basis.runs.iter().filter(|run| run.1.is_none()).count(), basis.runs.len());
     if all < 2 {
-        return "One run is one case: more seeds say how usual it is.".to_owned();
+        return "This is a single run. Run more seeds to see how typical it is.".to_owned();
     }
     let between = |of: &str, [low, high]: [String; 2], unit: &str| {
         let range = if low == high { low } else { format!("{low} to {high}") };
-        format!("{of} {range}{unit} (95 % sure).")
+        format!("95% CI{of}: {range}{unit}.")
     };
     match report.metrics.get(basis.metric) {
         Some(Summary::Trend(_)) if never > 0 => {
             let ends = share_interval(never as u64, all as u64);
             let ends = ends.map(|share| format!("{:.0}", share * 100.0));
-            between("Of all such runs that is", ends, " %")
+            between("", ends, "% of runs")
         }
         Some(Summary::Trend(trend)) => match trend.ci95.med {
             [Some(low), Some(high)] => {
                 let ends = [low, high].map(|v| brief(v as f64, from_name(&trend.unit)));
-                between("The median of all such runs is", ends, "")
+                between(" of the median", ends, "")
             }
-            _ => "A few more seeds would tell how sure that is.".to_owned(),
+            _ => "Run more seeds to get a confidence interval.".to_owned(),
         },
         Some(Summary::Counter(counter)) => {
             let view = report.metric(basis.metric);
-            let rate = " per member and hour";
-            // The finding is a share if the counter is a part of another one.
+            let rate = " per node-hour";
+            // The finding is a percentage if the counter is a subset of another counter.
             let (interval, unit) = match parts_of_whole(view.metric()) {
-                Some(_) => (view.share_interval().map(|b| Some(b? * 100.0)), " %"),
+                Some(_) => (view.share_interval().map(|b| Some(b? * 100.0)), "%"),
                 None if is_overdispersed(&view) => (view.rate_interval_from_runs(), rate),
                 None => (counter.rate_ci95, rate),
             };
@@ -257,7 +253,7 @@ fn uncertainty(report: &Report, basis: &MetricByRun) -> String {
                 return String::new();
             }
             let ends = interval.map(|bound| brief(bound.unwrap_or(0.0).max(0.0), Unit::Count));
-            between("That is", ends, unit)
+            between("", ends, unit)
         }
         _ => String::new(),
     }
@@ -291,8 +287,9 @@ mod tests {
         let outcomes = [(1, 3), (2, 4), (3, 5)].map(outcome).to_vec();
         let report = Report::new(ScenarioInfo::default(), outcomes, &[]);
         let headline = choose(&report, &PlanFacts::default());
-        assert_eq!(headline.finding, "10.0 % missed some peer until an exchange of state");
-        assert_eq!(headline.uncertainty, "That is 3.8 to 16.2 % (95 % sure).");
+        assert_eq!(headline.finding, "10.0% of silences");
+        assert_eq!(headline.after, " need a push/pull sync to reach all peers.");
+        assert_eq!(headline.uncertainty, "95% CI: 3.8 to 16.2%.");
     }
 
     #[test]
@@ -308,7 +305,7 @@ mod tests {
         // A mean of 15 and an error of 5, of which it takes 3.18. Independent ones would have 11.4
         // to 19.3.
         let headline = choose(&report, &PlanFacts::default());
-        assert_eq!(headline.uncertainty, "That is 0 to 30.9 per member and hour (95 % sure).");
+        assert_eq!(headline.uncertainty, "95% CI: 0 to 30.9 per node-hour.");
         let Summary::Counter(counter) = &report.metrics["stale_deaths.records"] else {
             panic!("a counter")
         };
@@ -326,8 +323,8 @@ mod tests {
             value,
         };
         for (heals, wanted) in [
-            ([None, Some(1_000_000_000)], "In this run not every cut heals."),
-            ([None, None], "Cut apart, the cluster never becomes one again in this run."),
+            ([None, Some(1_000_000_000)], "At least one partition never heals in this run."),
+            ([None, None], "After a partition, the cluster stays split in this run."),
         ] {
             let samples = heals.map(sample).to_vec();
             let outcome =
@@ -339,15 +336,12 @@ mod tests {
     }
 
     #[test]
-    fn a_headline_about_one_event_begins_with_a_capital() {
+    fn a_headline_about_one_problem_is_singular() {
         let counters = vec![Counter { metric: "left_as_failed", count: 1 }];
         let outcome =
             Outcome { seed: 1, exposure: 3_600_000_000_000, counters, ..Outcome::default() };
         let report = Report::new(ScenarioInfo::default(), vec![outcome], &[]);
         let headline = choose(&report, &PlanFacts::default());
-        assert_eq!(
-            headline.finding + &headline.after,
-            "One leave was recorded as a failure by somebody."
-        );
+        assert_eq!(headline.finding + &headline.after, "1 missed leave in this run.");
     }
 }

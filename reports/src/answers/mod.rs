@@ -1,10 +1,8 @@
-//! The main results of a report in sentences: how soon crashes and changes became known, whether
-//! the cluster recovered from a partition, which members were falsely declared dead, how much
-//! traffic there was.
+//! The main results of a report: failure detection, dissemination and convergence times, false
+//! positives and other problems, and bandwidth.
 //!
-//! The screen, the page, Markdown and JSON show these answers in this order. A sentence has no
-//! capital and no full stop, so that it can follow its subject. The first sentence of an answer is
-//! the most important, and the only one on a small screen.
+//! Each [`Answer`] is one row of the terminal summary, one card of the HTML report and one list item
+//! in Markdown.
 
 mod apps;
 pub mod blame;
@@ -24,70 +22,89 @@ use wavetank_sim_core::outcome::Unit;
 use crate::{
     report::{CounterSummary, GaugeSummary, Report, Summary},
     terminal::Tone,
-    units::{brief, from_name},
+    units::{brief, from_name, plural},
 };
 
 use cases::Case;
-pub use times::only_about;
+pub use times::{Times, only_about};
 
-/// What a report says about a subject.
+/// The label of the convergence row, which every summary shows.
+pub(crate) const CONVERGENCE_TIME: &str = "Convergence time";
+/// The label of the false-positive rate row, which every summary shows.
+pub(crate) const FALSE_POSITIVE_RATE: &str = "False-positive rate";
+
+/// One labeled result of a report.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Answer<'a> {
-    /// The subject, in a word or two.
+    /// The label, at most 19 characters long.
     pub subject: &'static str,
-    /// The metric on which the answer rests.
+    /// The metric that the result is based on.
     #[serde(skip)]
     pub metric: &'static str,
-    /// Whether it is good or bad news.
+    /// Whether the result is good, bad or neutral.
     pub tone: Tone,
-    /// Without capital and full stop; the first is the most important.
+    /// The result, followed by details that the terminal shows only with `--full`. The sentences
+    /// have no initial capital and no final period.
     pub sentences: Vec<String>,
-    /// The cases behind the answer, if it counts troubles.
+    /// The samples, if the result is a time. The terminal shows them instead of the first sentence.
+    #[serde(skip)]
+    pub times: Option<Times>,
+    /// The individual cases, if the result is a problem count.
     #[serde(skip)]
     pub trouble: Option<TroubleCases<'a>>,
-    /// What went wrong, for the verdict: its name and count, such as `missed news 4`.
+    /// The problem as the verdict lists it, such as `4 missed updates`.
     #[serde(skip)]
     pub problem: Option<String>,
-    /// Samples behind the first sentence, ascending: a wide screen draws their shape.
-    #[serde(skip)]
-    pub samples: Vec<u64>,
 }
 
-/// The cases behind a counter of troubles.
+impl Answer<'_> {
+    /// Returns a neutral result with one sentence.
+    fn new(subject: &'static str, metric: &'static str, sentence: String) -> Self {
+        Self { subject, metric, sentences: vec![sentence], ..Self::default() }
+    }
+
+    /// Marks the result as a problem that occurred `count` times, unless `count` is 0. `noun` is
+    /// singular.
+    fn with_problem(self, count: u64, noun: &str) -> Self {
+        if count == 0 {
+            return self;
+        }
+        Self { tone: Tone::Bad, problem: Some(plural(number(count), noun)), ..self }
+    }
+}
+
+/// The individual cases behind a problem count.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TroubleCases<'a> {
-    /// The cases, the worst first.
+    /// The singular name of the problem, such as `missed update`.
+    pub noun: &'static str,
+    /// The cases, worst first.
     pub cases: Vec<Case<'a>>,
-    /// Number of cases that were counted but not listed.
+    /// The number of cases that were counted but not recorded individually.
     pub unlisted: u64,
 }
 
-/// All answers of a report, in the order in which they are shown.
+/// Returns all results of a report in display order.
 pub fn all(report: &Report) -> Vec<Answer<'_>> {
-    let mut answers = vec![times::crash(report)];
+    let mut answers = Vec::from(times::detection(report));
     answers.extend(times::changes(report));
-    answers.extend([
-        times::cut(report),
-        times::event(report),
-        times::query(report),
-        key_operations(report),
-        quit_agents(report),
-        unperformed_entries(report),
-        times::member_lists(report),
-    ]);
+    answers.extend([times::partition(report), times::event(report)]);
+    answers.extend(times::query(report));
+    answers.extend([key_operations(report), quit_agents(report), unperformed_entries(report)]);
     answers.extend(apps::all(report));
+    answers.push(times::convergence(report));
     answers.extend(troubles::all(report));
-    answers.push(cost(report));
+    answers.push(bandwidth(report));
     answers.retain(|answer| !answer.sentences.is_empty());
     answers
 }
 
-/// A sentence with capital and full stop: `Known to all after 2 s.`
+/// Capitalizes `text` and adds a final period.
 pub fn sentence(text: &str) -> String {
     capitalized(text) + "."
 }
 
-/// A text with a capital.
+/// Capitalizes the first letter of `text`.
 pub(crate) fn capitalized(text: &str) -> String {
     let mut chars = text.chars();
     let first = chars.next().into_iter().flat_map(char::to_uppercase);
@@ -101,7 +118,7 @@ fn counter<'a>(report: &'a Report, name: &str) -> Option<&'a CounterSummary> {
     }
 }
 
-/// The value of a counter; 0 if the report does not have it.
+/// Returns the value of a counter, or 0 if the report does not have it.
 fn count(report: &Report, name: &str) -> u64 {
     counter(report, name).map_or(0, |counter| counter.count)
 }
@@ -113,60 +130,42 @@ fn gauge<'a>(report: &'a Report, name: &str) -> Option<&'a GaugeSummary> {
     }
 }
 
-/// A count for a reader.
+/// Formats a count, such as `10,000`.
 fn number(n: u64) -> String {
     brief(n as f64, Unit::Count)
 }
 
-/// Whether key operations succeeded.
+/// Returns how often an action was performed, summed over all runs.
+fn performed(report: &Report, action: &str) -> u64 {
+    let events = report.runs.iter().flat_map(|run| &run.happened);
+    events.filter(|event| event.verb == action).map(|event| event.count).sum()
+}
+
+/// Reports whether key operations succeeded.
 fn key_operations(report: &Report) -> Answer<'_> {
-    let entries = report.runs.iter().flat_map(|r| &r.happened);
-    let started = entries.filter(|h| h.verb == "rotate-key").map(|h| h.count).sum::<u64>();
     let Some(failed) = counter(report, "keys.failed").map(|c| c.count) else {
         return Answer::default();
     };
-    let (tone, sentence) = match (started.max(failed), failed) {
+    let text = match (performed(report, "rotate-key").max(failed), failed) {
         (0, _) => return Answer::default(),
-        (1, 0) => (Tone::Good, "the key operation succeeded at every member".to_owned()),
-        (n, 0) => {
-            (Tone::Good, format!("all {} key operations succeeded at every member", number(n)))
-        }
-        (1, _) => (Tone::Bad, "the key operation did not succeed at every member".to_owned()),
-        (n, failed) => {
-            let (n, failed) = (number(n), number(failed));
-            (Tone::Bad, format!("{failed} of {n} key operations did not succeed at every member"))
-        }
+        (all, 0) => format!("{0} of {0} succeeded on all nodes", number(all)),
+        (all, _) => format!("{} of {} failed on at least one node", number(failed), number(all)),
     };
-    Answer {
-        subject: "Keys",
-        metric: "keys.failed",
-        tone,
-        sentences: vec![sentence],
-        problem: (failed > 0).then(|| format!("failed key operations {}", number(failed))),
-        ..Answer::default()
-    }
+    Answer { tone: Tone::Good, ..Answer::new("Key operations", "keys.failed", text) }
+        .with_problem(failed, "failed key operation")
 }
 
-/// How many agents ended by themselves, because others held their names at other addresses.
+/// Reports agents that shut down because another address held their name.
 fn quit_agents(report: &Report) -> Answer<'_> {
-    let entries = report.runs.iter().flat_map(|r| &r.happened);
-    let quits = entries.filter(|h| h.verb == "quit").map(|h| h.count).sum::<u64>();
-    let sentence = match quits {
-        0 => return Answer::default(),
-        1 => "one agent quit, as it lost the vote about its name".to_owned(),
-        n => format!("{} agents quit, as they lost the votes about their names", number(n)),
-    };
-    Answer {
-        subject: "Quit agents",
-        metric: "name_conflicts",
-        tone: Tone::Bad,
-        sentences: vec![sentence],
-        problem: Some(format!("quit agents {}", number(quits))),
-        ..Answer::default()
+    let quits = performed(report, "quit");
+    if quits == 0 {
+        return Answer::default();
     }
+    let text = format!("{} (an agent lost a name conflict vote and quit)", number(quits));
+    Answer::new("Agent shutdowns", "name_conflicts", text).with_problem(quits, "agent shutdown")
 }
 
-/// Which entries of the timeline never came, so that the report tells nothing of what they do.
+/// Reports timeline events that never ran, so the report does not show their effect.
 fn unperformed_entries(report: &Report) -> Answer<'_> {
     let mut runs: BTreeMap<&str, usize> = BTreeMap::new();
     for entry in report.runs.iter().flat_map(|run| &run.unlisted.absent) {
@@ -182,54 +181,49 @@ fn unperformed_entries(report: &Report) -> Answer<'_> {
     if entries.is_empty() {
         return Answer::default();
     }
-    let names = document::abbreviated_names(&entries, entries.len() as u64);
-    Answer {
-        subject: "Never came",
-        tone: Tone::Bad,
-        sentences: vec![format!("{names}: what comes before was not known to all in time")],
-        problem: Some(format!("entries that never came {}", number(entries.len() as u64))),
-        ..Answer::default()
-    }
+    let count = entries.len() as u64;
+    let names = document::abbreviated_names(&entries, count);
+    let text = format!("{names} (the preceding event did not reach all nodes in time)");
+    Answer::new("Skipped events", "", text).with_problem(count, "skipped timeline event")
 }
 
-/// Traffic and queues.
-fn cost(report: &Report) -> Answer<'_> {
+/// Reports traffic and broadcast queue depth.
+fn bandwidth(report: &Report) -> Answer<'_> {
     let level = |name| gauge(report, name).map(|g| (brief(g.mean, from_name(&g.unit)), g));
     let Some((bandwidth, all)) = level("bandwidth.node") else { return Answer::default() };
     let packets = level("packets.node").map(|(packets, _)| packets);
     let packets = packets.map(|p| format!(" and {} packets/s", p.trim_end_matches("/s")));
-    let mut first = format!("{bandwidth}{} a member", packets.unwrap_or_default());
+    let mut first = format!("{bandwidth}{} per node", packets.unwrap_or_default());
     if let Some((zone, _)) = level("bandwidth.zone").filter(|(_, zone)| zone.mean > 0.0) {
-        first += &format!(", {zone} of it to other zones");
+        first += &format!(", {zone} cross-zone");
     }
-    // Queues that are nearly always empty are not mentioned.
+    // Omit queues that are almost always empty.
     let queue = level("queue.depth").filter(|(_, depth)| depth.mean >= 1.0);
     if let Some((queue, _)) = &queue {
-        first += &format!("; {queue} messages queued");
+        first += &format!(", queue depth {queue}");
     }
     let mut sentences = vec![first];
     if let Some(most) = queue.and_then(|_| gauge(report, "queue.depth.max")) {
-        sentences
-            .push(format!("at most {} were queued at one member", brief(most.max, Unit::Count)));
+        sentences.push(format!("peak queue depth: {}", brief(most.max, Unit::Count)));
     }
     let kinds = [
         ("probe", "probes"),
         ("gossip", "gossip"),
-        ("pushpull", "exchange of state"),
-        ("stream_ping", "stream pings"),
+        ("pushpull", "push/pull sync"),
+        ("stream_ping", "TCP fallback pings"),
     ];
     let shares: Vec<String> = kinds
         .into_iter()
         .filter_map(|(kind, words)| {
             let share = gauge(report, &format!("bandwidth.node.{kind}"))?.mean / all.mean * 100.0;
-            (share >= 0.5).then(|| format!("{share:.0} % {words}"))
+            (share >= 0.5).then(|| format!("{share:.0}% {words}"))
         })
         .collect();
     if shares.len() > 1 {
-        sentences.push(format!("of the bytes {}", shares.join(", ")));
+        sentences.push(format!("by type: {}", shares.join(", ")));
     }
     if all.max > all.mean {
-        sentences.push(format!("the busiest member sent {}", brief(all.max, from_name(&all.unit))));
+        sentences.push(format!("busiest node: {}", brief(all.max, from_name(&all.unit))));
     }
-    Answer { subject: "Cost", metric: "bandwidth.node", sentences, ..Answer::default() }
+    Answer { subject: "Bandwidth", metric: "bandwidth.node", sentences, ..Answer::default() }
 }

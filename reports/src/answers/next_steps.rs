@@ -1,21 +1,22 @@
-//! Suggestions for what to do next: commands to be pasted into a shell, each with its reason.
+//! Suggested next steps: labeled commands that can be pasted into a shell.
 
 use wavetank_sim_core::{metrics::metric, outcome::MetricKind};
 
 use super::{Answer, blame, blame::RunLocation};
 use crate::{document::Block, report::Report};
 
-/// A command and why one would run it.
+/// A suggested command and its purpose.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// The reason, to be shown before the command: `Why node-79?`
+    /// The label shown before the command, such as `Investigate node-79:`.
     pub why: String,
-    /// The command, a word each, not yet quoted.
+    /// The command as unquoted arguments.
     pub command: Vec<String>,
 }
 
 impl Block {
-    /// A command and its reason; none if [`shell_words`] refuses the command.
+    /// Returns the label and command as blocks, or no blocks if [`shell_words`] rejects the
+    /// command.
     pub fn step(step: &Step) -> Vec<Self> {
         let words = shell_words(&step.command).filter(|words| !words.is_empty());
         let code = words.map(|words| Self::Code("sh", words.join(" ")));
@@ -23,15 +24,15 @@ impl Block {
     }
 }
 
-/// Larger numbers of runs are not suggested.
+/// The maximum number of seeds to suggest.
 const MAX_RUNS: u64 = 10_000;
 
-/// How long before a trouble a trace begins, if the longest suspicion is not known.
+/// How long before a problem a trace starts if the maximum suspicion timeout is unknown.
 const DEFAULT_LEAD_TIME: u64 = 20 * SECOND;
 
 const SECOND: u64 = 1_000_000_000;
 
-/// The beginnings of metrics about what applications spread, of which `other` lines tell.
+/// Prefixes of the application metrics, whose events appear in trace lines of kind `other`.
 const APP_METRIC_PREFIXES: [&str; 7] = [
     "broadcast.",
     "direct.",
@@ -42,9 +43,11 @@ const APP_METRIC_PREFIXES: [&str; 7] = [
     "silences.",
 ];
 
-/// The next steps after these runs. `scenario` names what ran in the words of `wavetank run`: a
-/// file or a built-in scenario, with its changes. `None` is the resolved scenario in the run
-/// folder. There are no steps if it is empty, as no command could repeat the runs.
+/// Returns the suggested next steps for a report.
+///
+/// `scenario` holds the `wavetank run` arguments that identify the scenario and its overrides.
+/// `None` means the resolved scenario in the results directory. An empty slice means that no
+/// command can repeat the runs, so there are no steps.
 pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]>) -> Vec<Step> {
     let resolved = ["scenario.yaml".to_owned()];
     let scenario = scenario.unwrap_or(&resolved);
@@ -57,11 +60,11 @@ pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]
     };
     let mut steps = Vec::new();
     if let Some(place) = worst_location(report, answers) {
-        // It then contains the failed probe and the suspicion that led to it.
+        // Start early enough to include the failed probe and the resulting suspicion.
         let lead_time = report.scenario.longest_suspicion_ns.unwrap_or(DEFAULT_LEAD_TIME);
         let why = match place.about.as_str() {
-            "" => format!("What happened in the run of seed {}?", place.seed),
-            about => format!("Why {about}?"),
+            "" => format!("Investigate seed {}:", place.seed),
+            about => format!("Investigate {about}:"),
         };
         steps.push(step(why, "trace", place.options(lead_time)));
     }
@@ -70,14 +73,18 @@ pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]
         let ran = report.runs.first().map(|first| (first.seed, report.runs.len() as u64));
         let seeds = ran.filter(|ran| *ran != (1, 1)).and_then(|(first, n)| seeds_option(first, n));
         options.extend(seeds.into_iter().flat_map(|seeds| ["--seeds".to_owned(), seeds]));
-        steps.push(step("To have it judged:".to_owned(), "run", options));
+        steps.push(step("Add a threshold:".to_owned(), "run", options));
     } else if let Some(seeds) = seeds_to_decide(report) {
-        steps.push(step("To be sure of it:".to_owned(), "run", vec!["--seeds".to_owned(), seeds]));
+        steps.push(step(
+            "Confirm with more seeds:".to_owned(),
+            "run",
+            vec!["--seeds".to_owned(), seeds],
+        ));
     }
     steps
 }
 
-/// A first threshold to set: on a trouble that was seen, or else on false deaths.
+/// Suggests a first threshold: on a problem that occurred, or otherwise on false positives.
 fn suggested_threshold(answers: &[Answer<'_>]) -> String {
     let seen = answers.iter().find(|a| a.problem.is_some() && !a.metric.is_empty());
     let name = seen.map_or("false_positives.episodes", |answer| answer.metric);
@@ -86,11 +93,11 @@ fn suggested_threshold(answers: &[Answer<'_>]) -> String {
 }
 
 impl RunLocation {
-    /// The kinds of trace lines that show the cause, without thousands of packets.
+    /// Returns the kinds of trace lines that show the cause without listing every packet.
     fn kinds(&self) -> &'static str {
         match self.metric.as_str() {
             "name_conflicts" => "state,other",
-            // The member may have been frozen, slow or down.
+            // The node may have been paused, slow or down.
             "false_positives.episodes" => "state,suspicion,process",
             "left_as_failed" | "stuck_leaving" => "serf,process",
             metric if metric.starts_with("event.") => "serf,process",
@@ -102,12 +109,12 @@ impl RunLocation {
         }
     }
 
-    /// The options of `wavetank trace` that show it and what led to it in the `lead_time` before.
+    /// Returns the `wavetank trace` options that show this location and the preceding `lead_time`.
     fn options(&self, lead_time: u64) -> Vec<String> {
         let mut words = vec!["--seed".to_owned(), self.seed.to_string()];
         match self.about.as_str() {
             "" => {}
-            // The name would be taken for an option.
+            // The name would be parsed as an option.
             dashed if dashed.starts_with('-') => words.push(format!("--about={dashed}")),
             about => words.extend(["--about".to_owned(), about.to_owned()]),
         }
@@ -120,8 +127,9 @@ impl RunLocation {
     }
 }
 
-/// What made a threshold fail; else a trouble of a metric of the same family (a lost query if acks
-/// are missing); else the first trouble.
+/// Returns the location to investigate. In order of preference: the cause of a failed threshold, a
+/// problem in the same metric family (such as a missed query when acks are missing), or the first
+/// problem.
 fn worst_location(report: &Report, answers: &[Answer<'_>]) -> Option<RunLocation> {
     let failed = || report.thresholds.iter().filter(|t| !t.passed);
     let family = |metric: &str| metric.split('.').next().map(str::to_owned);
@@ -133,8 +141,8 @@ fn worst_location(report: &Report, answers: &[Answer<'_>]) -> Option<RunLocation
         .or_else(|| answers.iter().find_map(place))
 }
 
-/// The value of `--seeds` with which the verdict is probably final. If a threshold fails, only
-/// those that fail are considered: the others cannot change the verdict.
+/// Returns a `--seeds` value that is likely to settle the verdict. If any threshold fails, passing
+/// thresholds are ignored because they cannot change the verdict.
 fn seeds_to_decide(report: &Report) -> Option<String> {
     let deciding = report.thresholds.iter().filter(|t| t.passed == report.passed());
     let more = deciding.filter_map(|t| t.more_seeds).max()?;
@@ -142,20 +150,20 @@ fn seeds_to_decide(report: &Report) -> Option<String> {
     seeds_option(report.runs.first()?.seed, all).filter(|_| all <= MAX_RUNS)
 }
 
-/// The value of `--seeds` for `count` seeds from `first` on; `None` if the last one is too large.
+/// Returns the `--seeds` value for `count` seeds starting at `first`, or `None` on overflow.
 pub(crate) fn seeds_option(first: u64, count: u64) -> Option<String> {
     let last = first.checked_add(count - 1)?;
     Some(if first == 1 { count.to_string() } else { format!("{first}..{last}") })
 }
 
-/// A command quoted for a shell; `None` if a name in it has control characters, which could act on
-/// a terminal.
+/// Quotes a command for a shell. Returns `None` if an argument contains control characters, which a
+/// terminal could interpret.
 pub fn shell_words(command: &[String]) -> Option<Vec<String>> {
     let is_unsafe = command.iter().any(|word| word.chars().any(char::is_control));
     (!is_unsafe).then(|| command.iter().map(|word| quote(word)).collect())
 }
 
-/// A word for a POSIX shell, in quotation marks if necessary.
+/// Quotes an argument for a POSIX shell, if necessary.
 pub fn quote(word: &str) -> String {
     let plain = |c: char| c.is_alphanumeric() || "-_./=:,+@%".contains(c);
     if !word.is_empty() && word.chars().all(plain) {

@@ -1,4 +1,5 @@
-//! Answers about times: of crashes, changes, partitions, events and queries.
+//! Results that are times: failure detection, dissemination, partition recovery, convergence, user
+//! events and queries.
 
 use std::{
     borrow::Cow,
@@ -10,50 +11,157 @@ use wavetank_sim_core::{
     outcome::{Incident, Unit},
 };
 
-use super::{Answer, Tone, count, number};
+use super::{Answer, CONVERGENCE_TIME, Tone, count, number};
 use crate::{
-    report::{LocatedSample, MEDIAN, Report, Run, RunMetric, ScenarioInfo},
+    report::{LocatedSample, MEDIAN, P99, Report, Run, RunMetric, ScenarioInfo},
     stats::percentile::Samples,
     units::{brief, plural},
 };
 
-/// Kinds of changes: subject, verbs of the timeline, and the plural.
-const CHANGES: [(&str, &[&str], &str); 7] = [
-    ("Update", &["update"], "updates"),
-    ("Tags", &["set-tags"], "changes of tags"),
-    ("Join", &["join"], "joins"),
-    ("Restart", &["restart", "rolling-restart"], "restarts"),
-    ("Leave", &["leave"], "leaves"),
-    ("Scaling", &["scale"], "joins and leaves"),
-    ("Settings", &["set-config"], "restarts with new settings"),
-];
-
-/// The end of a sentence about crashes and cuts after which the run ended too soon.
-pub(super) const TOO_LITTLE_TIME: &str = ": too little time was left";
-
-pub(super) fn crash(report: &Report) -> Answer<'_> {
-    let [suspect, first, all] =
-        ["detection.suspect", "detection.first", "detection.all"].map(|name| samples(report, name));
-    let steps = [
-        after("suspected", &suspect),
-        after("declared dead by the first", &first),
-        after("known to all", &all),
-    ];
-    // Without a member that could still learn of it, only the first detection is known.
-    let last = if all.count() > 0 {
-        FinalStep { words: "known to all", metric: "detection.all", samples: &all }
-    } else {
-        FinalStep { words: "declared dead", metric: "detection.first", samples: &first }
-    };
-    let mut answer = answer("Crash", "crashes", report, steps, last);
-    if last.samples.missing() > 0 && came_too_late(report, last.metric) {
-        answer.sentences[0] += TOO_LITTLE_TIME;
-    }
-    answer
+/// One row of the table of times.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Times {
+    /// The samples of all runs, in nanoseconds.
+    pub samples: Samples,
+    /// A short description of the time, or the number of samples that never completed.
+    pub note: String,
+    /// The singular name of the thing that was timed, such as `update`.
+    pub noun: &'static str,
+    /// Whether the run ended too soon for the missing samples to complete.
+    pub ended_too_soon: bool,
 }
 
-/// Whether each crash that never became known to all, or the end of each cut that never healed,
-/// came so late that a suspicion may have outlasted the run.
+impl Times {
+    /// The headings of the columns that `cells` returns.
+    pub const COLUMNS: [&'static str; 3] = ["median", "p99", "max"];
+
+    /// Returns the formatted median, p99 and maximum. An infinite value is `never`.
+    pub fn cells(&self) -> [String; 3] {
+        [self.samples.percentile(MEDIAN), self.samples.percentile(P99), self.samples.max()]
+            .map(|value| value.map_or_else(|| "never".to_owned(), time))
+    }
+}
+
+/// The wording for one timed metric.
+#[derive(Clone, Copy)]
+pub(super) struct Timing {
+    pub subject: &'static str,
+    pub metric: &'static str,
+    /// The singular name of the thing that is timed.
+    pub noun: &'static str,
+    /// The phrase that follows a time, such as `to reach all nodes`.
+    pub note: &'static str,
+    /// The phrase that follows the number of missing samples, such as `never healed`.
+    pub never: &'static str,
+}
+
+impl Timing {
+    /// Returns the wording for something that spreads to all nodes.
+    pub const fn spread(subject: &'static str, metric: &'static str, noun: &'static str) -> Self {
+        Self { subject, metric, noun, note: "to reach all nodes", never: "never reached all nodes" }
+    }
+
+    /// Returns the result for all samples of the metric. It is empty if there are none.
+    pub fn answer<'a>(self, report: &Report) -> Answer<'a> {
+        self.answer_for(report, samples(report, self.metric))
+    }
+
+    /// Returns the result for a `*.t100` metric, with the matching `*.t50` metric as a detail.
+    pub fn answer_with_half<'a>(self, report: &Report) -> Answer<'a> {
+        let half = samples(report, &self.metric.replace("t100", "t50"));
+        self.answer(report).with_time(&half, TO_REACH_HALF)
+    }
+
+    fn answer_for<'a>(self, report: &Report, samples: Samples) -> Answer<'a> {
+        let Self { subject, metric, noun, note, never } = self;
+        let (count, missing) = (samples.count(), samples.missing());
+        if count == 0 {
+            return Answer::default();
+        }
+        let ended_too_soon = missing > 0
+            && ["detection.first", "detection.all", "heal"].contains(&metric)
+            && came_too_late(report, metric);
+        let mut times = Times { samples, note: note.to_owned(), noun, ended_too_soon };
+        let [median, p99, max] = times.cells();
+        let mut text = format!("median {median} {note}");
+        if max != median {
+            text += &format!(" (p99 {p99}, max {max})");
+        }
+        if missing > 0 {
+            let never = format!("{never}{}", if ended_too_soon { ENDED_TOO_SOON } else { "" });
+            times.note = match count {
+                1 => never,
+                _ => format!("{} of {} {never}", number(missing), number(count)),
+            };
+            text = match times.samples.percentile(MEDIAN) {
+                Some(_) => format!("{}; median {median} {note}", times.note),
+                None => times.note.clone(),
+            };
+        }
+        let tone = if missing > 0 { Tone::Bad } else { Tone::Plain };
+        let mut answer = Answer { tone, times: Some(times), ..Answer::new(subject, metric, text) };
+        if count != report.runs.len() as u64 {
+            answer.sentences.push(format!("based on {}", plural(number(count), "sample")));
+        }
+        answer
+    }
+}
+
+impl Answer<'_> {
+    /// Adds a related time as a detail, unless the result is empty or the median is infinite.
+    pub(super) fn with_time(mut self, times: &Samples, note: &str) -> Self {
+        if !self.sentences.is_empty() {
+            self.sentences.extend(median_and_max(times, note));
+        }
+        self
+    }
+}
+
+const TO_REACH_HALF: &str = "to reach half of the nodes";
+
+/// The suffix for crashes and partitions that came too close to the end of the run.
+pub(super) const ENDED_TOO_SOON: &str = " (the run ended too soon)";
+
+const fn change(subject: &'static str, noun: &'static str) -> Timing {
+    Timing::spread(subject, "dissemination.t100", noun)
+}
+
+/// The kinds of membership change, each with the actions that cause it.
+const CHANGES: [(&[&str], Timing); 7] = [
+    (
+        &["update"],
+        Timing { note: "for an update to reach all nodes", ..change("Dissemination", "update") },
+    ),
+    (&["set-tags"], change("Tag change", "tag change")),
+    (&["join"], change("Join", "join")),
+    (&["restart", "rolling-restart"], change("Restart", "restart")),
+    (&["leave"], change("Leave", "leave")),
+    (&["scale"], change("Scaling", "join or leave")),
+    (&["set-config"], change("Config change", "restart with new settings")),
+];
+
+/// Returns the time until the first node marks a crashed node dead, and until all nodes do.
+pub(super) fn detection(report: &Report) -> [Answer<'_>; 2] {
+    let first = Timing {
+        subject: "Failure detection",
+        metric: "detection.first",
+        noun: "crash",
+        note: "until one node detects a crash",
+        never: "went undetected",
+    };
+    let all = Timing {
+        subject: "Full detection",
+        metric: "detection.all",
+        note: "until all nodes detect a crash",
+        never: "never reached all nodes",
+        ..first
+    };
+    let suspect = samples(report, "detection.suspect");
+    [first.answer(report).with_time(&suspect, "until the first suspicion"), all.answer(report)]
+}
+
+/// Returns whether every undetected crash or unhealed partition came so late that a suspicion could
+/// have outlasted the run.
 fn came_too_late(report: &Report, metric: &str) -> bool {
     let Some(longest) = report.scenario.longest_suspicion_ns else { return false };
     let samples = report.metric(metric).samples().into_iter();
@@ -70,30 +178,30 @@ fn came_too_late(report: &Report, metric: &str) -> bool {
     })
 }
 
-/// The singular and the plural of each kind of change; the last is any other.
-fn names_of_changes() -> impl Iterator<Item = (&'static str, &'static str)> {
-    CHANGES.iter().map(|&(one, _, many)| (one, many)).chain([("Change", "changes")])
+/// Returns the wording for each kind of change. The last item covers all other kinds.
+fn change_timings() -> impl Iterator<Item = Timing> {
+    CHANGES.iter().map(|&(_, timing)| timing).chain([change("Other change", "change")])
 }
 
-/// The verb of an occurrence; empty if the report does not list its entry.
+/// Returns the action of an occurrence, or an empty string if the report does not list its event.
 fn verb_of<'a>(report: &'a Report, occurrence: &str) -> &'a str {
     let entry = occurrence.split_once('#').map_or(occurrence, |(entry, _)| entry);
     let mut happened = report.runs.iter().flat_map(|run| &run.happened);
     happened.find(|h| h.occurrence == entry).map_or("", |h| h.verb.as_str())
 }
 
-/// Tells the kind of change that a sample belongs to, as a place in [`names_of_changes`].
+/// Returns a function that maps a sample to its index in [`change_timings`].
 fn kind_of_change(report: &Report) -> impl FnMut(&LocatedSample<'_>) -> usize {
     let kind_of = |verb: &str| {
-        CHANGES.iter().position(|(_, verbs, _)| verbs.contains(&verb)).unwrap_or(CHANGES.len())
+        CHANGES.iter().position(|(verbs, _)| verbs.contains(&verb)).unwrap_or(CHANGES.len())
     };
-    // A restart may begin with a leave, which counts as a change of its own.
+    // A restart can start with a leave, which counts as a separate change.
     let leaves = report.metric("leave.time").samples().into_iter();
     let place = |s: &LocatedSample<'_>| (s.seed, s.origin.time_ns, s.origin.subject.clone());
     let leaves: BTreeSet<_> = leaves.map(|sample| place(&sample)).collect();
     let leave = kind_of("leave");
     let restarts = ["restart", "rolling-restart", "set-config"].map(kind_of);
-    // The kind of each entry is cached, as there may be thousands of samples.
+    // Cache the kind of each event, because there can be thousands of samples.
     let mut kinds: Vec<(String, usize)> = Vec::new();
     move |sample| {
         let entry = sample.origin.occurrence.split('#').next().unwrap_or_default();
@@ -108,10 +216,12 @@ fn kind_of_change(report: &Report) -> impl FnMut(&LocatedSample<'_>) -> usize {
     }
 }
 
-/// The report with no more than the samples of a metric that an answer with this subject rests on:
-/// all kinds of changes share `dissemination.*`.
+/// Restricts a report to the samples of `metric` that belong to the result labeled `subject`.
+///
+/// All kinds of membership change share the `dissemination.*` metrics. For other metrics, the report
+/// is returned unchanged.
 pub fn only_about<'a>(report: &'a Report, subject: &str, metric: &str) -> Cow<'a, Report> {
-    let kind = names_of_changes().position(|(one, _)| one == subject);
+    let kind = change_timings().position(|timing| timing.subject == subject);
     let Some(kind) = kind.filter(|_| metric.starts_with("dissemination.")) else {
         return Cow::Borrowed(report);
     };
@@ -129,7 +239,7 @@ pub fn only_about<'a>(report: &'a Report, subject: &str, metric: &str) -> Cow<'a
     Cow::Owned(Report::from_runs(ScenarioInfo::default(), runs.collect(), &[]))
 }
 
-/// An answer for each kind of change.
+/// Returns one result for each kind of membership change.
 pub(super) fn changes(report: &Report) -> Vec<Answer<'_>> {
     let mut kind_of = kind_of_change(report);
     let mut by_kind = |name: &str| {
@@ -140,164 +250,133 @@ pub(super) fn changes(report: &Report) -> Vec<Answer<'_>> {
         values.into_iter().map(Samples::new).collect::<Vec<_>>()
     };
     let (half, all) = (by_kind("dissemination.t50"), by_kind("dissemination.t100"));
-    names_of_changes()
-        .zip(half.iter().zip(&all))
-        .map(|((one, many), (half, all))| {
-            // A restart that no member notices has a time of 0.
-            let at_once = all.percentile(MEDIAN) == Some(0);
-            let steps = if at_once {
-                [None, after("known to all", all)]
+    change_timings()
+        .zip(half.iter().zip(all))
+        .map(|(timing, (half, all))| {
+            let answer = timing.answer_for(report, all).with_time(half, TO_REACH_HALF);
+            if timing.subject == "Leave" {
+                answer.with_time(&samples(report, "leave.time"), "for the leave call to return")
             } else {
-                [after("known to half", half), after("to all", all)]
-            };
-            let mut answer = answer(
-                one,
-                many,
-                report,
-                steps,
-                FinalStep { words: "known to all", metric: "dissemination.t100", samples: all },
-            );
-            if one == "Leave" && !answer.sentences.is_empty() {
-                let returned = samples(report, "leave.time");
-                answer.sentences.extend(after_with_slowest("the call returned", &returned));
+                answer
             }
-            answer
         })
         .collect()
 }
 
-/// How soon the cluster was one again after a partition, which answers call a cut.
-pub(super) fn cut(report: &Report) -> Answer<'_> {
-    let heal = samples(report, "heal");
-    let healed = heal.percentile(MEDIAN).map(|median| match median {
-        0 => "one cluster when it ended".to_owned(),
-        median => format!("one cluster again {} after its end", time(median)),
-    });
-    let mut answer = answer(
-        "Cut",
-        "cuts",
-        report,
-        [healed],
-        FinalStep { words: "healed", metric: "heal", samples: &heal },
-    );
-    if heal.missing() > 0 && came_too_late(report, "heal") {
-        answer.sentences[0] += TOO_LITTLE_TIME;
+/// Returns the time that the cluster takes to heal after a partition ends.
+pub(super) fn partition(report: &Report) -> Answer<'_> {
+    let timing = Timing {
+        subject: "Partition recovery",
+        metric: "heal",
+        noun: "partition",
+        note: "to heal after a partition ends",
+        never: "never healed",
+    };
+    let reconnect = samples(report, "reconnect.time");
+    let mut answer = timing.answer(report).with_time(&reconnect, "until the first reconnection");
+    let Some(times) = &mut answer.times else { return answer };
+    // If TCP still works, partitioned nodes remain members and receive updates late.
+    let is_spread = |name: &&str| name.strip_suffix("t100").is_some() || *name == "detection.all";
+    let mut spreads = METRICS.iter().map(|metric| metric.name).filter(is_spread);
+    if times.samples.percentile(MEDIAN) == Some(0)
+        && spreads.any(|name| samples(report, name).count() > 0)
+    {
+        const EXCLUDED: &str = "; other times exclude partitioned nodes";
+        times.note += EXCLUDED;
+        answer.sentences[0] += EXCLUDED;
     }
-    // Those behind such a cut may still have streams: they stay members, and hear of news late.
-    let is_news = |name: &&str| name.strip_suffix("t100").is_some() || *name == "detection.all";
-    let mut news = METRICS.iter().map(|metric| metric.name).filter(is_news);
-    if heal.percentile(MEDIAN) == Some(0) && news.any(|name| samples(report, name).count() > 0) {
-        answer.sentences[0] += "; news meanwhile is timed without those who were cut off";
-    }
-    // Other cuts are what the timeline asks for; this one comes by the way.
+    let unhealed = times.samples.missing();
+    // The timeline asks for other partitions, but one caused by `set-config` is a side effect.
     let located = report.metric("heal").samples();
     let by_settings =
         located.iter().filter(|s| verb_of(report, &s.origin.occurrence) == "set-config").count();
-    if heal.missing() > 0 {
-        answer.problem = Some(format!("cuts never healed {}", number(heal.missing())));
-    } else if by_settings > 0 {
-        answer.problem = Some(format!("cuts by settings {}", number(by_settings as u64)));
+    if unhealed == 0 && by_settings > 0 {
+        let partitions = plural(number(by_settings as u64), "partition");
+        answer.problem = Some(format!("{partitions} caused by a config change"));
     }
-    if !answer.sentences.is_empty() {
-        let back = samples(report, "reconnect.time");
-        answer.sentences.extend(after_with_slowest("the first took a failed member back", &back));
-    }
-    answer
+    answer.with_problem(unhealed, "unhealed partition")
 }
 
+/// Returns the delivery time of Serf user events.
 pub(super) fn event(report: &Report) -> Answer<'_> {
-    let [half, all] = ["event.t50", "event.t100"].map(|name| samples(report, name));
-    let steps = [after("heard by half", &half), after("by all", &all)];
-    let mut answer = answer(
-        "Event",
-        "events",
-        report,
-        steps,
-        FinalStep { words: "heard by all", metric: "event.t100", samples: &all },
-    );
+    let mut answer =
+        Timing::spread("User event", "event.t100", "user event").answer_with_half(report);
     let late = count(report, "event.pushpull");
     if late > 0 {
-        let late = plural(number(late), "member");
-        answer.sentences.push(format!("{late} heard it by exchange of state, not by gossip"));
+        answer.subject = "User event";
+        answer.sentences.push(format!("deliveries by push/pull sync: {}", number(late)));
     }
     answer
 }
 
-pub(super) fn query(report: &Report) -> Answer<'_> {
-    let all = samples(report, "query.t100");
-    let heard = after("heard by all", &all);
-    let mut answer = answer(
-        "Query",
-        "queries",
-        report,
-        [heard],
-        FinalStep { words: "heard by all", metric: "query.t100", samples: &all },
-    );
-    let mut missing = 0;
-    let lacking = ["query.acks.late", "query.acks.missing", "query.responses.late"];
-    let lacking = lacking.into_iter().find(|metric| count(report, metric) > 0);
-    for (metric, what) in [("query.acks", "acks"), ("query.responses", "answers")] {
-        let [in_time, late, never] =
-            ["", ".late", ".missing"].map(|kind| count(report, &format!("{metric}{kind}")));
-        let expected = in_time + late + never;
-        let Some(first) = answer.sentences.first_mut().filter(|_| expected > 0) else { continue };
-        if late + never == 0 {
-            *first += &format!(", {} {what} in time", number(expected));
-        } else {
-            *first += &format!(", {} of {} {what} in time", number(in_time), number(expected));
-            answer.tone = Tone::Bad;
-            missing += late + never;
+/// Returns the delivery time of Serf queries, and how many acks and responses arrived in time.
+pub(super) fn query(report: &Report) -> [Answer<'_>; 3] {
+    let replies = |subject, noun, [metric, late, missing]: [&'static str; 3]| {
+        let [in_time, too_late, lost] = [metric, late, missing].map(|name| count(report, name));
+        let expected = in_time + too_late + lost;
+        if expected == 0 {
+            return Answer::default();
         }
-    }
-    if missing > 0 {
-        answer.metric = lacking.unwrap_or("query.responses.missing");
-        answer.problem = Some(format!("late or lost answers {}", number(missing)));
-    }
-    answer
+        let mut text = format!("{} of {} arrived in time", number(in_time), number(expected));
+        if in_time < expected {
+            text += &format!(" ({} late, {} missing)", number(too_late), number(lost));
+        }
+        let metric = if too_late > 0 { late } else { missing };
+        Answer::new(subject, metric, text).with_problem(too_late + lost, noun)
+    };
+    [
+        Timing::spread("Query", "query.t100", "query").answer(report),
+        replies(
+            "Query acks",
+            "late or missing ack",
+            ["query.acks", "query.acks.late", "query.acks.missing"],
+        ),
+        replies(
+            "Query responses",
+            "late or missing response",
+            ["query.responses", "query.responses.late", "query.responses.missing"],
+        ),
+    ]
 }
 
-/// How long it took until all member lists were correct. It is shown only if no other answer tells
-/// of so long a time, or if lists were still wrong at the end, or true in spite of a cut.
-pub(super) fn member_lists(report: &Report) -> Answer<'_> {
+/// Returns the time from the last change until all views are correct. The result is never empty.
+pub(super) fn convergence(report: &Report) -> Answer<'_> {
+    let timing = Timing {
+        subject: CONVERGENCE_TIME,
+        metric: "convergence",
+        noun: "run",
+        note: "from last change to correct views",
+        never: "never converged",
+    };
+    let mut answer = timing.answer(report);
+    // A run has no sample if its views are correct at the end although a partition is still active.
+    let is_partitioned = count(report, "packets.cut") > 0;
+    let Some(times) = &mut answer.times else {
+        let why = if is_partitioned { " (a partition lasted until the end)" } else { "" };
+        return Answer::new(timing.subject, timing.metric, format!("no samples{why}"));
+    };
+    if is_partitioned && times.samples.count() < report.runs.len() as u64 {
+        const EXCLUDED: &str = "; excludes partitioned runs";
+        times.note += EXCLUDED;
+        answer.sentences[0] += EXCLUDED;
+    }
+    let missing = times.samples.missing();
+    answer.with_problem(missing, "unconverged run")
+}
+
+/// Returns whether convergence failed, or took longer than the other times suggest.
+pub(super) fn is_convergence_notable(report: &Report) -> bool {
     const SECOND: u64 = 1_000_000_000;
-    let lists = samples(report, "convergence");
-    let (untrue, runs) = (lists.missing(), report.runs.len() as u64);
-    let answer = Answer { subject: "Member lists", metric: "convergence", ..Answer::default() };
-    // Of members that start together these tell only when the others knew them. Their own lists can
-    // take much longer.
+    let convergence = samples(report, "convergence");
+    // For nodes that start together, these metrics only show when the rest of the cluster saw them.
+    // Their own views can take much longer.
     let others = ["detection.all", "dissemination.t100", "heal"].map(|name| samples(report, name));
     let others = others.iter().filter(|times| times.count() > 0);
-    let longest_reported =
-        others.map(|times| times.max().unwrap_or(u64::MAX).saturating_add(SECOND)).max();
-    if untrue == 0 && lists.max().is_none_or(|slowest| slowest <= longest_reported.unwrap_or(0)) {
-        // A run has no sample if its lists are true at the end although a cut still stands.
-        let behind_cut = lists.count() < runs && count(report, "packets.cut") > 0;
-        let sentence = "true at the end, though a cut still stood; news across it is not timed";
-        let sentences = if behind_cut { vec![sentence.to_owned()] } else { Vec::new() };
-        return Answer { sentences, ..answer };
-    }
-    let right = lists.percentile(MEDIAN);
-    let mut sentence = right.map_or(String::new(), |median| {
-        format!("true everywhere {} after the last change{}", time(median), slowest(&lists))
-    });
-    if untrue > 0 {
-        let more = if sentence.is_empty() { "" } else { "; " };
-        sentence += &match (untrue, runs) {
-            (_, 1) => "not yet true at the end".to_owned(),
-            (untrue, all) if untrue == all => "not yet true at the end of any run".to_owned(),
-            (n, all) => {
-                format!("{more}not yet true at the end of {} of {} runs", number(n), number(all))
-            }
-        };
-    }
-    Answer {
-        sentences: vec![sentence],
-        problem: (untrue > 0).then(|| format!("untrue member lists {}", number(untrue))),
-        ..answer
-    }
+    let longest = others.map(|times| times.max().unwrap_or(u64::MAX).saturating_add(SECOND)).max();
+    convergence.missing() > 0 || convergence.max().is_some_and(|max| max > longest.unwrap_or(0))
 }
 
-/// The samples of a trend in all runs.
+/// Returns the samples of a trend, pooled over all runs.
 pub(super) fn samples(report: &Report, name: &str) -> Samples {
     report.metric(name).sorted().clone()
 }
@@ -306,73 +385,10 @@ fn time(ns: u64) -> String {
     brief(ns as f64, Unit::Nanoseconds)
 }
 
-/// `known to all after 9.4 s`, with the median; `None` if that is infinite.
-pub(super) fn after(done: &str, times: &Samples) -> Option<String> {
-    Some(match times.percentile(MEDIAN)? {
-        0 => format!("{done} at once"),
-        median => format!("{done} after {}", time(median)),
-    })
-}
-
-/// ` (slowest 10.8 s)`, unless that is the median.
-fn slowest(times: &Samples) -> String {
-    let [slowest, median] = [times.max(), times.percentile(MEDIAN)].map(|value| value.map(time));
-    match slowest {
-        Some(slowest) if Some(&slowest) != median.as_ref() => format!(" (slowest {slowest})"),
-        _ => String::new(),
-    }
-}
-
-/// The last of the steps that an answer tells of.
-#[derive(Clone, Copy)]
-pub(super) struct FinalStep<'a> {
-    /// The words for having reached it: `known to all`.
-    pub words: &'a str,
-    pub metric: &'static str,
-    /// They give the slowest time, and the number of times that it never happened.
-    pub samples: &'a Samples,
-}
-
-/// An answer of steps that followed each other. `many` is the plural of the subject.
-pub(super) fn answer<'a>(
-    subject: &'static str,
-    many: &str,
-    report: &Report,
-    steps: impl IntoIterator<Item = Option<String>>,
-    final_step: FinalStep<'_>,
-) -> Answer<'a> {
-    let FinalStep { words: done, metric, samples: last } = final_step;
-    let (count, missing) = (last.count(), last.missing());
-    if count == 0 {
-        return Answer::default();
-    }
-    let steps: Vec<String> = steps.into_iter().flatten().collect();
-    let mut text = steps.join(", ") + &slowest(last);
-    let never = match (missing, count) {
-        (0, _) => String::new(),
-        (_, 1) => format!("never {done}"),
-        (n, all) if n == all => format!("none of {} ever {done}", number(all)),
-        (n, all) => format!("{} of {} never {done}", number(n), number(all)),
-    };
-    if !never.is_empty() && !text.is_empty() {
-        text += "; ";
-    }
-    text += &never;
-    if missing == 0 && count != report.runs.len() as u64 {
-        text = format!("{} {many}: {text}", number(count));
-    }
-    let tone = if missing > 0 { Tone::Bad } else { Tone::Plain };
-    Answer {
-        subject,
-        metric,
-        tone,
-        sentences: vec![text],
-        samples: last.finite().to_vec(),
-        ..Answer::default()
-    }
-}
-
-/// A further sentence: `the call returned after 1.2 s (slowest 3 s)`.
-pub(super) fn after_with_slowest(what: &str, times: &Samples) -> Option<String> {
-    Some(after(what, times)? + &slowest(times))
+/// Formats a time as `median 1.2s NOTE (max 3s)`. Returns `None` without a finite median.
+pub(super) fn median_and_max(times: &Samples, note: &str) -> Option<String> {
+    let median = time(times.percentile(MEDIAN)?);
+    let max = times.max().map(time).filter(|max| *max != median);
+    let max = max.map(|max| format!(" (max {max})")).unwrap_or_default();
+    Some(format!("median {median} {note}{max}"))
 }

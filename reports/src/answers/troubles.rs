@@ -1,103 +1,146 @@
-//! Answers about what went wrong, each with its cases.
+//! Results that count problems, each with its individual cases.
 
 use wavetank_sim_core::{metrics::metric, outcome::Unit};
 
 use super::{
-    Answer, Tone, TroubleCases, cases, count, counter, number,
-    times::{after_with_slowest, samples},
+    Answer, FALSE_POSITIVE_RATE, Tone, TroubleCases, cases, count, counter, number,
+    times::{median_and_max, samples},
 };
 use crate::{
+    judge::is_overdispersed,
     report::Report,
-    units::{brief, plural, uncapitalized},
+    units::{brief, plural},
 };
 
-/// Counters of live, reachable members that a message never reached: metric, subject, and the words
-/// after "never".
-const MISSED: [(&str, &str, &str); 7] = [
-    ("missed", "Missed news", "got a change"),
-    ("event.missed", "Lost events", "heard an event"),
-    ("query.missed", "Lost queries", "heard a query"),
-    ("broadcast.missed", "Lost broadcasts", "got a broadcast"),
-    ("direct.missed", "Lost messages", "got a message to it alone"),
-    ("silences.missed", "Lost silences", "got a silence"),
-    ("ring.missed", "Lost changes", "got a change of the ring"),
+/// The wording for a counter of problems.
+#[derive(Clone, Copy)]
+struct Problem {
+    metric: &'static str,
+    subject: &'static str,
+    /// The singular name, for the verdict.
+    noun: &'static str,
+    /// A description of one occurrence.
+    meaning: &'static str,
+}
+
+const POST_PARTITION: Problem = Problem {
+    metric: "stale_deaths.records",
+    subject: "Post-partition",
+    noun: "post-partition false positive",
+    meaning: "false positives after a partition or restart",
+};
+
+/// Problems whose individual cases are not recorded.
+const WITHOUT_CASES: [Problem; 4] = [
+    Problem {
+        metric: "notifications.missed",
+        subject: "Lost alerts",
+        noun: "lost alert",
+        meaning: "an alert group triggered no notification",
+    },
+    Problem {
+        metric: "notifications.silenced",
+        subject: "Ignored silences",
+        noun: "ignored silence",
+        meaning: "a notification was sent despite a silence",
+    },
+    Problem {
+        metric: "ring.unhealthy",
+        subject: "Falsely unhealthy",
+        noun: "falsely unhealthy instance",
+        meaning: "a node saw a running instance as unhealthy",
+    },
+    Problem {
+        metric: "ring.gone",
+        subject: "Leftover instances",
+        noun: "leftover ring instance",
+        meaning: "a stopped instance was still in the ring at the end",
+    },
 ];
 
-/// Other counters of troubles: metric, subject, and the sentence for one and for many.
-const OTHER_TROUBLES: [(&str, &str, &str, &str); 7] = [
-    (
-        "stale_deaths.records",
-        "Stale deaths",
-        "once a cut or restart got a reachable member declared dead",
-        "{n} times a cut or restart got a reachable member declared dead",
-    ),
-    (
-        "endpoints.missed",
-        "Unknown containers",
-        "one live, reachable node never got a container of its network",
-        "{n} times a live, reachable node never got a container of its network",
-    ),
-    (
-        "endpoints.stale",
-        "Stale DNS",
-        "once DNS at a node gave a container that was gone or out of reach",
-        "{n} times DNS at a node gave a container that was gone or out of reach",
-    ),
-    (
-        "endpoints.lost",
-        "Gaps in DNS",
-        "once DNS at a node no longer gave a container that was there",
-        "{n} times DNS at a node no longer gave a container that was there",
-    ),
-    (
-        "left_as_failed",
-        "Lost leaves",
-        "one leave was recorded as a failure by somebody",
-        "{n} leaves were recorded as failures by somebody",
-    ),
-    (
-        "stuck_leaving",
-        "Stuck leaves",
-        "one running member was still held leaving at the end",
-        "{n} running members were still held leaving at the end",
-    ),
-    (
-        "name_conflicts",
-        "Name clashes",
-        "one alive message was refused, since its name was held at another address",
-        "{n} alive messages were refused, since their names were held at another address",
-    ),
+/// Problems whose individual cases are recorded.
+const WITH_CASES: [Problem; 13] = [
+    Problem {
+        metric: "missed",
+        subject: "Missed updates",
+        noun: "missed update",
+        meaning: "a live, reachable node never received an update",
+    },
+    Problem {
+        metric: "event.missed",
+        subject: "Missed events",
+        noun: "missed event",
+        meaning: "a live, reachable node never received an event",
+    },
+    Problem {
+        metric: "query.missed",
+        subject: "Missed queries",
+        noun: "missed query",
+        meaning: "a live, reachable node never received a query",
+    },
+    Problem {
+        metric: "broadcast.missed",
+        subject: "Missed broadcasts",
+        noun: "missed broadcast",
+        meaning: "a live, reachable node never received a broadcast",
+    },
+    Problem {
+        metric: "direct.missed",
+        subject: "Lost messages",
+        noun: "lost message",
+        meaning: "a live, reachable node missed a direct message",
+    },
+    Problem {
+        metric: "silences.missed",
+        subject: "Missed silences",
+        noun: "missed silence",
+        meaning: "a live, reachable node never received a silence",
+    },
+    Problem {
+        metric: "ring.missed",
+        subject: "Missed ring changes",
+        noun: "missed ring change",
+        meaning: "a live, reachable node missed a ring change",
+    },
+    Problem {
+        metric: "endpoints.missed",
+        subject: "Missed containers",
+        noun: "missed container",
+        meaning: "a live, reachable node never learned of a container",
+    },
+    Problem {
+        metric: "endpoints.stale",
+        subject: "Stale DNS",
+        noun: "stale DNS record",
+        meaning: "container gone or unreachable",
+    },
+    Problem {
+        metric: "endpoints.lost",
+        subject: "Missing from DNS",
+        noun: "missing DNS record",
+        meaning: "running container",
+    },
+    Problem {
+        metric: "left_as_failed",
+        subject: "Missed leaves",
+        noun: "missed leave",
+        meaning: "a node recorded a graceful leave as a failure",
+    },
+    Problem {
+        metric: "stuck_leaving",
+        subject: "Stuck leaving",
+        noun: "stuck leave",
+        meaning: "a running node was still marked leaving at the end",
+    },
+    Problem {
+        metric: "name_conflicts",
+        subject: "Name conflicts",
+        noun: "name conflict",
+        meaning: "alive message rejected: name in use at another address",
+    },
 ];
 
-/// Counters of troubles whose cases are not listed, as [`OTHER_TROUBLES`].
-const WITHOUT_CASES: [(&str, &str, &str, &str); 4] = [
-    (
-        "notifications.missed",
-        "Lost alerts",
-        "nobody was notified of one group of alerts",
-        "nobody was notified of {n} groups of alerts",
-    ),
-    (
-        "notifications.silenced",
-        "Unmuted pages",
-        "one notification was sent although a silence mutes it",
-        "{n} notifications were sent although a silence mutes them",
-    ),
-    (
-        "ring.unhealthy",
-        "Held unhealthy",
-        "once a member held a running instance unhealthy",
-        "{n} times a member held a running instance unhealthy",
-    ),
-    (
-        "ring.gone",
-        "Left in ring",
-        "one instance of a gone process was in the ring at the end",
-        "{n} instances of gone processes were in the ring at the end",
-    ),
-];
-
-/// The metric under which the cases of a metric are listed.
+/// Returns the metric under which the cases of `metric` are recorded.
 pub(super) fn case_metric(metric: &str) -> &str {
     match metric {
         "false_positives.records"
@@ -110,101 +153,88 @@ pub(super) fn case_metric(metric: &str) -> &str {
 
 const FALSE_POSITIVES: &str = "false_positives.episodes";
 
-/// An answer for each kind of trouble that occurred, and always one about false deaths.
+/// Returns the false-positive count and rate, and one result for each problem that occurred.
 pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
-    let trouble = |name, subject, one: &str, many: &str| {
-        let count = count(report, name);
-        let mut sentence = match count {
-            0 => return Answer::default(),
-            1 => one.to_owned(),
-            n => many.replace("{n}", &number(n)),
-        };
-        let time = format!("{name}.time");
-        let time = metric(&time)
-            .and_then(|_| after_with_slowest(", right again", &samples(report, &time)));
-        sentence.extend(time);
-        answer(report, name, count, subject, vec![sentence])
-    };
-    let missed = MISSED.map(|(metric, subject, what)| {
-        let never = format!("live, reachable member never {what}");
-        trouble(metric, subject, &format!("one {never}"), &format!("{{n}} times a {never}"))
-    });
-    let [stale, others @ ..] =
-        OTHER_TROUBLES.map(|(metric, subject, one, many)| trouble(metric, subject, one, many));
-    let without_cases = WITHOUT_CASES.map(|(metric, subject, one, many)| Answer {
-        trouble: None,
-        ..trouble(metric, subject, one, many)
-    });
-    let all = [false_positives(report), stale, flapping(report)].into_iter().chain(without_cases);
-    all.chain(missed).chain(others).collect()
+    let mut answers = vec![
+        false_positives(report),
+        false_positive_rate(report),
+        POST_PARTITION.answer(report),
+        flapping(report),
+    ];
+    answers.extend(WITHOUT_CASES.map(|problem| Answer { trouble: None, ..problem.answer(report) }));
+    answers.extend(WITH_CASES.map(|problem| problem.answer(report)));
+    answers
 }
 
-/// An answer with the cases behind its count.
-fn answer<'a>(
-    report: &'a Report,
-    metric: &'static str,
-    count: u64,
-    subject: &'static str,
-    sentences: Vec<String>,
-) -> Answer<'a> {
-    if count == 0 {
-        return Answer { subject, metric, tone: Tone::Good, sentences, ..Answer::default() };
+impl Problem {
+    /// Returns the result, which is empty if the problem never occurred.
+    fn answer(self, report: &Report) -> Answer<'_> {
+        let count = count(report, self.metric);
+        if count == 0 {
+            return Answer::default();
+        }
+        let mut text = format!("{} ({})", number(count), self.meaning);
+        let time = metric(&format!("{}.time", self.metric));
+        if let Some(time) = time.and_then(|m| median_and_max(&samples(report, m.name), "to fix")) {
+            text += &format!("; {time}");
+        }
+        with_cases(Answer::new(self.subject, self.metric, text), report, self.noun)
     }
-    let cases = cases::find(report, metric);
-    // These metrics count each case once; the others count its observers.
-    let once = [FALSE_POSITIVES, "left_as_failed", "stuck_leaving"].contains(&metric);
+}
+
+/// Marks a result as a problem and attaches its cases, unless its counter is 0.
+fn with_cases<'a>(answer: Answer<'a>, report: &'a Report, noun: &'static str) -> Answer<'a> {
+    let count = count(report, answer.metric);
+    if count == 0 {
+        return Answer { tone: Tone::Good, ..answer };
+    }
+    let cases = cases::find(report, answer.metric);
+    // These metrics count each case once. The others count each observer.
+    let once = [FALSE_POSITIVES, "left_as_failed", "stuck_leaving"].contains(&answer.metric);
     let listed: u64 = cases.iter().map(|c| if once { 1 } else { c.incident.count }).sum();
-    // Reports without lists of cases, such as the points of a sweep, have no unlisted ones either.
+    // Reports without case lists, such as the points of a sweep, have no unlisted cases either.
     let unlisted: u64 = report.runs.iter().map(|run| run.unlisted.troubles).sum();
     let unlisted = unlisted.min(count.saturating_sub(listed));
-    Answer {
-        subject,
-        metric,
-        tone: Tone::Bad,
-        sentences,
-        trouble: Some(TroubleCases { cases, unlisted }),
-        problem: Some(format!("{} {}", uncapitalized(subject), number(count))),
-        ..Answer::default()
-    }
+    Answer { trouble: Some(TroubleCases { noun, cases, unlisted }), ..answer }
+        .with_problem(count, noun)
 }
 
 fn false_positives(report: &Report) -> Answer<'_> {
     let Some(c) = counter(report, FALSE_POSITIVES) else { return Answer::default() };
-    let hours = |hours: f64| brief(hours, Unit::Count);
-    let node_hours = |value: f64| plural(hours(value), "node-hour");
-    let exposure = node_hours(c.exposure_node_hours);
-    let often = |rate: f64| match rate {
-        rate if rate > 1.0 => format!("{} per node-hour", hours(rate)),
-        rate => format!("once in {}", node_hours(1.0 / rate)),
-    };
-    let (who, cut) = false_positive_scope(report, c.count);
-    let mut sentences = Vec::new();
-    match c.count {
-        0 => {
-            sentences.push(format!("no {who} was declared dead in {exposure}{cut}"));
-            let bound = c.rate_ci95[1].filter(|bound| *bound > 0.0);
-            sentences.extend(
-                bound.map(|bound| format!("so it happens at most {} (95 %)", often(bound))),
-            );
-        }
-        1 => sentences.push(format!("once a {who} was declared dead, in {exposure}{cut}")),
-        n => sentences.push(format!(
-            "{} times a {who} was declared dead, {}{cut}",
-            number(n),
-            often(c.rate_per_node_hour)
-        )),
-    }
-    sentences.extend(impaired(report));
+    let exposure = plural(brief(c.exposure_node_hours, Unit::Count), "node-hour");
+    let text =
+        format!("{} in {exposure}{}", number(c.count), false_positive_scope(report, c.count));
+    let mut answer = Answer::new("False positives", FALSE_POSITIVES, text);
+    answer.sentences.extend(impaired(report));
     let refuted = count(report, "refutations");
     if refuted > 0 {
-        let refuted = number(refuted);
-        sentences.push(format!("{refuted} times one heard that it was suspected, and refuted it"));
+        answer.sentences.push(format!("refuted suspicions: {}", number(refuted)));
     }
-    answer(report, FALSE_POSITIVES, c.count, "False deaths", sentences)
+    with_cases(answer, report, "false positive")
 }
 
-/// How often members that are cut off to the end were held dead and taken back, as behind a firewall
-/// that lets nothing in. Such deaths are neither false nor stale, and no heal tells of them.
+/// Returns the false positives per node-hour with a 95% confidence interval. The result is never
+/// empty.
+fn false_positive_rate(report: &Report) -> Answer<'_> {
+    let answer = |text| Answer::new(FALSE_POSITIVE_RATE, FALSE_POSITIVES, text);
+    let Some(c) = counter(report, FALSE_POSITIVES).filter(|c| c.exposure_node_hours > 0.0) else {
+        return answer("not measured".to_owned());
+    };
+    let view = report.metric(FALSE_POSITIVES);
+    let interval =
+        if is_overdispersed(&view) { view.rate_interval_from_runs() } else { c.rate_ci95 };
+    let rate = |rate: f64| brief(rate.max(0.0), Unit::Count);
+    let interval = match interval {
+        [_, Some(high)] if c.count == 0 => format!(" (95% upper bound: {})", rate(high)),
+        [Some(low), Some(high)] => format!(" (95% CI: {} to {})", rate(low), rate(high)),
+        _ => String::new(),
+    };
+    answer(format!("{} per node-hour{interval}", rate(c.rate_per_node_hour)))
+}
+
+/// Reports how often permanently partitioned nodes were marked dead and then alive again, as happens
+/// behind a firewall that blocks inbound traffic. Neither the false-positive metrics nor `heal` show
+/// this.
 fn flapping(report: &Report) -> Answer<'_> {
     let counted_deaths =
         count(report, "false_positives.records") + count(report, "stale_deaths.records");
@@ -213,48 +243,36 @@ fn flapping(report: &Report) -> Answer<'_> {
     if !is_cut || resurrections <= counted_deaths {
         return Answer::default();
     }
-    let times = if resurrections == 1 {
-        "once".to_owned()
-    } else {
-        format!("{} times", number(resurrections))
-    };
-    Answer {
-        subject: "Flapping",
-        metric: "resurrections",
-        tone: Tone::Bad,
-        sentences: vec![format!("{times} a member that was held dead was taken back")],
-        problem: Some(format!("flapping {}", number(resurrections))),
-        ..Answer::default()
-    }
+    let text = format!("{} (a node was marked dead, then alive again)", number(resurrections));
+    Answer::new("Flapping", "resurrections", text).with_problem(resurrections, "flap")
 }
 
-/// Whom an answer about so many false deaths means, and which deaths it leaves out: members on the
-/// other side of a cut cannot be told from dead ones.
-fn false_positive_scope(report: &Report, false_positives: u64) -> (&'static str, &'static str) {
-    const REACHABLE: &str = "running, reachable member";
-    // A loss of 100 % cuts, too, and counts in no `packets.cut`.
+/// Returns a remark on what the false-positive count covers. A partitioned node is
+/// indistinguishable from a dead one, so marking it dead does not count.
+fn false_positive_scope(report: &Report, false_positives: u64) -> &'static str {
+    // 100% packet loss also partitions the cluster, but is not counted in `packets.cut`.
     let was_cut = count(report, "packets.cut") > 0 || samples(report, "heal").count() > 0;
-    // Of a cut by settings, or one that loses everything to the end, only untrue member lists tell,
-    // and members that come back from the dead.
+    // A partition caused by settings, or by 100% loss that lasts until the end, shows up only as
+    // missing convergence or as resurrections.
     let may_have_been_cut =
         samples(report, "convergence").missing() > 0 || count(report, "resurrections") > 0;
     match count(report, "stale_deaths.records") {
-        _ if was_cut => (REACHABLE, "; deaths due to a cut are not counted"),
-        _ if false_positives > 0 => ("running member", ""),
-        1.. => (REACHABLE, "; stale deaths are not counted"),
-        0 if may_have_been_cut => (REACHABLE, ""),
-        0 => ("running member", ""),
+        _ if was_cut => " (excludes partitioned nodes)",
+        _ if false_positives > 0 => " (a running node was declared dead)",
+        1.. => " (excludes post-partition cases)",
+        0 if may_have_been_cut => " (reachable nodes only)",
+        0 => "",
     }
 }
 
-/// A sentence about false deaths whose subject or observer had been frozen, slow, down or of a
-/// wrong clock: these say less about the settings.
+/// Describes the false positives that involved an impaired node, which say less about the settings.
 fn impaired(report: &Report) -> Option<String> {
     let all = count(report, "false_positives.records");
     let impaired = all.saturating_sub(count(report, "false_positives.records.unimpaired"));
     (impaired > 0).then(|| {
         let (some, all) = (number(impaired), number(all));
-        let what = "frozen, slow, down or of a wrong clock";
-        format!("at {some} of {all} records one of the two had been {what}")
+        format!(
+            "{some} of {all} records involved a node that was paused, slow, down or had clock skew"
+        )
     })
 }

@@ -1,44 +1,45 @@
-//! The headline with which a page about runs begins.
+//! The headline at the top of an HTML run report.
 
 use serde::Serialize;
 
 use crate::terminal::Tone;
 
-/// A sentence in three parts, of which the middle one is the finding.
+/// A one-sentence result, split into three parts so that the finding can be highlighted.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Headline {
-    /// Whether it is good or bad news.
+    /// Whether the finding is good, bad or neutral.
     pub tone: Tone,
-    /// The words before the finding; ends with a space, or is empty.
+    /// The text before the finding. Either empty or ends with a space.
     pub before: String,
     /// The finding.
     pub finding: String,
-    /// The rest of the sentence, with the full stop.
+    /// The rest of the sentence, including the final period.
     pub after: String,
-    /// The uncertainty of the finding, in a sentence; may be empty.
+    /// A sentence about the uncertainty of the finding. May be empty.
     #[serde(rename = "sure")]
     pub uncertainty: String,
-    /// The metric on which it rests.
+    /// The metric that the finding is based on.
     #[serde(rename = "figure")]
     pub basis: MetricByRun,
 }
 
-/// A metric, run by run.
+/// The per-run values of a metric.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct MetricByRun {
-    /// Its name.
+    /// The metric name.
     pub metric: &'static str,
-    /// The subject of the answer, if only its samples are meant: see [`crate::answers::only_about`].
+    /// The label of the result, if only its samples are included. See
+    /// [`crate::answers::only_about`].
     pub subject: &'static str,
-    /// What it means.
+    /// The metric's description.
     pub help: &'static str,
-    /// Its unit, as files name it.
+    /// The unit, as written in report files.
     pub unit: &'static str,
-    /// All runs in a few words: `9.4 s`, `never in 8 of 20 runs`, `15 times`.
+    /// A summary of all runs, such as `9.4s`, `never in 8 of 20 runs` or `15 times`.
     pub words: String,
-    /// The seed and the worst value of each run that has the metric; `None` if a sample never
-    /// happened.
+    /// The seed and worst value of each run that has the metric. The value is `None` if a sample is
+    /// missing.
     pub runs: Vec<(u64, Option<f64>)>,
-    /// The seed of the run with the worst value, the lowest of equals; `None` without runs.
+    /// The lowest seed with the worst value, or `None` if there are no runs.
     pub worst: Option<u64>,
 }

@@ -1,6 +1,6 @@
-//! A document as one HTML file, which needs no network and can be read without scripts.
+//! Renders a document as a single HTML file that works offline and without JavaScript.
 //!
-//! `template.html` beside this file lays it out; everything that comes from a scenario is escaped.
+//! The layout is in `template.html`. All text that comes from a scenario is escaped.
 
 use std::borrow::Cow;
 
@@ -19,8 +19,8 @@ const STYLE: &str = include_str!("style.css");
 const START_PLAYER_SCRIPT: &str = "new Player(document.getElementById(\"player\"))\
     .show(JSON.parse(document.getElementById(\"replay\").textContent));\n";
 
-/// The page, with these plots in this order, and JSON for programs. Pages about runs begin with a
-/// headline and, if there is one, a replay.
+/// Renders the page with the given plots and embedded JSON. For run reports, `opening` provides the
+/// headline and an optional replay.
 pub(super) fn render(
     document: &Document,
     plots: &[Plot],
@@ -39,7 +39,7 @@ pub(super) fn render(
     environment.add_filter("head_parts", head_parts);
     environment.add_filter("figure_in_words", figure_in_words);
     environment.add_filter("keep_units", keep_units);
-    // The ending `.html` of the name turns escaping on.
+    // The `.html` extension enables escaping.
     environment.add_template("page.html", TEMPLATE).expect("the template is valid");
     let template = environment.get_template("page.html").expect("the template was just added");
     let safe = |text: &str| Value::from_safe_string(text.to_owned());
@@ -52,7 +52,7 @@ pub(super) fn render(
             svg => safe(&plot.untitled()),
         }
     };
-    // JSON that cannot end the script element around it.
+    // Escape JSON so that it cannot close the enclosing script element.
     let script_safe = |json: &str| safe(&sanitize_json(json).replace('<', "\\u003c"));
     let replay = opening.and_then(|(_, replay)| replay);
     let replay_json = replay.map(|r| serde_json::to_string(r).expect("a replay is plain data"));
@@ -75,7 +75,8 @@ pub(super) fn render(
     template.render(context).expect("the template fits the page")
 }
 
-/// The lines of a table cell: a value and its interval, or a figure in words and its name in files.
+/// Splits a table cell into lines: a value and its interval, or a metric's description and its
+/// name.
 fn cell_parts(text: Cow<'_, str>) -> Vec<String> {
     match (table::split_interval(&text), Figure::parse(&text)) {
         (Some((value, interval)), _) => vec![value, interval.replace("..", " to ")],
@@ -84,7 +85,8 @@ fn cell_parts(text: Cow<'_, str>) -> Vec<String> {
     }
 }
 
-/// The same for the head of a column. If it is a figure, its metric and aggregate are on two lines.
+/// Splits a column heading into lines. A heading can hold a metric and its aggregation on separate
+/// lines.
 fn head_parts(text: &str) -> Vec<String> {
     let text = text.trim_start_matches('>');
     let figure = text.replacen('\n', ":", 1);
@@ -92,13 +94,13 @@ fn head_parts(text: &str) -> Vec<String> {
     if parts.len() > 1 { parts } else { vec![text.replace('\n', " ")] }
 }
 
-/// A paragraph in which a figure at the start, such as `detection.all:med`, is replaced by words.
+/// Replaces a leading `metric:aggregation`, such as `detection.all:med`, with its description.
 fn figure_in_words(text: &str) -> String {
     let (figure, rest) = text.split_at(text.find(',').unwrap_or(text.len()));
     Figure::parse(figure).map_or_else(|_| text.to_owned(), |figure| full_name(&figure) + rest)
 }
 
-/// A text with no-break spaces between numbers and their units.
+/// Puts non-breaking spaces between numbers and their units.
 fn keep_units(text: Cow<'_, str>) -> String {
     let text = text.into_owned();
     let words: Vec<String> = words(&text).iter().map(|word| word.replace(' ', "\u{a0}")).collect();
@@ -154,21 +156,21 @@ mod tests {
             outcomes[0].counters.push(Counter { metric: "keys.failed", count });
             rendered(&Report::new(ScenarioInfo::default(), outcomes, &[]))
         };
-        let trouble = "<h3>Keys</h3><p>The key operation did not succeed at every member.</p>";
-        assert!(page(1).contains(trouble) && !page(0).contains("<h3>Keys</h3>"));
+        let trouble = "<h3>Key operations</h3><p>1 of 1 failed on at least one node.</p>";
+        assert!(page(1).contains(trouble) && !page(0).contains("<h3>Key operations</h3>"));
     }
 
     #[test]
     fn the_verdict_and_each_threshold_are_told_in_words_and_marks() {
         let thresholds = [("detection.first", "p(50) < 20s"), ("dissemination.t100", "max < 5s")];
         let page = rendered(&report("x", &thresholds));
-        assert!(page.contains("1 of 2 thresholds does not hold"), "missing samples fail a maximum");
+        assert!(page.contains("1 of 2 thresholds failed"), "missing samples fail a maximum");
         assert_eq!(
             (page.matches("✓").count(), page.matches("✗").count()),
             (1, 2),
             "a mark each, one for all"
         );
         let page = rendered(&report("x", &thresholds[..1]));
-        assert!(page.contains("The threshold holds"));
+        assert!(page.contains("1 of 1 threshold met"));
     }
 }

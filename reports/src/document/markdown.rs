@@ -1,12 +1,12 @@
-//! A document as Markdown that fits the comment of a pull request.
+//! Renders a document as Markdown that fits in a pull request comment.
 
 use std::fmt::Write;
 
 use super::{Block, Document, Section, Table, Visibility};
 
-/// Longest body of a comment on GitHub, in characters.
+/// The maximum length of a GitHub comment, in characters.
 const MAX_COMMENT_CHARS: usize = 65_535;
-/// Largest number of rows of a table; the others are in the files.
+/// The maximum number of table rows. The report files contain the rest.
 const MAX_ROWS: usize = 200;
 
 pub(super) fn render(document: &Document) -> String {
@@ -25,7 +25,7 @@ pub(super) fn render(document: &Document) -> String {
     let mut end = "";
     for part in sections.iter().filter(|s| s.visibility == Visibility::Folded) {
         if end.is_empty() {
-            out += "<details><summary>All that was measured</summary>\n\n";
+            out += "<details><summary>All metrics</summary>\n\n";
             end = "</details>\n\n";
         }
         section(&mut out, part, file);
@@ -75,7 +75,7 @@ fn section(out: &mut String, section: &Section, file: &str) {
 }
 
 impl Table {
-    /// As Markdown; its lines end with line feeds.
+    /// Renders the table as Markdown, ending with a newline.
     pub fn markdown(&self) -> String {
         let head = self.head.iter().map(|head| escape(head.trim_start_matches('>')));
         let side = |i| if self.is_numeric(i) { "--:|" } else { "---|" };
@@ -90,8 +90,8 @@ impl Table {
     }
 }
 
-/// A text on one line that Markdown shows unchanged: `@` notifies nobody, and addresses are not
-/// linked.
+/// Escapes text so that Markdown shows it literally on one line, without mentions or automatic
+/// links.
 fn escape(text: &str) -> String {
     let text = text.trim_start_matches(|c: char| c.is_whitespace() || c.is_control());
     let mut out = String::with_capacity(text.len());
@@ -121,8 +121,8 @@ fn escape(text: &str) -> String {
     out
 }
 
-/// Whether a character would start a list, a heading or a rule: `- a`, `1. a`, `===`. `before` is
-/// the text before it, `from` that from it on.
+/// Returns whether a character would start a list, heading or rule (`- a`, `1. a`, `===`). `before`
+/// is the preceding text, and `from` starts at the character.
 fn opens_a_block(before: &[u8], from: &[u8]) -> bool {
     let ends = |rest: Option<&u8>| rest.is_none_or(|b| matches!(b, b' ' | b'-' | b'='));
     match from[0] {
@@ -136,9 +136,9 @@ fn opens_a_block(before: &[u8], from: &[u8]) -> bool {
     }
 }
 
-/// Cuts a text at the last line that fits, with a note on which file has the rest.
+/// Truncates the output after the last line that fits, and names the file that has the full report.
 fn truncate(out: &mut String, limit: usize, file: &str) {
-    let note = format!("\n(cut here: the rest is in {file})\n\n");
+    let note = format!("\n(truncated; see {file} for the full report)\n\n");
     if out.chars().count() <= limit {
         return;
     }
@@ -172,6 +172,8 @@ mod tests {
         let mut out = "a line of ä\n".repeat(20_000);
         truncate(&mut out, 1000, "report.json");
         assert!(out.chars().count() <= 1000 && out.chars().count() > 980);
-        assert!(out.ends_with("a line of ä\n\n(cut here: the rest is in report.json)\n\n"));
+        assert!(
+            out.ends_with("a line of ä\n\n(truncated; see report.json for the full report)\n\n")
+        );
     }
 }

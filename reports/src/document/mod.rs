@@ -1,8 +1,8 @@
-//! The document model of all reports: sentences, tables, notes and commands under headings.
+//! The document model shared by all reports: sections of text, tables, notes and commands.
 //!
-//! Runs, sweeps, comparisons and searches are all made into a [`Document`], which one writer each
-//! turns into text, Markdown and HTML. The short screen on a terminal is not made from it, but by a
-//! module for each kind of report.
+//! Runs, sweeps, comparisons and searches each produce a [`Document`], which can be rendered as
+//! text, Markdown or HTML. Terminal summaries do not use this model; each kind of report has its
+//! own.
 
 mod headline;
 mod html;
@@ -18,49 +18,49 @@ use crate::{plots::Plot, replay::Replay, terminal::Tone};
 pub use headline::{Headline, MetricByRun};
 pub use table::{Cell, Table};
 
-/// A report for people.
+/// A human-readable report.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Document {
-    /// What it is about.
+    /// The title.
     pub title: String,
-    /// Whether the verdict is good or bad news.
+    /// Whether the verdict is good, bad or neutral.
     pub tone: Tone,
-    /// The result in a sentence without a full stop.
+    /// The overall result, as a sentence without a final period.
     pub verdict: String,
-    /// Facts for one line below the title.
+    /// Short facts, shown on one line below the title.
     pub facts: Vec<String>,
     /// The sections.
     pub sections: Vec<Section>,
-    /// What the report was made from, such as version and hash: names and values.
+    /// Provenance, such as the version and scenario hash, as name-value pairs.
     pub origin: Vec<(&'static str, String)>,
-    /// The file beside it that holds what tables leave out.
+    /// The name of the file that holds the rows omitted from tables.
     pub file: &'static str,
 }
 
 /// A section.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Section {
-    /// Its heading; may be empty.
+    /// The heading. May be empty.
     pub title: String,
-    /// Where it is shown.
+    /// The formats that show the section.
     pub visibility: Visibility,
-    /// Its content.
+    /// The content.
     pub blocks: Vec<Block>,
 }
 
-/// Where a section is shown.
+/// The formats that show a section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Visibility {
-    /// In Markdown and HTML. On a terminal the short screen shows the same in its own way.
+    /// Markdown and HTML. The terminal summary has its own layout for this content.
     NotInText,
-    /// In all formats.
+    /// All formats.
     Everywhere,
-    /// In all formats; folded where the format allows it.
+    /// All formats, collapsed where the format supports it.
     Folded,
-    /// Only on an HTML page.
+    /// HTML only.
     HtmlOnly,
-    /// Only on a terminal.
+    /// Text only.
     TextOnly,
 }
 
@@ -70,13 +70,13 @@ pub enum Visibility {
 pub enum Block {
     /// A paragraph.
     Text(String),
-    /// Small print, a line each.
+    /// Footnotes, one per line.
     Notes(Vec<String>),
-    /// Subjects, each with its tone and whole sentences.
+    /// Labeled results, each with a tone and complete sentences.
     Answers(Vec<(String, Tone, Vec<String>)>),
     /// A table.
     Table(Table),
-    /// The name of a language, and lines in it.
+    /// A code block: the language and the code.
     Code(&'static str, String),
 }
 
@@ -92,7 +92,7 @@ impl Block {
 }
 
 impl Document {
-    /// Adds a section without its empty blocks; if all are empty, there is no section.
+    /// Adds a section, dropping empty blocks. Does nothing if all blocks are empty.
     pub fn add(&mut self, visibility: Visibility, title: &str, mut blocks: Vec<Block>) {
         blocks.retain(|block| !block.is_empty());
         if !blocks.is_empty() {
@@ -100,17 +100,17 @@ impl Document {
         }
     }
 
-    /// As Markdown that fits the comment of a pull request.
+    /// Renders the document as Markdown that fits in a pull request comment.
     pub fn markdown(&self) -> String {
         sanitize_plain(&markdown::render(self)).into_owned()
     }
 
-    /// One self-contained page, with these plots and the report as JSON for programs.
+    /// Renders the document as a self-contained HTML page with the given plots and embedded JSON.
     pub fn html(&self, plots: &[Plot], json: &str) -> String {
         html::render(self, plots, json, None)
     }
 
-    /// The same, beginning with a headline and a run to be replayed.
+    /// Renders a self-contained HTML page that starts with a headline and an optional replay.
     pub(crate) fn html_of_runs(
         &self,
         plots: &[Plot],

@@ -1,4 +1,4 @@
-//! Tables: made once, and written as text, Markdown and HTML.
+//! Tables that can be rendered as text, Markdown or HTML.
 
 use serde::Serialize;
 use wavetank_sim_core::outcome::Unit;
@@ -13,19 +13,19 @@ use crate::{
     units::human_with_interval,
 };
 
-/// Least number of terminal columns for the numbers beside the names of their rows.
+/// The minimum number of terminal columns left for numbers next to the row labels.
 const MIN_NUMBERS_WIDTH: usize = 24;
 
 /// A cell.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Cell {
-    /// Its text; a value may be followed by its interval in parentheses.
+    /// The text. A value can be followed by its interval in parentheses.
     pub text: String,
-    /// Whether it is good or bad news, which gives its colour.
+    /// The tone, which determines the color.
     pub tone: Tone,
-    /// The number by which its column is sorted; `None` to sort by text.
+    /// The sort key, or `None` to sort by text.
     pub value: Option<f64>,
-    /// More information, for formats that can show it on demand.
+    /// Additional detail, for formats that can show it.
     pub help: String,
 }
 
@@ -42,23 +42,23 @@ impl From<&str> for Cell {
 }
 
 impl Cell {
-    /// A text with a tone.
+    /// Creates a text cell with a tone.
     pub fn new(text: impl Into<String>, tone: Tone) -> Self {
         Self { text: text.into(), tone, ..Self::default() }
     }
 
-    /// A number: its text for a reader, and its value for sorting.
+    /// Creates a numeric cell from its display text and sort key.
     pub fn number(text: impl Into<String>, value: f64) -> Self {
         Self { text: text.into(), value: Some(value.min(f64::MAX)), ..Self::default() }
     }
 
-    /// A value with its interval; an infinite one is shown as `never`.
+    /// Creates a cell for a value and its interval. An infinite value is shown as `never`.
     pub fn estimate(value: f64, interval: Interval<f64>, unit: Unit) -> Self {
         let finite = Some(value).filter(|value| value.is_finite());
         Self::number(human_with_interval(finite, interval, unit), value)
     }
 
-    /// A tick or a cross; an empty cell for `None`.
+    /// Creates a cell with a check mark or a cross, or an empty cell for `None`.
     pub fn passed(passed: Option<bool>) -> Self {
         match passed {
             Some(true) => Self::new("✓", Tone::Good),
@@ -67,14 +67,14 @@ impl Cell {
         }
     }
 
-    /// The same with a help text.
+    /// Sets the cell's help text.
     #[must_use]
     pub fn help(self, help: impl Into<String>) -> Self {
         Self { help: help.into(), ..self }
     }
 }
 
-/// Splits `12.3 (11.8..13.0) s` into the value with its unit and the interval.
+/// Splits `12.3 (11.8..13.0)s` into the value with its unit and the interval.
 pub(super) fn split_interval(text: &str) -> Option<(String, &str)> {
     let (value, rest) = text.split_once(" (")?;
     let (interval, unit) = rest.split_once(')')?;
@@ -84,23 +84,23 @@ pub(super) fn split_interval(text: &str) -> Option<(String, &str)> {
 /// A table.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Table {
-    /// The heads of the columns. One that begins with `>` marks a column of numbers; a line feed
-    /// begins a second line.
+    /// The column headings. A leading `>` marks a numeric column, and a newline starts a second
+    /// line.
     pub head: Vec<String>,
     /// The rows.
     pub rows: Vec<Vec<Cell>>,
-    /// Number of rows that were left out.
+    /// The number of omitted rows.
     pub more: u64,
 }
 
 impl Table {
-    /// A table with these heads.
+    /// Creates a table from headings and rows.
     pub fn new(head: &[&str], rows: impl IntoIterator<Item = Vec<Cell>>) -> Self {
         let head = head.iter().map(|head| (*head).to_owned()).collect();
         Self { head, rows: rows.into_iter().collect(), more: 0 }
     }
 
-    /// With no more rows than this.
+    /// Truncates the table to `rows` rows.
     #[must_use]
     pub fn at_most(mut self, rows: usize) -> Self {
         self.more += self.rows.len().saturating_sub(rows) as u64;
@@ -112,18 +112,18 @@ impl Table {
         self.head[column].starts_with('>')
     }
 
-    /// Number of columns that name a row, and are repeated in every group: those before the first
-    /// column of numbers.
+    /// Returns the number of label columns: those before the first numeric column. They are
+    /// repeated in every column group.
     fn label_columns(&self) -> usize {
         (0..self.head.len()).find(|i| self.is_numeric(*i)).unwrap_or(self.head.len())
     }
 
-    /// Whether all columns fit beside each other.
+    /// Returns whether all columns fit in `width`.
     pub fn fits(&self, width: usize) -> bool {
         self.widths().iter().map(|w| w + 2).sum::<usize>() <= width
     }
 
-    /// The table with its last column cut, so that each row fits one line.
+    /// Truncates the last column so that each row fits on one line.
     #[must_use]
     pub fn clipped_to(mut self, width: usize) -> Self {
         let widths = self.widths();
@@ -134,9 +134,10 @@ impl Table {
         self
     }
 
-    /// The table as text of at most `width` columns, indented by two. If it is too wide, intervals
-    /// are left out, then columns of numbers go into further groups below; a text at the end of a
-    /// row is wrapped.
+    /// Renders the table as text, indented by two and at most `width` columns wide.
+    ///
+    /// If the table is too wide, intervals are dropped first, and then numeric columns move to
+    /// additional groups below. Text in the last column is wrapped.
     pub fn text(&self, width: usize, color: bool) -> String {
         let mut table = self.clone();
         for cell in table.rows.iter_mut().flatten() {
@@ -155,7 +156,7 @@ impl Table {
         let names: usize = table.widths()[..label_columns].iter().map(|w| w + 2).sum();
         let mut below = TextPage::plain(width);
         if (2..table.head.len()).contains(&label_columns) && names + MIN_NUMBERS_WIDTH > width {
-            // The names are too long for columns: rows get numbers, and the names follow below.
+            // The labels are too long, so number the rows and list the labels below.
             let heads: Vec<String> = table.head.splice(..label_columns, [String::new()]).collect();
             for (i, row) in table.rows.iter_mut().enumerate() {
                 let number = (i + 1).to_string();
@@ -171,7 +172,7 @@ impl Table {
         table.column_groups_as_text(width, color) + &below.out
     }
 
-    /// [`Self::text`] without colours.
+    /// Renders the table like [`Self::text`], without colors.
     pub fn plain_text(&self, width: usize) -> String {
         self.text(width, false)
     }
@@ -209,7 +210,7 @@ impl Table {
         (0..self.head.len()).map(width).collect()
     }
 
-    /// The columns that stand beside each other, group by group.
+    /// Splits the columns into groups that each fit in `width`.
     fn column_groups(&self, widths: &[usize], width: usize) -> Vec<Vec<usize>> {
         let label_columns: Vec<usize> = (0..self.label_columns()).collect();
         let start: usize = widths[..label_columns.len()].iter().map(|w| w + 2).sum();
@@ -243,7 +244,7 @@ impl Table {
             let fill = " ".repeat(widths[i].saturating_sub(columns(text)));
             out.push_str("  ");
             if nth + 1 == group.len() && !self.is_numeric(i) && start + columns(text) > page.width {
-                // Wrapped beside the other columns, or below them if there is no room.
+                // Wrap next to the other columns, or below them if there is no room.
                 let beside = start + page.width / 4 <= page.width;
                 let indent = if beside { start } else { 6 };
                 let lines = wrap(text, page.width - indent).join(&format!("\n{:indent$}", ""));

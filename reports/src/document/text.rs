@@ -1,14 +1,13 @@
-//! Writes a document as text for a terminal, to be followed by the short screen.
+//! Renders a document as terminal text, to be printed before the summary.
 
 use super::{Block, Document, Visibility};
 use crate::terminal::{TextPage, Tone, style};
 
-/// Largest number of rows of a table; the others are in the files.
+/// The maximum number of table rows. The report files contain the rest.
 const MAX_ROWS: usize = 60;
 
 impl TextPage {
-    /// Writes the sections for a terminal, except for those that the short screen shows, and then
-    /// what the report was made from.
+    /// Writes the sections that the terminal summary does not cover, followed by the provenance.
     pub fn document(&mut self, document: &Document) {
         let is_shown = |visibility| {
             matches!(visibility, Visibility::Everywhere | Visibility::Folded | Visibility::TextOnly)

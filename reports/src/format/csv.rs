@@ -1,4 +1,4 @@
-//! CSV in long form, quoted as RFC 4180 says, with line feeds.
+//! Long-form CSV with RFC 4180 quoting and LF line endings.
 
 use std::{
     borrow::Cow,
@@ -24,15 +24,15 @@ pub(crate) struct ResultRow<'a> {
     subject: &'a str,
     observer: &'a str,
     time_ns: u64,
-    /// `None` if it never happened.
+    /// The value, or `None` for a missing sample.
     value: Option<Number>,
     unit: &'a str,
-    /// Number of samples with this value, if the run has them only in groups; else 1.
+    /// The number of samples with this value. Always 1 unless the samples are grouped.
     #[serde(skip)]
     pub count: u64,
 }
 
-/// The columns after seed and metric.
+/// Writes the columns that follow the seed and metric.
 impl fmt::Display for ResultRow<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [event, subject, observer] = [self.occurrence, self.subject, self.observer].map(quote);
@@ -41,8 +41,8 @@ impl fmt::Display for ResultRow<'_> {
     }
 }
 
-/// Calls `each` with every result, by metric and seed. Results without an origin get the time of
-/// the run's end.
+/// Calls `each` for every result, ordered by metric and seed. Results without an origin use the end
+/// time of the run.
 pub(crate) fn results(report: &Report, mut each: impl FnMut(&ResultRow<'_>)) {
     for metric in METRICS.iter() {
         for run in &report.runs {
@@ -83,8 +83,8 @@ pub(crate) fn results(report: &Report, mut each: impl FnMut(&ResultRow<'_>)) {
     }
 }
 
-/// `samples.csv`: every result of every run. If a run has samples only in groups, a last column has
-/// the number of samples of each row.
+/// Returns `samples.csv`, which lists every result of every run. If any run has grouped samples, an
+/// extra `count` column gives the number of samples in each row.
 pub fn samples(report: &Report) -> String {
     let mut metrics = report.runs.iter().flat_map(|run| run.metrics.values());
     let grouped = metrics.any(|metric| matches!(metric, RunMetric::Grouped(_)));
@@ -97,7 +97,7 @@ pub fn samples(report: &Report) -> String {
     out
 }
 
-/// `curves.csv`: every point of every curve; its time is since `at_ns`.
+/// Returns `curves.csv`, which lists every point of every curve. Times are relative to `at_ns`.
 pub fn curves(report: &Report) -> String {
     let mut out = String::from("curve,seed,event,subject,at_ns,time_ns,value\n");
     for (name, curves) in &report.curves {
@@ -112,8 +112,8 @@ pub fn curves(report: &Report) -> String {
     out
 }
 
-/// A field on one line, quoted if RFC 4180 demands it. A text that a spreadsheet would take for a
-/// formula gets an apostrophe before it.
+/// Formats a field on one line, quoted if RFC 4180 requires it. Text that a spreadsheet would treat
+/// as a formula is prefixed with an apostrophe.
 pub(crate) fn quote(field: &str) -> Cow<'_, str> {
     let field = sanitize_line(field);
     let number = || field[1..].chars().all(|c| c.is_ascii_alphanumeric() || ".%".contains(c));

@@ -1,7 +1,7 @@
-//! GitHub annotations: an error for each failed threshold, the settled ones first.
+//! GitHub annotations: one error for each failed threshold, settled verdicts first.
 //!
-//! GitHub shows at most ten annotations for each level and step; the others are written as plain
-//! lines, which are in the log.
+//! GitHub shows at most ten annotations per level and step, so further failures are written as
+//! plain log lines.
 
 use std::fmt::Write;
 
@@ -18,13 +18,13 @@ const MAX_ANNOTATIONS: usize = 10;
 pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
     let mut failed: Vec<(usize, &ThresholdVerdict)> =
         report.thresholds.iter().enumerate().filter(|(_, v)| !v.passed).collect();
-    // Stable: the order of the file within equals.
+    // The sort is stable, so ties keep their order from the scenario file.
     failed.sort_by_key(|(_, v)| !v.settled);
     let mut out = String::new();
     let name = one_line(&report.scenario.name);
     if !report.unfinished.is_empty() {
         let missing = escape_data(&report.unfinished.join("\n"));
-        let title = escape_property(&format!("{name}: unfinished"));
+        let title = escape_property(&format!("{name}: incomplete"));
         let _ = writeln!(out, "::error title={title}::{missing}");
     }
     let room = MAX_ANNOTATIONS - usize::from(!report.unfinished.is_empty());
@@ -48,10 +48,10 @@ pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
     }
     let _ = match (all, bad) {
         _ if !report.unfinished.is_empty() => {
-            writeln!(out, "wavetank {name}: unfinished, {bad} of {all} thresholds failed so far")
+            writeln!(out, "wavetank {name}: incomplete, {bad} of {all} thresholds failed so far")
         }
-        (0, _) => writeln!(out, "wavetank {name}: no thresholds"),
-        (_, 0) => writeln!(out, "wavetank {name}: {all} of {all} thresholds passed"),
+        (0, _) => writeln!(out, "wavetank {name}: no thresholds set"),
+        (_, 0) => writeln!(out, "wavetank {name}: {all} of {all} thresholds met"),
         _ => writeln!(out, "wavetank {name}: {bad} of {all} thresholds failed"),
     };
     out
@@ -81,17 +81,17 @@ fn message(report: &Report, verdict: &ThresholdVerdict) -> String {
     lines.join("\n")
 }
 
-/// The message of a workflow command, after its second `::`, escaped by GitHub's rules.
+/// Escapes the message of a workflow command (the part after the second `::`).
 pub(crate) fn escape_data(text: &str) -> String {
     sanitize_plain(text).replace('%', "%25").replace('\n', "%0A")
 }
 
-/// The value of a command's property.
+/// Escapes a property value of a workflow command.
 fn escape_property(text: &str) -> String {
     escape_data(&sanitize_line(text)).replace(':', "%3A").replace(',', "%2C")
 }
 
-/// A text for a line that is no workflow command.
+/// Sanitizes text for a log line that must not be parsed as a workflow command.
 pub(crate) fn one_line(text: &str) -> String {
     sanitize_line(text).into_owned()
 }

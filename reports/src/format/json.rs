@@ -1,5 +1,5 @@
-//! JSON: the report itself, with its answers in sentences. It is pretty-printed, but deep arrays
-//! stay on one line, so that curves are readable.
+//! The JSON format: the complete report, plus its main results as text. The output is
+//! pretty-printed, but deeply nested arrays stay on one line to keep curves readable.
 
 use serde::Serialize;
 use wavetank_sim_core::sanitize::sanitize_json;
@@ -10,7 +10,7 @@ use crate::{
     report::{OrderedMap, Report, Run, RunCurve, ScenarioInfo, Summary, ThresholdVerdict},
 };
 
-/// A report as it is written: its fields in their order, and `in_short`.
+/// The serialized form of a report: its fields in order, plus `in_short`.
 #[derive(Serialize)]
 struct ReportJson<'a> {
     schema: &'a str,
@@ -27,8 +27,8 @@ struct ReportJson<'a> {
     runs: &'a [Run],
 }
 
-/// The verdict and the answers in words. They are computed from the rest, so they are not read
-/// back.
+/// The verdict and main results as text. These are derived from the other fields and ignored when a
+/// report is read.
 #[derive(Serialize)]
 struct InShort<'a> {
     verdict: String,
@@ -68,9 +68,9 @@ fn in_short<'a>(report: &'a Report, options: &RenderOptions) -> InShort<'a> {
     InShort { verdict: verdict::sentence(report, &answers).1, next: next.collect(), answers }
 }
 
-/// Any data in the same layout.
+/// Serializes any value in the layout of `report.json`.
 pub(crate) fn pretty(data: &impl Serialize) -> String {
-    // Strings, numbers, arrays and objects with string keys: nothing that could fail.
+    // Serializing strings, numbers, arrays and string-keyed objects cannot fail.
     let compact = serde_json::to_string(data).unwrap_or_default();
     let mut out = String::with_capacity(compact.len() * 5 / 4);
     lay_out(&compact, &mut out);

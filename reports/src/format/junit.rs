@@ -1,7 +1,8 @@
-//! JUnit XML: one test case for each threshold over all runs, and one for each threshold and seed.
+//! JUnit XML: for each threshold, one test case over all runs and one per seed.
 //!
-//! The verdict is that over all runs. If a threshold holds over all runs but not for a single seed,
-//! that seed's case is skipped, not failed, so that the file and the exit code agree.
+//! The verdict over all runs is the one that counts. If a threshold passes overall but fails for
+//! one seed, that seed's test case is marked as skipped, so that the file agrees with the exit
+//! code.
 
 use std::fmt::Write;
 
@@ -16,7 +17,7 @@ use crate::{
 /// A `<testcase>` element.
 struct TestCase {
     name: String,
-    /// The element `<failure` or `<skipped`; empty if the threshold holds.
+    /// The `<failure>` or `<skipped>` element. Empty if the threshold passes.
     body: String,
 }
 
@@ -76,7 +77,7 @@ fn suite(name: &str, report: &Report) -> (String, [usize; 4]) {
     if errors > 0 {
         let _ = writeln!(
             out,
-            "    <testcase classname=\"{scenario}\" name=\"all runs are there\">\n      \
+            "    <testcase classname=\"{scenario}\" name=\"all runs completed\">\n      \
              <error type=\"unfinished\" message=\"{missing}\"/>\n    </testcase>"
         );
     }
@@ -119,7 +120,7 @@ fn cases(report: &Report, verdict: &ThresholdVerdict) -> Vec<TestCase> {
             (true, _) => None,
             (false, false) => Some(failure(&found, "")),
             (false, true) => {
-                let message = format!("{}; over all seeds it holds", expected(&found));
+                let message = format!("{}; the threshold passes over all seeds", expected(&found));
                 Some(format!("<skipped message=\"{message}\"/>"))
             }
         };
@@ -128,7 +129,7 @@ fn cases(report: &Report, verdict: &ThresholdVerdict) -> Vec<TestCase> {
     cases
 }
 
-/// Escapes for attributes and text, without the characters that XML 1.0 forbids.
+/// Escapes text for XML content and attributes, dropping characters that XML 1.0 forbids.
 fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {

@@ -1,4 +1,4 @@
-//! The formats of a report, each in a file of its own.
+//! The output formats of a report.
 
 pub(crate) mod csv;
 pub(crate) mod github;
@@ -20,14 +20,14 @@ pub use text::MAX_LINES;
 /// An output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Format {
-    /// For a terminal.
+    /// A summary for the terminal.
     #[default]
     Text,
-    /// The whole report, schema `wavetank.report/1`.
+    /// The complete report, with schema `wavetank.report/1`.
     Json,
-    /// Tables that fit a pull-request comment.
+    /// Markdown that fits in a pull request comment.
     Markdown,
-    /// Samples, counts and levels in long form.
+    /// Samples, counters and gauges as long-form CSV.
     Csv,
     /// JUnit XML, for CI.
     Junit,
@@ -67,33 +67,37 @@ impl FromStr for Format {
         let names = Self::ALL.map(|(name, _)| name);
         let hint =
             nearest(text, &names).map(|n| format!("did you mean `{n}`? ")).unwrap_or_default();
-        Err(format!("unknown format `{text}`; {hint}there are {}", names.join(", ")))
+        Err(format!("unknown format `{text}`; {hint}expected one of: {}", names.join(", ")))
     }
 }
 
-/// How and for whom a report is written.
+/// Options for rendering a report. A prefix names the format that an option applies to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RenderOptions {
-    /// Text: colours of a terminal.
+    /// Text: whether to use ANSI colors.
     pub color: bool,
-    /// Text: width in columns; 0 for the default of 80.
+    /// Text: the width in columns, or 0 for the default of 80.
     pub width: usize,
-    /// Text: whether all metrics stand before the answers.
+    /// Text: whether to print all metrics before the summary.
     pub full: bool,
-    /// Text: the run folder, which contains the pictures, if there is one.
+    /// Text: the results directory, if there is one.
     pub folder: Option<String>,
-    /// The words that name what ran for `wavetank run` and `wavetank trace`. Empty if no words can,
-    /// as for a scenario from a pipe; `None` for the `scenario.yaml` of the run folder. JSON always
-    /// names the latter if there is a folder, as it is the folder's `report.json`.
+    /// The arguments that identify the scenario in suggested `wavetank run` and `wavetank trace`
+    /// commands.
+    ///
+    /// Empty if no arguments can, as for a scenario read from a pipe. `None` means `scenario.yaml`
+    /// in the results directory. JSON always uses that file if there is a results directory,
+    /// because it is saved there as `report.json`.
     pub scenario: Option<Vec<String>>,
-    /// GitHub: path of the scenario file, relative to the repository.
+    /// GitHub: the path of the scenario file, relative to the repository root.
     pub file: Option<String>,
-    /// GitHub: the line of each threshold in that file, 0 when unknown.
+    /// GitHub: the line number of each threshold in the scenario file, or 0 if unknown.
     pub lines: Vec<u32>,
 }
 
 impl RenderOptions {
-    /// Where pictures are: a file in the run folder, or else the option that writes them.
+    /// Returns the path of `file` in the results directory, or `--out DIR` if there is no
+    /// directory.
     pub fn pictures(&self, file: &str) -> String {
         match &self.folder {
             Some(folder) => format!("{folder}/{file}"),
@@ -102,12 +106,13 @@ impl RenderOptions {
     }
 }
 
-/// Writes a report, with a line feed at the end. Names in the report cannot contain control codes
-/// of a terminal or commands of a CI runner; only the annotations of [`Format::Github`] are such
-/// commands.
+/// Renders a report, ending with a newline.
+///
+/// Names are sanitized so that they cannot inject terminal control codes or CI workflow commands.
+/// The only workflow commands in any output are the annotations of [`Format::Github`].
 pub fn render(report: &Report, format: Format, options: &RenderOptions) -> String {
     let (text, color) = match format {
-        // These have escapes of their own.
+        // These formats do their own escaping.
         Format::Json => return json::render(report, options),
         Format::Github => return github::render(report, options),
         Format::Text => (text::render(report, options), options.color),

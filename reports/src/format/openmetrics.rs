@@ -1,7 +1,7 @@
-//! OpenMetrics text: pooled metrics with the time of the run's end, and curves.
+//! OpenMetrics text: pooled metrics, timestamped with the end of the run, and curves.
 //!
-//! Every sample has a timestamp (seconds of simulated time since the start), so the text can be
-//! backfilled unchanged. Dots in names become underscores.
+//! Every sample has a timestamp in seconds of simulated time, so the output can be backfilled
+//! unchanged. Dots in metric names become underscores.
 
 use std::{collections::BTreeMap, fmt::Write};
 
@@ -15,7 +15,7 @@ pub(super) fn render(report: &Report) -> String {
     let mut out = String::new();
     for metric in METRICS.iter() {
         let Some(summary) = report.metrics.get(metric.name) else { continue };
-        // Each sample: suffix of the family's name, further labels, value.
+        // Each sample is a name suffix, extra labels and a value.
         let (kind, unit, samples) = match summary {
             Summary::Trend(t) => ("summary", "seconds", trend(report, metric.name, t)),
             Summary::Counter(c) => {
@@ -39,7 +39,7 @@ pub(super) fn render(report: &Report) -> String {
         }
     }
     if !report.thresholds.is_empty() {
-        let help = "whether the threshold holds over all runs";
+        let help = "whether the threshold passes over all runs";
         let family = head(&mut out, "threshold_passed", "gauge", "", help);
         for t in &report.thresholds {
             let labels = label(",metric", &t.metric) + &label(",expression", &t.expression);
@@ -54,7 +54,7 @@ pub(super) fn render(report: &Report) -> String {
             let mut labels = label(",event", &curve.occurrence)
                 + &label(",subject", &curve.subject)
                 + &label(",seed", &curve.seed.to_string());
-            // A member may do the same several times in one event, as when it starts containers.
+            // One event can produce several curves for the same node, as when it starts containers.
             let same: &mut u32 = series.entry(labels.clone()).or_default();
             *same += 1;
             if *same > 1 {
@@ -67,7 +67,7 @@ pub(super) fn render(report: &Report) -> String {
     out
 }
 
-/// Writes the head of a metric family and returns its name, which ends in the unit if it has one.
+/// Writes the metadata of a metric family and returns its name, including any unit suffix.
 fn head(out: &mut String, name: &str, kind: &str, unit: &str, help: &str) -> String {
     let family = if unit.is_empty() { name.to_owned() } else { format!("{name}_{unit}") };
     let _ = writeln!(out, "# TYPE {family} {kind}");
@@ -78,7 +78,7 @@ fn head(out: &mut String, name: &str, kind: &str, unit: &str, help: &str) -> Str
     family
 }
 
-/// The samples of a summary: quantiles if there are any, sum, and count.
+/// Returns the samples of a summary: quantiles (if there is data), sum and count.
 fn trend(report: &Report, name: &str, t: &TrendSummary) -> Vec<(&'static str, String, String)> {
     let infinite = || "+Inf".to_owned();
     let quantiles = [
@@ -99,10 +99,10 @@ fn trend(report: &Report, name: &str, t: &TrendSummary) -> Vec<(&'static str, St
     quantiles.chain(ends.map(|(ending, value)| (ending, String::new(), value))).collect()
 }
 
-/// The points of a curve.
+/// Writes the points of a curve.
 fn points(out: &mut String, series: &str, curve: &RunCurve) {
     for (i, (time, value)) in curve.points.iter().enumerate() {
-        // A series may have only one value for each timestamp: the last one is written.
+        // A series allows only one value per timestamp, so keep the last.
         if curve.points.get(i + 1).is_some_and(|next| next.0 == *time) {
             continue;
         }
@@ -118,7 +118,7 @@ fn escape(text: &str) -> String {
     text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }
 
-/// Nanoseconds as a decimal number of seconds, exact.
+/// Formats nanoseconds as exact decimal seconds.
 fn seconds(ns: impl Into<u128>) -> String {
     let ns: u128 = ns.into();
     let text = format!("{}.{:09}", ns / 1_000_000_000, ns % 1_000_000_000);

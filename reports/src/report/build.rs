@@ -1,7 +1,7 @@
-//! Makes a report from outcomes: first the runs, then everything that is pooled over them.
+//! Builds a report from run outcomes.
 //!
-//! Summaries and verdicts are made from [`Run`]s, not from outcomes, so that a report that was read
-//! from a file gives the same ones.
+//! Summaries and verdicts are computed from [`Run`]s instead of outcomes, so that a report read
+//! from a file gives the same results.
 
 use std::collections::BTreeMap;
 
@@ -30,20 +30,20 @@ pub(crate) const P99: Percent = Percent::thousandths(99_000);
 pub(crate) const P999: Percent = Percent::thousandths(99_900);
 
 impl Report {
-    /// Pools outcomes (in any order) and judges thresholds (in the order in which they are to be
-    /// shown).
+    /// Pools outcomes and evaluates thresholds. Outcomes can be in any order. Thresholds keep their
+    /// order.
     pub fn new(scenario: ScenarioInfo, outcomes: Vec<Outcome>, thresholds: &[Threshold]) -> Self {
         let runs = outcomes.into_iter().map(RunWithCurves::from).collect();
         Self::pool(scenario, runs, thresholds)
     }
 
-    /// The same from runs without curves.
+    /// Builds a report from runs without curves.
     pub fn from_runs(scenario: ScenarioInfo, runs: Vec<Run>, thresholds: &[Threshold]) -> Self {
         let bare = |run| RunWithCurves { run, curves: Vec::new() };
         Self::pool(scenario, runs.into_iter().map(bare).collect(), thresholds)
     }
 
-    /// The same from runs with their curves.
+    /// Builds a report from runs and their curves.
     pub fn pool(
         scenario: ScenarioInfo,
         mut runs: Vec<RunWithCurves>,
@@ -76,7 +76,7 @@ impl Report {
     }
 }
 
-/// A sentence about runs that ended before their time, if there are any.
+/// Describes the runs that ended early, if there are any.
 fn ended_early(runs: &[Run]) -> Option<String> {
     let ends =
         runs.iter().filter_map(|run| Some((run, run.happened.iter().find(|h| is_early_end(h))?)));
@@ -84,24 +84,22 @@ fn ended_early(runs: &[Run]) -> Option<String> {
     let (run, first) = ends.iter().min_by_key(|(_, end)| end.at)?;
     let at = units::brief(first.at as f64, Unit::Nanoseconds);
     Some(match (ends.len(), runs.len()) {
-        (1, 1) => format!("the run ended early, at {at}: {}", first.occurrence),
-        (1, all) => format!(
-            "1 of {all} runs ended early, that of seed {} at {at}: {}",
-            run.seed, first.occurrence
-        ),
+        (1, 1) => format!("the run ended early at {at}: {}", first.occurrence),
+        (1, all) => {
+            format!("1 of {all} runs ended early (seed {} at {at}): {}", run.seed, first.occurrence)
+        }
         (n, all) => {
-            format!("{n} of {all} runs ended early, the first at {at}: {}", first.occurrence)
+            format!("{n} of {all} runs ended early (first at {at}): {}", first.occurrence)
         }
     })
 }
 
-/// Whether an entry stands for the early end of a run. Its `occurrence` is then the reason, not a
-/// name.
+/// Returns whether an event marks the early end of a run. If so, its `occurrence` holds the reason.
 pub(super) fn is_early_end(happened: &PerformedEntry) -> bool {
     happened.verb == "end"
 }
 
-/// BLAKE3 over the run digests, one a line, in the order of seeds.
+/// Returns the BLAKE3 hash of the run digests, one per line, in seed order.
 fn combined_digest(runs: &[Run]) -> String {
     let mut hasher = blake3::Hasher::new();
     for run in runs {
@@ -163,7 +161,7 @@ impl From<Outcome> for RunWithCurves {
     }
 }
 
-/// A metric over all runs; `None` if no run has it.
+/// Summarizes a metric over all runs. Returns `None` if no run has it.
 fn summary(report: &Report, metric: &'static Metric) -> Option<Summary> {
     if !report.runs.iter().any(|r| r.metrics.get(metric.name).is_some()) {
         return None;
@@ -207,15 +205,12 @@ fn trend_notes(view: &MetricView<'_>) -> Vec<String> {
     let n = view.sorted().count();
     let mut notes = Vec::new();
     if view.is_grouped() {
-        notes.push(
-            "so many samples are kept in groups; what lies between the ends can be off by 0.4 %"
-                .into(),
-        );
+        notes.push("samples are bucketed, so percentiles can be off by up to 0.4%".into());
     }
     if let Some(error) = view.rank_error() {
         let percent = units::human(error * 100.0, Unit::Count);
         notes.push(format!(
-            "nodes stopped while changes spread; the share reached can be off by {percent} %"
+            "nodes stopped during dissemination, so the fraction reached can be off by {percent}%"
         ));
     }
     if view.sorted().missing() > 0 {
@@ -223,9 +218,9 @@ fn trend_notes(view: &MetricView<'_>) -> Vec<String> {
         let answers = ["query.ack.time", "query.response.time"].contains(&view.metric().name);
         let missing = view.sorted().missing();
         notes.push(if answers {
-            format!("{missing} of {n} late or missing; they count as infinite")
+            format!("{missing} of {n} late or missing (counted as infinite)")
         } else {
-            format!("{missing} of {n} never happened; they count as infinite")
+            format!("{missing} of {n} never completed (counted as infinite)")
         });
     }
     let few: Vec<Percent> =
@@ -233,23 +228,23 @@ fn trend_notes(view: &MetricView<'_>) -> Vec<String> {
     if let Some((first, needed)) = few.first().and_then(|&p| Some((p, order::min_samples(p)?))) {
         let names: Vec<String> = few.iter().map(|p| format!("p{p}")).collect();
         notes.push(format!(
-            "too few samples to tell {} from the maximum; p{first} takes {needed}",
+            "too few samples to estimate {} (p{first} needs {needed})",
             names.join(", ")
         ));
     }
     notes
 }
 
-/// Whether fewer than one of `n` samples is expected above the percentile, so that it depends on
-/// the maximum.
+/// Returns whether fewer than one of `n` samples is expected above the percentile, which makes it
+/// depend on the maximum.
 pub(crate) fn depends_on_maximum(n: u64, p: Percent) -> bool {
     let above = u128::from(n) * u128::from(Percent::WHOLE - p.numerator());
     n > 0 && p.numerator() < Percent::WHOLE && above < u128::from(Percent::WHOLE)
 }
 
 fn counter(view: &MetricView<'_>) -> CounterSummary {
-    // Only false beliefs are expected to be independent events, not what machines and network
-    // count.
+    // Only membership errors are expected to be independent events. Machine and network counters
+    // are not.
     const BELIEFS: [&str; 6] =
         ["false_positives", "stale_deaths", "suspicions", "refutations", "resurrections", "missed"];
     let of_beliefs = BELIEFS.iter().any(|name| view.metric().name.starts_with(name));

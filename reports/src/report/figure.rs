@@ -1,7 +1,7 @@
-//! A figure: an aggregate of a metric, written `METRIC:AGG` as in `detection.all:p(99)`.
+//! A metric with an aggregation, written `METRIC:AGG`, as in `detection.all:p99`.
 //!
-//! Sweeps tabulate figures, comparisons test them, searches optimise them. A figure is computed
-//! from the same pooled samples as the verdict of a threshold with that aggregate.
+//! Sweeps tabulate these values, comparisons test them and searches optimize them. They are
+//! computed from the same pooled samples as a threshold with that aggregation.
 
 use std::fmt;
 
@@ -17,20 +17,20 @@ use crate::{
     stats::{Interval, order},
 };
 
-/// A metric and an aggregate.
+/// A metric and an aggregation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Figure {
     /// The metric.
     pub metric: &'static Metric,
-    /// How its samples, events or levels become one number.
+    /// The aggregation that reduces the metric to one number.
     pub aggregate: Aggregate,
 }
 
-/// Metrics of which more is better; less is better of all others.
+/// Metrics for which higher is better. Lower is better for all others.
 const MORE_IS_BETTER: [&str; 4] =
     ["query.acks", "query.responses", "serf.query_acks", "serf.query_responses"];
 
-/// Counters of what the timeline lets happen, which more nodes do not make more.
+/// Counters that depend on the timeline and do not grow with the cluster size.
 const INDEPENDENT_OF_NODE_COUNT: [&str; 6] = [
     "direct.missed",
     "keys.failed",
@@ -41,34 +41,39 @@ const INDEPENDENT_OF_NODE_COUNT: [&str; 6] = [
 ];
 
 impl Figure {
-    /// Parses `METRIC:AGG`; the aggregates are those of thresholds that fit the metric. Errors:
-    /// what is wrong, and what to write instead.
+    /// Parses `METRIC:AGG`. The aggregations are the same as in thresholds.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message with a suggested fix if the metric is unknown, or if the aggregation is
+    /// missing or does not apply to the metric.
     ///
     /// ```
     /// use wavetank_reports::Figure;
-    /// assert_eq!(Figure::parse("detection.all:p(99)").unwrap().to_string(), "detection.all:p(99)");
+    /// assert_eq!(Figure::parse("detection.all:p99").unwrap().to_string(), "detection.all:p(99)");
     /// assert!(Figure::parse("detection.all:rate").is_err());
     /// ```
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim();
         let Some((name, aggregate)) = text.rsplit_once(':') else {
-            let usual = metric(text).map(|m| format!("; perhaps `{}`", Self::default_for(m)));
+            let usual = metric(text).map(|m| format!("; did you mean `{}`?", Self::default_for(m)));
             return Err(format!(
-                "`{text}`: expected METRIC:AGG such as `detection.all:p(99)` or `false_positives.episodes:rate`{}",
+                "`{text}`: expected METRIC:AGG, such as `detection.all:p99` or `false_positives.episodes:rate`{}",
                 usual.unwrap_or_default()
             ));
         };
         let (name, aggregate) = (name.trim(), aggregate.trim());
         let Some(metric) = metric(name) else {
-            let hint = suggestion(name).unwrap_or_else(|| {
-                "`wavetank run SCENARIO --format json` names those of a scenario".to_owned()
-            });
+            let hint =
+                suggestion(name).unwrap_or_else(|| "run `wavetank metrics` for a list".to_owned());
             return Err(format!("`{text}`: unknown metric `{name}`; {hint}"));
         };
         if aggregate.contains(['<', '>', '=', '!']) {
-            return Err(format!("`{text}`: a figure has no condition; write METRIC:AGG"));
+            return Err(format!(
+                "`{text}`: expected a metric without a condition; write METRIC:AGG"
+            ));
         }
-        // The aggregate is parsed as part of a threshold on 0, which is valid in every unit.
+        // Parse the aggregation as part of a threshold with limit 0, which is valid in every unit.
         let threshold = Threshold::parse(name, &format!("{aggregate} >= 0"));
         let threshold = threshold.map_err(|error| {
             let why = error.rsplit_once(" >= 0`: ").map_or(error.as_str(), |(_, why)| why);
@@ -77,9 +82,9 @@ impl Figure {
         Ok(Self { metric, aggregate: threshold.aggregate })
     }
 
-    /// The default figure of a metric: median, rate or mean. Of events that do not become more with
-    /// the number of nodes it is the share of the whole or the count, since their rate per node-hour
-    /// falls with each further node.
+    /// Returns a metric with its default aggregation: median for trends, rate for counters and mean
+    /// for gauges. Counters that do not grow with the cluster size use `share` or `count` instead,
+    /// because adding nodes would lower their rate per node-hour.
     pub fn default_for(metric: &'static Metric) -> Self {
         let aggregate = match metric.kind {
             MetricKind::Trend => Aggregate::Median,
@@ -93,23 +98,23 @@ impl Figure {
         Self { metric, aggregate }
     }
 
-    /// Its value over all runs of a report, in [`Self::unit`]. `None` without data; infinite if
-    /// what is measured never happened.
+    /// Returns the value over all runs of a report, in [`Self::unit`], or `None` without data. The
+    /// value is infinite if it depends on a missing sample.
     pub fn value(&self, report: &Report) -> Option<f64> {
         self.value_over(&report.runs)
     }
 
-    /// Its value in a single run, as [`Self::value`].
+    /// Returns the value in a single run. See [`Self::value`].
     pub fn value_in_run(&self, run: &Run) -> Option<f64> {
         self.value_over([run])
     }
 
-    /// Its value over some runs, as [`Self::value`].
+    /// Returns the value over the given runs. See [`Self::value`].
     pub fn value_over<'a>(&self, runs: impl IntoIterator<Item = &'a Run>) -> Option<f64> {
         Some(measure(&MetricView::new(runs, self.metric), self.aggregate)?.value())
     }
 
-    /// 95 % interval of [`Self::value`]. Extremes have no interval.
+    /// Returns the 95% confidence interval of [`Self::value`]. `min` and `max` have no interval.
     pub fn interval(&self, report: &Report) -> Interval<f64> {
         let view = MetricView::new(&report.runs, self.metric);
         let percentile =
@@ -130,7 +135,7 @@ impl Figure {
         }
     }
 
-    /// The unit of the value; of a rate it is per node-hour.
+    /// Returns the unit of the value. Rates are in this unit per node-hour.
     pub fn unit(&self) -> Unit {
         match (self.metric.kind, self.aggregate) {
             (MetricKind::Trend, Aggregate::Count) => Unit::Count,
@@ -139,13 +144,13 @@ impl Figure {
         }
     }
 
-    /// Whether more of it is better, as with answers; less is better of times, failures and costs.
+    /// Returns whether higher values are better, as for query responses.
     pub fn more_is_better(&self) -> bool {
         MORE_IS_BETTER.contains(&self.metric.name)
     }
 
-    /// A value of the figure as an objective to be minimised: less is always better. It is infinite
-    /// if the value is.
+    /// Converts a value to an objective for which lower is always better. Infinite values stay
+    /// infinite.
     pub fn objective(&self, value: f64) -> f64 {
         if self.more_is_better() && value.is_finite() { -value } else { value }
     }
@@ -207,6 +212,7 @@ mod tests {
             ("detection.all:med", "detection.all:med", Some(20.0), Some(15.0)),
             ("detection.all: mean", "detection.all:avg", Some(f64::INFINITY), Some(15.0)),
             ("detection.all:p(99.0)", "detection.all:p(99)", Some(f64::INFINITY), Some(20.0)),
+            ("detection.all:p99", "detection.all:p(99)", Some(f64::INFINITY), Some(20.0)),
             ("detection.all:count", "detection.all:count", Some(3.0), Some(2.0)),
             (
                 "false_positives.episodes:rate",
@@ -235,12 +241,13 @@ mod tests {
     #[test]
     fn wrong_figures_say_what_to_write() {
         for (text, wanted) in [
-            ("detection.all", "perhaps `detection.all:med`"),
+            ("detection.all", "did you mean `detection.all:med`?"),
             ("detection.al:max", "did you mean `detection.all`?"),
-            ("detection.all:rate", "`rate` does not fit a trend"),
-            ("detection.all:", "an aggregate is missing; write"),
-            ("detection.all:max < 3s", "no condition"),
-            ("false_positives.episodes:p99", "did you mean"),
+            ("detection.all:rate", "`rate` does not apply to a trend"),
+            ("detection.all:", "missing aggregation; use"),
+            ("detection.all:max < 3s", "without a condition"),
+            ("false_positives.episodes:p99", "does not apply to a counter"),
+            ("detection.all:maxx", "did you mean `max`?"),
         ] {
             let error = Figure::parse(text).expect_err(text);
             assert!(error.contains(wanted), "{text}: {error}");

@@ -1,9 +1,8 @@
-//! The data model of a report, which is also that of `report.json`.
+//! The data model of a report and of `report.json`.
 //!
-//! A report is made once from the outcomes of all runs ([`Report::new`]) and can be read from its
-//! file. All other formats, plots and verdicts are made from these values alone. Fields are in the
-//! order of the file, times are whole nanoseconds of simulated time, and equal inputs give equal
-//! bytes.
+//! A report is built from the outcomes of all runs ([`Report::new`]) or read from a file. All other
+//! formats, plots and verdicts are derived from it. Fields appear in file order, times are integer
+//! nanoseconds of simulated time, and identical inputs produce identical bytes.
 
 mod build;
 mod figure;
@@ -22,7 +21,7 @@ use wavetank_sim_core::{
 
 use crate::{json, stats::Interval, units};
 
-pub(crate) use build::{MEDIAN, depends_on_maximum};
+pub(crate) use build::{MEDIAN, P99, depends_on_maximum};
 pub use figure::Figure;
 pub use number::Number;
 pub(crate) use number::whole;
@@ -31,7 +30,7 @@ pub use view::{LocatedSample, MetricView};
 /// The schema that this crate writes and reads.
 pub const SCHEMA: &str = "wavetank.report/1";
 
-/// Values by name, in a fixed order, so that equal reports are equal bytes.
+/// A map with a fixed order, so that equal reports serialize to the same bytes.
 pub type OrderedMap<V> = IndexMap<String, V>;
 
 /// The results of all runs of a scenario.
@@ -39,18 +38,18 @@ pub type OrderedMap<V> = IndexMap<String, V>;
 pub struct Report {
     /// Always [`SCHEMA`].
     pub schema: String,
-    /// Version of the program that made it.
+    /// The Wavetank version that produced the report.
     pub version: String,
-    /// What was run.
+    /// The scenario that was run.
     pub scenario: ScenarioInfo,
-    /// BLAKE3 over the run digests in the order of seeds, hexadecimal.
+    /// The BLAKE3 hash of the run digests in seed order, in hexadecimal.
     pub digest: String,
-    /// Whether all runs were made and every threshold passed.
+    /// Whether all runs completed and all thresholds passed.
     pub passed: bool,
-    /// Sentences about missing results: runs that were not made, or that ended early.
+    /// Descriptions of runs that were skipped or ended early.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unfinished: Vec<String>,
-    /// Pooled over the runs, in the order of the catalogue; metrics that no run has are left out.
+    /// Metrics pooled over all runs, in catalog order. Metrics that no run has are omitted.
     pub metrics: OrderedMap<Summary>,
     /// Verdicts, in the order of the scenario file.
     pub thresholds: Vec<ThresholdVerdict>,
@@ -60,20 +59,21 @@ pub struct Report {
     pub runs: Vec<Run>,
 }
 
-/// What a report says about its scenario.
+/// Scenario metadata in a report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScenarioInfo {
     /// Name of the scenario.
     pub name: String,
-    /// `blake3:` and the hash of the resolved scenario without description and seeds.
+    /// `blake3:` followed by the hash of the resolved scenario, excluding its description and
+    /// seeds.
     pub hash: String,
     /// Description; may be empty.
     #[serde(default)]
     pub description: String,
-    /// Facts worth a line under the title, for example `nodes` → `64`.
+    /// Short facts to show below the title, such as `nodes` → `64`.
     #[serde(default)]
     pub facts: OrderedMap<String>,
-    /// From the failed probe to the death of a member: the longest time that this can take.
+    /// The maximum time from a failed probe until the node is declared dead, in nanoseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub longest_suspicion_ns: Option<u64>,
 }
@@ -83,24 +83,24 @@ pub struct ScenarioInfo {
 #[serde(tag = "kind", rename_all = "lowercase")]
 #[expect(clippy::large_enum_variant, reason = "a report has a few dozen of them")]
 pub enum Summary {
-    /// Samples.
+    /// A distribution of samples.
     Trend(TrendSummary),
-    /// Events over an exposure.
+    /// A count of events.
     Counter(CounterSummary),
-    /// Levels, such as the traffic of each node.
+    /// A level, such as the bandwidth of each node.
     Gauge(GaugeSummary),
 }
 
-/// A trend over all samples of all runs. A value of `None` is infinite: it never happened.
+/// A trend, summarized over all samples of all runs. `None` means infinite.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct TrendSummary {
     /// Unit of the values.
     pub unit: String,
-    /// Number of samples, missing ones too.
+    /// Number of samples, including missing ones.
     pub count: u64,
-    /// How many of them never happened.
+    /// Number of samples that never completed.
     pub missing: u64,
-    /// Least.
+    /// Minimum.
     pub min: Option<u64>,
     /// Mean.
     pub mean: Option<u64>,
@@ -114,32 +114,33 @@ pub struct TrendSummary {
     pub p99: Option<u64>,
     /// 99.9th percentile.
     pub p999: Option<u64>,
-    /// Greatest.
+    /// Maximum.
     pub max: Option<u64>,
-    /// 95 % intervals: of percentiles from order statistics, of the mean from the runs.
+    /// 95% confidence intervals. Percentiles use order statistics, and the mean uses the variation
+    /// between runs.
     pub ci95: TrendIntervals,
-    /// Remarks for the reader.
+    /// Caveats about the values.
     #[serde(default)]
     pub notes: Vec<String>,
 }
 
-/// 95 % intervals of a trend.
+/// The 95% confidence intervals of a trend.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrendIntervals {
-    /// Of the median.
+    /// Interval of the median.
     pub med: Interval<u64>,
-    /// Of the mean.
+    /// Interval of the mean.
     pub mean: Interval<u64>,
-    /// Of the 90th percentile.
+    /// Interval of the 90th percentile.
     #[serde(default)]
     pub p90: Interval<u64>,
-    /// Of the 95th percentile.
+    /// Interval of the 95th percentile.
     #[serde(default)]
     pub p95: Interval<u64>,
-    /// Of the 99th percentile.
+    /// Interval of the 99th percentile.
     #[serde(default)]
     pub p99: Interval<u64>,
-    /// Of the 99.9th percentile.
+    /// Interval of the 99.9th percentile.
     #[serde(default)]
     pub p999: Interval<u64>,
 }
@@ -147,17 +148,18 @@ pub struct TrendIntervals {
 /// A counter over all runs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CounterSummary {
-    /// What is counted: `count`, or `B` for bytes.
+    /// The unit: `count`, or `B` for bytes.
     pub unit: String,
     /// The count.
     pub count: u64,
-    /// Running time of all nodes together, in hours.
+    /// Total running time of all nodes, in hours.
     pub exposure_node_hours: f64,
-    /// The quotient of the two.
+    /// The count divided by the node-hours.
     pub rate_per_node_hour: f64,
-    /// Its 95 % interval: exact Poisson for events, from the runs for bytes.
+    /// The 95% confidence interval of the rate: exact Poisson for events, and based on the
+    /// variation between runs for bytes.
     pub rate_ci95: Interval<f64>,
-    /// Remarks for the reader.
+    /// Caveats about the values.
     #[serde(default)]
     pub notes: Vec<String>,
 }
@@ -167,68 +169,69 @@ pub struct CounterSummary {
 pub struct GaugeSummary {
     /// Unit of the values.
     pub unit: String,
-    /// Mean over nodes and runs, weighted by each run's exposure.
+    /// Mean over nodes and runs, weighted by each run's node-hours.
     pub mean: f64,
-    /// The least value of a node or sample in any run.
+    /// The minimum over all nodes or samples in any run.
     pub min: f64,
-    /// The greatest value of a node or sample in any run.
+    /// The maximum over all nodes or samples in any run.
     pub max: f64,
-    /// 95 % interval of the mean, from the runs.
+    /// The 95% confidence interval of the mean, based on the variation between runs.
     #[serde(default)]
     pub mean_ci95: Interval<f64>,
 }
 
-/// A threshold, judged over all runs.
+/// A threshold, evaluated over all runs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ThresholdVerdict {
     /// Metric.
     pub metric: String,
     /// Condition as written.
     pub expression: String,
-    /// Whether it holds.
+    /// Whether the threshold passes.
     pub passed: bool,
-    /// The measured value in the metric's unit; `None` if it is infinite or without any sample.
+    /// The measured value in the metric's unit, or `None` if it is infinite or there are no
+    /// samples.
     pub actual: Option<Number>,
-    /// Remarks for the reader; may be empty.
+    /// Caveats about the verdict. May be empty.
     pub note: String,
-    /// Whether more seeds are not expected to change the verdict.
+    /// Whether more seeds are unlikely to change the verdict.
     #[serde(default)]
     pub settled: bool,
-    /// About how many more seeds would settle the verdict, if that can be estimated.
+    /// The estimated number of additional seeds needed to settle the verdict, if known.
     #[serde(default)]
     pub more_seeds: Option<u64>,
-    /// The same condition on each run alone, for runs that have the metric.
+    /// The verdict for each run that has the metric.
     #[serde(default)]
     pub by_seed: Vec<SeedVerdict>,
 }
 
 impl ThresholdVerdict {
-    /// The measured value for a reader: `12.3 s`, `never`, `no samples`.
+    /// Formats the measured value: `12.3s`, `never` or `no samples`.
     pub fn found(&self) -> String {
         match self.actual {
-            // Runs with samples have verdicts of their own, so there were none.
+            // Every run with samples has its own verdict, so there were no samples.
             None if self.by_seed.is_empty() => "no samples".to_owned(),
             actual => units::human_or_never(actual.map(Number::value), self.unit()),
         }
     }
 
-    /// The unit of the measured value and of the threshold.
+    /// Returns the unit of the measured value and the limit.
     pub fn unit(&self) -> Unit {
         self.threshold().map_or(Unit::Count, |t| Figure::from(&t).unit())
     }
 
-    /// The threshold that was judged; `None` if this version does not know its metric.
+    /// Returns the parsed threshold, or `None` if this version does not know its metric.
     pub fn threshold(&self) -> Option<Threshold> {
         Threshold::parse(&self.metric, &self.expression).ok()
     }
 }
 
-/// A threshold's condition on one run alone.
+/// A threshold, evaluated for a single run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SeedVerdict {
-    /// The run.
+    /// The seed of the run.
     pub seed: u64,
-    /// Whether the threshold holds in this run.
+    /// Whether the threshold passes in this run.
     pub passed: bool,
     /// The measured value.
     pub actual: Option<Number>,
@@ -237,22 +240,23 @@ pub struct SeedVerdict {
 /// One curve of one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunCurve {
-    /// The occurrence of a timeline entry that it belongs to, or empty for the whole run.
+    /// The timeline event occurrence that the curve belongs to. Empty for whole-run curves.
     #[serde(rename = "event")]
     pub occurrence: String,
-    /// The member that it is about, as an occurrence may have several; empty for the whole run.
+    /// The node that the curve describes, since one event can affect several. Empty for whole-run
+    /// curves.
     #[serde(default)]
     pub subject: String,
-    /// When that crashed, changed or sent a message; 0 for the whole run.
+    /// When the node crashed, changed or sent a message. 0 for whole-run curves.
     #[serde(default)]
     pub at_ns: u64,
-    /// The run.
+    /// The seed of the run.
     pub seed: u64,
-    /// The greatest possible value: the number of live, reachable members, or of expected acks. 0
-    /// for curves of the whole run.
+    /// The maximum possible value: the number of live, reachable nodes, or of expected acks. 0 for
+    /// whole-run curves.
     #[serde(default, rename = "of")]
     pub members: u64,
-    /// Time since [`Self::at_ns`], and value.
+    /// Pairs of time since [`Self::at_ns`] and value.
     #[serde(with = "number::points")]
     pub points: Vec<(u64, f64)>,
 }
@@ -262,55 +266,53 @@ pub struct RunCurve {
 pub struct Run {
     /// Seed.
     pub seed: u64,
-    /// Digest of its history.
+    /// The digest of the run's event sequence.
     pub digest: String,
-    /// Simulated time.
+    /// Simulated time, in nanoseconds.
     pub simulated_ns: u64,
-    /// Number of effects in the digest: steps that others can observe, such as packets sent and
-    /// beliefs changed.
+    /// The number of observable effects in the digest, such as packets sent and view changes.
     pub effects: u64,
-    /// Values by metric: a list for a trend (groups if it has too many samples), a number for a
-    /// counter, the mean for a gauge.
+    /// Values by metric: the samples of a trend (grouped if there are too many), the count of a
+    /// counter, or the mean of a gauge.
     pub metrics: OrderedMap<RunMetric>,
-    /// Running time of all nodes together, in hours: the exposure of counters.
+    /// Total running time of all nodes, in hours. Counter rates are relative to this exposure.
     #[serde(default)]
     pub exposure_node_hours: f64,
-    /// Where runs of several settings are merged: the exposure by metric, as some of them may lack
-    /// it.
+    /// Node-hours by metric, for runs merged from several configurations that do not all have every
+    /// metric.
     #[serde(skip)]
     pub exposures: OrderedMap<f64>,
-    /// Where each sample of a trend comes from, in the order of its values.
+    /// The origin of each trend sample, in the same order as the values.
     #[serde(default)]
     pub origins: OrderedMap<Vec<Origin>>,
     /// Gauges over the nodes of this run.
     #[serde(default)]
     pub levels: OrderedMap<Level>,
-    /// Entries of the timeline, as they were performed.
+    /// The timeline events that were performed.
     #[serde(default)]
     pub happened: Vec<PerformedEntry>,
-    /// False deaths, missed changes, name conflicts and other troubles, one by one.
+    /// Individual false positives, missed updates, name conflicts and other problems.
     #[serde(default)]
     pub troubles: Vec<Incident>,
-    /// What members believed over time about those that crashed or left.
+    /// Each observer's view, over time, of nodes that crashed or left.
     #[serde(default)]
     pub beliefs: Vec<BeliefTimeline>,
-    /// How many entries and incidents are not listed here.
+    /// The number of events and incidents omitted from the lists above.
     #[serde(default, skip_serializing_if = "Unlisted::is_empty")]
     pub unlisted: Unlisted,
-    /// `dissemination.t50` is the time at which half of the live, reachable members had a change.
-    /// If nodes stopped while it spread, that half can be off by at most this share; likewise for
-    /// `.t90` to `.t999`. 0: all are exact.
+    /// The maximum error in the fraction of nodes behind `dissemination.t50` to `.t999`. It is
+    /// nonzero only if nodes stopped while an update was spreading.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub rank_error: f64,
 }
 
 impl Run {
-    /// The exposure of a metric, in node-hours.
+    /// Returns the node-hours over which a metric was measured.
     pub(crate) fn exposure_of(&self, metric: &str) -> f64 {
         self.exposures.get(metric).copied().unwrap_or(self.exposure_node_hours)
     }
 
-    /// A counter and what it is a share of; `None` if the run does not have them.
+    /// Returns a counter and the total that it is a fraction of, or `None` if the run lacks either.
     pub(crate) fn part_and_whole(&self, metric: &Metric) -> Option<(u64, u64)> {
         let count = |name: &str| match self.metrics.get(name) {
             Some(RunMetric::Count(count)) => Some(*count),
@@ -320,8 +322,8 @@ impl Run {
         Some((count(metric.name)?, whole?))
     }
 
-    /// The run's part of a mean of a trend or gauge over several runs: a sum, and its weight. The
-    /// weight of a level is the run's exposure, or without one the number of nodes.
+    /// Returns this run's contribution to the pooled mean of a trend or gauge, as a sum and a
+    /// weight. A gauge is weighted by node-hours, or by node count if no node ran.
     pub(crate) fn part_of_mean(&self, metric: &str) -> (f64, f64) {
         if let Some(level) = self.levels.get(metric) {
             let exposure = self.exposure_of(metric);
@@ -335,13 +337,13 @@ impl Run {
         (sum as f64, count as f64)
     }
 
-    /// Whether the run ended before its time, as by `most_queued`.
+    /// Returns whether the run ended early, for example because of `most_queued`.
     pub fn ended_early(&self) -> bool {
         self.happened.iter().any(build::is_early_end)
     }
 
-    /// The run without the lists that only describe it by itself: performed entries (except for an
-    /// early end of the run), troubles and beliefs. All figures and verdicts stay the same.
+    /// Removes the per-run details: timeline events (except an early end), incidents and view
+    /// histories. Metrics and verdicts are unaffected.
     #[must_use]
     pub fn without_details(self) -> Self {
         let unlisted = Unlisted::default();
@@ -360,7 +362,7 @@ fn is_zero(share: &f64) -> bool {
 pub struct RunWithCurves {
     /// The run.
     pub run: Run,
-    /// Its curves, each with its name.
+    /// The run's curves, with their names.
     pub curves: Vec<(String, RunCurve)>,
 }
 
@@ -368,7 +370,7 @@ pub struct RunWithCurves {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum RunMetric {
-    /// A trend's samples; `None` is one that never happened.
+    /// A trend's samples. `None` is a sample that never completed.
     Samples(Vec<Option<u64>>),
     /// A counter's count.
     Count(u64),
@@ -379,8 +381,8 @@ pub enum RunMetric {
 }
 
 impl RunMetric {
-    /// The samples of a trend; those in groups have the value of their group. Other metrics have
-    /// none.
+    /// Returns the samples of a trend, or an empty iterator for other metrics. Grouped samples have
+    /// the value of their group.
     pub fn samples(&self) -> impl Iterator<Item = Option<u64>> + '_ {
         let (each, groups, missing) = match self {
             Self::Samples(each) => (&each[..], &[][..], 0),
@@ -393,66 +395,70 @@ impl RunMetric {
     }
 }
 
-/// The samples of a trend in groups of nearly equal values. The error of a value is at most 1/256;
-/// the least and the greatest are exact, and so is the mean but for rounding.
+/// Trend samples in groups of nearly equal values. The relative error of a value is at most 1/256.
+/// The minimum and maximum are exact, and the mean is exact up to rounding.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupedSamples {
-    /// Number of samples that never happened.
+    /// Number of samples that never completed.
     pub missing: u64,
     /// Ascending values, each with its number of samples.
     pub values: Vec<(u64, u64)>,
 }
 
-/// Where a sample comes from.
+/// The origin of a sample.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
-    /// The occurrence of a timeline entry, by name.
+    /// The name of the timeline event occurrence.
     #[serde(rename = "event")]
     pub occurrence: String,
-    /// The node it is about.
+    /// The affected node.
     pub subject: String,
-    /// The node that observed it.
+    /// The observing node.
     pub observer: String,
-    /// When it began.
+    /// The start time of the measurement, in nanoseconds.
     pub time_ns: u64,
 }
 
-/// A gauge in one run: over its nodes, or over its samples if the whole cluster is sampled.
+/// A gauge in one run, summarized over nodes, or over samples for cluster-wide gauges.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Level {
     /// Number of nodes or samples.
     pub nodes: u64,
-    /// Their mean.
+    /// Mean.
     pub mean: f64,
-    /// The least.
+    /// Minimum.
     pub min: f64,
-    /// The greatest.
+    /// Maximum.
     pub max: f64,
 }
 
 impl Report {
-    /// Reads `report.json`. Errors: malformed JSON, or another schema.
+    /// Parses the contents of `report.json`.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message if the JSON is malformed or has a different schema.
     pub fn from_json(text: &str) -> Result<Self, String> {
         #[derive(Deserialize)]
         struct Head {
             schema: String,
         }
         let malformed =
-            |error: serde_json::Error| format!("not a report: {}", json::describe_error(&error));
+            |error: serde_json::Error| format!("invalid report: {}", json::describe_error(&error));
         let head: Head = serde_json::from_str(text).map_err(malformed)?;
         if head.schema != SCHEMA {
             let theirs = json::known_schema(&head.schema);
-            return Err(format!("the report has schema `{theirs}`; this version reads `{SCHEMA}`"));
+            return Err(format!("unsupported report schema `{theirs}`; expected `{SCHEMA}`"));
         }
         serde_json::from_str(text).map_err(malformed)
     }
 
-    /// Whether all runs were made and every threshold passed.
+    /// Returns whether all runs completed and all thresholds passed.
     pub fn passed(&self) -> bool {
         self.unfinished.is_empty() && self.thresholds.iter().all(|t| t.passed)
     }
 
-    /// The report with a note that something is missing, so that it does not pass.
+    /// Marks the report as incomplete, which makes it fail. `missing` describes what is missing.
     #[must_use]
     pub fn with_unfinished(mut self, missing: String) -> Self {
         self.unfinished.insert(0, missing);

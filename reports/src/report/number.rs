@@ -1,29 +1,29 @@
-//! Numbers in reports; whole ones are written without a decimal point.
+//! Numbers in report files. Integers are written without a decimal point.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A whole or a fractional number.
+/// An integer or a floating-point number.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Number {
-    /// Whole: nanoseconds, counts.
+    /// An integer, such as nanoseconds or a count.
     Whole(u64),
-    /// With a point: rates, levels.
+    /// A floating-point number, such as a rate or gauge value.
     Fractional(f64),
 }
 
 impl Number {
-    /// The value of what never happened: infinity.
+    /// Infinity, the value of a missing sample.
     pub(crate) const NEVER: Self = Self::Fractional(f64::INFINITY);
 
-    /// The number itself; `None` if it is infinite.
+    /// Returns the number, or `None` if it is infinite.
     pub(crate) fn finite(self) -> Option<Self> {
         Some(self).filter(|number| number.value().is_finite())
     }
 
-    /// As a float, for comparison and display.
+    /// Returns the number as a float.
     pub fn value(self) -> f64 {
         match self {
             Self::Whole(n) => n as f64,
@@ -47,13 +47,14 @@ impl fmt::Display for Number {
     }
 }
 
-/// A float as a whole number; `None` if it has a fraction or is too large to be exact.
+/// Converts a float to an integer. Returns `None` if it is negative, fractional or too large to be
+/// exact.
 pub(crate) fn whole(x: f64) -> Option<u64> {
     const EXACT: f64 = 9_007_199_254_740_992.0;
     ((0.0..=EXACT).contains(&x) && x == (x as u64) as f64).then_some(x as u64)
 }
 
-/// Points of curves: `[time, value]`, whole values without a point.
+/// Serializes curve points as `[time, value]`, with integer values written without a decimal point.
 pub(super) mod points {
     use serde::{Deserialize, Deserializer, Serializer};
 

@@ -1,4 +1,4 @@
-//! One metric over the runs of a report, also for assertions in tests:
+//! Access to one metric across the runs of a report, as in
 //! `report.metric("detection.all").percentile(99.0)`.
 
 use wavetank_sim_core::{
@@ -13,7 +13,7 @@ use crate::{
     stats::{Interval, percentile::Samples, poisson, pooled_mean, rates},
 };
 
-/// One metric over some runs.
+/// One metric across a set of runs.
 #[derive(Clone, Debug)]
 pub struct MetricView<'a> {
     runs: Vec<&'a Run>,
@@ -21,23 +21,23 @@ pub struct MetricView<'a> {
     samples: Samples,
 }
 
-/// A sample of a trend and where it comes from.
+/// A trend sample and its origin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LocatedSample<'a> {
     /// Seed of the run.
     pub seed: u64,
-    /// Its occurrence, subject, observer and time.
+    /// The event, subject, observer and time of the sample.
     pub origin: &'a Origin,
-    /// The value; `None` if it never happened.
+    /// The value, or `None` if the measured event never completed.
     pub value: Option<u64>,
 }
 
 impl Report {
-    /// A metric by name; it is empty if no run has it.
+    /// Returns a metric by name. The view is empty if no run has the metric.
     ///
     /// # Panics
     ///
-    /// If no metric has this name.
+    /// Panics if the metric name is unknown.
     pub fn metric(&self, name: &str) -> MetricView<'_> {
         let Some(metric) = metric(name) else {
             let hint = suggestion(name).map(|hint| format!("; {hint}")).unwrap_or_default();
@@ -46,13 +46,16 @@ impl Report {
         MetricView::new(&self.runs, metric)
     }
 
-    /// Judges one more threshold.
+    /// Evaluates an additional threshold against the report.
     pub fn verdict(&self, threshold: &Threshold) -> ThresholdVerdict {
         judge(self, threshold)
     }
 
-    /// Judges one more condition, written as in a scenario file. Errors: those of
-    /// [`Threshold::parse`].
+    /// Evaluates an additional threshold, written as in a scenario file.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error from [`Threshold::parse`] if the threshold is invalid.
     pub fn judge(&self, metric: &str, expression: &str) -> Result<ThresholdVerdict, String> {
         Ok(judge(self, &Threshold::parse(metric, expression)?))
     }
@@ -66,17 +69,17 @@ impl<'a> MetricView<'a> {
         Self { runs, metric, samples }
     }
 
-    /// The metric.
+    /// Returns the metric's definition.
     pub fn metric(&self) -> &'static Metric {
         self.metric
     }
 
-    /// The samples of a trend in ascending order.
+    /// Returns the samples of a trend in ascending order.
     pub fn sorted(&self) -> &Samples {
         &self.samples
     }
 
-    /// The samples of a trend with their origins, by ascending seed. Grouped samples have empty
+    /// Returns the samples of a trend with their origins, in seed order. Grouped samples have empty
     /// origins.
     pub fn samples(&self) -> Vec<LocatedSample<'a>> {
         const UNKNOWN_ORIGIN: &Origin = &Origin {
@@ -96,13 +99,13 @@ impl<'a> MetricView<'a> {
         all
     }
 
-    /// Whether some run has too many samples to list.
+    /// Returns whether any run stores its samples in groups.
     pub(crate) fn is_grouped(&self) -> bool {
         let name = self.metric.name;
         self.runs.iter().any(|run| matches!(run.metrics.get(name), Some(RunMetric::Grouped(_))))
     }
 
-    /// The greatest [`Run::rank_error`], if the metric has such an error.
+    /// Returns the maximum [`Run::rank_error`], if it applies to the metric.
     pub(crate) fn rank_error(&self) -> Option<f64> {
         let ranked =
             ["dissemination.t50", "dissemination.t90", "dissemination.t99", "dissemination.t999"];
@@ -110,7 +113,8 @@ impl<'a> MetricView<'a> {
         (error > 0.0 && ranked.contains(&self.metric.name)).then_some(error)
     }
 
-    /// Number of samples of a trend (missing ones too), events of a counter, or values of a gauge.
+    /// Returns the number of trend samples (including missing ones), counter events or gauge
+    /// values.
     pub fn count(&self) -> u64 {
         match self.metric.kind {
             MetricKind::Trend => self.samples.count(),
@@ -119,27 +123,27 @@ impl<'a> MetricView<'a> {
         }
     }
 
-    /// Samples of a trend that never happened.
+    /// Returns the number of trend samples that never completed.
     pub fn missing(&self) -> u64 {
         self.samples.missing()
     }
 
-    /// Percentile of a trend, 0 to 100; `None` if it is infinite or there are no samples.
+    /// Returns percentile `p` of a trend, or `None` if it is infinite or there are no samples.
     ///
     /// # Panics
     ///
-    /// When `p` is not from 0 to 100 or has more than nine decimals.
+    /// Panics if `p` is not between 0 and 100 or has more than nine decimals.
     pub fn percentile(&self, p: f64) -> Option<u64> {
         let percent = Percent::parse(&p.to_string()).unwrap_or_else(|e| panic!("{e}"));
         self.samples.percentile(percent)
     }
 
-    /// Median of a trend; `None` if it is infinite or there are no samples.
+    /// Returns the median of a trend, or `None` if it is infinite or there are no samples.
     pub fn median(&self) -> Option<u64> {
         self.percentile(50.0)
     }
 
-    /// Mean of a trend or gauge; `None` if it is infinite or there are no data.
+    /// Returns the mean of a trend or gauge, or `None` if it is infinite or there is no data.
     pub fn mean(&self) -> Option<f64> {
         match self.metric.kind {
             MetricKind::Trend => self.samples.mean().map(|m| m as f64),
@@ -152,7 +156,7 @@ impl<'a> MetricView<'a> {
         }
     }
 
-    /// Least sample of a trend, or least value of a gauge; `None` without data.
+    /// Returns the minimum of a trend or gauge, or `None` if there is no data.
     pub fn min(&self) -> Option<f64> {
         match self.metric.kind {
             MetricKind::Trend => self.samples.min().map(|m| m as f64),
@@ -161,8 +165,7 @@ impl<'a> MetricView<'a> {
         }
     }
 
-    /// Greatest sample of a trend, or greatest value of a gauge; `None` if it is infinite or there
-    /// are no data.
+    /// Returns the maximum of a trend or gauge, or `None` if it is infinite or there is no data.
     pub fn max(&self) -> Option<f64> {
         match self.metric.kind {
             MetricKind::Trend => self.samples.max().map(|m| m as f64),
@@ -171,32 +174,34 @@ impl<'a> MetricView<'a> {
         }
     }
 
-    /// 95 % interval of [`MetricView::mean`], from the runs.
+    /// Returns the 95% confidence interval of [`MetricView::mean`], based on the variation between
+    /// runs.
     pub fn mean_interval(&self) -> Interval<f64> {
         if self.samples.missing() > 0 {
             return [None, None];
         }
-        // No metric is ever negative, and so is no mean.
+        // Metrics are never negative, so neither is a mean.
         pooled_mean::interval(&self.parts_of_mean()).map(|bound| bound.map(|b| b.max(0.0)))
     }
 
-    /// For each run the sum of its values and their weight, as [`Run::part_of_mean`] gives them.
+    /// Returns the sum and weight of each run. See [`Run::part_of_mean`].
     fn parts_of_mean(&self) -> Vec<(f64, f64)> {
         self.runs.iter().map(|run| run.part_of_mean(self.metric.name)).collect()
     }
 
-    /// Node-hours over which a counter counted.
+    /// Returns the node-hours over which a counter was measured.
     pub fn exposure_node_hours(&self) -> f64 {
         self.counts().iter().map(|c| c.1).sum()
     }
 
-    /// A counter's events per node-hour; 0 without exposure.
+    /// Returns a counter's events per node-hour, or 0 if no node ran.
     pub fn rate(&self) -> f64 {
         let exposure = self.exposure_node_hours();
         if exposure > 0.0 { self.count() as f64 / exposure } else { 0.0 }
     }
 
-    /// 95 % interval of [`MetricView::rate`]: exact Poisson for events, from the runs for bytes.
+    /// Returns the 95% confidence interval of [`MetricView::rate`]. It is an exact Poisson interval
+    /// for events, and is based on the variation between runs for bytes.
     pub fn rate_interval(&self) -> Interval<f64> {
         let exposure = self.exposure_node_hours();
         if exposure <= 0.0 {
@@ -210,21 +215,21 @@ impl<'a> MetricView<'a> {
         [low.map(|low| low.max(0.0)), high]
     }
 
-    /// The same from the differences between the runs, for events too.
+    /// Returns the 95% confidence interval of the rate, based on the variation between runs.
     pub(crate) fn rate_interval_from_runs(&self) -> Interval<f64> {
         let runs: Vec<_> =
             self.counts().iter().map(|&(count, hours)| (count as f64, hours)).collect();
         pooled_mean::interval(&runs)
     }
 
-    /// The count as a share of the metric that it is a part of; `None` if that is zero.
+    /// Returns the count as a fraction of its total, or `None` if the total is zero.
     pub fn share(&self) -> Option<f64> {
         let whole: f64 = self.parts_and_wholes().iter().map(|part| part.1).sum();
         (whole > 0.0).then(|| self.count() as f64 / whole)
     }
 
-    /// 95 % interval of [`MetricView::share`], from the runs. These do not differ where none or all
-    /// of the cases count, so it is that of as many independent cases then.
+    /// Returns the 95% confidence interval of [`MetricView::share`], based on the variation between
+    /// runs. At 0% and 100% the runs do not vary, so the cases are treated as independent instead.
     pub(crate) fn share_interval(&self) -> Interval<f64> {
         let runs = self.parts_and_wholes();
         let (part, whole) = runs.iter().fold((0.0, 0.0), |sum, run| (sum.0 + run.0, sum.1 + run.1));
@@ -234,13 +239,13 @@ impl<'a> MetricView<'a> {
         pooled_mean::interval(&runs).map(|bound| Some(bound?.clamp(0.0, 1.0)))
     }
 
-    /// For each run: the count, and that of the metric that it is a part of.
+    /// Returns the count and its total for each run.
     fn parts_and_wholes(&self) -> Vec<(f64, f64)> {
         let runs = self.runs.iter().filter_map(|run| run.part_and_whole(self.metric));
         runs.map(|(part, whole)| (part as f64, whole as f64)).collect()
     }
 
-    /// (count, exposure in node-hours) of each run that has this counter.
+    /// Returns the count and node-hours of each run that has this counter.
     pub(crate) fn counts(&self) -> Vec<(u64, f64)> {
         let count = |run: &&Run| match run.metrics.get(self.metric.name) {
             Some(RunMetric::Count(count)) => Some((*count, run.exposure_of(self.metric.name))),
@@ -249,12 +254,12 @@ impl<'a> MetricView<'a> {
         self.runs.iter().filter_map(count).collect()
     }
 
-    /// Number of runs that have this metric.
+    /// Returns the number of runs that have this metric.
     pub(crate) fn run_count(&self) -> u64 {
         self.runs.iter().filter(|r| r.metrics.get(self.metric.name).is_some()).count() as u64
     }
 
-    /// The level of each run that has this gauge.
+    /// Returns the values of each run that has this gauge.
     fn levels(&self) -> impl Iterator<Item = &'a Level> {
         self.runs.iter().filter_map(|run| run.levels.get(self.metric.name))
     }

@@ -1,11 +1,12 @@
-//! Histograms in one line.
+//! One-line histograms.
 
-/// The number of bins for a number of samples, so that a bin has some samples on average.
+/// Returns a bin count that leaves several samples per bin on average.
 pub(crate) fn bins(samples: usize) -> usize {
     (2 * samples.isqrt()).clamp(8, 40)
 }
 
-/// A histogram in one line, from the least of ascending values to the greatest.
+/// Draws a one-line histogram of sorted values, from minimum to maximum. `sorted` must not be
+/// empty.
 pub(crate) fn bars(sorted: &[u64], width: usize) -> String {
     const BLOCKS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     let (low, high) = (sorted[0], sorted[sorted.len() - 1]);

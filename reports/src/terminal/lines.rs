@@ -1,8 +1,8 @@
-//! Lines of a terminal: measuring, wrapping and cutting text.
+//! Measures, wraps and truncates terminal text.
 
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-/// The width of a text in columns.
+/// Returns the display width of `text` in columns.
 pub(crate) fn columns(text: &str) -> usize {
     text.width()
 }
@@ -11,13 +11,13 @@ pub(crate) fn pad(text: &str, width: usize) -> String {
     format!("{text}{}", " ".repeat(width.saturating_sub(columns(text))))
 }
 
-/// A text with spaces instead of control characters, such as line breaks and terminal codes in
-/// names of a scenario.
+/// Replaces control characters with spaces. Names in a scenario can contain line breaks and escape
+/// codes.
 pub(crate) fn without_controls(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
 }
 
-/// A text cut to a width, with an ellipsis if something is missing.
+/// Truncates `text` to `width` columns, ending with an ellipsis if anything was removed.
 pub fn clip(text: &str, width: usize) -> String {
     if columns(text) <= width {
         return text.to_owned();
@@ -32,7 +32,7 @@ pub fn clip(text: &str, width: usize) -> String {
     text.chars().take_while(fits).chain(['…']).collect()
 }
 
-/// Units, which stay on the line of the number before them.
+/// Units that stay on the same line as the preceding number.
 const UNITS: [&str; 17] = [
     "ns",
     "us",
@@ -53,7 +53,7 @@ const UNITS: [&str; 17] = [
     "runs",
 ];
 
-/// The words of a text; a number and its unit count as one.
+/// Splits text into words. A number and its unit count as one word.
 pub(crate) fn words(text: &str) -> Vec<String> {
     let mut words: Vec<String> = Vec::new();
     for word in text.split(' ').filter(|word| !word.is_empty()) {
@@ -69,7 +69,7 @@ pub(crate) fn words(text: &str) -> Vec<String> {
     words
 }
 
-/// A text wrapped at spaces; a word that is longer than a line is cut.
+/// Wraps text at spaces. Words longer than `width` are truncated.
 pub fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in &words(text) {
@@ -84,7 +84,7 @@ pub fn wrap(text: &str, width: usize) -> Vec<String> {
     lines
 }
 
-/// The same in at most `max_lines` lines; the last one ends with an ellipsis if there was more.
+/// Wraps text to at most `max_lines` lines, ending with an ellipsis if anything was removed.
 pub(crate) fn wrap_to(text: &str, width: usize, max_lines: usize) -> Vec<String> {
     let mut lines = wrap(text, width);
     if lines.len() > max_lines {

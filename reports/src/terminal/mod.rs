@@ -1,4 +1,4 @@
-//! What all text for a terminal is made with: a page of lines, styles, and the tone of a statement.
+//! Building blocks for terminal output: a text buffer, ANSI styles and the tone of a result.
 
 pub(crate) mod bars;
 pub(crate) mod lines;
@@ -9,48 +9,48 @@ use lines::{without_controls, wrap_to};
 
 pub use lines::{clip, wrap};
 
-/// Width in columns if it is not known, as in a pipe.
+/// The default width in columns, used when the output is not a terminal.
 const WIDTH: usize = 80;
-/// Largest number of lines of a verdict, which is reached only with long names.
+/// The maximum number of lines for a verdict. Only long names reach this limit.
 const MAX_VERDICT_LINES: usize = 5;
 
-/// Styles for [`TextPage::style`] and [`TextPage::paragraph`], as codes of ANSI terminals.
+/// ANSI style codes for [`TextPage::style`] and [`TextPage::paragraph`].
 pub mod style {
     /// Ordinary text.
     pub const NONE: &str = "";
     /// Titles.
     pub const BOLD: &str = "1";
-    /// What matters less.
+    /// Secondary information.
     pub const FAINT: &str = "2";
-    /// Bad news.
+    /// Failures and problems.
     pub const RED: &str = "31";
-    /// Good news.
+    /// Successes.
     pub const GREEN: &str = "32";
     /// Warnings.
     pub const YELLOW: &str = "33";
-    /// Remarks.
+    /// Notes.
     pub const CYAN: &str = "36";
-    /// A bad verdict.
+    /// A failing verdict.
     pub const BOLD_RED: &str = "1;31";
-    /// A good verdict.
+    /// A passing verdict.
     pub const BOLD_GREEN: &str = "1;32";
 }
 
-/// Whether a statement is good or bad news.
+/// Whether a result is good, bad or neutral.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Tone {
-    /// Neither: a fact.
+    /// A neutral result.
     #[default]
     Plain,
-    /// Good news.
+    /// A good result.
     Good,
-    /// Bad news.
+    /// A bad result.
     Bad,
 }
 
 impl Tone {
-    /// The mark before a verdict, and its style on a terminal.
+    /// Returns the symbol that precedes a verdict, and its ANSI style.
     pub fn mark(self) -> (&'static str, &'static str) {
         match self {
             Self::Good => ("✓", style::BOLD_GREEN),
@@ -59,7 +59,7 @@ impl Tone {
         }
     }
 
-    /// The mark of a verdict in Markdown.
+    /// Returns the emoji that precedes a verdict in Markdown.
     pub fn emoji(self) -> &'static str {
         match self {
             Self::Good => "✅",
@@ -69,36 +69,37 @@ impl Tone {
     }
 }
 
-/// Text that is written for a terminal.
+/// A buffer of terminal output.
 #[derive(Clone, Debug)]
 pub struct TextPage {
-    /// The text so far.
+    /// The text written so far.
     pub out: String,
-    /// Whether it may have colours.
+    /// Whether to use ANSI colors.
     pub color: bool,
     /// Width in columns.
     pub width: usize,
 }
 
 impl TextPage {
-    /// An empty page of at least 40 columns; `width` is 0 if it is not known.
+    /// Creates an empty buffer that is at least 40 columns wide. A `width` of 0 selects the
+    /// default.
     pub fn new(width: usize, color: bool) -> Self {
         let width = if width == 0 { WIDTH } else { width.max(40) };
         Self { out: String::new(), color, width }
     }
 
-    /// An empty page without colours.
+    /// Creates an empty buffer without colors.
     pub fn plain(width: usize) -> Self {
         Self::new(width, false)
     }
 
-    /// Adds a line, without blanks at its end.
+    /// Adds a line, removing trailing whitespace.
     pub fn line(&mut self, text: &str) {
         self.out.push_str(text.trim_end());
         self.out.push('\n');
     }
 
-    /// A text in an ANSI style, if colours are wanted.
+    /// Applies an ANSI style to `text` if colors are enabled.
     pub fn style(&self, code: &str, text: &str) -> String {
         if self.color && !code.is_empty() {
             format!("\u{1b}[{code}m{text}\u{1b}[0m")
@@ -107,7 +108,7 @@ impl TextPage {
         }
     }
 
-    /// Adds a title, with an empty line above it.
+    /// Adds a heading, preceded by a blank line.
     pub fn heading(&mut self, text: &str) {
         if !self.out.is_empty() {
             self.line("");
@@ -115,8 +116,8 @@ impl TextPage {
         self.line(&self.style(style::BOLD, text));
     }
 
-    /// Adds a paragraph, wrapped at spaces but not at non-breaking ones. Its lines are indented,
-    /// continued ones by two more.
+    /// Adds an indented paragraph, wrapped at ordinary spaces only. Continuation lines are indented
+    /// by two more columns.
     pub fn paragraph(&mut self, indent: usize, style: &str, text: &str) {
         for (i, line) in
             wrap(&without_controls(text), self.width - indent - 2).into_iter().enumerate()
@@ -127,7 +128,7 @@ impl TextPage {
         }
     }
 
-    /// Adds a verdict, as the last sentence.
+    /// Adds a verdict: the symbol for `tone`, followed by the sentence and a period.
     pub fn verdict(&mut self, tone: Tone, sentence: &str) {
         let (mark, style) = tone.mark();
         let text = without_controls(&format!("{mark} {sentence}."));

@@ -1,5 +1,5 @@
-//! Made-up outcomes in the shape of real ones: a crash, a partition and a metadata change in a
-//! cluster. For tests of plots and pages; no number here means anything.
+//! Synthetic outcomes for plot and HTML tests: a crash, a partition and a metadata change. The
+//! numbers are arbitrary.
 
 use std::collections::BTreeMap;
 
@@ -25,18 +25,18 @@ impl Random {
     }
 }
 
-/// What to make up.
+/// Parameters for the synthetic outcomes.
 #[derive(Clone, Copy, Debug)]
 pub struct Shape {
     /// Number of nodes.
     pub nodes: u64,
     /// Number of runs.
     pub runs: u64,
-    /// In every third run some node is not reached and some crash not detected.
+    /// Whether every third run has a missed update and an undetected crash.
     pub misses: bool,
 }
 
-/// Outcomes of that shape, the same ones each time.
+/// Returns deterministic outcomes with the given shape.
 pub fn outcomes(shape: Shape) -> Vec<Outcome> {
     (1..=shape.runs).map(|seed| outcome(shape, seed)).collect()
 }
@@ -66,8 +66,8 @@ fn outcome(shape: Shape, seed: u64) -> Outcome {
 
     let first = (random.between(5.0, 9.0) * SECOND as f64) as u64;
     let suspect = first - (random.between(4.0, 4.6) * SECOND as f64) as u64;
-    // When the other members learn of news that begins to spread at `start`, ascending; `missed` of
-    // them never do.
+    // Returns the sorted times at which the other nodes receive an update sent at `start`. `missed`
+    // nodes never receive it.
     let times_of_learning = |random: &mut Random, start: u64, missed: u64| {
         let mut times: Vec<u64> = (0..others - missed)
             .map(|i| {
@@ -100,8 +100,8 @@ fn outcome(shape: Shape, seed: u64) -> Outcome {
             .collect()
     };
     let noise = Random(seed + 77);
-    // What a burst at second `at` adds at second `t`: `height` at first, falling to 37 % of it in
-    // `fade` seconds.
+    // The contribution at second `t` of a burst at second `at`: initially `height`, decaying to 37%
+    // after `fade` seconds.
     let burst = |t: f64, at: f64, height: f64, fade: f64| {
         if t < at { 0.0 } else { height * libm::exp((at - t) / fade) }
     };
@@ -280,9 +280,9 @@ fn outcome(shape: Shape, seed: u64) -> Outcome {
     }
 }
 
-/// In every fourth run all others believe for long that a member is dead, in every second run one
-/// does for a moment. With `missing`, a change also misses two members, and a leave is taken for a
-/// failure.
+/// Returns the incidents of a run. Every fourth run has a long false positive on all nodes, and
+/// every second run has a brief one on a single node. With `missing`, two nodes also miss an
+/// update, and a leave is recorded as a failure.
 fn troubles(shape: Shape, seed: u64, missing: bool, name: &dyn Fn(u64) -> String) -> Vec<Incident> {
     let case = |metric: &str, subject, from: u64, lasts: Option<u64>, observers: &[u64]| Incident {
         metric: metric.into(),

@@ -1,4 +1,5 @@
-//! Every format of one small report, made from outcomes by hand.
+//! Tests every format on one small, hand-built report. `UPDATE_EXPECT=1` rewrites the inline
+//! expected output.
 
 #![expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 
@@ -190,18 +191,18 @@ fn long_lists_of_long_names_are_cut_and_broken() {
         let text = render(&report, Format::Text, &options);
         let wide = text.lines().filter(|l| l.chars().count() > 80).collect::<Vec<_>>();
         assert!(wide.is_empty(), "{wide:?}");
-        let (_, rest) = text.split_once("WHAT HAPPENED\n").expect("what happened");
+        let (_, rest) = text.split_once("TIMELINE\n").expect("a timeline");
         rest.split_once("wavetank").expect("an origin").0.to_owned()
     };
     expect![[r#"
-        WHAT HAPPENED
-            when  entry    verb   nodes
-          10.0 s  crash-1  crash  node-with-a-long-name-0, node-with-a-long-name-1,
+        TIMELINE
+           time  event    action  nodes
+          10.0s  crash-1  crash   node-with-a-long-name-0, node-with-a-long-name-1,
                                   node-with-a-long-name-2, node-with-a-long-name-3 and 2
                                   more
 
-        "#]]
-    .assert_eq(&format!("WHAT HAPPENED\n{}", text(&first.happened)));
+    "#]]
+    .assert_eq(&format!("TIMELINE\n{}", text(&first.happened)));
     assert!(text(&[long]).contains("crash\n      node-with-a-long-name-0, "));
 }
 
@@ -216,9 +217,9 @@ fn an_answer_that_never_came_in_time_may_have_come_late() {
     for (metric, why) in [
         ("query.ack.time", "late or missing"),
         ("query.response.time", "late or missing"),
-        ("query.t100", "never happened"),
+        ("query.t100", "never completed"),
     ] {
-        assert_eq!(never(metric), format!("{metric}: 1 of 2 {why}; they count as infinite"));
+        assert_eq!(never(metric), format!("{metric}: 1 of 2 {why} (counted as infinite)"));
     }
 }
 
@@ -237,7 +238,7 @@ fn a_report_read_back_is_the_report() {
     let error = Report::from_json(&other).expect_err("another schema");
     assert_eq!(
         error,
-        "the report has schema `wavetank.report/2`; this version reads `wavetank.report/1`"
+        "unsupported report schema `wavetank.report/2`; expected `wavetank.report/1`"
     );
 }
 
@@ -297,7 +298,10 @@ fn grouped_samples_are_told_like_others() {
     let text = render(&report, Format::Json, &RenderOptions::default());
     assert_eq!(Report::from_json(&text).expect("a report"), report);
     let notes = notes(&report);
-    assert!(notes.iter().any(|n| n.starts_with("detection.all: so many samples")), "{notes:?}");
+    assert!(
+        notes.iter().any(|n| n.starts_with("detection.all: samples are bucketed")),
+        "{notes:?}"
+    );
 }
 
 #[test]
@@ -307,8 +311,6 @@ fn format_names() {
         assert_eq!(format.to_string(), name);
     }
     let error = "yaml".parse::<Format>().expect_err("no such format");
-    expect![
-        "unknown format `yaml`; there are text, json, markdown, csv, junit, github, openmetrics"
-    ]
-    .assert_eq(&error);
+    let formats = "text, json, markdown, csv, junit, github, openmetrics";
+    assert_eq!(error, format!("unknown format `yaml`; expected one of: {formats}"));
 }

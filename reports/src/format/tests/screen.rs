@@ -1,4 +1,4 @@
-//! The short screen: what it says of troubles, and that it fits whatever there is.
+//! Tests that the terminal summary reports problems and fits a small terminal.
 
 use expect_test::{Expect, expect};
 use unicode_width::UnicodeWidthStr;
@@ -49,6 +49,11 @@ fn troubled() -> Report {
     Report::new(scenario_info(), runs, &thresholds(&[("false_positives.episodes", "count == 0")]))
 }
 
+/// Returns the text on one line, with single spaces.
+fn unwrapped(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 fn check(report: &Report, options: &RenderOptions, wanted: &Expect) {
     wanted.assert_eq(&render(report, Format::Text, options));
 }
@@ -61,23 +66,27 @@ fn the_worst_cases_are_named_and_the_others_summed_up() {
         &troubled(),
         &options,
         &expect![[r#"
-            two <zones>: 64 nodes, 90 s, 3 runs
+            two <zones>: 64 nodes, 90s simulated, 3 seeds
 
-              Crash         declared dead by the first after 6.5 s, known to all after 9 s
-              False deaths  9 times a running member was declared dead, 1.5 per node-hour
-                            a-18  by a-01 and a-02  at 50 s, to the end         seed 3
-                            a-17  by all 63         at 22 s for 84 s            seed 2
-                            a-20  by all 63         at 22 s for 84 s, 3 s each  seed 2
-                            6 more, each by a single member
-              Cost          1 kB/s a member
+                                   median     p99     max
+              Failure detection      6.5s    6.7s    6.8s  until one node detects a crash
+              Full detection           9s      9s      9s  until all nodes detect a crash
+              Convergence time     no samples
+              False positives      9 in 6 node-hours (a running node was declared dead)
+                a-18  by a-01 and a-02  at 50s, unresolved            seed 3
+                a-17  by all 63 nodes   at 22s for 84s                seed 2
+                a-20  by all 63 nodes   at 22s for 84s (3s per node)  seed 2
+                6 more, each on a single node
+              False-positive rate  1.5 per node-hour (95% CI: 0.686 to 2.8)
+              Bandwidth            1 kB/s per node
 
-              ✗ false_positives.episodes  count == 0  9  a-18 in seed 3, 8 more
+              ✗ false_positives.episodes  count == 0  9  a-18 in seed 3 (+8 more)
 
-            Why a-18?
+            Investigate a-18:
               wavetank trace first-crash --set loss=20% --seed 3 --about a-18 --from 30s \
               --kinds state,suspicion,process
-            Times are medians. All metrics: --full. Pictures: --out DIR
-            ✗ The threshold does not hold: false_positives.episodes.
+            Report: add --out DIR for an HTML report, or --full for all metrics
+            FAIL: 1 of 1 threshold failed: false_positives.episodes
         "#]],
     );
 }
@@ -85,12 +94,12 @@ fn the_worst_cases_are_named_and_the_others_summed_up() {
 #[test]
 fn the_verdict_tells_of_trouble_that_nobody_judges() {
     for (wanted, last) in [
-        (&[][..], "○ No threshold is set; seen: cuts never healed 2."),
+        (&[][..], "DONE: no thresholds set; warning: 2 unhealed partitions"),
         (
             &[("detection.all", "max < 20s")],
-            "✓ The threshold holds; not judged: cuts never healed 2.",
+            "PASS: 1 of 1 threshold met; warning: 2 unhealed partitions",
         ),
-        (&[("heal", "count == 2")], "✓ The threshold holds."),
+        (&[("heal", "count == 2")], "PASS: 1 of 1 threshold met"),
     ] {
         let never = |seed| {
             let mut outcome = outcome(seed, Some(9 * SECOND), 0);
@@ -119,8 +128,11 @@ fn alerts_that_nobody_was_notified_of_are_trouble() {
     let run = run_with(&counts, "notifications.time", Some(SECOND));
     let report = Report::new(scenario_info(), vec![run], &[]);
     let text = render(&report, Format::Text, &RenderOptions::default());
-    assert!(text.contains("Lost alerts   nobody was notified of 40 groups of alerts\n"), "{text}");
-    assert!(text.ends_with("set; seen: lost alerts 40.\n"), "{text}");
+    assert!(
+        text.contains("Lost alerts          40 (an alert group triggered no notification)\n"),
+        "{text}"
+    );
+    assert!(text.ends_with("set; warning: 40 lost alerts\n"), "{text}");
 }
 
 #[test]
@@ -131,8 +143,11 @@ fn lost_messages_to_one_member_are_trouble() {
         Format::Text,
         &RenderOptions::default(),
     );
-    assert!(text.contains("Message        never there\n"), "{text}");
-    assert!(text.ends_with("set; seen: lost messages 1.\n"), "{text}");
+    assert!(
+        text.contains("Direct message        never   never   never  never arrived\n"),
+        "{text}"
+    );
+    assert!(text.ends_with("set; warning: 1 lost message\n"), "{text}");
 }
 
 #[test]
@@ -143,7 +158,7 @@ fn a_broadcast_that_misses_a_member_is_not_said_to_reach_none() {
         Format::Text,
         &RenderOptions::default(),
     );
-    assert!(text.contains("  never reached all\n"), "{text}");
+    assert!(text.contains("  never reached all nodes\n"), "{text}");
 }
 
 #[test]
@@ -152,7 +167,7 @@ fn a_share_is_found_in_percent() {
     let run = run_with(&counts, "notifications.time", Some(SECOND));
     let wanted = thresholds(&[("notifications.duplicates", "share < 1%")]);
     let report = Report::new(scenario_info(), vec![run], &wanted);
-    assert_eq!(report.thresholds[0].found(), "2.50 %");
+    assert_eq!(report.thresholds[0].found(), "2.50%");
 }
 
 #[test]
@@ -160,11 +175,7 @@ fn a_cut_is_told_of_where_nobody_was_declared_dead() {
     // One by a loss of 100 %, which counts in no `packets.cut`.
     let report = Report::new(scenario_info(), vec![run_with(&[], "heal", None)], &[]);
     let text = render(&report, Format::Text, &RenderOptions::default());
-    assert!(
-        text.contains("no running, reachable member was declared dead in 2 node-hours;"),
-        "{text}"
-    );
-    assert!(text.contains("deaths due to a cut are not counted"), "{text}");
+    assert!(text.contains("  0 in 2 node-hours (excludes partitioned nodes)\n"), "{text}");
     // The threshold to begin with is one that does not pass over what was seen.
     assert!(text.contains("--set 'thresholds.heal=max < 1m'"), "{text}");
 }
@@ -172,13 +183,14 @@ fn a_cut_is_told_of_where_nobody_was_declared_dead() {
 #[test]
 fn a_rollout_that_cuts_members_apart_is_trouble() {
     let mut run = run_with(&[], "heal", Some(SECOND));
-    for (verb, seen) in
-        [("partition", "no trouble was seen"), ("set-config", "seen: cuts by settings 1")]
-    {
+    for (verb, seen) in [
+        ("partition", "no problems found"),
+        ("set-config", "warning: 1 partition caused by a config change"),
+    ] {
         run.happened[0].verb = verb.into();
         let report = Report::new(scenario_info(), vec![run.clone()], &[]);
         let text = render(&report, Format::Text, &RenderOptions::default());
-        assert!(text.ends_with(&format!("No threshold is set; {seen}.\n")), "{text}");
+        assert!(text.ends_with(&format!("DONE: no thresholds set; {seen}\n")), "{text}");
     }
 }
 
@@ -188,7 +200,7 @@ fn who_was_declared_dead_behind_a_lasting_cut_is_not_denied() {
         let report = Report::new(scenario_info(), vec![run], &[]);
         render(&report, Format::Text, &RenderOptions::default())
     };
-    let nobody = "no running, reachable member was declared dead in 2 node-hours";
+    let nobody = "  0 in 2 node-hours (reachable nodes only)";
     // Cut by a label, for good and for a while: no packet is cut, and nothing heals.
     let mut for_a_while = run_with(&[], "convergence", Some(SECOND));
     for_a_while.counters[2] = Counter { metric: "resurrections", count: 9 };
@@ -198,11 +210,8 @@ fn who_was_declared_dead_behind_a_lasting_cut_is_not_denied() {
     }
     // Accused by a member that was cut off itself.
     let text = said(run_with(&[("stale_deaths.records", 2)], "convergence", Some(SECOND)));
-    assert!(
-        text.contains("2 times a cut or restart got a reachable member declared dead"),
-        "{text}"
-    );
-    assert!(text.contains("stale deaths are not counted"), "{text}");
+    assert!(text.contains("2 (false positives after a partition or restart)"), "{text}");
+    assert!(text.contains("(excludes post-partition cases)"), "{text}");
 }
 
 /// Behind a firewall that lets nothing in, each exchange of state brings a member back to life.
@@ -212,9 +221,9 @@ fn a_member_that_flaps_behind_a_lasting_cut_is_told_of() {
     run.counters[2] = Counter { metric: "resurrections", count: 8 };
     let report = Report::new(scenario_info(), vec![run], &[]);
     let text = render(&report, Format::Text, &RenderOptions::default());
-    let said = "Flapping      8 times a member that was held dead was taken back\n";
+    let said = "Flapping             8 (a node was marked dead, then alive again)\n";
     assert!(text.contains(said), "{text}");
-    assert!(text.ends_with("seen: untrue member lists 1, flapping 8.\n"), "{text}");
+    assert!(text.ends_with("warning: 1 unconverged run, 8 flaps\n"), "{text}");
 }
 
 #[test]
@@ -236,13 +245,22 @@ fn who_leaves_to_restart_restarts_once() {
         sample("leave.time", "a-1", 10, 2),
         sample("leave.time", "a-2", 20, 2),
     ];
-    let text = render(
-        &Report::new(scenario_info(), vec![run], &[]),
-        Format::Text,
-        &RenderOptions::default(),
+    let report = Report::new(scenario_info(), vec![run], &[]);
+    let text = render(&report, Format::Text, &RenderOptions::default());
+    assert!(
+        text.contains("Restart                  3s      3s      3s  to reach all nodes\n"),
+        "{text}"
     );
-    assert!(text.contains("Restart       2 restarts: to all after 3 s\n"), "{text}");
-    assert!(text.contains("Leave         2 leaves: to all after 1 s\n"), "{text}");
+    assert!(
+        text.contains("Leave                    1s      1s      1s  to reach all nodes\n"),
+        "{text}"
+    );
+    assert_eq!(
+        render(&report, Format::Markdown, &RenderOptions::default())
+            .matches("Based on 2 samples.")
+            .count(),
+        2
+    );
 }
 
 /// Three servers know each of many newcomers at once. The newcomers need longer to know each other.
@@ -250,18 +268,18 @@ fn who_leaves_to_restart_restarts_once() {
 fn joins_that_all_know_do_not_hide_lists_that_are_still_wrong() {
     let mut run = run_with(&[], "dissemination.t100", Some(SECOND / 4));
     run.happened[0].verb = "join".into();
-    let lists = "Member lists  true everywhere 16 s after the last change\n";
     for (after, told) in [(SECOND, false), (16 * SECOND, true)] {
         run.samples.truncate(1);
         let sample = Sample { metric: "convergence", value: Some(after), ..run.samples[0].clone() };
         run.samples.push(sample);
         let report = Report::new(scenario_info(), vec![run.clone()], &[]);
         let text = render(&report, Format::Text, &RenderOptions::default());
-        assert_eq!(text.contains(lists), told, "{text}");
+        let row = format!("Convergence time     {:>5}s", after / SECOND);
+        assert!(text.contains(&row), "{text}");
         let headline = choose(&report, &PlanFacts::default());
         assert_eq!(
             headline.before,
-            if told { "Member lists: " } else { "A join is known to all " }
+            if told { "The cluster converges " } else { "A join reaches all nodes " }
         );
     }
 }
@@ -271,7 +289,7 @@ fn a_member_that_came_back_is_one_of_all() {
     let mut run = outcome(1, Some(9 * SECOND), 0);
     run.troubles = vec![held("a-02", 62, 40, Some(60), 20)];
     let join = PerformedEntry { verb: "join".into(), at: 20 * SECOND, ..run.happened[0].clone() };
-    for (back, wanted) in [(None, "by all 62"), (Some(join), "by 62 others")] {
+    for (back, wanted) in [(None, "by all 62 nodes"), (Some(join), "by 62 nodes")] {
         run.happened.extend(back);
         let report = Report::new(scenario_info(), vec![run.clone()], &[]);
         assert_eq!(cases::find(&report, "false_positives.episodes")[0].observers(), wanted);
@@ -294,7 +312,7 @@ fn who_was_down_is_told_of_at_false_positives() {
         Format::Markdown,
         &RenderOptions::default(),
     );
-    let said = "t 2 of 3 records one of the two had been frozen, slow, down or of a wrong clock";
+    let said = "2 of 3 records involved a node that was paused, slow, down or had clock skew";
     assert!(text.contains(said), "{text}");
 }
 
@@ -315,10 +333,9 @@ fn the_headline_is_about_its_own_answer() {
         let (occurrence, verb) = (format!("{verb}-1"), verb.to_owned());
         run.happened.push(PerformedEntry { occurrence, verb, ..run.happened[0].clone() });
     }
-    for (samples, wanted) in [
-        (changes, "An update is known to all after 2 s."),
-        (crash, "A crash is detected after 6 s."),
-    ] {
+    for (samples, wanted) in
+        [(changes, "An update reaches all nodes in 2s."), (crash, "A crash is detected in 6s.")]
+    {
         let report = Report::new(scenario_info(), vec![Outcome { samples, ..run.clone() }], &[]);
         let Headline { before, finding, after, .. } = choose(&report, &PlanFacts::default());
         assert_eq!(before + &finding + &after, wanted);
@@ -345,9 +362,9 @@ fn a_run_that_ended_early_passes_in_no_format() {
     let text = |format| render(&report, format, &options);
     assert!(text(Format::Junit).contains("errors=\"1\""));
     assert!(
-        text(Format::Github).starts_with("::error title=two <zones>%3A unfinished::1 of 2 runs")
+        text(Format::Github).starts_with("::error title=two <zones>%3A incomplete::1 of 2 runs")
     );
-    let said = "✗ Unfinished: 1 of 2 runs ended early, that of seed 1 at 62 s: more than 2\n  messages queued at a node on average.\n";
+    let said = "1 of 2 runs ended early (seed 1 at 62s): more than 2 messages queued at a node\n  on average\nFAIL: incomplete results\n";
     assert!(text(Format::Text).ends_with(said), "{}", text(Format::Text));
 }
 
@@ -364,7 +381,7 @@ fn the_verdict_names_each_metric_once_and_counts_the_others() {
     let report =
         Report::new(scenario_info(), vec![outcome(1, Some(9 * SECOND), 0)], &thresholds(&wanted));
     let text = render(&report, Format::Text, &RenderOptions::default());
-    let said = "✗ 6 of 6 thresholds do not hold: detection.first, detection.all, suspicions\n  and 2 more metrics.\n";
+    let said = "Failed: detection.first, detection.all, suspicions and 2 more metrics\nFAIL: 6 of 6 thresholds failed\n";
     assert!(text.ends_with(said), "{text}");
 }
 
@@ -377,15 +394,19 @@ fn a_wide_terminal_has_fewer_breaks_and_shapes() {
         &report,
         &options,
         &expect![[r#"
-            two <zones>: 64 nodes, 90 s, 9 runs
+            two <zones>: 64 nodes, 90s simulated, 9 seeds
 
-              Crash         declared dead by the first after 7.2 s, known to all after 10 s (slowest 17 s)                             8 s █▂ ▂▂ ▂▂ 17 s
-              False deaths  no running member was declared dead in 18 node-hours
-              Cost          1 kB/s a member
+                                   median     p99     max
+              Failure detection      7.2s    8.2s    8.2s  until one node detects a crash     6.2s █▄▄▄▄▄▄▄ 8.2s
+              Full detection          10s   16.8s     17s  until all nodes detect a crash     8s █▂ ▂▂ ▂▂ 17s
+              Convergence time     no samples
+              False positives      0 in 18 node-hours
+              False-positive rate  0 per node-hour (95% upper bound: 0.205)
+              Bandwidth            1 kB/s per node
 
-            To have it judged: wavetank run scenario.yaml --set 'thresholds.false_positives.episodes=count == 0' --seeds 9
-            Times are medians. All metrics: --full. Pictures: --out DIR
-            ○ No threshold is set; no trouble was seen.
+            Add a threshold: wavetank run scenario.yaml --set 'thresholds.false_positives.episodes=count == 0' --seeds 9
+            Report: add --out DIR for an HTML report, or --full for all metrics
+            DONE: no thresholds set; no problems found
         "#]],
     );
 }
@@ -420,10 +441,10 @@ fn a_crash_shortly_before_the_end_is_said_to_have_too_little_time() {
         let info = ScenarioInfo { longest_suspicion_ns: Some(25 * SECOND), ..scenario_info() };
         let report = Report::new(info, vec![run], &[]);
         let text = render(&report, Format::Text, &RenderOptions::default());
-        let said = "never known to all: too little time was left";
-        assert_eq!(text.contains(said), too_late, "{text}");
+        let said = "never reached all nodes (the run ended too soon)";
+        assert_eq!(unwrapped(&text).contains(said), too_late, "{text}");
         let Headline { after, .. } = choose(&report, &PlanFacts::default());
-        assert_eq!(after == ": too little time was left.", too_late, "{after}");
+        assert_eq!(after == " (the run ended too soon).", too_late, "{after}");
     }
 }
 
@@ -435,9 +456,13 @@ fn a_cut_that_ends_shortly_before_the_run_is_said_to_have_too_little_time() {
         let info = ScenarioInfo { longest_suspicion_ns: Some(25 * SECOND), ..scenario_info() };
         let report = Report::new(info, vec![run], &[]);
         let text = render(&report, Format::Text, &RenderOptions::default());
-        assert_eq!(text.contains("never healed: too little time was left"), too_late, "{text}");
+        assert_eq!(
+            unwrapped(&text).contains("never healed (the run ended too soon)"),
+            too_late,
+            "{text}"
+        );
         let Headline { after, .. } = choose(&report, &PlanFacts::default());
-        assert_eq!(after == ": too little time was left.", too_late, "{after}");
+        assert_eq!(after == " (the run ended too soon).", too_late, "{after}");
     }
 }
 
@@ -559,7 +584,7 @@ fn it_fits_a_small_terminal_whatever_there_is() {
             };
             wanted.extend(Threshold::parse(metric.name, condition));
         }
-        let facts = [("nodes", random.below(100).to_string()), ("loss", "20 %".into())];
+        let facts = [("nodes", random.below(100).to_string()), ("loss", "20%".into())];
         let facts = facts.map(|(name, value)| (name.to_owned(), value)).into();
         let name = random.name();
         let report = Report::new(ScenarioInfo { name, facts, ..scenario_info() }, runs, &wanted);
@@ -577,8 +602,14 @@ fn it_fits_a_small_terminal_whatever_there_is() {
                 assert!(line.width() <= width, "seed {seed}, {} columns: {line}", line.width());
                 assert!(!line.contains(char::is_control), "seed {seed}: {line:?}");
             }
-            let last = lines.iter().rfind(|line| !line.starts_with("  ")).expect("a verdict");
-            assert!(last.starts_with(['✓', '✗', '○']), "seed {seed}: {last}");
+            for label in ["  Convergence time  ", "  False-positive rate  "] {
+                assert!(lines.iter().any(|line| line.starts_with(label)), "seed {seed}:\n{text}");
+            }
+            let last = lines.last().expect("a verdict");
+            assert!(
+                ["PASS: ", "FAIL: ", "DONE: "].iter().any(|s| last.starts_with(s)),
+                "seed {seed}: {last}"
+            );
         }
     }
 }

@@ -1,11 +1,12 @@
-//! The answers on the short screen: a line for each subject, and below troubles their worst cases.
+//! The results in the terminal summary: a table of times, then one labeled line for each other
+//! result, with the worst cases below each problem.
 
 use wavetank_sim_core::outcome::Unit;
 
 use super::{fit, screen::NO_LIMIT};
 use crate::{
     answers::{
-        Answer, TroubleCases,
+        Answer, CONVERGENCE_TIME, FALSE_POSITIVE_RATE, Times, TroubleCases,
         cases::{self, Case},
     },
     terminal::{
@@ -17,111 +18,152 @@ use crate::{
     units::{brief, uncapitalized},
 };
 
-/// From this terminal width on, histograms are shown beside the answers.
+/// The width of the label column: the longest label and a gap.
+const LABEL_WIDTH: usize = FALSE_POSITIVE_RATE.len() + 2;
+/// The width of one time column, without the gap.
+const TIME_WIDTH: usize = 6;
+/// The width of the note column when a histogram follows it.
+const NOTE_WIDTH: usize = 33;
+/// The minimum width of a note. On narrower terminals, notes move below their row.
+const MIN_NOTE_WIDTH: usize = 16;
+/// The minimum terminal width at which histograms appear next to the times.
 const MIN_WIDTH_FOR_HISTOGRAMS: usize = 116;
-/// Width of a histogram without its least and greatest value.
+/// The width of a histogram, without its minimum and maximum.
 const HISTOGRAM_COLUMNS: usize = 20;
-/// Largest number of lines of a sentence, which is reached only with long names.
+/// The maximum number of lines for one result. Only long names reach this limit.
 const SENTENCE_LINES: usize = 3;
+/// The indentation of the cases below a problem.
+const CASE_INDENT: usize = 4;
 
-/// An answer as lines.
-struct AnswerLines<'a> {
+/// A result and its formatted lines.
+struct Row<'a> {
     answer: &'a Answer<'a>,
+    /// The lines to the right of the label column.
     text: Vec<String>,
-    histogram: String,
-    /// Number of lines for all its cases.
+    /// The number of lines needed to list all cases.
     case_lines: usize,
 }
 
-impl AnswerLines<'_> {
-    /// Least number of lines: the text, and for a trouble the worst case.
-    fn min_lines(&self) -> usize {
-        self.text.len() + self.case_lines.min(1)
-    }
-}
-
 impl TextPage {
-    /// The answers in at most `limit` lines. Each has its first sentence, or with `full` all.
+    /// Formats the results in at most `limit` lines, or in the minimum that convergence time and
+    /// false-positive rate need. With `full`, each result includes its details.
     pub(super) fn answers(&self, answers: &[Answer<'_>], limit: usize, full: bool) -> Vec<String> {
-        let label_width =
-            answers.iter().map(|answer| columns(answer.subject)).max().unwrap_or(0) + 2;
-        let histograms = answers.iter().map(|a| {
-            if self.width < MIN_WIDTH_FOR_HISTOGRAMS {
-                String::new()
-            } else {
-                histogram(&a.samples)
-            }
+        let row = |answer| Row {
+            answer,
+            text: self.answer_text(answer, full),
+            case_lines: answer.trouble.as_ref().map_or(0, case_lines),
+        };
+        let mut rows: Vec<Row<'_>> = answers.iter().map(row).collect();
+        rows.sort_by_key(|row| {
+            row.answer.times.is_none() && row.answer.subject != CONVERGENCE_TIME
         });
-        let histograms: Vec<String> = histograms.collect();
-        let histogram_width =
-            histograms.iter().map(|histogram| columns(histogram)).max().unwrap_or(0);
-        let width = self.width - 2 - label_width - histogram_width;
-        let parts = answers.iter().zip(histograms).map(|(answer, histogram)| {
-            let Answer { sentences, trouble, .. } = answer;
-            let shown = if full { &sentences[..] } else { &sentences[..1] };
-            let text = wrap_to(
-                &without_controls(&shown.join("; ")),
-                width,
-                if full { NO_LIMIT } else { SENTENCE_LINES },
-            );
-            AnswerLines {
-                answer,
-                text,
-                histogram,
-                case_lines: trouble.as_ref().map_or(0, case_lines),
-            }
-        });
-        let mut parts: Vec<AnswerLines<'_>> = parts.collect();
-        let folded = fold(&mut parts, limit);
+        let folded = fold(&mut rows, limit);
 
-        // Some cases are enough on a small screen; a wider one shows more.
+        // A few cases are enough on a small terminal. A wider one shows more.
         let most = if full { NO_LIMIT } else { 3 + self.width.saturating_sub(80) / 20 };
         let wanted: Vec<usize> =
-            parts.iter().map(|p| p.case_lines.saturating_sub(1).min(most)).collect();
-        let taken = parts.iter().map(AnswerLines::min_lines).sum::<usize>()
-            + usize::from(!folded.is_empty());
-        let given = fit::distribute(limit.saturating_sub(taken), &wanted);
+            rows.iter().map(|row| row.case_lines.saturating_sub(1).min(most)).collect();
+        let given = fit::distribute(limit.saturating_sub(min_lines(&rows, &folded)), &wanted);
 
         let mut out = Vec::new();
-        for (part, more) in parts.iter().zip(given) {
-            let color = if part.answer.tone == Tone::Bad { style::RED } else { style::NONE };
-            let subject = self.style(color, &pad(part.answer.subject, label_width));
-            out.push(format!("  {subject}{}{}", pad(&part.text[0], width), part.histogram));
-            let trouble = part.answer.trouble.as_ref();
-            let cases =
-                trouble.map_or(Vec::new(), |t| worst(t, more + part.case_lines.min(1), width));
-            let below = part.text[1..].iter().chain(&cases);
-            out.extend(below.map(|line| format!("  {:label_width$}{line}", "")));
+        if has_times(&rows) {
+            let head = clip(time_columns(&Times::COLUMNS).trim_end(), self.text_width());
+            out.push(format!("  {:LABEL_WIDTH$}{}", "", self.style(style::FAINT, &head)));
+        }
+        for (row, more) in rows.iter().zip(given) {
+            let color = if row.answer.tone == Tone::Bad { style::RED } else { style::NONE };
+            let label = self.style(color, &pad(row.answer.subject, LABEL_WIDTH));
+            out.push(format!("  {label}{}", row.text[0]));
+            out.extend(row.text[1..].iter().map(|line| format!("  {:LABEL_WIDTH$}{line}", "")));
+            if let Some(trouble) = &row.answer.trouble {
+                let cases = worst(trouble, more + row.case_lines.min(1), self.width - CASE_INDENT);
+                out.extend(cases.iter().map(|line| format!("{:CASE_INDENT$}{line}", "")));
+            }
         }
         if !folded.is_empty() {
-            let folded = format!("  With --full also: {}", folded.join(", "));
+            let folded = format!("  Hidden (use --full): {}", folded.join(", "));
             out.push(self.style(style::FAINT, &clip(&folded, self.width)));
         }
         out
     }
+
+    /// Returns the width to the right of the label column.
+    fn text_width(&self) -> usize {
+        self.width - 2 - LABEL_WIDTH
+    }
+
+    /// Formats the part of a result that follows its label.
+    fn answer_text(&self, answer: &Answer<'_>, full: bool) -> Vec<String> {
+        let max_lines = if full { NO_LIMIT } else { SENTENCE_LINES };
+        let wrap = |text: &String| wrap_to(&without_controls(text), self.text_width(), max_lines);
+        let mut lines = match &answer.times {
+            Some(times) => self.time_row(times, max_lines),
+            None => wrap(&answer.sentences[0]),
+        };
+        if full {
+            let details = answer.sentences[1..].iter().flat_map(wrap);
+            lines.extend(details.map(|line| self.style(style::FAINT, &line)));
+        }
+        lines
+    }
+
+    /// Formats the time columns and the note of one row.
+    fn time_row(&self, times: &Times, max_lines: usize) -> Vec<String> {
+        let (cells, width) = (time_columns(&times.cells()), self.text_width());
+        let indent = columns(&cells);
+        if indent + MIN_NOTE_WIDTH > width {
+            return [wrap_to(&cells, width, 2), wrap_to(&times.note, width, max_lines)].concat();
+        }
+        let note = wrap_to(&times.note, width - indent, max_lines);
+        let mut first = format!("{cells}{}", pad(&note[0], NOTE_WIDTH));
+        if self.width >= MIN_WIDTH_FOR_HISTOGRAMS && times.samples.missing() == 0 {
+            let histogram = histogram(times.samples.finite());
+            if columns(&first) + columns(&histogram) <= width {
+                first += &histogram;
+            }
+        }
+        let rest = note[1..].iter().map(|line| format!("{:indent$}{line}", ""));
+        [first].into_iter().chain(rest).collect()
+    }
 }
 
-/// Removes answers that do not fit and returns their subjects: first those that are no bad news,
-/// from the last one on.
-fn fold(parts: &mut Vec<AnswerLines<'_>>, limit: usize) -> Vec<String> {
+/// Right-aligns the cells of the time columns, with a gap after each.
+fn time_columns(cells: &[impl AsRef<str>]) -> String {
+    let cells: Vec<String> = cells.iter().map(|c| format!("{:>TIME_WIDTH$}", c.as_ref())).collect();
+    cells.join("  ") + "  "
+}
+
+fn has_times(rows: &[Row<'_>]) -> bool {
+    rows.iter().any(|row| row.answer.times.is_some())
+}
+
+/// Returns the number of lines needed when each problem lists only its worst case.
+fn min_lines(rows: &[Row<'_>], folded: &[String]) -> usize {
+    let lines: usize = rows.iter().map(|row| row.text.len() + row.case_lines.min(1)).sum();
+    lines + usize::from(has_times(rows)) + usize::from(!folded.is_empty())
+}
+
+/// Removes rows from the bottom until the rest fit in `limit` lines, and returns their labels.
+/// Problems are removed last. Convergence time and false-positive rate are never removed.
+fn fold(rows: &mut Vec<Row<'_>>, limit: usize) -> Vec<String> {
+    let is_optional =
+        |row: &Row<'_>| ![CONVERGENCE_TIME, FALSE_POSITIVE_RATE].contains(&row.answer.subject);
     let mut folded = Vec::new();
-    while parts.len() > 1
-        && parts.iter().map(AnswerLines::min_lines).sum::<usize>() + usize::from(!folded.is_empty())
-            > limit
-    {
-        let fact = parts.iter().rposition(|part| part.answer.tone != Tone::Bad);
-        let part = parts.remove(fact.unwrap_or(parts.len() - 1));
-        folded.insert(0, uncapitalized(part.answer.subject));
+    while min_lines(rows, &folded) > limit {
+        let harmless =
+            rows.iter().rposition(|row| is_optional(row) && row.answer.tone != Tone::Bad);
+        let Some(index) = harmless.or_else(|| rows.iter().rposition(is_optional)) else { break };
+        folded.insert(0, uncapitalized(rows.remove(index).answer.subject));
     }
     folded
 }
 
-/// Number of lines for all cases of a trouble.
+/// Returns the number of lines needed to list all cases of a problem.
 fn case_lines(trouble: &TroubleCases<'_>) -> usize {
     trouble.cases.len() + usize::from(trouble.unlisted > 0)
 }
 
-/// The worst cases of a trouble and a summary of the others, in at most `lines` lines.
+/// Formats the worst cases of a problem and a summary of the rest in at most `lines` lines.
 fn worst(trouble: &TroubleCases<'_>, lines: usize, width: usize) -> Vec<String> {
     let all = case_lines(trouble);
     let shown = if lines < all && lines > 1 { lines - 1 } else { lines.min(trouble.cases.len()) };
@@ -132,12 +174,12 @@ fn worst(trouble: &TroubleCases<'_>, lines: usize, width: usize) -> Vec<String> 
     } else if let [only] = &mut out[..]
         && all > 1
     {
-        *only = clip(&format!("{only}, {} more", all - 1), width);
+        *only = clip(&format!("{only}  (+{} more)", all - 1), width);
     }
     out
 }
 
-/// A table of cases: subject, observers, time, run.
+/// Formats cases as a table with the columns node, observers, time and seed.
 fn table(cases: &[Case<'_>], width: usize) -> Vec<String> {
     let row = |case: &Case<'_>| {
         let seed = format!("seed {}", case.seed);
@@ -147,7 +189,7 @@ fn table(cases: &[Case<'_>], width: usize) -> Vec<String> {
     let rows: Vec<[String; 4]> = cases.iter().map(row).collect();
     let mut widths =
         [0, 1, 2, 3].map(|i| rows.iter().map(|row| columns(&row[i])).max().unwrap_or(0));
-    // Names are cut if necessary, as they may have any length.
+    // Names can have any length, so truncate them if necessary.
     for i in [0, 1] {
         let over = (widths.iter().sum::<usize>() + 6).saturating_sub(width);
         widths[i] = widths[i].saturating_sub(over).max(widths[i].min(9));
@@ -159,7 +201,7 @@ fn table(cases: &[Case<'_>], width: usize) -> Vec<String> {
     rows.iter().map(line).collect()
 }
 
-/// A histogram of samples between their least and greatest.
+/// Formats a one-line histogram of sorted samples, between their minimum and maximum.
 fn histogram(samples: &[u64]) -> String {
     let (Some(&low), Some(&high)) = (samples.first(), samples.last()) else { return String::new() };
     if samples.len() < 8 || low == high {

@@ -1,7 +1,7 @@
-//! Shares the lines of a small screen.
+//! Divides the lines of a small terminal between blocks.
 
-/// The lines of two blocks that want `wanted` lines, of which there are `room`. A block that wants
-/// less than half leaves the rest to the other; if both want more, each gets half.
+/// Divides `room` lines between two blocks. A block that needs less than half leaves the rest to
+/// the other. If both need more, each gets half.
 pub(super) fn share_lines(room: usize, wanted: [usize; 2]) -> [usize; 2] {
     let half = room / 2;
     match wanted {
@@ -12,7 +12,7 @@ pub(super) fn share_lines(room: usize, wanted: [usize; 2]) -> [usize; 2] {
     }
 }
 
-/// Distributes `left` lines one by one in turns, to each up to what it wants.
+/// Distributes `left` lines round-robin, giving each block at most the number it wants.
 pub(super) fn distribute(mut left: usize, wanted: &[usize]) -> Vec<usize> {
     let mut given = vec![0; wanted.len()];
     while left > 0 && given.iter().zip(wanted).any(|(given, wanted)| given < wanted) {

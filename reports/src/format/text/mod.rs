@@ -1,5 +1,5 @@
-//! Text for a terminal: the answers on one small screen, with the verdict as the last line. With
-//! `full` all metrics stand before it.
+//! The text format: a one-screen summary that ends with the verdict. With `full`, tables of all
+//! metrics precede the summary.
 
 mod answers;
 mod fit;

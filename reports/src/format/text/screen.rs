@@ -1,5 +1,7 @@
-//! The short screen: a title, the answers, the thresholds, what to do next, the verdict. Unless
-//! `full` is set, it fits a small terminal: what has no room is summed up in a line.
+//! The terminal summary: header, results, thresholds, next steps and verdict.
+//!
+//! Unless `full` is set, the summary fits a small terminal, and rows that do not fit are named in a
+//! single line.
 
 use wavetank_sim_core::outcome::Unit;
 
@@ -8,7 +10,7 @@ use crate::{
     answers::{
         self, Answer, document,
         next_steps::{self, Step},
-        verdict,
+        verdict::Verdict,
     },
     format::RenderOptions,
     report::Report,
@@ -20,22 +22,22 @@ use crate::{
     units::{brief, plural},
 };
 
-/// Largest number of lines. A small terminal has 24, and shows the command above and the next
-/// prompt below.
+/// The maximum height of a summary, in lines. This leaves room for the command and the next prompt
+/// on a 24-line terminal.
 pub const MAX_LINES: usize = 22;
-/// Largest number of lines for all commands.
+/// The maximum number of lines for suggested commands.
 const MAX_COMMAND_LINES: usize = 5;
+/// The maximum number of lines for the details of the verdict.
+const MAX_DETAIL_LINES: usize = 3;
 /// No limit.
 pub(super) const NO_LIMIT: usize = usize::MAX;
 
 pub(super) fn write(page: &mut TextPage, report: &Report, options: &RenderOptions) {
     let answers = answers::all(report);
-    let (tone, verdict) = verdict::sentence(report, &answers);
     let title = vec![page.style(style::BOLD, &page.title(report))];
     let next = page.next_step_lines(report, &answers, options);
-    let mut end = TextPage::new(page.width, page.color);
-    end.verdict(tone, &verdict);
-    // The answers and the thresholds, in at most so many lines each.
+    let end = page.verdict_lines(&Verdict::of(report, &answers));
+    // Formats the results and the thresholds within the given line limits.
     let blocks = |answer_limit, threshold_limit| {
         [
             page.answers(&answers, answer_limit, options.full),
@@ -47,9 +49,11 @@ pub(super) fn write(page: &mut TextPage, report: &Report, options: &RenderOption
     } else {
         let wanted = blocks(NO_LIMIT, NO_LIMIT).map(|lines| lines.len());
         let blanks = 2 + wanted.iter().filter(|&&lines| lines > 0).count();
-        let room = MAX_LINES.saturating_sub(blanks + next.len() + end.out.lines().count());
+        let room = MAX_LINES.saturating_sub(blanks + next.len() + end.len());
         let [first, second] = fit::share_lines(room, wanted);
-        blocks(first, second)
+        // Some results are always shown, even if they exceed their half of the lines.
+        let extra = page.answers(&answers, 0, false).len().saturating_sub(first);
+        blocks(first + extra, second.saturating_sub(extra))
     };
     for block in [title, answer_lines, threshold_lines].iter().filter(|block| !block.is_empty()) {
         for line in block {
@@ -57,21 +61,21 @@ pub(super) fn write(page: &mut TextPage, report: &Report, options: &RenderOption
         }
         page.line("");
     }
-    for line in next {
-        page.line(&line);
+    for line in next.iter().chain(&end) {
+        page.line(line);
     }
-    page.out += &end.out;
 }
 
 impl TextPage {
-    /// `first-crash: 64 nodes, 1 minute, 10 runs`; a long name is cut.
+    /// Formats the header, such as `first-crash: 64 nodes, 1m simulated, 10 seeds`. A long name is
+    /// truncated.
     fn title(&self, report: &Report) -> String {
         let fact = |name| report.scenario.facts.get(name);
         let mut parts = Vec::new();
         parts.extend(fact("nodes").map(|n| plural(n, "node")));
-        parts.extend(report.runs.iter().map(|run| run.simulated_ns).max().map(duration_in_words));
+        parts.extend(report.runs.iter().map(|run| run.simulated_ns).max().map(simulated_time));
         parts.push(document::runs_and_seeds(report));
-        parts.extend(fact("loss").map(|loss| format!("{loss} of datagrams lost")));
+        parts.extend(fact("loss").map(|loss| format!("{loss} packet loss")));
         let facts = without_controls(&format!(": {}", parts.join(", ")));
         let room = self.width.saturating_sub(columns(&facts)).max(12);
         clip(
@@ -80,7 +84,7 @@ impl TextPage {
         )
     }
 
-    /// Commands to be pasted, and where metrics and pictures are.
+    /// Formats the suggested commands and the location of the report.
     fn next_step_lines(
         &self,
         report: &Report,
@@ -97,23 +101,50 @@ impl TextPage {
             if options.full || fits {
                 out.extend(lines);
             } else if i == 0 {
-                let pointer = format!("{} --full shows the command.", without_controls(&step.why));
+                let pointer =
+                    format!("{} use --full to see the command", without_controls(&step.why));
                 out.push(clip(&pointer, self.width));
             }
         }
-        let runs = match report.runs.len() {
-            0 | 1 => "One run; --seeds 20 tells more.",
-            _ => "Times are medians.",
+        // Skip the tip if commands already take up space or suggest more seeds.
+        if report.runs.len() == 1
+            && out.len() < 4
+            && !out.iter().any(|line| line.contains("--seeds"))
+        {
+            let tip = clip(
+                "Tip: this is a single run; add --seeds 20 for more reliable results",
+                self.width,
+            );
+            out.push(self.style(style::FAINT, &tip));
+        }
+        let location = match &options.folder {
+            Some(_) => without_controls(&options.pictures("report.html")),
+            None if options.full => "add --out DIR for an HTML report".to_owned(),
+            None => "add --out DIR for an HTML report, or --full for all metrics".to_owned(),
         };
-        let metrics = if options.full { "" } else { " All metrics: --full." };
-        let pictures = options.pictures("report.html");
-        let hint = without_controls(&format!("{runs}{metrics} Pictures: {pictures}"));
-        out.extend(wrap_to(&hint, self.width, 2).iter().map(|line| self.style(style::FAINT, line)));
+        out.extend(wrap_to(&format!("Report: {location}"), self.width, 2));
         out
     }
 
-    /// A reason and its command, on one line if they fit, else with the command continued over
-    /// several lines.
+    /// Formats the verdict. The last line always starts with the status, so details that do not fit
+    /// go above it.
+    fn verdict_lines(&self, verdict: &Verdict) -> Vec<String> {
+        let line = |text: &str| without_controls(&format!("{}: {text}", verdict.status()));
+        let (mut lines, last) = match &verdict.split {
+            Some([details, short]) if columns(&line(&verdict.text)) > self.width => {
+                let mut lines =
+                    wrap_to(&without_controls(details), self.width - 2, MAX_DETAIL_LINES);
+                lines.iter_mut().skip(1).for_each(|line| line.insert_str(0, "  "));
+                (lines, line(short))
+            }
+            _ => (Vec::new(), line(&verdict.text)),
+        };
+        lines.push(self.style(verdict.tone.mark().1, &clip(&last, self.width)));
+        lines
+    }
+
+    /// Formats a label and its command: on one line if they fit, otherwise with the command wrapped
+    /// below the label.
     pub fn step(&self, step: &Step) -> Vec<String> {
         let Some(words) = next_steps::shell_words(&step.command) else { return Vec::new() };
         let (why, command) = (without_controls(&step.why), words.join(" "));
@@ -126,8 +157,7 @@ impl TextPage {
     }
 }
 
-/// A command in lines of a width, each but the last with a backslash at its end. An option stays on
-/// one line with its value.
+/// Wraps a command to `width` with backslash continuations, keeping each option with its value.
 fn wrap_command(words: &[String], width: usize) -> Vec<String> {
     let mut parts: Vec<String> = Vec::new();
     for word in words {
@@ -155,15 +185,9 @@ fn wrap_command(words: &[String], width: usize) -> Vec<String> {
     lines
 }
 
-/// `90 s`, `4 minutes`.
-fn duration_in_words(ns: u64) -> String {
-    const HOUR: u64 = 3_600_000_000_000;
+/// Formats the simulated time for the header, such as `90s simulated` or `4m simulated`.
+fn simulated_time(ns: u64) -> String {
     const MINUTE: u64 = 60_000_000_000;
-    if ns >= HOUR && ns.is_multiple_of(HOUR) {
-        plural(ns / HOUR, "hour")
-    } else if ns >= MINUTE && ns.is_multiple_of(MINUTE) {
-        plural(ns / MINUTE, "minute")
-    } else {
-        brief(ns as f64, Unit::Nanoseconds)
-    }
+    let time = if ns == MINUTE { "1m".to_owned() } else { brief(ns as f64, Unit::Nanoseconds) };
+    format!("{time} simulated")
 }

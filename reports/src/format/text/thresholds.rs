@@ -1,5 +1,5 @@
-//! The thresholds on the short screen: a line each, and if one failed the reason beside or below
-//! it.
+//! The thresholds in the terminal summary: one line each, with the cause of a failure next to it or
+//! below it.
 
 use super::screen::NO_LIMIT;
 use crate::{
@@ -12,7 +12,7 @@ use crate::{
     },
 };
 
-/// Largest width of a condition; longer ones are cut.
+/// The maximum width of a condition. Longer conditions are truncated.
 const MAX_CONDITION_WIDTH: usize = 24;
 
 struct Row {
@@ -21,8 +21,8 @@ struct Row {
 }
 
 impl TextPage {
-    /// The thresholds in at most `limit` lines; those that hold are left out first. With `full`
-    /// each has its note.
+    /// Formats the thresholds in at most `limit` lines, omitting passing ones first. With `full`,
+    /// each threshold includes its note.
     pub(super) fn thresholds(&self, report: &Report, limit: usize, full: bool) -> Vec<String> {
         let all = &report.thresholds;
         let widest = |cell: fn(&ThresholdVerdict) -> String| {
@@ -43,9 +43,9 @@ impl TextPage {
         let mut out: Vec<String> = rows.into_iter().flat_map(|row| row.lines).collect();
         let words = match (holding, failing) {
             (0, 0) => return out,
-            (holding, 0) => format!("  {holding} more hold"),
-            (0, failing) => format!("  {failing} more do not hold"),
-            (holding, failing) => format!("  {failing} more do not hold, {holding} do"),
+            (holding, 0) => format!("  {holding} more passed"),
+            (0, failing) => format!("  {failing} more failed"),
+            (holding, failing) => format!("  {failing} more failed, {holding} more passed"),
         };
         out.push(self.style(style::FAINT, &words));
         out
@@ -77,8 +77,8 @@ impl TextPage {
     }
 }
 
-/// Removes thresholds that have no room: first those that hold, from the last one on. Returns how
-/// many of the removed ones hold and how many do not.
+/// Removes thresholds from the bottom until the rest fit, passing ones first. Returns the number of
+/// passing and failing thresholds removed.
 fn fold(rows: &mut Vec<Row>, limit: usize) -> [usize; 2] {
     let mut folded = [0, 0];
     while !rows.is_empty()

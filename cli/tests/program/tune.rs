@@ -25,12 +25,12 @@ fn the_answer_names_each_change_and_the_ranges_to_widen() {
     // The sentence has the change, its effect, and the confidence.
     let sentence = said.split("✓ ").last().expect("a sentence");
     assert!(sentence.contains("probe_interval 1250ms instead of 1s"), "{sentence}");
-    assert!(sentence.contains("less traffic (12 seeds, 95 % sure)"), "{sentence}");
+    assert!(sentence.contains("less bandwidth (12 seeds, 95% confidence)"), "{sentence}");
     assert!(
-        sentence.contains("no false deaths in ") && sentence.ends_with("node-hour."),
+        sentence.contains("no false positives in ") && sentence.ends_with("node-hour."),
         "{sentence}"
     );
-    assert!(said.contains("1250ms is the greatest that was searched"), "{said}");
+    assert!(said.contains("1250ms is at the top of the searched range"), "{said}");
     let json: Value = serde_json::from_str(&shell.read("t/answer.json")).expect("JSON");
     assert_eq!(json["edges"][0]["key"], "cluster.config.probe_interval");
     // Both are evaluated on the same seeds.
@@ -48,10 +48,7 @@ fn the_answer_names_each_change_and_the_ranges_to_widen() {
         file.contains("\n// wavetank tune small.yaml --vary ") && !file.contains("--out"),
         "{file}"
     );
-    assert!(
-        file.contains("conf.ProbeInterval = 1250 * time.Millisecond // instead of 1s"),
-        "{file}"
-    );
+    assert!(file.contains("conf.ProbeInterval = 1250 * time.Millisecond // was 1s"), "{file}");
     // The proposed range is accepted by `--widen`; a key that is not searched is refused.
     let wider = json["edges"][0]["wider"].as_str().expect("a range");
     let on = shell.run(&format!("{SEARCH} --widen probe_interval={wider} --format json"));
@@ -60,7 +57,7 @@ fn the_answer_names_each_change_and_the_ranges_to_widen() {
     let farther = |t: &Value| t["settings"]["cluster.config.probe_interval"] == "1.5s";
     assert!(tried.clone().any(farther), "{tried:?}");
     let other = shell.run(&format!("{SEARCH} --widen gossip_nodes=1..9"));
-    assert!(other.code == 2 && other.err.contains("name it with --vary"), "{}", other.err);
+    assert!(other.code == 2 && other.err.contains("add it with --vary"), "{}", other.err);
 }
 
 #[test]
@@ -80,16 +77,16 @@ fn an_interrupted_search_prints_the_best_settings_so_far() {
             [done.stdout, done.stderr].map(|text| String::from_utf8(text).expect("UTF-8"));
         assert_eq!(done.status.code(), Some(130), "{err}");
         assert!(
-            one_line(&err).contains("finished runs are kept in t; the same command goes on"),
+            one_line(&err).contains("finished runs are saved in t; rerun the command to resume"),
             "{err}"
         );
         assert_fits(&out);
         let said = one_line(&out);
         assert!(
-            said.contains("○ interrupted; the best so far, not confirmed on fresh seeds: "),
+            said.contains("○ interrupted; best so far (not validated on fresh seeds): "),
             "{said}"
         );
-        assert!(said.contains("today so far"), "{said}");
+        assert!(said.contains("current best so far"), "{said}");
     }
 }
 
@@ -110,7 +107,10 @@ fn one_seed_is_too_few_for_a_search() {
     let done = shell.run("tune first-crash --seed 3 --quiet");
     assert_eq!(done.code, 2, "{}", done.err);
     let said = one_line(&done.err);
-    assert!(said.contains("a race needs at least 4 seeds; 1 cannot tell settings apart"), "{said}");
+    assert!(
+        said.contains("tuning requires at least 4 seeds to compare candidates, found 1"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn settings_whose_runs_end_early_are_not_recommended_and_named_in_sweeps_and_com
         ["sweep queues.yaml --vary gossip_nodes=1,4", "compare queues.yaml --with gossip_nodes=1"]
     {
         let done = shell.run(command);
-        assert!(one_line(&done.out).contains("runs ended early, the first at"), "{}", done.out);
+        assert!(one_line(&done.out).contains("runs ended early (first at"), "{}", done.out);
     }
 }
 
@@ -139,12 +139,12 @@ fn the_sentence_and_the_table_judge_rare_events_alike() {
     );
     let said = one_line(&done.out);
     assert!(
-        said.contains("✓ false_positives.episodes: count == 0 0 0.") && !said.contains("breaks"),
+        said.contains("✓ false_positives.episodes: count == 0 0 0.") && !said.contains("now fails"),
         "{said}"
     );
     assert!(said.contains(" per node-hour"), "{said}");
     // The sentence does not pass over those that happened.
-    let (_, sentence) = said.rsplit_once("; false deaths: ").expect("how many there were");
+    let (_, sentence) = said.rsplit_once("; false positives: ").expect("how many there were");
     assert!(!sentence.starts_with('0') && sentence.contains(" runs, one in "), "{said}");
 }
 
@@ -160,6 +160,6 @@ fn the_sentence_says_what_gets_worse_that_nobody_asked_about() {
     shell.write("news.yaml", scenario);
     let done = shell.run("tune news.yaml --vary retransmit_mult=1,2,4 --quiet");
     let said = one_line(&done.out);
-    let (_, price) = said.rsplit_once("; the price: ").expect("what got worse");
-    assert!(price.contains("slower spread to all"), "{said}");
+    let (_, price) = said.rsplit_once("; trade-off: ").expect("what got worse");
+    assert!(price.contains("slower dissemination to all nodes"), "{said}");
 }

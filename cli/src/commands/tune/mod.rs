@@ -70,8 +70,12 @@ Examples:
       --vary cluster.config.gossip_nodes=1..6 --out tuned
   wavetank tune my.yaml --goal detection.all:med --goal false_positives.episodes:rate
 
-Exit codes: 0 found, 1 could not run, 2 usage or invalid scenario, 99 no
-            settings pass (the nearest are told), 130 interrupted")]
+Exit codes:
+  0    Passing settings found
+  1    Runtime error
+  2    Usage error or invalid scenario
+  99   No candidate passes (the closest is shown)
+  130  Interrupted")]
 pub struct Args {
     #[arg(help = args::SCENARIO)]
     scenario: Option<String>,

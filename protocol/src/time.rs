@@ -3,7 +3,7 @@
 //! A node never reads a clock; the caller passes in the time. Times are integers, so rounding
 //! cannot differ between platforms.
 
-#![expect(clippy::inline_always, reason = "as cheap as integers in unoptimised builds too")]
+#![expect(clippy::inline_always, reason = "as cheap as integers in unoptimized builds too")]
 
 use std::{
     fmt,

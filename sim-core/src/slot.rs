@@ -6,7 +6,7 @@ use std::fmt;
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot(pub u32);
 
-#[expect(clippy::inline_always, reason = "tests run unoptimised")]
+#[expect(clippy::inline_always, reason = "tests run unoptimized")]
 impl Slot {
     /// Returns the slot at an index in a per-slot table.
     #[inline(always)]
@@ -29,7 +29,7 @@ impl Slot {
 
 /// Widens a slot for use in packed words and RNG stream numbers.
 impl From<Slot> for u64 {
-    #[expect(clippy::inline_always, reason = "tests run unoptimised")]
+    #[expect(clippy::inline_always, reason = "tests run unoptimized")]
     #[inline(always)]
     fn from(slot: Slot) -> Self {
         slot.0 as Self

@@ -1,9 +1,12 @@
-//! JUnit XML: one test case for each threshold over all runs, and one for each threshold and seed.
+//! JUnit XML: for each threshold, one test case over all runs and one per seed.
 //!
-//! The verdict is that over all runs. If a threshold holds over all runs but not for a single seed,
-//! that seed's case is skipped, not failed, so that the file and the exit code agree.
+//! The verdict over all runs is the one that counts. If a threshold passes overall but fails for
+//! one seed, that seed's test case is marked as skipped, so that the file agrees with the exit
+//! code.
 
 use std::fmt::Write;
+
+use wavetank_sim_core::sanitize::sanitize;
 
 use crate::{
     answers::blame,
@@ -14,12 +17,38 @@ use crate::{
 /// A `<testcase>` element.
 struct TestCase {
     name: String,
-    /// The element `<failure` or `<skipped`; empty if the threshold holds.
+    /// The `<failure>` or `<skipped>` element. Empty if the threshold passes.
     body: String,
 }
 
 pub(super) fn render(report: &Report) -> String {
-    let scenario = escape(&report.scenario.name);
+    suites(&[(&report.scenario.name, report)])
+}
+
+/// Renders one JUnit document with a test suite for each report, given with its suite name.
+pub fn suites(reports: &[(&str, &Report)]) -> String {
+    let (mut body, mut totals) = (String::new(), [0; 4]);
+    for (name, report) in reports {
+        let (xml, counts) = suite(name, report);
+        body += &xml;
+        totals = std::array::from_fn(|i| totals[i] + counts[i]);
+    }
+    format!(
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
+         <testsuites name=\"wavetank\" {}>\n{}</testsuites>\n",
+        attributes(totals),
+        sanitize(&body, false)
+    )
+}
+
+/// Formats the test counts of a `<testsuite>` or `<testsuites>` element.
+fn attributes([tests, failures, errors, skipped]: [usize; 4]) -> String {
+    format!("tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\" skipped=\"{skipped}\"")
+}
+
+/// Returns a report's `<testsuite>` element and its test, failure, error and skip counts.
+fn suite(name: &str, report: &Report) -> (String, [usize; 4]) {
+    let scenario = escape(name);
     let suites: Vec<(String, Vec<TestCase>)> = report
         .thresholds
         .iter()
@@ -29,15 +58,13 @@ pub(super) fn render(report: &Report) -> String {
     // Missing runs are an error, not a failed threshold.
     let missing = escape(&report.unfinished.join("; "));
     let errors = usize::from(!missing.is_empty());
-    let totals = format!(
-        "tests=\"{}\" failures=\"{}\" errors=\"{errors}\" skipped=\"{}\"",
+    let counts = [
         all().count() + errors,
         all().filter(|c| c.body.starts_with("<failure")).count(),
-        all().filter(|c| c.body.starts_with("<skipped")).count()
-    );
-    let mut out = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
-    let _ = writeln!(out, "<testsuites name=\"wavetank\" {totals}>");
-    let _ = writeln!(out, "  <testsuite name=\"{scenario}\" {totals}>");
+        errors,
+        all().filter(|c| c.body.starts_with("<skipped")).count(),
+    ];
+    let mut out = format!("  <testsuite name=\"{scenario}\" {}>\n", attributes(counts));
     let _ = writeln!(out, "    <properties>");
     for (name, value) in [
         ("scenario.hash", &report.scenario.hash),
@@ -50,7 +77,7 @@ pub(super) fn render(report: &Report) -> String {
     if errors > 0 {
         let _ = writeln!(
             out,
-            "    <testcase classname=\"{scenario}\" name=\"all runs are there\">\n      \
+            "    <testcase classname=\"{scenario}\" name=\"all runs completed\">\n      \
              <error type=\"unfinished\" message=\"{missing}\"/>\n    </testcase>"
         );
     }
@@ -64,8 +91,8 @@ pub(super) fn render(report: &Report) -> String {
             }
         }
     }
-    out.push_str("  </testsuite>\n</testsuites>\n");
-    out
+    out.push_str("  </testsuite>\n");
+    (out, counts)
 }
 
 fn cases(report: &Report, verdict: &ThresholdVerdict) -> Vec<TestCase> {
@@ -93,7 +120,7 @@ fn cases(report: &Report, verdict: &ThresholdVerdict) -> Vec<TestCase> {
             (true, _) => None,
             (false, false) => Some(failure(&found, "")),
             (false, true) => {
-                let message = format!("{}; over all seeds it holds", expected(&found));
+                let message = format!("{}; the threshold passes over all seeds", expected(&found));
                 Some(format!("<skipped message=\"{message}\"/>"))
             }
         };
@@ -102,7 +129,7 @@ fn cases(report: &Report, verdict: &ThresholdVerdict) -> Vec<TestCase> {
     cases
 }
 
-/// Escapes for attributes and text, without the characters that XML 1.0 forbids.
+/// Escapes text for XML content and attributes, dropping characters that XML 1.0 forbids.
 fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {

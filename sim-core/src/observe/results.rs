@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Metrics for the time that a change takes to reach the other nodes.
-pub(crate) const DISSEMINATION: [Metric; 5] = spread_times!("dissemination", "change", "have it");
+pub(crate) const DISSEMINATION: [Metric; 5] = spread_times!("dissemination", "an update");
 
 /// Limits on how much a run lists for each timeline event.
 #[derive(Clone, Copy, Debug, Default)]

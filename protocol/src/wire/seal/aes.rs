@@ -16,7 +16,7 @@ pub struct InvalidKeyLength(pub usize);
 
 impl fmt::Display for InvalidKeyLength {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a key of {} bytes; AES takes 16, 24 or 32", self.0)
+        write!(f, "invalid key length {}: expected 16, 24 or 32 bytes", self.0)
     }
 }
 

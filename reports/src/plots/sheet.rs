@@ -423,7 +423,7 @@ pub(crate) fn wrap(text: &str, font: Font, width: f64) -> Vec<String> {
 
 /// Splits text into words, keeping each number with its unit.
 fn words(text: &str) -> Vec<String> {
-    const UNITS: [&str; 7] = ["s", "ms", "us", "ns", "m", "h", "%"];
+    const UNITS: [&str; 4] = ["B/s", "kB/s", "MB/s", "GB/s"];
     let mut words: Vec<String> = Vec::new();
     for word in text.split(' ').filter(|w| !w.is_empty()) {
         match words.last_mut() {

@@ -1,5 +1,5 @@
-//! Names the sources of this build. Another build of the same version may give other runs, so it
-//! must not go on with the stored ones.
+//! Hashes the simulator's sources. Two builds of the same version may produce different results, so
+//! a build must not resume another build's stored runs.
 
 use std::{
     fs,
@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// What makes a stored run out of a scenario and a seed.
+/// Source directories that determine the result of a run.
 const SOURCES: [&str; 4] =
     ["../protocol/src", "../sim-core/src", "../scenarios/src", "../reports/src/report"];
 
@@ -25,7 +25,7 @@ fn main() {
     println!("cargo::rustc-env=WAVETANK_SOURCES={:016x}", hasher.finish());
 }
 
-/// Adds all files below a folder.
+/// Recursively collects the files in a directory.
 fn collect(folder: &Path, files: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         let path = entry.path();

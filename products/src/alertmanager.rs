@@ -1,7 +1,8 @@
-//! Alertmanager: flags, or the fields of the Prometheus Operator that become flags.
+//! Alertmanager import and export: command-line flags and the equivalent Prometheus Operator
+//! fields.
 //!
-//! There is no flag for the number of gossip targets: it is half the number of peers named, and at
-//! least three.
+//! Alertmanager has no flag for the gossip fanout. It uses half the number of configured peers,
+//! with a minimum of three.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,13 +25,13 @@ use crate::{
 };
 use KeyMeaning::{Custom, Irrelevant, Label, NotModelled, Setting};
 
-/// Fewest gossip targets (`cluster.go: Create`).
+/// Minimum gossip fanout (`cluster.go: Create`).
 const MIN_GOSSIP_NODES: u64 = 3;
 
 const TLS: KeyMeaning =
     NotModelled("gossip TLS is not simulated, so byte and TCP connection counts will differ");
 
-/// Flags behind `--cluster.`.
+/// Flags with the `--cluster.` prefix.
 const FLAGS: &[Key] = &[
     ("peer listen-address", Custom),
     ("peer-timeout", Setting("peer_timeout")),
@@ -66,15 +67,15 @@ const OPERATOR_FIELDS: &[Key] = &[
     ("additionalPeers additionalArgs replicas forceEnableClusterMode", Custom),
 ];
 
-/// Times of a route in `alertmanager.yml`.
+/// Route timing keys in `alertmanager.yml`.
 const ROUTE_TIMES: [&str; 3] = ["group_wait", "group_interval", "repeat_interval"];
 
-/// The flag of a setting.
+/// Returns the flag for a setting, if there is one.
 fn flag_of(setting: &str) -> Option<String> {
     Some(format!("--cluster.{}", key_of(FLAGS, setting)?))
 }
 
-/// Reads flags, the YAML of the operator, or `alertmanager.yml`.
+/// Imports flags, Prometheus Operator YAML or `alertmanager.yml`.
 pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let (sources, product) = (SourceFiles::new(files), Product::Alertmanager);
     let (preset, profile) = ("alertmanager", "memberlist-lan");
@@ -110,12 +111,12 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     Ok(Imported { names_each_peer_once, ..builder.finish()? })
 }
 
-/// What was read beside settings.
+/// Data collected during an import, other than settings.
 #[derive(Default)]
 struct ImportState {
-    /// Each peer as it is named, and where.
+    /// Each configured peer and its source location.
     peers: Vec<(String, SourceSpan)>,
-    /// Where this one listens for the others.
+    /// This instance's cluster address.
     own_address: Option<SocketAddr>,
     /// Number of pods in a manifest.
     replicas: Option<u32>,
@@ -123,25 +124,25 @@ struct ImportState {
     command_lines: u32,
     /// Flags that were given.
     seen_flags: BTreeMap<String, SourceSpan>,
-    /// What the operator starts, if there is one.
+    /// The pods that the operator starts, if an operator resource was found.
     pods: Option<Pods>,
 }
 
-/// The operator's pods. Of several files the last that says something counts.
+/// The operator's pods. Later files override earlier ones.
 #[derive(Default)]
 struct Pods {
     /// Name of the resource.
     name: String,
     replicas: Option<(u32, SourceSpan)>,
-    /// Whether a single one forms a cluster too.
+    /// Whether clustering stays enabled with a single replica.
     force_cluster_mode: bool,
-    /// As in [`ImportState::peers`].
+    /// Additional peers, in the format of [`ImportState::peers`].
     additional_peers: Vec<(String, SourceSpan)>,
 }
 
 impl ImportState {
-    /// Number of members: each peer once, however often it is named, and this one if its address is
-    /// not among theirs. A single name may stand for all, as that of a headless service does.
+    /// Returns the cluster size: the distinct peers, plus this instance if it is not among them. A
+    /// single peer name may resolve to all nodes, as with a headless service.
     fn members(&self) -> Option<u32> {
         let mut names: Vec<&str> = self.peers.iter().map(|(name, _)| name.as_str()).collect();
         names.sort_unstable();
@@ -157,8 +158,8 @@ impl ImportState {
         Some(names.len() as u32 + u32::from(is_unlisted)).max(command_lines)
     }
 
-    /// Whether as many peers are named as there are members. The operator names all of its pods,
-    /// also where the files do not say how many there are.
+    /// Returns whether the peer list names every node exactly once. The operator always lists all
+    /// of its pods, even if the files do not give a replica count.
     fn names_each_peer_once(&self, has_operator: bool) -> bool {
         let names: BTreeSet<&String> = self.peers.iter().map(|(name, _)| name).collect();
         names.len() == self.peers.len()
@@ -167,7 +168,7 @@ impl ImportState {
     }
 }
 
-/// Whether a text is YAML of the operator.
+/// Returns whether `text` is Prometheus Operator YAML.
 fn is_operator_yaml(text: &str) -> bool {
     let is_field = |line: &str| {
         let mut fields =
@@ -176,7 +177,7 @@ fn is_operator_yaml(text: &str) -> bool {
     };
     let is_resource =
         |line: &str| line == "kind: Alertmanager" || line.starts_with("alertmanagerSpec:");
-    // Without a comment, and without what JSON has around words.
+    // Strip comments and JSON punctuation.
     let bare = |line: &str| {
         let line = line.split(" #").next().unwrap_or_default();
         line.trim().trim_end_matches(',').replace(['"', '\''], "")
@@ -205,8 +206,8 @@ fn read_flags(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSt
     apply_flags(flags, builder, state);
 }
 
-/// Of several Alertmanagers in a manifest or a compose file, the flags of the first. Notes where
-/// others have other settings.
+/// Returns the flags of the first Alertmanager in a manifest or Compose file, and adds a note for
+/// each other instance whose settings differ.
 fn flags_of_first_container(
     file: usize,
     flags: Vec<Pair>,
@@ -235,7 +236,7 @@ fn flags_of_first_container(
     flags.iter().filter(is_kept).cloned().collect()
 }
 
-/// Reads flags without their dashes.
+/// Applies flags, given without their leading dashes.
 fn apply_flags(flags: Vec<Pair>, builder: &mut ImportBuilder<'_>, state: &mut ImportState) {
     let mut of_cluster = Vec::new();
     for flag in flags {
@@ -254,7 +255,7 @@ fn apply_flags(flags: Vec<Pair>, builder: &mut ImportBuilder<'_>, state: &mut Im
     );
 }
 
-/// What the table leaves to code: peers are counted, and no other flag may repeat.
+/// Collects peers and rejects any other repeated flag. Returns whether the flag was handled.
 fn read_custom_flag(
     builder: &mut ImportBuilder<'_>,
     key: &str,
@@ -284,8 +285,8 @@ fn read_custom_flag(
         builder.sources.problem(at, message, label, None);
         return true;
     }
-    // In an item of a YAML list quotation marks inside of the word are part of it; what was meant
-    // is clear.
+    // In a YAML list item, inner quotes are part of the value, but the intent is clearly an empty
+    // address.
     if flag.key == "listen-address" && text.trim_matches(['"', '\'']).is_empty() {
         let message = "--cluster.listen-address: an empty address disables clustering";
         let help =
@@ -295,8 +296,8 @@ fn read_custom_flag(
     false
 }
 
-/// Reads `alertmanager.yml`, alone or as a text in a manifest. Returns false if there is none, or
-/// if it says nothing and is alone.
+/// Reads `alertmanager.yml`, either standalone or embedded in a manifest. Returns `false` if there
+/// is none, or if it is the only file and sets no route timings.
 fn read_routes(file: usize, builder: &mut ImportBuilder<'_>) -> bool {
     let files = builder.sources.files();
     if has_route(files[file].text) {
@@ -313,13 +314,13 @@ fn read_routes(file: usize, builder: &mut ImportBuilder<'_>) -> bool {
     files.len() > 1 || ROUTE_TIMES.iter().any(|name| builder.is_set(name))
 }
 
-/// Whether a text is `alertmanager.yml`.
+/// Returns whether `text` looks like `alertmanager.yml`.
 fn has_route(text: &str) -> bool {
     let mut keys = text.lines().filter_map(|line| Some(line.split_once(':')?.0));
     keys.any(|key| key.trim_matches('"') == "route")
 }
 
-/// Reads what a ConfigMap or a Secret has as `alertmanager.yml`; returns whether there is any.
+/// Reads `alertmanager.yml` from a ConfigMap or Secret. Returns whether one was found.
 fn read_embedded_routes(file: usize, builder: &mut ImportBuilder<'_>) -> bool {
     let files = builder.sources.files();
     // Errors are dropped: the file need not be YAML.
@@ -329,7 +330,7 @@ fn read_embedded_routes(file: usize, builder: &mut ImportBuilder<'_>) -> bool {
         collect_configurations(root, &mut found);
     }
     for Pair { key, key_span, value } in &found {
-        // A block begins on a line of its own.
+        // A block scalar starts on its own line.
         let before = files[file].text.get(..value.span.from).unwrap_or_default();
         let is_block = before.trim_end_matches(' ').ends_with('\n');
         let roots = is_block.then(|| yaml::embedded_documents(&mut builder.sources, value.span));
@@ -344,7 +345,7 @@ fn read_embedded_routes(file: usize, builder: &mut ImportBuilder<'_>) -> bool {
 const UNREAD_ROUTES: &str = "skipped because it is base64-encoded or escaped; also import the \
     plain file to read the route timings";
 
-/// The entries of a manifest or of values of a chart whose text is `alertmanager.yml`.
+/// Collects the manifest or Helm values entries that contain `alertmanager.yml`.
 fn collect_configurations<'v>(node: &'v Node, found: &mut Vec<&'v Pair>) {
     let is_config = |pair: &&Pair| {
         let named = matches!(&*pair.key, "alertmanager.yml" | "alertmanager.yaml");
@@ -354,7 +355,7 @@ fn collect_configurations<'v>(node: &'v Node, found: &mut Vec<&'v Pair>) {
     node.children().for_each(|child| collect_configurations(child, found));
 }
 
-/// Reads the times of the root route, and notes where its children have others.
+/// Reads the root route's timings and adds a note for each child route that overrides them.
 fn read_route(route: &Node, is_root: bool, builder: &mut ImportBuilder<'_>) {
     for Pair { key, value, .. } in route.pairs() {
         let Some(name) = ROUTE_TIMES.into_iter().find(|name| name == key) else { continue };
@@ -363,7 +364,7 @@ fn read_route(route: &Node, is_root: bool, builder: &mut ImportBuilder<'_>) {
         let root = setting.get(&builder.config);
         if is_root {
             builder.set_from(name, &key, value);
-            // Flags, which are what is exported, leave it as it is.
+            // Exports contain only flags, which cannot change route timings.
             let time = setting.get(&builder.config).unwrap_or(setting.default());
             let _ = setting.set(&mut builder.defaults, time);
         } else if builder.read_value(name, &key, value) != root {
@@ -376,7 +377,7 @@ fn read_route(route: &Node, is_root: bool, builder: &mut ImportBuilder<'_>) {
     }
 }
 
-/// A duration with hours in place of the units that Prometheus has and Go lacks: `1d12h`.
+/// Converts the Prometheus duration units that Go lacks (`y`, `w`, `d`) to hours.
 fn with_go_units(value: &Node) -> Node {
     let NodeKind::Scalar { text, plain } = &value.kind else { return value.clone() };
     let (mut out, mut rest) = (String::new(), text.as_str());
@@ -391,7 +392,7 @@ fn with_go_units(value: &Node) -> Node {
     Node { span: value.span, kind: NodeKind::Scalar { text: out + rest, plain: *plain } }
 }
 
-/// The map that has a key, wherever it stands.
+/// Finds the map that contains `key`, at any depth.
 fn find_map_with_key<'v>(node: &'v Node, key: &str) -> Option<&'v Node> {
     let has_key = node.get(key).is_some();
     has_key
@@ -401,10 +402,10 @@ fn find_map_with_key<'v>(node: &'v Node, key: &str) -> Option<&'v Node> {
 
 fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportState) {
     let Some(documents) = yaml::documents(&mut builder.sources, file) else { return };
-    // `kubectl get` may write resources as the items of a list.
+    // `kubectl get` may wrap resources in a list.
     let items = documents.iter().filter_map(|root| root.get("items")).flat_map(Node::children);
     let roots: Vec<&Node> = documents.iter().chain(items).collect();
-    // The resource, alone or among other manifests; values of a chart that makes it; its fields.
+    // Look for an Alertmanager resource, then Helm values that generate one, then bare fields.
     let is_resource = |root: &&Node| root.get("kind").and_then(Node::text) == Some("Alertmanager");
     let resource = roots.iter().copied().find(is_resource);
     let chart = roots.iter().find_map(|root| find_map_with_key(root, "alertmanagerSpec"));
@@ -425,7 +426,7 @@ fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, state: &mut Impor
     for other in others {
         builder.note_irrelevant(&other.key, other.key_span);
     }
-    // What the operator sets itself.
+    // The operator sets this value itself.
     builder.set_default("rejoin_timeout", ConfigValue::Duration(5 * MINUTE));
     let metadata = |key: &str| root.get("metadata")?.get(key)?.text();
     let mut pods = state.pods.take().unwrap_or_default();
@@ -469,7 +470,7 @@ fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, state: &mut Impor
                     };
                     apply_flags(value.children().filter_map(flag).collect(), builder, state);
                 }
-                // The chart leaves out what is empty.
+                // The chart omits empty values.
                 _ if value.text() == Some("") && (name != "clusterLabel" || !is_named) => {}
                 _ => return false,
             }
@@ -479,8 +480,8 @@ fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, state: &mut Impor
     state.pods = Some(pods);
 }
 
-/// Adds the peers that the operator names, which are all of its pods and `additionalPeers`. With a
-/// single pod there is no cluster.
+/// Adds the peers that the operator configures: all of its pods plus `additionalPeers`. Reports an
+/// error if the replica count disables clustering.
 fn add_operator_peers(builder: &mut ImportBuilder<'_>, state: &mut ImportState) {
     let Some(pods) = state.pods.take() else { return };
     if pods.name.is_empty() && builder.config.label.len == 0 {
@@ -501,7 +502,7 @@ fn add_operator_peers(builder: &mut ImportBuilder<'_>, state: &mut ImportState) 
     state.peers.extend((0..count).map(peer));
 }
 
-/// Writes flags.
+/// Exports settings as command-line flags.
 pub fn export(
     _pool: Pool,
     config: &Config,

@@ -1,4 +1,4 @@
-//! Containers of manifests and services of compose files: each has a command line of its own.
+//! Finds the containers in Kubernetes manifests and the services in Compose files.
 
 use crate::{
     File,
@@ -6,29 +6,29 @@ use crate::{
     yaml,
 };
 
-/// A container or a service.
+/// A Kubernetes container or Compose service.
 pub struct Container {
-    /// Its command line in parts, such as the values of `command` and `args`.
+    /// Parts of the command line, such as the values of `command` and `args`.
     pub command: Vec<Node>,
-    /// Its variables, as a list or a map.
+    /// Environment variables, as a list or a map.
     pub variables: Option<Node>,
-    /// How many of it there are, if the file says so.
+    /// Replica count, if the file specifies one.
     pub replicas: Option<u32>,
 }
 
 impl Container {
-    /// Whether a flag is among its arguments.
+    /// Returns whether `flag` is one of this container's arguments.
     pub fn has(&self, flag: &Pair) -> bool {
         let at = flag.key_span;
         let holds = |node: &Node| {
             node.span.text_index == at.text_index && node.span.range().contains(&at.from)
         };
-        // What an anchor names stands elsewhere.
+        // An aliased value has its span at the anchor.
         self.command.iter().any(|part| holds(part) || part.children().any(holds))
     }
 }
 
-/// The containers in file number `file`; none if it is no YAML.
+/// Returns the containers in the file at index `file`, or an empty list if it is not YAML.
 pub fn containers(files: &[File<'_>], file: usize) -> Vec<Container> {
     let mut found = Vec::new();
     // A command line need not be YAML, so its errors are dropped.
@@ -38,7 +38,7 @@ pub fn containers(files: &[File<'_>], file: usize) -> Vec<Container> {
     found
 }
 
-/// Adds the containers in a part of a file. `replicas` is the number that is given above.
+/// Collects the containers under `node`. `replicas` is the count inherited from a parent node.
 fn collect(node: &Node, replicas: Option<u32>, found: &mut Vec<Container>) {
     let number = |node: &Node| node.get("replicas")?.text()?.parse().ok();
     let replicas = number(node).or_else(|| number(node.get("deploy")?)).or(replicas);
@@ -49,7 +49,7 @@ fn collect(node: &Node, replicas: Option<u32>, found: &mut Vec<Container>) {
         let variables = part("environment").or_else(|| part("env"));
         found.push(Container { command, variables, replicas });
     }
-    // What a compose file has under `x-` is for its services to refer to.
+    // Compose `x-` sections are only templates for services to reference.
     let pairs = node.pairs().iter().filter(|pair| !pair.key.starts_with("x-"));
     let items = if let NodeKind::List(items) = &node.kind { items.as_slice() } else { &[] };
     for child in items.iter().chain(pairs.map(|pair| &pair.value)) {

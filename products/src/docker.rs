@@ -1,8 +1,8 @@
-//! Docker's daemon, for the gossip of Swarm (networkdb): `daemon.json` or flags of `dockerd`.
+//! Docker Swarm (networkdb) import and export: `daemon.json` or `dockerd` flags.
 //!
-//! One key counts: the control plane's MTU. A packet holds 100 bytes less. All else is memberlist's
-//! LAN profile with encryption, set in code. What networkdb does above memberlist is no part of
-//! the settings.
+//! Only the control plane MTU affects gossip: the maximum packet size is the MTU minus 100 bytes.
+//! Docker hardcodes everything else to memberlist's LAN profile with encryption. The settings do
+//! not cover networkdb's own layer above memberlist.
 
 use wavetank_protocol::Config;
 use wavetank_scenarios::{ConfigValue, Problems};
@@ -19,13 +19,13 @@ use crate::{
 };
 
 const MTU: &str = "network-control-plane-mtu";
-/// What libnetwork keeps of the MTU for headers.
+/// Bytes of the MTU that libnetwork reserves for headers.
 const HEADER_BYTES: u64 = 100;
-/// What the simulator can take: a packet of at least 512 bytes.
+/// Minimum MTU in bytes. The simulator requires packets of at least 512 bytes.
 const MIN_MTU: u64 = 512 + HEADER_BYTES;
 const MAX_MTU: u64 = 65_535;
 
-/// What `daemon.json` knows.
+/// The keys of `daemon.json`.
 const KEYS: &[Key] = &[
     (MTU, KeyMeaning::Custom),
     ("tlskey", KeyMeaning::Secret),
@@ -49,14 +49,14 @@ const KEYS: &[Key] = &[
     ),
 ];
 
-/// Reads `daemon.json` and flags.
+/// Imports `daemon.json` and `dockerd` flags.
 pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let (sources, preset) = (SourceFiles::new(files), "docker-networkdb");
     let mut builder =
         ImportBuilder::new(sources, Product::Docker, pool, preset, "memberlist-lan", |_| None);
     let rule = Origin::Derived { rule: format!("{MTU} 1500 - {HEADER_BYTES}") };
     builder.set("udp_buffer_size", "", ConfigValue::Number(1500 - HEADER_BYTES), rule, None);
-    // Where the MTU was given last, and whether as a flag.
+    // Whether the MTU was last set by a flag, and where.
     let mut given: Option<(bool, SourceSpan)> = None;
     for (index, file) in files.iter().enumerate() {
         let is_flag = !file.is_json();
@@ -86,8 +86,8 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     builder.finish()
 }
 
-/// The flags that are looked at. The others have nothing to do with gossip, except `--config-file`,
-/// which is noted if no JSON file is imported with it.
+/// Returns the flags that may affect gossip and adds notes for the rest. `--config-file` is noted
+/// as unread unless a JSON file is also imported.
 fn read_flags(file: usize, builder: &mut ImportBuilder<'_>) -> Vec<Pair> {
     let text = builder.sources.text(file);
     let takes_value = |flag: &str| (flag == MTU).then_some(true);
@@ -112,7 +112,7 @@ fn read_flags(file: usize, builder: &mut ImportBuilder<'_>) -> Vec<Pair> {
     flags
 }
 
-/// The MTU, from a file or a flag. Docker does not start when it is in both.
+/// Reads the MTU from a file or flag. Setting it in both is an error, as in Docker.
 fn read_mtu(
     builder: &mut ImportBuilder<'_>,
     key: &str,
@@ -144,7 +144,7 @@ fn read_mtu(
     builder.set("udp_buffer_size", "", budget, Origin::Derived { rule }, Some(value.span));
 }
 
-/// Writes `daemon.json`, or the flag.
+/// Exports the MTU as `daemon.json` or as a flag.
 pub fn export(
     _pool: Pool,
     config: &Config,

@@ -1,9 +1,8 @@
-//! dskit's memberlist, as Mimir, Loki, Tempo, Pyroscope and Cortex carry it: a YAML block and
-//! flags.
+//! Import and export for dskit's memberlist, as used by Mimir, Loki, Tempo, Pyroscope and Cortex.
 //!
-//! A key has two spellings, and they are not always the same word. Flags are laid over the file
-//! whatever their order, as the programs do. Probing is fixed in dskit's code; the three keys that
-//! are proposed for it (grafana/dskit#1034) are taken where they appear.
+//! Each setting has a YAML key and a flag, whose names sometimes differ. As in the applications,
+//! flags override the config file regardless of order. dskit hardcodes the probe settings, but the
+//! three keys proposed in grafana/dskit#1034 are accepted on import.
 
 mod chart;
 mod ring;
@@ -29,7 +28,7 @@ use crate::{
 };
 use KeyMeaning::{Custom, Irrelevant, Label, NotModelledUnless, Secret, Setting};
 
-// Why some keys are not simulated.
+// Notes for keys that are not simulated.
 const TOMBSTONES_NOTE: &str = "deleting keys from dskit's key-value store is not simulated";
 const STORE_NOTE: &str = "this part of dskit's key-value store is not simulated";
 const TRANSPORT_NOTE: &str = "only the default value is simulated";
@@ -38,7 +37,7 @@ const LABELS_NOTE: &str = "with this option, dskit's memberlist fork accepts pac
     upstream's `skip_inbound_label_check`, which drops labeled packets, and leaves it off. Nodes \
     with different labels can communicate in dskit but not in the simulation";
 
-/// Keys below `memberlist:`, with a dot for a map in it.
+/// Keys under `memberlist:`. Nested keys are joined with a dot.
 const KEYS: &[Key] = &[
     (
         "gossip_interval gossip_nodes dead_node_reclaim_time left_ingesters_timeout \
@@ -83,7 +82,7 @@ const KEYS: &[Key] = &[
     ),
 ];
 
-/// The same keys as flags behind `-memberlist.`: mostly the same words with dashes.
+/// Flags with the `-memberlist.` prefix. Most are the YAML key with dashes for underscores.
 static FLAGS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     let flag = |(key, meaning): Key| {
         let flag = match key {
@@ -97,19 +96,18 @@ static FLAGS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     keys::each_key(KEYS).map(flag).chain([(TEMPO_JOIN, Irrelevant)]).collect()
 });
 
-/// What Tempo calls the flag `join`; it has hardly any other flag of memberlist's
-/// (`cmd/tempo/app/config.go`).
+/// Tempo's name for the `join` flag, one of its few memberlist flags (`cmd/tempo/app/config.go`).
 const TEMPO_JOIN: &str = "host-port";
 
-/// Settings that dskit sets in code. No released version has a key for them yet.
+/// Settings that dskit hardcodes. No released version has a key for them yet.
 const UNRELEASED_SETTINGS: [&str; 3] = ["probe_interval", "probe_timeout", "suspicion_mult"];
 
-/// The key of a setting below `memberlist:`, or its flag there, in released versions.
+/// Returns the `memberlist:` key or flag for a setting, if released versions have one.
 fn key_of(table: &[Key], setting: &str) -> Option<String> {
     keys::key_of(table, setting).filter(|_| !UNRELEASED_SETTINGS.contains(&setting))
 }
 
-/// Reads the application's YAML files and flags.
+/// Imports the application's YAML files and flags.
 pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let (sources, preset) = (SourceFiles::new(files), "dskit");
     let key = |name: &str| {
@@ -118,7 +116,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     };
     let mut builder =
         ImportBuilder::new(sources, Product::Dskit, pool, preset, "memberlist-lan", key);
-    // dskit sets it in code, though to the profile's value.
+    // dskit hardcodes this setting, although to the profile's value.
     let mult = ConfigValue::Number(builder.config.suspicion_mult.into());
     builder.set("suspicion_mult", "", mult, Origin::Fixed, None);
     let holds_flags: Vec<bool> = files.iter().map(|f| is_flags(f.text)).collect();
@@ -126,7 +124,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
         ring: ring::Ring::default(),
         store: store::Store::default(),
         randomize_node_name: true,
-        // An export without a difference is empty.
+        // An export with only default values is empty, and must be importable.
         sets_memberlist: files.iter().all(|f| f.text.trim().is_empty()),
         only_flags: holds_flags.iter().all(|flags| *flags),
         arguments: Vec::new(),
@@ -161,7 +159,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     builder.finish()
 }
 
-/// Adds notes that no key of the files causes.
+/// Adds notes about dskit behavior that are not tied to a key in the files.
 fn note_rules(builder: &mut ImportBuilder<'_>, randomize_node_name: bool) {
     if let Some(fixed) = builder.describe_unset(&UNRELEASED_SETTINGS) {
         let min_suspicion = suspicion_limits(&builder.config, 3).min;
@@ -192,21 +190,21 @@ fn note_rules(builder: &mut ImportBuilder<'_>, randomize_node_name: bool) {
     }
 }
 
-/// What was read beside settings.
+/// Data collected during an import, other than settings.
 struct ImportState {
     ring: ring::Ring,
     store: store::Store,
-    /// Members have random names.
+    /// Whether node names get a random suffix.
     randomize_node_name: bool,
-    /// Some key or flag is memberlist's, or a chart adds such keys.
+    /// Whether any key or flag configures memberlist, directly or through a Helm chart.
     sets_memberlist: bool,
-    /// Flags came without the application's file.
+    /// Whether the input has flags but no config file.
     only_flags: bool,
-    /// Flags in values of charts and in manifests, which count over all files.
+    /// Flags from Helm values and manifests, which override all config files.
     arguments: Vec<Pair>,
 }
 
-/// Whether a text is flags rather than YAML of its own.
+/// Returns whether `text` is a list of flags rather than a YAML config.
 fn is_flags(text: &str) -> bool {
     let keys =
         ["memberlist:", "memberlist.", "memberlistConfig:", "extraMemberlistConfig:", "extraArgs:"];
@@ -224,7 +222,7 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
     let mut template = None;
     let embedded = chart::embedded_configs(&roots);
     for &(_, at) in &embedded {
-        // A chart's own text is a template; what is not goes below what is laid over it.
+        // Skip templates. Other embedded configs go first, so that the values override them.
         if builder.sources.text(file)[at.range()].contains("{{") {
             template = Some(at);
         } else {
@@ -237,8 +235,8 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
     let (blocks, foreign) = chart::blocks(&roots);
     let arguments = chart::arguments(&roots);
     let top_key = |path: &str| path.split('.').next().unwrap_or_default().to_owned();
-    // Keys of the top level that are looked at. A block called `memberlist` which is not taken is
-    // about the chart's service.
+    // Top-level keys that were used. An unused `memberlist` block configures the chart's Kubernetes
+    // service.
     let mut read = BTreeSet::from(["memberlist".to_owned()]);
     read.extend(arguments.iter().map(|argument| top_key(&argument.path)));
     read.extend(embedded.iter().map(|(path, _)| top_key(path)));
@@ -248,7 +246,7 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
         builder.note(NoteKind::Quirk, &other.entry.key, other.entry.key_span, text);
     }
     let owner = blocks.first().map(|block| top_key(&block.path));
-    // Values may have flags alone.
+    // Helm values may contain only flags.
     let owner = owner.or_else(|| ring::chart_key(&roots)).unwrap_or_default();
     read.extend(state.ring.read_yaml(&roots, &owner, builder).iter().map(|path| top_key(path)));
     read.extend(state.store.read_yaml(&roots, builder).iter().map(|path| top_key(path)));
@@ -314,7 +312,7 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
     }
 }
 
-/// An entry below `memberlist:`, or those of the map in it under the names that the table has.
+/// Flattens a nested map under `memberlist:` into dotted keys. Other entries are unchanged.
 fn flatten_nested_keys(entry: &Pair) -> Vec<Pair> {
     let NodeKind::Map(inner) = &entry.value.kind else { return vec![entry.clone()] };
     let with_dot = |pair: &Pair| {
@@ -324,7 +322,7 @@ fn flatten_nested_keys(entry: &Pair) -> Vec<Pair> {
     inner.iter().map(with_dot).collect()
 }
 
-/// Reads keys of memberlist's, from the file or as flags.
+/// Reads memberlist keys or flags.
 fn read_keys(
     builder: &mut ImportBuilder<'_>,
     entries: &[Pair],
@@ -353,7 +351,7 @@ fn read_keys(
     );
 }
 
-/// What the table leaves to code.
+/// Reads the keys that the table marks as `Custom`.
 fn read_custom(builder: &mut ImportBuilder<'_>, key: &str, value: &Node, state: &mut ImportState) {
     let Some(value) = resolve_placeholders(builder, key, value) else { return };
     match value.text().map(normalize_go_bool) {
@@ -366,7 +364,7 @@ fn read_custom(builder: &mut ImportBuilder<'_>, key: &str, value: &Node, state: 
     }
 }
 
-/// Reads a flag, of memberlist's, the ring's or another.
+/// Reads one flag and dispatches it to the memberlist, ring or store reader.
 fn read_flag(flag: &Pair, builder: &mut ImportBuilder<'_>, state: &mut ImportState) {
     let key = format!("-{}", flag.key);
     state.ring.infer_program_from_flag(&flag.key);
@@ -386,7 +384,7 @@ fn read_flag(flag: &Pair, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
     }
 }
 
-/// Writes the `memberlist:` block and what belongs to the ring, or flags.
+/// Exports the `memberlist:` block and ring settings, as YAML or flags.
 pub fn export(
     _pool: Pool,
     config: &Config,
@@ -425,7 +423,7 @@ pub fn export(
         text.to_owned()
     };
     let mut default = preset_config("dskit").clone();
-    // The preset has as many tokens as Grafana's own deployments; by default there are fewer.
+    // The preset uses the token count of Grafana's deployments, which is above the default.
     if let Some(app) = &mut default.app {
         app.tokens = ring::DEFAULT_TOKENS;
     }

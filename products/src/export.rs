@@ -1,5 +1,5 @@
-//! What all exporters share: finding the settings that differ from the product's defaults, which of
-//! them the product has a key for, and reporting the others.
+//! Shared export logic: finds the settings that differ from a product's defaults, maps them to the
+//! product's keys, and reports those that have no key.
 
 use std::fmt;
 
@@ -8,39 +8,39 @@ use wavetank_scenarios::{CONFIG_KEYS, ConfigKey, ConfigValue};
 
 use crate::{Inexpressible, Remarks};
 
-/// How to export.
+/// Options for an export.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ExportOptions<'a> {
-    /// What becomes of settings that the product has no key for.
+    /// How to handle settings that the product has no key for.
     pub inexpressible: OnInexpressible,
-    /// The syntax to write.
+    /// The output syntax.
     pub form: Form,
-    /// Settings to write even if they have the product's default: text that is pasted over an older
-    /// file has to contain them. `preset` stands for the Serf agent's key `profile`.
+    /// Settings to write even if they equal the product's default, so that the output can override
+    /// an existing file. `preset` refers to the Serf agent's `profile` key.
     pub always_written: &'a [&'a str],
-    /// What the program has if nothing is written, as in
-    /// [`Imported::defaults`](crate::Imported::defaults); if not given, the product's usual ones.
+    /// The product's effective defaults, as in [`Imported::defaults`](crate::Imported::defaults).
+    /// `None` uses its standard defaults.
     pub defaults: Option<&'a Config>,
-    /// Text of the cluster label, of which a [`Config`] has only the length.
+    /// The cluster label text. A [`Config`] stores only the label's length.
     pub label: &'a str,
-    /// Comments to write beside the values, if any.
+    /// Comments to write next to the values, if any.
     pub remarks: Option<Remarks<'a>>,
 }
 
-/// A syntax of configurations. For a product that does not have it, its usual one is written.
+/// A configuration syntax. Products that do not support the requested syntax use their default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Form {
-    /// The product's usual one: HCL, JSON, YAML, flags or Go.
+    /// The product's default syntax: HCL, JSON, YAML, flags or Go.
     #[default]
     ProductDefault,
-    /// Flags of its command line.
+    /// Command-line flags.
     Flags,
     /// JSON.
     Json,
 }
 
 impl Form {
-    /// The syntax of a file that was read.
+    /// Detects the syntax of a file from its content.
     pub fn of(text: &str) -> Self {
         let mut lines =
             text.lines().map(str::trim).filter(|l| !l.is_empty() && !l.starts_with('#'));
@@ -59,13 +59,13 @@ impl Form {
     }
 }
 
-/// What becomes of settings that a product has no key for.
+/// How to handle settings that a product has no key for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OnInexpressible {
-    /// The export is refused.
+    /// Fail the export.
     #[default]
     Refuse,
-    /// They become comments, or notes where the syntax has no comments.
+    /// Write the settings as comments, or as notes if the syntax has no comments.
     Comment,
 }
 
@@ -81,19 +81,20 @@ pub struct Difference {
     pub default: ConfigValue,
 }
 
-/// What an exporter has to write.
+/// The settings to export, split by whether the product can express them.
 #[derive(Default)]
 pub struct ExportSettings {
-    /// Settings to write that the product has a key for: the key, with the blocks around it, and
-    /// the value.
+    /// Settings that the product has a key for, each with its dotted key path.
     pub keys: Vec<(String, Difference)>,
     /// Settings that the product has no key for.
     pub inexpressible: Vec<Inexpressible>,
 }
 
-/// The settings in `wanted` that differ from the product's `default`, by whether the product has a
-/// `key` for them; if not, `why` gives the reason. Settings of Serf are compared only if both have
-/// Serf. Those of `always_written` with default values come first.
+/// Collects the settings in `wanted` that differ from `default`.
+///
+/// `key` returns the product's key for a setting, and `why` explains a missing key. Serf settings
+/// are compared only if both configurations use Serf. Settings in `always_written` that have their
+/// default value come first.
 pub fn export_settings(
     wanted: &Config,
     default: &Config,
@@ -104,7 +105,7 @@ pub fn export_settings(
     let mut settings = ExportSettings::default();
     for setting in CONFIG_KEYS {
         let name = setting.name;
-        // No product has settings for these two, which describe the application and its host.
+        // No product exposes these two settings, which describe the application and its host.
         let (Some(wanted), Some(default), false) = (
             setting.get(wanted),
             setting.get(default),
@@ -134,8 +135,8 @@ pub fn export_settings(
 }
 
 impl ExportSettings {
-    /// Adds a setting that the product cannot express: its value, the one in force instead, and
-    /// why.
+    /// Records a setting that the product cannot express, with the requested value, the effective
+    /// value and the reason.
     pub fn add_inexpressible(
         &mut self,
         name: &str,
@@ -148,7 +149,7 @@ impl ExportSettings {
         self.inexpressible.push(Inexpressible { name, value, instead, why });
     }
 
-    /// Adds the cluster label, if there is one, for a product without labels.
+    /// Records the cluster label, if set, as inexpressible. Used by products without labels.
     pub fn check_label(&mut self, config: &Config) {
         if config.label.len > 0 {
             let value = format!("a {}-byte string", config.label.len);
@@ -161,8 +162,8 @@ impl ExportSettings {
         }
     }
 
-    /// Adds encryption, if it is on, for a product that does not use memberlist's. `has` says what
-    /// it uses.
+    /// Records encryption, if enabled, as inexpressible. `has` describes what the product uses
+    /// instead.
     pub fn check_encryption(&mut self, config: &Config, has: &str) {
         if config.encryption.is_some() {
             self.add_inexpressible(
@@ -174,8 +175,8 @@ impl ExportSettings {
         }
     }
 
-    /// Comments about the settings that the product cannot express, one line each. Errors: these
-    /// settings, with [`OnInexpressible::Refuse`].
+    /// Returns a one-line comment for each setting that the product cannot express. With
+    /// [`OnInexpressible::Refuse`], returns those settings as an error instead.
     pub fn comments(&self, options: ExportOptions<'_>) -> Result<Vec<String>, Vec<Inexpressible>> {
         if options.inexpressible == OnInexpressible::Refuse && !self.inexpressible.is_empty() {
             return Err(self.inexpressible.clone());
@@ -187,8 +188,8 @@ impl ExportSettings {
     }
 }
 
-/// The text of the cluster label, for a product that has labels; `None` without a label. If the
-/// text is unknown, a note names the `key` to add.
+/// Returns the cluster label text, or `None` if there is no label. If a label is set but its text
+/// is unknown, adds a note that tells the user to set `key`.
 pub fn label_text<'a>(
     config: &Config,
     options: ExportOptions<'a>,

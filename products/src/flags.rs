@@ -1,10 +1,10 @@
-//! Command-line flags from pasted text: a command, a unit file, a list of arguments.
+//! Extracts command-line flags from a shell command, systemd unit or argument list.
 //!
-//! Three syntaxes may be mixed: shell words with quotes, comments and continued lines; YAML list
-//! items (`- --cluster.peer=a:9094`), one argument each; and a bracketed list (`["-a=b", "-c"]`).
-//! Words that are no flags (the program, `args:`) are skipped. Of a unit only `ExecStart=` and
-//! `Environment=` are read. A `$NAME` among the arguments is expanded if a file sets the variable
-//! (see [`variables`]); if not, there is a note.
+//! Three syntaxes may be mixed: shell words with quotes, comments and line continuations; YAML list
+//! items (`- --cluster.peer=a:9094`), one argument each; and bracketed lists (`["-a=b", "-c"]`).
+//! Words that are not flags, such as the program name or `args:`, are skipped. In a systemd unit,
+//! only `ExecStart=` and `Environment=` are read. A `$NAME` argument is expanded if an imported
+//! file sets the variable (see [`variables`]), and produces a note otherwise.
 
 use std::{collections::BTreeSet, ops::Range};
 
@@ -19,28 +19,28 @@ use crate::{
     variables::{self, variable_reference},
 };
 
-/// One argument and its place.
+/// One argument and its source location.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Word {
-    /// Without quotes.
+    /// The text, without quotes.
     pub text: String,
-    /// Index of its file.
+    /// Index of the source file.
     pub file: usize,
-    /// Its bytes in the file.
+    /// Byte range in the source file.
     pub at: Range<usize>,
-    /// Whether it is an item of a list: such a word may contain spaces.
+    /// Whether the word is a list item, which may contain spaces.
     pub is_list_item: bool,
-    /// The variable to which it was assigned.
+    /// The variable that the word was assigned to, if any.
     pub variable: Option<String>,
 }
 
-/// Longest text, in bytes.
+/// Maximum input size in bytes.
 const MAX_BYTES: usize = 1 << 20;
-/// Largest number of flags in a text.
+/// Maximum number of flags per file.
 const MAX_FLAGS: usize = 10_000;
 
-/// The arguments of a text, including those in a shell's `-c` and in variables. Of a manifest or a
-/// compose file they are those of its containers: elsewhere an apostrophe begins no quotation.
+/// Returns the arguments in `text`, including those inside `sh -c` and variables. In a manifest or
+/// Compose file, only container arguments are read, because apostrophes elsewhere are not quotes.
 pub(crate) fn words(text: &str) -> Result<Vec<Word>, SyntaxError> {
     let of_containers = expand_nested(text, container_words(text)?)?;
     if of_containers.iter().any(|word| flag_body(&word.text).is_some()) {
@@ -49,7 +49,7 @@ pub(crate) fn words(text: &str) -> Result<Vec<Word>, SyntaxError> {
     expand_nested(text, split(text)?)
 }
 
-/// The variables and the command lines of the containers in a text, as they stand there.
+/// Returns the unexpanded variables and command lines of the containers in `text`.
 fn container_words(text: &str) -> Result<Vec<Word>, SyntaxError> {
     let word = |text: String, node: &Node| {
         let (file, at) = (0, node.span.range());
@@ -64,7 +64,7 @@ fn container_words(text: &str) -> Result<Vec<Word>, SyntaxError> {
             let arguments = part.children();
             words.extend(arguments.filter_map(|node| Some(word(node.text()?.to_owned(), node))));
             let Some(line) = part.text() else { continue };
-            // Lines of a block keep their places.
+            // Use the raw text of a block scalar to preserve source locations.
             let raw = text.get(part.span.range()).unwrap_or_default();
             let is_block = !raw.starts_with(['"', '\'', '*']);
             let line = if is_block { raw } else { line };
@@ -77,7 +77,8 @@ fn container_words(text: &str) -> Result<Vec<Word>, SyntaxError> {
     Ok(words)
 }
 
-/// The variables in a list or a map: `NAME=` and the value. In a list both may be one text.
+/// Returns each variable in a list or map as a `NAME=` prefix and a value. The prefix is empty for
+/// a list item that contains both.
 fn assignments(variables: &Node) -> Vec<(String, &Node)> {
     let of_map = variables.pairs().iter().map(|pair| (format!("{}=", pair.key), &pair.value));
     let items = if let NodeKind::List(items) = &variables.kind { items.as_slice() } else { &[] };
@@ -88,7 +89,7 @@ fn assignments(variables: &Node) -> Vec<(String, &Node)> {
     of_map.chain(of_list).collect()
 }
 
-/// The words of a text. Command lines within them are not split.
+/// Splits `text` into words, without splitting nested command lines.
 fn split(text: &str) -> Result<Vec<Word>, SyntaxError> {
     if text.len() > MAX_BYTES {
         let message = format!("the flags exceed {} MiB", MAX_BYTES >> 20);
@@ -102,12 +103,11 @@ fn split(text: &str) -> Result<Vec<Word>, SyntaxError> {
     Ok(lexer.words)
 }
 
-/// Replaces words that contain a command line by its words: the argument of `sh -c`, and the value
-/// of a variable.
+/// Splits nested command lines: the argument of `sh -c` and the values of variables.
 fn expand_nested(text: &str, found: Vec<Word>) -> Result<Vec<Word>, SyntaxError> {
     let mut out = Vec::with_capacity(found.len());
-    // `shell`: the words before are a shell and its options. `command`: `-c` came last, so the next
-    // word is a command line; a key such as `args:` may stand between.
+    // `shell`: the preceding words are a shell and its options. `command`: the last option was
+    // `-c`, so the next word is a command line, possibly after a key such as `args:`.
     let (mut shell, mut command) = (false, false);
     for word in found {
         let program = word.text.rsplit(['/', '=']).next();
@@ -116,14 +116,14 @@ fn expand_nested(text: &str, found: Vec<Word>) -> Result<Vec<Word>, SyntaxError>
             command = false;
             out.extend(nested_words(text, &word, &word.text, words)?);
         } else if out.last().is_some_and(|flag| flag_body(&flag.text) == Some("hcl")) {
-            // Consul's piece of configuration may begin as an assignment does.
+            // A Consul `-hcl` fragment can look like a variable assignment.
             out.push(word);
         } else if let Some((name, value)) = variables::split_assignment(&word.text) {
-            // It would be copied to each place that names the variable.
+            // Skip secrets, which would be copied to every reference.
             if is_secret(name) {
                 continue;
             }
-            // A value without flags may be no variable's: `--label key=value`.
+            // A value without flags may not be an assignment at all: `--label key=value`.
             let has_flags = value.split_whitespace().any(|word| flag_body(word).is_some());
             // Variables in the value of a variable are not expanded.
             let words = if has_flags {
@@ -143,15 +143,14 @@ fn expand_nested(text: &str, found: Vec<Word>) -> Result<Vec<Word>, SyntaxError>
     Ok(out)
 }
 
-/// The words that `read` finds in `part`, which is a part of `word`.
+/// Splits `part`, a substring of `word`, using `read`, and maps the spans back to `text`.
 fn nested_words(
     text: &str,
     word: &Word,
     part: &str,
     read: fn(&str) -> Result<Vec<Word>, SyntaxError>,
 ) -> Result<Vec<Word>, SyntaxError> {
-    // With escapes the part is not found in the text; then its words get the place of the whole
-    // word.
+    // If `part` had escapes, it is not found in the text, so use the span of the whole word.
     let start = text.get(word.at.clone()).and_then(|found| found.find(part));
     let start = start.map(|i| word.at.start + i);
     let place = |at: Range<usize>| match start {
@@ -164,11 +163,11 @@ fn nested_words(
 
 struct Lexer<'a> {
     text: &'a str,
-    /// The next byte.
+    /// Offset of the next byte.
     pos: usize,
     /// Number of open brackets.
     depth: usize,
-    /// Whether the text is a unit of systemd.
+    /// Whether the text is a systemd unit.
     is_systemd_unit: bool,
     words: Vec<Word>,
 }
@@ -192,7 +191,7 @@ impl Lexer<'_> {
         self.pos += self.rest().find('\n').unwrap_or(self.rest().len());
     }
 
-    /// Skips a line of a unit that holds no arguments, with those that continue it.
+    /// Skips a unit file line and its continuation lines.
     fn skip_line(&mut self) {
         loop {
             let line = self.rest().split('\n').next().unwrap_or_default();
@@ -204,7 +203,7 @@ impl Lexer<'_> {
         }
     }
 
-    /// One line, with those that continue it.
+    /// Lexes one line and its continuation lines.
     fn line(&mut self) -> Result<(), SyntaxError> {
         self.skip_spaces();
         let line = self.rest().split('\n').next().unwrap_or_default();
@@ -238,7 +237,7 @@ impl Lexer<'_> {
                 }
                 '#' => {
                     self.skip_comment();
-                    // In a unit a comment may stand between a line and its continuation.
+                    // A systemd unit allows a comment between a line and its continuation.
                     self.pos += usize::from(continued && self.pos < self.text.len());
                 }
                 '\\' if self.rest()[1..].trim_start_matches('\r').starts_with('\n') => {
@@ -261,7 +260,7 @@ impl Lexer<'_> {
         }
     }
 
-    /// The rest of a line after `- `: one argument.
+    /// Lexes the rest of a line after `- ` as one argument.
     fn item(&mut self) -> Result<(), SyntaxError> {
         let from = self.pos;
         let text = if let Some(quote @ ('"' | '\'')) = self.peek() {
@@ -280,7 +279,7 @@ impl Lexer<'_> {
         Ok(())
     }
 
-    /// A word as a shell splits it.
+    /// Lexes one word using shell rules.
     fn word(&mut self) -> Result<(), SyntaxError> {
         let from = self.pos;
         let mut word = String::new();
@@ -316,7 +315,7 @@ impl Lexer<'_> {
         Ok(())
     }
 
-    /// The text between quotes; moves past the closing one.
+    /// Returns the quoted text and consumes the closing quote.
     fn quoted(&mut self, quote: char, open: usize) -> Result<String, SyntaxError> {
         let mut text = String::new();
         while let Some(c) = self.peek() {
@@ -342,12 +341,12 @@ impl Lexer<'_> {
     }
 }
 
-/// Whether a flag, given without its dashes, takes a value; `None`: the value is optional, or this
-/// is not known.
+/// Reports whether a flag, given without leading dashes, takes a value. `None` means optional or
+/// unknown.
 pub(crate) type TakesValue<'f> = &'f dyn Fn(&str) -> Option<bool>;
 
-/// The flags of file number `file`, in its order, each a key without its dashes and a text. `None`
-/// if they cannot be read, which is reported.
+/// Returns the flags in the file at index `file`, in order and without leading dashes. Reports a
+/// problem and returns `None` on a syntax error.
 pub(crate) fn read(
     builder: &mut ImportBuilder<'_>,
     file: usize,
@@ -367,8 +366,10 @@ pub(crate) fn read(
     }
 }
 
-/// The flags of file number `file`, and the places of variables that no file sets. Errors: with the
-/// index of the file; a template that nobody has rendered is one, as it may leave flags out.
+/// Returns the flags in the file at index `file` and the locations of undefined variables.
+///
+/// An error includes the index of its file. An unrendered template is an error because rendering
+/// may remove flags.
 pub(crate) fn find(
     files: &[File<'_>],
     file: usize,
@@ -376,7 +377,7 @@ pub(crate) fn find(
     takes_value: TakesValue<'_>,
 ) -> Result<FlagsAndUnexpanded, (usize, SyntaxError)> {
     let text = files.get(file).map_or("", |f| f.text);
-    // In a manifest other texts may be templates.
+    // A manifest may contain unrelated templates.
     if let Some(at) = template_statement(text)
         && holds_arguments(text)
         && containers(files, file).is_empty()
@@ -387,7 +388,7 @@ pub(crate) fn find(
     flags(&arguments, product, takes_value)
 }
 
-/// Whether a text is a command line, a unit, or a file of variables.
+/// Returns whether `text` is a command line, systemd unit or environment file.
 pub(crate) fn holds_arguments(text: &str) -> bool {
     variables::is_systemd_unit(text)
         || variables::is_environment_file(text)
@@ -407,10 +408,10 @@ fn note_unexpanded(builder: &mut ImportBuilder<'_>, at: SourceSpan) {
     builder.note(NoteKind::UnreadSource, name, at, text);
 }
 
-/// Flags, and the places of variables among them that no file sets.
+/// Flags, and the locations of undefined variables among them.
 type FlagsAndUnexpanded = (Vec<Pair>, Vec<SourceSpan>);
 
-/// The flags among arguments, in their order. Errors: with the index of the file.
+/// Extracts the flags from `arguments`, in order. An error includes the index of its file.
 fn flags(
     arguments: &[Word],
     product: Product,
@@ -418,7 +419,7 @@ fn flags(
 ) -> Result<FlagsAndUnexpanded, (usize, SyntaxError)> {
     let mut flags = Vec::new();
     let mut unexpanded: Vec<(&str, SourceSpan)> = Vec::new();
-    // Under other keys of a manifest, such as `env:`, a variable is no argument.
+    // Variables under other manifest keys, such as `env:`, are not arguments.
     let mut in_arguments = true;
     let mut rest = arguments.iter().peekable();
     while let Some(word) = rest.next() {
@@ -465,7 +466,7 @@ fn flags(
             };
             if let Some(next) = rest.next_if(is_value) {
                 value = Some(&next.text);
-                // The value of a variable stands elsewhere in the text.
+                // A value that comes from a variable has its span elsewhere.
                 if next.file == word.file && next.variable == word.variable {
                     at.to = next.at.end;
                 }
@@ -479,14 +480,15 @@ fn flags(
     Ok((flags, unexpanded.into_iter().map(|(_, at)| at).collect()))
 }
 
-/// A flag as an entry of a file; without a value it is `true`.
+/// Converts a flag to a key-value pair. The value defaults to `true`.
 pub(crate) fn flag(name: &str, value: Option<&str>, at: SourceSpan) -> Pair {
     let text = value.unwrap_or("true").to_owned();
     let value = Node { span: at, kind: NodeKind::Scalar { text, plain: true } };
     Pair { key: name.to_owned(), key_span: at, value }
 }
 
-/// What follows the dashes of a flag; `None` if the word is no flag, such as a negative number.
+/// Strips a flag's leading dashes. Returns `None` if the word is not a flag, such as a negative
+/// number.
 fn flag_body(word: &str) -> Option<&str> {
     let body = word.strip_prefix("--").or_else(|| word.strip_prefix('-'))?;
     body.starts_with(|c: char| c.is_ascii_alphabetic()).then_some(body)
@@ -552,18 +554,23 @@ mod tests {
     #[test]
     fn what_cannot_be_read_says_where_and_what_to_write() {
         for (text, at, message, help) in [
-            ("--on --cluster.peer", 5..19, "has no value", "write `--cluster.peer=VALUE`"),
-            ("--cluster.peer --on", 0..14, "has no value", "write `--cluster.peer=VALUE`"),
-            (&"-a ".repeat(MAX_FLAGS + 1), 30_000..30_002, "more than 10000", "no command line"),
-            (&" ".repeat(MAX_BYTES + 1), 0..0, "longer than 1 MiB", "no command line"),
-            ("--cluster.peer='a", 15..16, "never closed", "close it"),
+            ("--on --cluster.peer", 5..19, "requires a value", "use `--cluster.peer=VALUE`"),
+            ("--cluster.peer --on", 0..14, "requires a value", "use `--cluster.peer=VALUE`"),
+            (
+                &"-a ".repeat(MAX_FLAGS + 1),
+                30_000..30_002,
+                "more than 10000",
+                "too long for a command line",
+            ),
+            (&" ".repeat(MAX_BYTES + 1), 0..0, "exceed 1 MiB", "too long for a command line"),
+            ("--cluster.peer='a", 15..16, "unterminated", "close or remove"),
             (
                 "[sh, -c, \"a --cluster.peer\"]",
                 12..26,
-                "has no value",
-                "write `--cluster.peer=VALUE`",
+                "requires a value",
+                "use `--cluster.peer=VALUE`",
             ),
-            ("- --cluster.peer a", 2..18, "one argument", "write `--cluster.peer=VALUE`"),
+            ("- --cluster.peer a", 2..18, "a single argument", "use `--cluster.peer=VALUE`"),
         ] {
             let found = flags(text);
             let Err(error) = found else { panic!("{text}: read") };

@@ -1,10 +1,10 @@
-//! Guesses which product a file belongs to, from the words in it.
+//! Detects which product a configuration file belongs to, using keywords.
 
 use std::ops::Range;
 
 use crate::{File, Note, NoteKind, Product};
 
-/// The product that some files probably belong to, and why.
+/// A detected product and the evidence for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Guess {
     /// The product.
@@ -13,9 +13,9 @@ pub struct Guess {
     pub evidence: Vec<&'static str>,
 }
 
-/// Words that are typical of one product, separated by commas. `server {` is a word and a brace.
-/// Of `alertmanager.yml` only the times of routes are read; alone without them it is an error that
-/// says so.
+/// Comma-separated keywords for each product. `server {` matches a word followed by a brace.
+/// `alertmanager.yml` is detected even without route timings, so that the import can give a
+/// specific error.
 const PRODUCT_WORDS: [(Product, &str); 7] = [
     (
         Product::Memberlist,
@@ -69,7 +69,7 @@ const PRODUCT_WORDS: [(Product, &str); 7] = [
     ),
 ];
 
-/// Words that only one product has: one of them counts more than any number of others.
+/// Keywords unique to one product. A single match outweighs any number of other keywords.
 const DECISIVE_WORDS: [&str; 13] = [
     "extraConfig",
     "gossip_lan",
@@ -86,25 +86,29 @@ const DECISIVE_WORDS: [&str; 13] = [
     "DefaultLocalConfig",
 ];
 
-/// Keys that Nomad has only in blocks: at the top level they are Consul's.
+/// Keys that indicate Consul at the top level. Nomad has them only inside blocks.
 const CONSUL_TOP_KEYS: [&str; 2] = ["retry_join", "encrypt"];
 
-/// Whether a text is a program in Go.
+/// Returns whether `text` is Go source code.
 fn is_go_source(text: &str) -> bool {
     let begins = |line: &str| ["package ", "func "].iter().any(|word| line.starts_with(word));
-    // Templates in values of charts assign too.
+    // Templates in Helm values also use `:=`.
     text.lines().any(begins) || text.contains(" := ") && !text.contains("{{")
 }
 
-/// Guesses the product. Errors: several products are equally likely, or none is.
+/// Detects the product that `files` configure.
+///
+/// # Errors
+///
+/// Returns an error if no product matches or several match equally well.
 pub fn guess(files: &[File<'_>]) -> Result<Guess, String> {
-    // A program may contain words of every product.
+    // Go source may contain keywords of any product.
     if files.iter().any(|file| is_go_source(file.text)) {
         return Ok(Guess { product: Product::Memberlist, evidence: vec!["func"] });
     }
     let texts: Vec<String> =
         files.iter().map(|f| normalize_spaces(&without_comments(f.text))).collect();
-    // Charts of Grafana's bring along its Alloy, whose flags begin as Alertmanager's.
+    // Grafana's charts bundle Alloy, whose flags have the same prefix as Alertmanager's.
     let has_alloy = texts.iter().any(|text| text.contains("-cluster.enabled"));
     let mut found: Vec<Guess> = PRODUCT_WORDS
         .iter()
@@ -145,7 +149,7 @@ pub fn guess(files: &[File<'_>]) -> Result<Guess, String> {
 }
 
 impl Guess {
-    /// The guess as a note of the import.
+    /// Converts the guess to an import note.
     pub(crate) fn into_note(self) -> Note {
         let Self { product, mut evidence } = self;
         evidence.truncate(4);
@@ -159,8 +163,8 @@ impl Guess {
     }
 }
 
-/// The line that an error about a failed guess points to: the first with a word of a product, else
-/// the first that is not empty. Returns the file's index and the line's bytes.
+/// Returns the file index and byte range of the line to show when detection fails: the first line
+/// with a product keyword, or else the first non-empty line.
 pub(crate) fn relevant_line(files: &[File<'_>]) -> Option<(usize, Range<usize>)> {
     let mut first = None;
     for (index, file) in files.iter().enumerate() {
@@ -185,9 +189,9 @@ pub(crate) fn relevant_line(files: &[File<'_>]) -> Option<(usize, Range<usize>)>
     first
 }
 
-/// Whether a text in HCL or JSON gives one of these keys a value outside of all blocks.
+/// Returns whether HCL or JSON `text` sets one of `keys` at the top level.
 fn sets_at_the_top(text: &str, keys: &[&str]) -> bool {
-    // JSON's outermost braces are no block.
+    // JSON's outermost braces are not a block.
     let text = text.trim().strip_prefix('{').unwrap_or(text);
     let mut depth = 0_u32;
     let top = text.chars().filter(|c| {
@@ -208,7 +212,7 @@ fn sets_at_the_top(text: &str, keys: &[&str]) -> bool {
     })
 }
 
-/// The text without comments to the end of a line. It cuts URLs too, which does not matter here.
+/// Removes line comments. This also truncates URLs, which is harmless here.
 fn without_comments(text: &str) -> String {
     let cut = |line: &str| {
         let end = ["#", "//"].iter().filter_map(|mark| line.find(mark)).min();
@@ -217,7 +221,7 @@ fn without_comments(text: &str) -> String {
     text.lines().map(cut).collect()
 }
 
-/// The text with single blanks and without quotation marks. Blocks of JSON begin as those of HCL.
+/// Collapses spaces, removes quotes, and rewrites JSON block openings in HCL style.
 fn normalize_spaces(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
@@ -234,8 +238,8 @@ fn normalize_spaces(text: &str) -> String {
     out
 }
 
-/// Whether a word stands in a text with no letter on either side, and that of a block not as a
-/// label, as in Vault's `storage "consul" {`.
+/// Returns whether `text` contains `word` at word boundaries. A block name does not match a block
+/// label, such as Vault's `storage "consul" {`.
 fn has_word(text: &str, word: &str) -> bool {
     let letter = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let starts = word.starts_with(letter);

@@ -1,17 +1,16 @@
-//! Parses the subset of HCL version 1 that configuration files use, and JSON, which programs that
-//! read HCL accept too.
+//! Parser for JSON and for the subset of HCL 1 that configuration files use.
 //!
-//! Keys may be quoted; `a { }` and `a = { }` are the same; labels nest (`service "web" { }` is a
-//! map in a map); commas between entries are optional and may trail; three styles of comments;
-//! heredocs with `<<EOF` and `<<-EOF`. `${...}` in a string is kept as it is. JSON has none of
-//! that. Keys may repeat in both. Parsing stops at the first error.
+//! The HCL parser supports quoted keys, `a { }` and `a = { }` blocks, labels (`service "web" { }`
+//! is a nested map), optional and trailing commas, all three comment styles, and `<<EOF` and
+//! `<<-EOF` heredocs. It does not interpolate `${...}`. Both syntaxes allow repeated keys. Parsing
+//! stops at the first error.
 
 use crate::source_files::{MAX_DEPTH, Node, NodeKind, Pair, SourceFiles, SourceSpan, SyntaxError};
 
-/// Longest file, in bytes.
+/// Maximum file size in bytes.
 const MAX_BYTES: usize = 4 << 20;
 
-/// Reads a file that is one object, in HCL or, if it starts with a brace, in JSON.
+/// Parses a file as JSON if it starts with a brace, and as HCL otherwise.
 pub fn parse_or_json(sources: &mut SourceFiles<'_>, file: usize) -> Option<Node> {
     let is_json = sources.files()[file].is_json();
     if is_json {
@@ -23,7 +22,7 @@ pub fn parse_or_json(sources: &mut SourceFiles<'_>, file: usize) -> Option<Node>
     })
 }
 
-/// Reads a file that is one object of JSON.
+/// Parses a file that contains one JSON object.
 pub fn json_object(sources: &mut SourceFiles<'_>, file: usize) -> Option<Node> {
     let is_json = true;
     let tree = read(sources, file, 0, is_json, |parser| {
@@ -72,7 +71,7 @@ type ParseResult<T> = Result<T, SyntaxError>;
 struct Parser<'a> {
     text: &'a str,
     bytes: &'a [u8],
-    /// The next byte.
+    /// Offset of the next byte.
     pos: usize,
     file: usize,
     is_json: bool,
@@ -99,7 +98,7 @@ impl Parser<'_> {
         SourceSpan { text_index: self.file, from, to: self.pos }
     }
 
-    /// Skips blanks, line breaks and comments.
+    /// Skips whitespace and comments.
     fn skip_blanks(&mut self) -> ParseResult<()> {
         loop {
             match (self.peek(), self.bytes.get(self.pos + 1)) {
@@ -132,7 +131,7 @@ impl Parser<'_> {
         }
     }
 
-    /// Entries up to and including the byte `end`; without one, up to the end of the text.
+    /// Parses entries through the closing byte `end`, or to the end of the text if `end` is `None`.
     fn entries(&mut self, depth: usize, end: Option<u8>) -> ParseResult<Vec<Pair>> {
         let open = self.span_since(self.pos.saturating_sub(1));
         let mut entries = Vec::new();
@@ -159,7 +158,7 @@ impl Parser<'_> {
         }
     }
 
-    /// A key, labels, and a value or a block.
+    /// Parses a key, optional labels, and a value or block.
     fn entry(&mut self, depth: usize) -> ParseResult<Pair> {
         let mut keys = vec![self.key()?];
         let value = loop {
@@ -181,7 +180,7 @@ impl Parser<'_> {
                 Some(b'{') => break self.value(depth + keys.len())?,
                 Some(b) if b == b'"' || is_word_start(b) => {
                     if keys.len() + depth >= MAX_DEPTH {
-                        return self.error_here("nested too deeply", "here", "");
+                        return self.error_here("nesting is too deep", "here", "");
                     }
                     keys.push(self.key()?);
                 }
@@ -196,7 +195,7 @@ impl Parser<'_> {
                 }
             }
         };
-        // From the inside out: labels are keys of maps around the block.
+        // Wrap the block in one map per label, from the inside out.
         let mut value = value;
         while keys.len() > 1 {
             let Some((key, key_span)) = keys.pop() else { break };
@@ -235,7 +234,7 @@ impl Parser<'_> {
 
     fn value(&mut self, depth: usize) -> ParseResult<Node> {
         if depth >= MAX_DEPTH {
-            return self.error_here("nested too deeply", "here", "");
+            return self.error_here("nesting is too deep", "here", "");
         }
         let start = self.pos;
         let kind = match self.peek() {
@@ -324,7 +323,7 @@ impl Parser<'_> {
         }
     }
 
-    /// A string from its quotation mark on.
+    /// Parses a string, starting at its opening quote.
     fn string(&mut self) -> ParseResult<String> {
         let start = self.pos;
         self.pos += 1;
@@ -357,7 +356,7 @@ impl Parser<'_> {
         }
     }
 
-    /// The rest of a string of JSON that began at `start`.
+    /// Parses the rest of a JSON string that began at `start`.
     fn json_string(&mut self, start: usize) -> ParseResult<String> {
         while self.peek() != Some(b'"') {
             self.pos += 1 + usize::from(self.peek() == Some(b'\\'));
@@ -377,7 +376,7 @@ impl Parser<'_> {
         self.error(at, "unterminated string", "opened here", "add `\"` on the same line")
     }
 
-    /// The character that a backslash and what follows it stand for.
+    /// Parses an escape sequence, starting at its backslash.
     fn escape(&mut self) -> ParseResult<char> {
         let start = self.pos;
         self.pos += 1;
@@ -422,8 +421,7 @@ impl Parser<'_> {
         Ok(simple)
     }
 
-    /// `<<EOF` and lines up to one with that word alone; `<<-` removes the indentation that all
-    /// lines share.
+    /// Parses a `<<EOF` heredoc. The `<<-` form removes common indentation.
     fn heredoc(&mut self) -> ParseResult<String> {
         let start = self.pos;
         self.pos += 2;
@@ -467,7 +465,7 @@ impl Parser<'_> {
     }
 }
 
-/// A number of JSON, unchanged; `None` if the text is no number.
+/// Returns `text` if it is a valid JSON number.
 fn json_number(text: &str) -> Option<String> {
     serde_json::from_str::<serde_json::Number>(text).is_ok().then(|| text.to_owned())
 }
@@ -480,7 +478,7 @@ fn is_word_char(b: u8) -> bool {
     is_word_start(b) || b.is_ascii_digit() || matches!(b, b'-' | b'.')
 }
 
-/// A number of HCL, with hexadecimal ones in decimal; `None` if the text is no number.
+/// Normalizes an HCL number, converting hexadecimal to decimal. Returns `None` if it is invalid.
 fn number(text: &str) -> Option<String> {
     let (sign, digits) = match text.strip_prefix('-') {
         Some(rest) => ("-", rest),

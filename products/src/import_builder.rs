@@ -1,5 +1,5 @@
-//! Builds the effective configuration of an import: it starts from a preset and is changed key by
-//! key, each change with its origin.
+//! Builds the effective configuration of an import by applying keys to a preset and tracking the
+//! origin of each value.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::{
     source_files::{Node, NodeKind, SourceFiles, SourceSpan},
 };
 
-/// Largest number of notes that are kept.
+/// Maximum number of notes to keep.
 const MAX_NOTES: usize = 1000;
 
 /// Collects settings, notes and problems of an import.
@@ -22,27 +22,28 @@ pub struct ImportBuilder<'a> {
     pub sources: SourceFiles<'a>,
     /// The configuration so far.
     pub config: Config,
-    /// As in [`Imported::defaults`].
+    /// The product's effective defaults. See [`Imported::defaults`].
     pub defaults: Config,
-    /// Number of members, if the files name them.
+    /// Number of nodes, if the files specify it.
     pub nodes: Option<u32>,
     /// The product whose files are read.
     pub product: Product,
     pool: Pool,
     preset: &'static str,
-    /// By setting: the product's key and the origin of the value.
+    /// The product's key and the value's origin, by setting name.
     origins: BTreeMap<&'static str, (String, Origin)>,
-    /// As in [`Imported::cluster`].
+    /// Additional `cluster` keys. See [`Imported::cluster`].
     cluster: Vec<(String, String)>,
-    /// Each with the index of its file, or `usize::MAX` if it has no place.
+    /// Notes, each with its file index, or `usize::MAX` if it has no location.
     notes: Vec<(usize, Note)>,
 }
 
 impl<'a> ImportBuilder<'a> {
-    /// Starts from the product's `preset`; `profile` is the preset of memberlist's profile below
-    /// it, and `key` gives the product's key for a setting. Settings that differ from the profile
-    /// are the product's defaults, or fixed if memberlist or Serf has them and the product has no
-    /// key.
+    /// Creates a builder that starts from the product's `preset`.
+    ///
+    /// `profile` names the underlying memberlist profile, and `key` returns the product's key for a
+    /// setting. A value that differs from the profile counts as a product default, or as hardcoded
+    /// if it is a memberlist or Serf setting that the product has no key for.
     pub fn new(
         sources: SourceFiles<'a>,
         product: Product,
@@ -71,14 +72,13 @@ impl<'a> ImportBuilder<'a> {
         Self { sources, config, defaults, nodes, product, pool, preset, origins, cluster, notes }
     }
 
-    /// Whether files of the product are HCL or JSON: Go's decoders for them check the types of
-    /// values and ignore the case of keys. In YAML and flags every value is a text.
+    /// Returns whether the product uses HCL or JSON, whose Go decoders check value types and ignore
+    /// key case. YAML and flag values are all treated as strings.
     pub fn has_typed_syntax(&self) -> bool {
         !matches!(self.product, Product::Dskit | Product::Alertmanager)
     }
 
-    /// Gives all of memberlist's settings that come from the profile the rule by which the product
-    /// chose it.
+    /// Sets `rule` as the origin of every memberlist setting that comes from the profile.
     pub fn set_profile_rule(&mut self, rule: &str) {
         let memberlist = CONFIG_KEYS.iter().filter(|setting| setting.get(&Config::lan()).is_some());
         for setting in memberlist {
@@ -88,12 +88,13 @@ impl<'a> ImportBuilder<'a> {
         }
     }
 
-    /// Whether a file has set this setting.
+    /// Returns whether a file has set the setting `name`.
     pub fn is_set(&self, name: &str) -> bool {
         matches!(self.origins.get(name), Some((_, Origin::File { .. })))
     }
 
-    /// The settings among `names` that no file has set, with their values, in words.
+    /// Formats the settings in `names` that no file has set, with their values. Returns `None` if
+    /// all are set.
     pub fn describe_unset(&self, names: &[&'static str]) -> Option<String> {
         let unset = names.iter().filter(|name| !self.is_set(name));
         let value = |name: &&str| {
@@ -108,7 +109,7 @@ impl<'a> ImportBuilder<'a> {
         })
     }
 
-    /// Sets a setting. A value that the simulator does not take is reported at `at`.
+    /// Sets a value. Reports a problem at `at` if the simulator does not support it.
     pub fn set(
         &mut self,
         name: &'static str,
@@ -132,7 +133,7 @@ impl<'a> ImportBuilder<'a> {
         }
     }
 
-    /// Sets a default of this very product where its preset has another; what a file sets stays.
+    /// Overrides a preset default with a product-specific one. Values set by a file are kept.
     pub fn set_default(&mut self, name: &'static str, value: ConfigValue) {
         if self.is_set(name) {
             let _ = ConfigKey::named(name).set(&mut self.defaults, value);
@@ -142,19 +143,19 @@ impl<'a> ImportBuilder<'a> {
         }
     }
 
-    /// Sets a setting whose value stands at `at`, which is its origin.
+    /// Sets a value and records the location `at` as its origin.
     pub fn set_at(&mut self, name: &'static str, key: &str, value: ConfigValue, at: SourceSpan) {
         self.set(name, key, value, self.file_origin(at), Some(at));
     }
 
-    /// Reads a value of a file and sets the setting to it.
+    /// Parses `value` and assigns it to the setting `name`.
     pub fn set_from(&mut self, name: &'static str, key: &str, value: &Node) {
         if let Some(read) = self.read_value(name, key, value) {
             self.set_at(name, key, read, value.span);
         }
     }
 
-    /// Reads a setting's value in a file; `None` if it has the wrong type, which is reported.
+    /// Parses a setting's value. Reports a problem and returns `None` if it is invalid.
     pub fn read_value(&mut self, name: &str, key: &str, value: &Node) -> Option<ConfigValue> {
         let value = &resolve_placeholders(self, key, value)?;
         let setting = ConfigKey::named(name);
@@ -183,25 +184,25 @@ impl<'a> ImportBuilder<'a> {
         }
     }
 
-    /// Reports a value of the wrong type. The message does not contain its text.
+    /// Reports a type mismatch. The message does not include the value.
     pub fn wrong_type(&mut self, key: &str, value: &Node, expected: &str) {
         let message = format!("{key}: expected {expected}, found {}", value.type_name());
-        self.sources.problem(value.span, message, format!("expected {expected}"), None);
+        self.sources.problem(value.span, message, format!("use {expected}"), None);
     }
 
-    /// The origin of a value that stands at `at`.
+    /// Returns the origin for a value located at `at`.
     pub fn file_origin(&self, at: SourceSpan) -> Origin {
         Origin::File { file: self.sources.file_name(at), line: self.sources.line(at) }
     }
 
-    /// Switches encryption on, because of a `key` at `at`. The value of the key is not read.
+    /// Enables encryption because `key` is present at `at`. The key's value is not read.
     pub fn encrypt(&mut self, key: &str, at: SourceSpan) {
         self.config.encryption = Some(Encryption { version: 1, primary: 0, keys: 1 });
         self.set_cluster_key("encryption", "v1");
         self.note(NoteKind::Secret, key, at, "gossip is encrypted; the key is not read");
     }
 
-    /// Sets the cluster label, which stands at `at`. One that memberlist refuses is reported.
+    /// Sets the cluster label, or reports a problem at `at` if it exceeds 255 bytes.
     pub fn set_label(&mut self, key: &str, text: &str, at: SourceSpan) {
         let Ok(len) = u8::try_from(text.len()) else {
             let message = format!("{key}: a label cannot exceed 255 bytes");
@@ -211,18 +212,18 @@ impl<'a> ImportBuilder<'a> {
         self.set_cluster_key("label", text);
     }
 
-    /// Sets a further key below `cluster`; it replaces an earlier value.
+    /// Sets an additional key under `cluster`, replacing any earlier value.
     pub fn set_cluster_key(&mut self, key: &str, value: &str) {
         self.cluster.retain(|(known, _)| known != key);
         self.cluster.push((key.to_owned(), value.to_owned()));
     }
 
-    /// Notes a key that has nothing to do with gossip.
+    /// Adds a note that a key does not affect gossip.
     pub fn note_irrelevant(&mut self, key: &str, at: SourceSpan) {
         self.note(NoteKind::Irrelevant, key, at, "does not affect gossip");
     }
 
-    /// Notes a file or a folder that a flag names, which may contain settings of gossip too.
+    /// Adds a note that a flag refers to a file or directory that may contain gossip settings.
     pub fn note_unread_file(&mut self, flag: &str, value: &Node) {
         let path = value.text().unwrap_or_default();
         let text = format!("may contain gossip settings; also import {path}");
@@ -239,14 +240,14 @@ impl<'a> ImportBuilder<'a> {
         self.notes.push((at.text_index, Note { kind, key, file, line, text }));
     }
 
-    /// Adds a note about a rule of the product, without a place. They follow the others.
+    /// Adds a note about product behavior. These notes have no location and are listed last.
     pub fn note_rule(&mut self, key: &str, text: impl Into<String>) {
         let (kind, key) = (NoteKind::Quirk, key.to_owned());
         let note = Note { kind, key, file: String::new(), line: 0, text: text.into() };
         self.notes.push((usize::MAX, note));
     }
 
-    /// The import. Errors: all problems.
+    /// Returns the finished import, or all problems found.
     pub fn finish(self) -> Result<Imported, Problems> {
         if self.sources.has_problems() {
             return Err(self.sources.into_problems());
@@ -276,8 +277,8 @@ impl<'a> ImportBuilder<'a> {
     }
 }
 
-/// `true` or `false` for any spelling of a boolean that Go takes on a command line
-/// (`strconv.ParseBool`); any other text is returned unchanged.
+/// Normalizes any boolean accepted by Go's `strconv.ParseBool` to `true` or `false`. Other text is
+/// returned unchanged.
 pub fn normalize_go_bool(text: &str) -> &str {
     match text {
         "1" | "t" | "T" | "TRUE" | "True" => "true",

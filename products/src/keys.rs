@@ -1,8 +1,8 @@
-//! Tables of a product's keys, with what each means for a simulation, and the reader that applies
-//! such a table to a file.
+//! Key tables, which map a product's keys to their meaning in a simulation, and the reader that
+//! applies them.
 //!
-//! Every key in a file becomes a setting, a note or a problem, unless its value is what the
-//! simulator does anyway.
+//! Every key in a file becomes a setting, a note or a problem, unless its value already matches the
+//! simulator's behavior.
 
 use wavetank_scenarios::{ConfigKey, ConfigValue, nearest};
 
@@ -16,7 +16,7 @@ use crate::{
 /// What a key means for a simulation.
 #[derive(Clone, Copy)]
 pub enum KeyMeaning {
-    /// A setting of the simulator, with its name there; empty if it has the same name as the key.
+    /// A simulator setting with the given name. An empty name means that it matches the key.
     Setting(&'static str),
     /// The cluster label.
     Label,
@@ -24,35 +24,36 @@ pub enum KeyMeaning {
     EncryptionKey,
     /// Another secret, or the path of one.
     Secret,
-    /// Matters in a cluster, but is not simulated from here; the text says why, or what to use.
+    /// Affects a real cluster but is not imported. The text gives the reason or an alternative.
     NotModelled(&'static str),
-    /// The same, unless it has the value given first, which is what the simulator does.
+    /// Like `NotModelled`, unless the value equals the first field, which is the simulated
+    /// behavior.
     NotModelledUnless(&'static str, &'static str),
-    /// Without effect in the product itself; the text says why.
+    /// Has no effect in the product itself. The text gives the reason.
     NoEffect(&'static str),
-    /// A block of further keys; any other key in it is unknown.
+    /// A nested block. Unknown keys in it produce a note.
     Block(&'static [Key]),
-    /// A block with these keys; any other key in it is an error, as in the product.
+    /// A nested block. Unknown keys in it are errors, as in the product.
     StrictBlock(&'static [Key]),
-    /// Read by code of the product's module ([`CustomReader`]).
+    /// Handled by the product module's [`CustomReader`].
     Custom,
-    /// Nothing to do with gossip.
+    /// Does not affect gossip.
     Irrelevant,
 }
 
-/// A key, or several separated by blanks, and what it means.
+/// One or more space-separated keys and their meaning.
 pub type Key = (&'static str, KeyMeaning);
 
-/// For settings that have the same name in the simulator.
+/// Meaning of a key that has the same name as the simulator setting.
 pub const SAME_NAME: KeyMeaning = KeyMeaning::Setting("");
-/// For keys about how agents join at their start.
+/// Meaning of keys that control how agents join at startup.
 pub const JOIN: KeyMeaning =
     KeyMeaning::NotModelled("define joins in the scenario with `cluster.start` and `join`");
-/// For keys about what an agent does when it ends.
+/// Meaning of keys that control how agents shut down.
 pub const LEAVE: KeyMeaning =
     KeyMeaning::NotModelled("define shutdowns in the scenario with `leave`, `crash` or `restart`");
 
-/// The keys of a table, each with one name.
+/// Iterates over a table, one key name at a time.
 pub fn each_key(table: &[Key]) -> impl Iterator<Item = Key> {
     table.iter().flat_map(|(names, meaning)| {
         names.split(' ').map(move |name| match meaning {
@@ -62,7 +63,7 @@ pub fn each_key(table: &[Key]) -> impl Iterator<Item = Key> {
     })
 }
 
-/// The key for a setting, with the blocks around it; `None` if the product has none.
+/// Returns the dotted key path for a setting, or `None` if the product has no key for it.
 pub fn key_of(table: &[Key], setting: &str) -> Option<String> {
     each_key(table).find_map(|(name, meaning)| match meaning {
         KeyMeaning::Setting(known) => (known == setting).then(|| name.to_owned()),
@@ -73,7 +74,7 @@ pub fn key_of(table: &[Key], setting: &str) -> Option<String> {
     })
 }
 
-/// Whether a flag of a table takes a value; `None` if the value is optional, or this is not known.
+/// Returns whether a flag takes a value, or `None` if the value is optional or the flag is unknown.
 pub fn takes_value(table: &[Key], flag: &str) -> Option<bool> {
     let (_, meaning) = each_key(table).find(|(name, _)| *name == flag)?;
     match meaning {
@@ -86,22 +87,22 @@ pub fn takes_value(table: &[Key], flag: &str) -> Option<bool> {
     }
 }
 
-/// What happens to a key that is in no table.
+/// How to handle a key that is not in the table.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum UnknownKeys {
-    /// It is an error, as the product refuses to start.
+    /// Report an error, because the product would fail to start.
     Refused,
-    /// There is a note.
+    /// Add a note.
     Noted,
 }
 
-/// Code of a product's module that sees each key first: its full name, its meaning and its entry.
-/// It returns whether it has read the key; if not, the table applies.
+/// A product-specific hook that receives each key's full name, meaning and entry before the table
+/// is applied. It returns `true` if it handled the key.
 pub type CustomReader<'o, 'a> =
     &'o mut dyn FnMut(&mut ImportBuilder<'a>, &str, KeyMeaning, &Pair) -> bool;
 
-/// Reads the keys of a map by a table. `prefix` is put before their names in messages, such as that
-/// of the block around them.
+/// Reads the entries of a map using `table`. Messages prepend `prefix`, such as the enclosing
+/// block's name, to each key.
 pub fn read<'a, 'p>(
     builder: &mut ImportBuilder<'a>,
     entries: impl IntoIterator<Item = &'p Pair>,
@@ -139,7 +140,7 @@ pub fn read<'a, 'p>(
     }
 }
 
-/// Reads a key by its meaning.
+/// Reads one key according to its meaning.
 fn read_one<'a>(
     builder: &mut ImportBuilder<'a>,
     key: &str,
@@ -199,7 +200,7 @@ fn read_block<'a>(
     }
 }
 
-/// Notes or reports a key that is in no table.
+/// Adds a note or an error for an unknown key.
 fn report_unknown(
     builder: &mut ImportBuilder<'_>,
     entry: &Pair,

@@ -1,9 +1,9 @@
-//! Converts configurations of products to settings of a scenario, and back.
+//! Converts between product configuration files (Consul, Nomad, Serf and others) and Wavetank
+//! settings.
 //!
-//! [`import`] reads the files of one product and returns the settings that its members would run
-//! with, each with its value and origin, and notes about keys that were not used. [`export`] writes
-//! settings in the product's syntax, and refuses those that the product has no key for. The values
-//! of secrets are never read.
+//! [`import`] reads one product's files and returns the effective settings, the origin of each
+//! value, and notes about unused keys. [`export`] writes settings in the product's syntax and
+//! rejects those that the product has no key for. Secret values are never read.
 //!
 //! ```
 //! use wavetank_products::{ExportOptions, File, Pool, Product, export, import};
@@ -49,8 +49,12 @@ pub use remarks::Remarks;
 
 use source_files::{SourceFiles, SourceSpan, span};
 
-/// Reads the files of a product; later files override earlier ones. Without `product` it is guessed
-/// from the files. Errors: every problem with its place, or that the product could not be guessed.
+/// Imports a product's configuration files. Later files override earlier ones. If `product` is
+/// `None`, it is detected from the files.
+///
+/// # Errors
+///
+/// Returns every problem found, with its location, or an error if the product cannot be detected.
 pub fn import(
     files: &[File<'_>],
     product: Option<Product>,
@@ -76,7 +80,7 @@ pub fn import(
     })
 }
 
-/// The error for flags of a product of which only files are read.
+/// Returns an error if the input contains flags but the product supports only config files.
 fn refuse_flags(files: &[File<'_>], product: Product) -> Option<Problems> {
     let instead = match product {
         Product::Serf => {
@@ -98,15 +102,19 @@ fn refuse_flags(files: &[File<'_>], product: Product) -> Option<Problems> {
     Some(problem(files, span(file, start..end), message, instead))
 }
 
-/// A single problem.
+/// Creates a list with a single problem.
 fn problem(files: &[File<'_>], at: SourceSpan, message: String, help: &str) -> Problems {
     let mut sources = SourceFiles::new(files);
     sources.problem(at, message, "", Some(help));
     sources.into_problems()
 }
 
-/// Writes the settings that differ from the product's defaults, in its syntax. Errors: the settings
-/// that the product has no key for, unless they may become comments.
+/// Exports the settings that differ from the product's defaults, in the product's syntax.
+///
+/// # Errors
+///
+/// Returns the settings that the product has no key for, unless `options` allows writing them as
+/// comments.
 pub fn export(
     product: Product,
     pool: Pool,
@@ -120,12 +128,12 @@ pub fn export(
 type Import = fn(&[File<'_>], Pool) -> Result<Imported, Problems>;
 type Export = fn(Pool, &Config, ExportOptions<'_>) -> Result<Exported, Vec<Inexpressible>>;
 
-/// The settings of a preset; callers name presets in code.
+/// Returns the settings of a preset. Panics if the preset does not exist.
 fn preset_config(preset: &str) -> &'static Config {
     &presets::get(preset).expect("the preset is built in").config
 }
 
-/// The reader and the writer of a product's configuration.
+/// Returns a product's import and export functions.
 fn reader_and_writer(product: Product) -> (Import, Export) {
     match product {
         Product::Memberlist => (memberlist::import, memberlist::export),

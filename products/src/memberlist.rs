@@ -1,8 +1,8 @@
-//! memberlist as a library: JSON of its `Config`, and Go source to be pasted into a program.
+//! Import and export for the memberlist library: its `Config` as JSON, or Go source (export only).
 //!
-//! In JSON a duration is a number of nanoseconds, as `encoding/json` writes a `time.Duration`; a
-//! string such as `"200ms"` is accepted too. Settings that a file leaves out have the values of the
-//! LAN profile, or of the WAN one if that pool is asked for. Go source is written but not read.
+//! JSON durations are nanoseconds, which is how `encoding/json` encodes a `time.Duration`. Strings
+//! such as `"200ms"` are also accepted. Omitted settings default to the LAN profile, or to the WAN
+//! profile if that pool is requested.
 
 use std::sync::LazyLock;
 
@@ -24,7 +24,7 @@ use crate::{
 };
 use KeyMeaning::{EncryptionKey, Irrelevant, Label, NotModelled, NotModelledUnless, Setting};
 
-/// The profiles, with their presets.
+/// Each profile's Go constructor and preset name.
 const PROFILES: [(&str, &str); 3] = [
     ("DefaultLANConfig", "memberlist-lan"),
     ("DefaultWANConfig", "memberlist-wan"),
@@ -39,7 +39,7 @@ static FIELDS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     settings.chain(OTHER_FIELDS.iter().copied()).collect()
 });
 
-/// The fields that are no plain settings.
+/// `Config` fields that do not map directly to a setting.
 const OTHER_FIELDS: &[Key] = &[
     ("Label", Label),
     ("SecretKey Keyring", EncryptionKey),
@@ -72,10 +72,10 @@ const OTHER_FIELDS: &[Key] = &[
     ),
 ];
 
-/// Settings that are no fields of memberlist's `Config` or of Serf's.
+/// Settings that have no field in memberlist's or Serf's `Config`.
 const NOT_GO_FIELDS: [&str; 3] = ["processors", "handler_time", "replay_on_join"];
 
-/// The field of a setting: `gossip_nodes` is `GossipNodes`.
+/// Returns the Go field name for a setting, such as `GossipNodes` for `gossip_nodes`.
 fn go_name(setting: &str) -> Option<String> {
     if NOT_GO_FIELDS.contains(&setting) {
         return None;
@@ -92,7 +92,7 @@ fn go_name(setting: &str) -> Option<String> {
     Some(name.strip_prefix("Serf").map_or(name.clone(), str::to_owned))
 }
 
-/// See [`crate::import`].
+/// Imports a memberlist `Config` from JSON. See [`crate::import`].
 pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let preset = match pool {
         Pool::Lan => "memberlist-lan",
@@ -125,7 +125,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     builder.finish()
 }
 
-/// Reads a duration that is given as a number; returns whether it was one.
+/// Reads a duration given in nanoseconds. Returns whether the entry was handled.
 fn read_nanoseconds(
     builder: &mut ImportBuilder<'_>,
     key: &str,
@@ -143,7 +143,7 @@ fn read_nanoseconds(
     is_duration
 }
 
-/// A duration in Go: `200 * time.Millisecond`.
+/// Formats a duration as a Go expression, such as `200 * time.Millisecond`.
 fn go_duration(nanos: u64) -> String {
     let units = [
         ("Hour", 3_600_000_000_000),
@@ -161,7 +161,8 @@ fn go_duration(nanos: u64) -> String {
     }
 }
 
-/// See [`crate::export`]. Go source starts from the profile that differs in the fewest settings.
+/// Exports settings as Go source or JSON. Go source starts from the closest profile. See
+/// [`crate::export`].
 pub fn export(
     _pool: Pool,
     config: &Config,
@@ -203,8 +204,8 @@ pub fn export(
     Ok(json(label.into_iter().chain(values).collect(), &settings, notes, options))
 }
 
-/// Go source that starts from the profile that memberlist's function `call` returns; with `serf`,
-/// from Serf's defaults with this profile.
+/// Generates Go source that starts from the memberlist profile `constructor`. If `serf` is true,
+/// the profile is embedded in Serf's default config.
 fn write_go(
     constructor: &str,
     serf: bool,

@@ -1,4 +1,4 @@
-//! The input and output of imports and exports.
+//! Input and output types for imports and exports.
 
 use std::fmt;
 
@@ -9,28 +9,27 @@ use crate::{
     variables::{is_systemd_unit, is_uppercase_environment_file},
 };
 
-/// A product whose configuration can be read and written.
+/// A product whose configuration can be imported and exported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Product {
-    /// memberlist as a library: JSON with the fields of its `Config`, or Go source, which is only
-    /// written.
+    /// The memberlist library: its `Config` as JSON, or Go source (export only).
     Memberlist,
     /// The Serf agent: JSON.
     Serf,
     /// Consul: HCL 1 or JSON.
     Consul,
-    /// Nomad's servers: HCL or JSON.
+    /// Nomad servers: HCL or JSON.
     Nomad,
     /// Mimir, Loki, Tempo, Pyroscope, Cortex: YAML or flags.
     Dskit,
-    /// Alertmanager: flags, or fields of the Prometheus Operator, which are only read.
+    /// Alertmanager: flags, or Prometheus Operator fields (import only).
     Alertmanager,
-    /// Docker's daemon: `daemon.json` or flags.
+    /// The Docker daemon: `daemon.json` or flags.
     Docker,
 }
 
 impl Product {
-    /// All products, in the order in which they are listed to users.
+    /// All products, in display order.
     pub const ALL: [Self; 7] = [
         Self::Memberlist,
         Self::Serf,
@@ -41,7 +40,7 @@ impl Product {
         Self::Docker,
     ];
 
-    /// Its name on the command line.
+    /// Returns the product's name on the command line.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Memberlist => "memberlist",
@@ -61,36 +60,36 @@ impl fmt::Display for Product {
     }
 }
 
-/// Which of Consul's gossip pools. For memberlist it is the profile that a file starts from; other
-/// products have only one pool.
+/// A Consul gossip pool. For memberlist, this selects the base profile. Other products have only
+/// one pool.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Pool {
-    /// All agents of a data centre.
+    /// All agents in a datacenter.
     #[default]
     Lan,
-    /// The servers of all data centres.
+    /// The servers of all datacenters.
     Wan,
 }
 
-/// A text, with its name for messages.
+/// An input file.
 #[derive(Clone, Copy, Debug)]
 pub struct File<'a> {
-    /// Path, or `flags`.
+    /// The name shown in messages: a path, or `flags` for a command line.
     pub name: &'a str,
-    /// Content.
+    /// The file's content.
     pub text: &'a str,
 }
 
 impl File<'_> {
-    /// Whether it contains flags of a command line: its name is `flags`, in any folder, or it is a
-    /// systemd unit or a file of environment variables.
+    /// Returns whether the file contains command-line flags: it is named `flags`, or it is a
+    /// systemd unit or environment file.
     pub(crate) fn is_flags(&self) -> bool {
         self.name.rsplit(['/', '\\']).next() == Some("flags")
             || is_systemd_unit(self.text)
             || is_uppercase_environment_file(self.text)
     }
 
-    /// Whether it holds an object of JSON.
+    /// Returns whether the file starts with a JSON object.
     pub(crate) fn is_json(&self) -> bool {
         self.text.trim_start_matches('\u{feff}').trim_start().starts_with('{')
     }
@@ -101,20 +100,20 @@ impl File<'_> {
 pub enum Origin {
     /// A line of a file.
     File {
-        /// Its name.
+        /// The file name.
         file: String,
-        /// The line, from 1.
+        /// The line number, starting at 1.
         line: u32,
     },
     /// The product's own default, which differs from memberlist's profile.
     Product,
     /// The profile of memberlist (or the defaults of Serf) that the product starts from.
     Profile,
-    /// Set in the product's code, without a key to change it.
+    /// Hardcoded in the product.
     Fixed,
     /// Derived from another key.
     Derived {
-        /// The rule, in a few words.
+        /// A short description of the derivation.
         rule: String,
     },
 }
@@ -124,49 +123,49 @@ pub enum Origin {
 pub struct Setting {
     /// The product's key, such as `gossip_lan.gossip_interval`; empty if it has none.
     pub key: String,
-    /// The scenario's key below `cluster.config`, such as `gossip_interval`.
+    /// The scenario key under `cluster.config`, such as `gossip_interval`.
     pub name: &'static str,
-    /// The value as a scenario writes it, such as `200ms`.
+    /// The value in scenario syntax, such as `200ms`.
     pub value: String,
-    /// Where it came from.
+    /// The origin of the value.
     pub origin: Origin,
 }
 
-/// What a note is about.
+/// The category of an import note.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoteKind {
-    /// A key of the product that has nothing to do with gossip.
+    /// A valid key that does not affect gossip.
     Irrelevant,
     /// A key that the product does not have.
     Unknown,
-    /// A secret: present, not read.
+    /// A secret whose value is not read.
     Secret,
-    /// Behaviour of the product that a reader of the file would not expect.
+    /// Product behavior that is not obvious from the file.
     Quirk,
-    /// A key that matters in a cluster, but is not simulated.
+    /// A key that affects a real cluster but is not simulated.
     NotModelled,
-    /// A file or a variable that may contain settings of gossip, but was not imported.
+    /// A file or variable that may contain gossip settings but was not imported.
     UnreadSource,
-    /// The product was guessed, not given.
+    /// The product was detected automatically.
     Guess,
 }
 
-/// A message about a key or about a rule of the product.
+/// An import message about a key or about product behavior.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
-    /// What it is about.
+    /// The note's category.
     pub kind: NoteKind,
     /// The product's key.
     pub key: String,
-    /// Name of the file; empty for a rule.
+    /// The file name, or empty if the note has no location.
     pub file: String,
-    /// Line, from 1; 0 for a rule.
+    /// The line number, starting at 1, or 0 if the note has no location.
     pub line: u32,
     /// The message.
     pub text: String,
 }
 
-/// The configuration that members of a product would run with.
+/// The effective configuration of an imported product.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Imported {
     /// The product.
@@ -175,22 +174,22 @@ pub struct Imported {
     pub pool: Pool,
     /// The preset that the settings start from (`cluster.preset`).
     pub preset: &'static str,
-    /// The syntax of the first file, in which changed settings can be exported again.
+    /// The syntax of the first file, for exporting changes in the same format.
     pub form: Form,
-    /// Every effective setting in the order of `cluster.config`, whatever its origin.
+    /// All effective settings, including defaults, in `cluster.config` order.
     pub settings: Vec<Setting>,
-    /// Further keys of a scenario's `cluster` with their values, such as (`encryption`, `v1`).
+    /// Additional `cluster` keys and their values, such as (`encryption`, `v1`).
     pub cluster: Vec<(String, String)>,
-    /// Number of members that the files name, or the usual number.
+    /// The node count from the files, or the preset's typical size.
     pub nodes: u32,
-    /// Alertmanager: each member is named once as a peer, so `gossip_nodes` follows from the size
-    /// of the cluster, whichever that is.
+    /// Whether an Alertmanager peer list names every node exactly once, so that `gossip_nodes`
+    /// scales with the cluster size.
     pub names_each_peer_once: bool,
-    /// The same settings as a configuration.
+    /// The effective settings as a protocol configuration.
     pub config: Config,
-    /// The settings that the program would have if none of the exportable keys were set.
+    /// The settings that the product would use if no exportable key were set.
     pub defaults: Config,
-    /// Notes, in the order of the files.
+    /// Notes, in file order.
     pub notes: Vec<Note>,
 }
 
@@ -208,10 +207,10 @@ pub struct Exported {
 pub struct Inexpressible {
     /// The scenario's key below `cluster.config`.
     pub name: String,
-    /// The wanted value.
+    /// The requested value.
     pub value: String,
-    /// What the product runs with instead.
+    /// The value that the product uses instead.
     pub instead: String,
-    /// Why, and what to do.
+    /// The reason, and a workaround if there is one.
     pub why: String,
 }

@@ -1,5 +1,5 @@
-//! Nomad's servers: HCL or JSON. Nomad has no keys for settings of gossip, except for encryption
-//! and for whether a server that left joins again.
+//! Nomad server import and export: HCL or JSON. Nomad's only gossip settings are encryption and
+//! `rejoin_after_leave`.
 
 use wavetank_protocol::Config;
 use wavetank_scenarios::Problems;
@@ -64,7 +64,7 @@ const TOP: &[Key] = &[
     ),
 ];
 
-/// See [`crate::import`]. Nomad has one pool.
+/// Imports Nomad configuration, which has a single pool. See [`crate::import`].
 pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let mut sources = SourceFiles::new(files);
     let trees: Vec<Node> =
@@ -97,7 +97,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     builder.finish()
 }
 
-/// See [`crate::export`].
+/// Exports Nomad configuration. See [`crate::export`].
 pub fn export(
     _pool: Pool,
     config: &Config,

@@ -1,7 +1,7 @@
-//! Templates (`{{ ... }}`, `{% ... %}`) and variables (`${NAME}`) that have not been expanded.
+//! Handles unrendered templates (`{{ ... }}`, `{% ... %}`) and unexpanded variables (`${NAME}`).
 //!
-//! They are not expanded here. If a variable has a default in the file, that is used, with a note.
-//! Any other placeholder in the value of a setting is reported, with help on which tool expands it.
+//! A variable with an inline default is replaced by that default, with a note. Any other
+//! placeholder in a setting's value is an error that suggests how to expand it.
 
 use std::ops::Range;
 
@@ -15,7 +15,7 @@ use crate::{
 pub const RENDER_HINT: &str = "render the template first (`helm template`, consul-template, \
     Ansible, Terraform) and import the output";
 
-/// Whether the line of a syntax error at `at`, or a line next to it, contains marks of a template.
+/// Returns whether the line at `at`, or an adjacent line, contains template syntax.
 pub fn in_template(text: &str, at: &Range<usize>) -> bool {
     let (before, after) = text.as_bytes().split_at(at.start.min(text.len()));
     let line = before.split(|b| *b == b'\n').count();
@@ -23,8 +23,8 @@ pub fn in_template(text: &str, at: &Range<usize>) -> bool {
     after.starts_with(b"${") || around.any(|line| line.contains("{{") || line.contains("{%"))
 }
 
-/// The first statement of a template, such as `{{- if .Values.x }}` or `{% for peer in peers %}`:
-/// it decides which of the lines after it are there.
+/// Finds the first template control statement, such as `{{- if .Values.x }}` or
+/// `{% for peer in peers %}`.
 pub fn template_statement(text: &str) -> Option<Range<usize>> {
     let is_statement = |at: &usize| {
         let inside = text[at + 2..].trim_start_matches(['-', ' ']);
@@ -35,8 +35,8 @@ pub fn template_statement(text: &str) -> Option<Range<usize>> {
     Some(at..at + 2)
 }
 
-/// A setting's value with defaults in place of variables. `None` if a placeholder has no default,
-/// which is reported.
+/// Replaces the variables in a value with their defaults. Reports a problem and returns `None` if a
+/// placeholder has no default.
 pub fn resolve_placeholders(
     builder: &mut ImportBuilder<'_>,
     key: &str,
@@ -68,8 +68,9 @@ pub fn resolve_placeholders(
     None
 }
 
-/// The text with each variable replaced by its default: `${NAME:-default}` in shells and compose,
-/// `${NAME:=default}` in shells, `${NAME:default}` in dskit. `None` if a variable has no default.
+/// Replaces each variable with its default: `${NAME:-default}` (shells and Compose),
+/// `${NAME:=default}` (shells) or `${NAME:default}` (dskit). Returns `None` if a variable has no
+/// default.
 fn with_defaults(text: &str) -> Option<String> {
     let mut out = String::new();
     let mut rest = text;
@@ -78,7 +79,7 @@ fn with_defaults(text: &str) -> Option<String> {
         let default = inside.trim_start_matches(is_name_char);
         let signs = [":-", ":=", ":", "-", "="];
         let default = signs.iter().find_map(|sign| default.strip_prefix(sign))?;
-        // `${NAME:?message}` and `${NAME:+other}` are no defaults.
+        // `${NAME:?message}` and `${NAME:+other}` are not defaults.
         if default.is_empty() || default.starts_with(['?', '+']) || default.contains('$') {
             return None;
         }
@@ -88,7 +89,8 @@ fn with_defaults(text: &str) -> Option<String> {
     Some(out + rest)
 }
 
-/// Whether `envsubst` expands all variables of a text: it only knows `$NAME` and `${NAME}`.
+/// Returns whether `envsubst` can expand all variables in `text`. It supports only `$NAME` and
+/// `${NAME}`.
 fn envsubst_expands(text: &str) -> bool {
     text.split('$').skip(1).all(|rest| match rest.strip_prefix('{') {
         Some(inside) => inside.trim_start_matches(is_name_char).starts_with('}'),
@@ -96,7 +98,7 @@ fn envsubst_expands(text: &str) -> bool {
     })
 }
 
-/// Whether a character may stand in a variable's name.
+/// Returns whether `c` is valid in a variable name.
 pub fn is_name_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_'
 }

@@ -8,27 +8,27 @@ use crate::{
 /// Comments to write into an exported file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Remarks<'a> {
-    /// Lines above all values: why these settings, and the command that writes them.
+    /// Header lines, such as the reason for the settings and the command that generated them.
     pub header: &'a [String],
-    /// By setting, such as `gossip_interval`: why it has its value. For others the comment names
-    /// the product's default.
+    /// Pairs of a setting name, such as `gossip_interval`, and the reason for its value. Other
+    /// settings get a comment with the product's default.
     pub per_setting: &'a [(String, String)],
 }
 
 impl ExportOptions<'_> {
-    /// The lines above all values. `sign` begins a comment, such as `# `.
+    /// Returns the header lines, each prefixed with `comment_marker`, such as `# `.
     pub(crate) fn header(&self, comment_marker: &str) -> Vec<String> {
         let head = self.remarks.map_or(&[][..], |remarks| remarks.header);
         head.iter().map(|line| comment_marker.to_owned() + &single_line(line)).collect()
     }
 
-    /// The same and further comments, as a text.
+    /// Formats the header followed by `comments` as `#` comment lines.
     pub(crate) fn comments_above(&self, comments: &[String]) -> String {
         let comments = comments.iter().map(|comment| format!("# {comment}"));
         self.header("# ").into_iter().chain(comments).map(|line| line + "\n").collect()
     }
 
-    /// Why a setting has its value; `None` if no comments are wanted.
+    /// Returns the comment for a setting, or `None` if comments are disabled.
     pub(crate) fn remark(&self, difference: &Difference) -> Option<String> {
         let Difference { setting, wanted, default } = difference;
         let given = self.remarks?.per_setting.iter().find(|(name, _)| name == setting.name);
@@ -41,7 +41,7 @@ impl ExportOptions<'_> {
         })
     }
 
-    /// Why each setting has its value, for a syntax that cannot have comments beside values.
+    /// Returns `key: comment` lines, for syntaxes that do not allow inline comments.
     pub(crate) fn remarks_by_key(&self, settings: &ExportSettings) -> Vec<String> {
         let remark = |(key, difference): &(String, Difference)| {
             Some(format!("{key}: {}", self.remark(difference)?))
@@ -50,8 +50,8 @@ impl ExportOptions<'_> {
     }
 }
 
-/// Lines with their remarks, aligned in a column. `sign` begins a comment, with the blanks before
-/// it that the syntax's formatter wants.
+/// Appends comments to lines, aligned in a column. `comment_marker` includes any leading spaces
+/// that the syntax's formatter expects.
 pub(crate) fn append_remarks(
     lines: Vec<(String, Option<String>)>,
     comment_marker: &str,
@@ -65,7 +65,7 @@ pub(crate) fn append_remarks(
     lines.into_iter().map(whole).collect()
 }
 
-/// A text without line breaks and other control characters, which would end a comment.
+/// Replaces line breaks and other control characters, which would end a comment, with spaces.
 fn single_line(text: &str) -> String {
     text.chars()
         .map(|c| if c.is_control() || matches!(c, '\u{2028}' | '\u{2029}') { ' ' } else { c })

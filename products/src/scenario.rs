@@ -1,20 +1,20 @@
-//! An import as a scenario file of its own, or as changes to another scenario.
+//! Converts an import to a new scenario file or to overrides for an existing scenario.
 
 use std::fmt::Write;
 
 use wavetank_scenarios::{
-    CONFIG_KEYS, ConfigKey, Layer, default_text, presets,
+    CONFIG_KEYS, ConfigKey, Layer, canonical_key, default_text, presets,
     yaml::{Node, documents},
 };
 
 use crate::{Imported, Origin, Product, Setting, writers::flow_yaml};
 
 impl Imported {
-    /// The settings that a file sets or that differ from the preset.
+    /// Returns the settings that a file sets explicitly or that differ from the preset.
     pub fn preset_overrides(&self) -> impl Iterator<Item = &Setting> {
         let preset = presets::get(self.preset).map(|p| &p.config);
         self.settings.iter().filter(move |setting| {
-            // Without this key a scenario computes it from its own number of nodes.
+            // If this key is omitted, a scenario derives it from its node count.
             if self.product == Product::Alertmanager && setting.name == "gossip_nodes" {
                 return !self.names_each_peer_once;
             }
@@ -24,21 +24,21 @@ impl Imported {
         })
     }
 
-    /// The text of the default scenario with these settings; comments name the origin of each
-    /// value. `loss` and `latency` are written as in a file's `network`.
+    /// Returns the default scenario as YAML, with the imported settings and a comment on each
+    /// value's origin. `loss` and `latency` use the syntax of the `network` section.
     pub fn scenario(&self, nodes: u32, loss: Option<&str>, latency: Option<&str>) -> String {
         let text = default_text(self.preset, nodes, loss, latency);
         let preset = format!("  preset: {}\n", self.preset);
         let (before, after) = text.split_once(&preset).unwrap_or((&text, ""));
-        let mut out = format!("# Settings of {}.\n{before}{preset}", self.title());
+        let mut out = format!("# Settings imported from {}.\n{before}{preset}", self.title());
         for (key, value) in &self.cluster {
             let _ = writeln!(out, "  {key}: {}", scalar(key, value));
         }
         let own: Vec<&Setting> = self.preset_overrides().collect();
         if own.is_empty() {
-            out += "  # every setting is the preset's\n";
+            out += "  # all settings match the preset\n";
         } else {
-            out += "  config:                     # all others are the preset's\n";
+            out += "  config:                     # overrides the preset\n";
         }
         for Setting { key, name, value, origin } in own {
             let from = [key.as_str(), &origin.describe()].join(", ");
@@ -48,9 +48,8 @@ impl Imported {
         out + after
     }
 
-    /// The changes that give the cluster of a scenario with this text these settings, as paths and
-    /// values of `--set`. They replace its preset and its `config`, but for what is the scenario's
-    /// alone.
+    /// Returns the `--set` paths and values that apply the imported settings to the cluster in
+    /// `scenario`. They replace its preset and `config`, except for simulation-only settings.
     pub fn changes(&self, scenario: &str) -> Vec<(String, String)> {
         let own = self.preset_overrides().map(|s| format!("{}: {}", s.name, s.value));
         let pairs: Vec<String> = own.chain(self.kept_config(scenario, None)).collect();
@@ -63,8 +62,8 @@ impl Imported {
         changes
     }
 
-    /// The changes that give one group of a scenario with this text these settings. Every setting
-    /// is written out, since the other groups may start from another preset.
+    /// Returns the `--set` paths and values that apply the imported settings to one group in
+    /// `scenario`. Every setting is included, because the other groups may use a different preset.
     pub fn group_changes(&self, group: &str, scenario: &str) -> Vec<(String, String)> {
         let decided = self.settings.iter().filter(|s| !self.leaves_to_scenario(s.name));
         let mut pairs: Vec<String> = decided.map(|s| format!("{}: {}", s.name, s.value)).collect();
@@ -82,8 +81,7 @@ impl Imported {
         changes
     }
 
-    /// Whether a scenario decides about a setting under any configuration of the product: no file
-    /// of the product has it, and its code does not fix it.
+    /// Returns whether a setting is simulation-only: the product neither exposes nor hardcodes it.
     fn leaves_to_scenario(&self, name: &str) -> bool {
         let Some(key) = CONFIG_KEYS.iter().find(|key| key.name == name) else {
             return matches!(name, "lifeguard" | "compat" | "quirks");
@@ -96,7 +94,7 @@ impl Imported {
             }
     }
 
-    /// The entries in the `config` of a scenario, or of one of its groups, that stay.
+    /// Returns the `config` entries of a scenario or group that an import preserves.
     fn kept_config(&self, scenario: &str, group: Option<&str>) -> Vec<String> {
         let (roots, _) = documents(scenario, 0, 0..scenario.len(), false);
         let cluster = roots.iter().flatten().find_map(|root| root.get("cluster"));
@@ -106,40 +104,40 @@ impl Imported {
             Some(_) => cluster.and_then(|c| c.get("groups")?.children().find(is_meant)),
         };
         let config = owner.and_then(|owner| owner.get("config")).map_or(&[][..], Node::pairs);
-        let kept = config.iter().filter(|pair| self.leaves_to_scenario(&pair.key));
+        let kept = config.iter().filter(|pair| self.leaves_to_scenario(canonical_key(&pair.key)));
         kept.map(|pair| format!("{}: {}", pair.key, flow_yaml(&pair.value))).collect()
     }
 
-    /// The product and its pool, in words.
+    /// Returns a display name for the product and pool, such as `Consul's LAN pool`.
     pub fn title(&self) -> String {
         use crate::Pool;
         match (self.product, self.pool) {
             (Product::Consul, Pool::Lan) => "Consul's LAN pool".to_owned(),
             (Product::Consul, Pool::Wan) => "Consul's WAN pool".to_owned(),
             (Product::Serf, _) => "the Serf agent".to_owned(),
-            (Product::Nomad, _) => "Nomad's servers".to_owned(),
+            (Product::Nomad, _) => "Nomad servers".to_owned(),
             (Product::Dskit, _) => "dskit's memberlist".to_owned(),
             (Product::Alertmanager, _) => "Alertmanager".to_owned(),
             (Product::Docker, _) => "Docker's networkdb".to_owned(),
-            (Product::Memberlist, _) => "a program with memberlist".to_owned(),
+            (Product::Memberlist, _) => "a memberlist application".to_owned(),
         }
     }
 }
 
 impl Origin {
-    /// In a few words: `server.hcl:12`, `fixed by the product`.
+    /// Returns a short description, such as `server.hcl:12` or `hardcoded`.
     pub fn describe(&self) -> String {
         match self {
             Self::File { file, line } => format!("{file}:{line}"),
-            Self::Product => "the product's default".to_owned(),
-            Self::Profile => "memberlist's or Serf's default".to_owned(),
-            Self::Fixed => "fixed by the product".to_owned(),
+            Self::Product => "product default".to_owned(),
+            Self::Profile => "memberlist or Serf default".to_owned(),
+            Self::Fixed => "hardcoded".to_owned(),
             Self::Derived { rule } => rule.clone(),
         }
     }
 }
 
-/// A value of a key below `cluster` as YAML: a label in quotation marks, others unchanged.
+/// Formats the value of a `cluster` key as YAML. Only labels are quoted.
 fn scalar(key: &str, value: &str) -> String {
     match key {
         "label" => crate::writers::quoted(value),

@@ -1,8 +1,8 @@
-//! The files of an import, and the problems found in them.
+//! The input files of an import and the problems found in them.
 //!
-//! Readers of HCL, JSON, YAML and flags all return [`Node`]s, so that the modules of products do
-//! not depend on a syntax. Every key and value knows its place, which origins, notes and problems
-//! refer to. Whatever is shown of a file goes through [`SourceMap`], which redacts secrets.
+//! The HCL, JSON, YAML and flag parsers all return [`Node`]s, so the product modules are
+//! independent of syntax. Every key and value has a source location for use in origins, notes and
+//! problems. All file content shown to users passes through [`SourceMap`], which redacts secrets.
 
 use std::ops::Range;
 
@@ -18,10 +18,10 @@ use crate::{
     placeholders::{RENDER_HINT, in_template},
 };
 
-/// Largest number of problems that are kept.
+/// Maximum number of problems to keep.
 const MAX_PROBLEMS: usize = 100;
 
-/// A place in a file.
+/// Creates a span from a file index and a byte range.
 pub fn span(file: usize, range: Range<usize>) -> SourceSpan {
     SourceSpan { text_index: file, from: range.start, to: range.end }
 }
@@ -34,48 +34,48 @@ pub struct SourceFiles<'a> {
 }
 
 impl<'a> SourceFiles<'a> {
-    /// The files, without problems.
+    /// Wraps `files` with an empty problem list.
     pub fn new(files: &'a [File<'a>]) -> Self {
         let texts = SourceMap::of_products(files.iter().map(|f| (f.name, f.text)));
         Self { files, texts, problems: Vec::new() }
     }
 
-    /// The files.
+    /// Returns the input files.
     pub fn files(&self) -> &'a [File<'a>] {
         self.files
     }
 
-    /// The text of a file.
+    /// Returns the content of the file at index `file`.
     pub fn text(&self, file: usize) -> &'a str {
         self.files.get(file).map_or("", |f| f.text)
     }
 
-    /// `words` about a place, without the secrets of its line.
+    /// Removes from `words` any secrets that appear on the line at `at`.
     pub fn redacted(&self, at: SourceSpan, words: &str) -> String {
         self.texts.without_secrets(at.text_index, at.from, words)
     }
 
-    /// The path of a key at `at`, without secrets.
+    /// Removes secrets from the path of the key at `at`.
     pub fn redacted_path(&self, at: SourceSpan, path: &str) -> String {
         self.texts.without_secrets_above(at.text_index, at.from, path)
     }
 
-    /// The line of a place, from 1.
+    /// Returns the line number of a span, starting at 1.
     pub fn line(&self, at: SourceSpan) -> u32 {
         self.texts.line(at)
     }
 
-    /// The name of the file of a place.
+    /// Returns the file name of a span.
     pub fn file_name(&self, at: SourceSpan) -> String {
         self.files.get(at.text_index).map_or_else(String::new, |f| f.name.to_owned())
     }
 
-    /// File and line of a place: `server.hcl:12`.
+    /// Formats a span's file and line, such as `server.hcl:12`.
     pub fn place(&self, at: SourceSpan) -> String {
         format!("{}:{}", self.file_name(at), self.line(at))
     }
 
-    /// Adds a problem: what is wrong, the label under the marked place, and what to do.
+    /// Adds an error with a message, a label for the highlighted span, and optional help.
     pub fn problem(
         &mut self,
         at: SourceSpan,
@@ -90,8 +90,7 @@ impl<'a> SourceFiles<'a> {
         }
     }
 
-    /// Adds an error of a file's syntax. If it is in a template, the problem is that the template
-    /// was not rendered.
+    /// Adds a syntax error. An error inside a template is reported as an unrendered template.
     pub fn syntax_error(&mut self, file: usize, error: SyntaxError) {
         let SyntaxError { at, message, label, help } = error;
         let span = span(file, at.clone());
@@ -102,12 +101,12 @@ impl<'a> SourceFiles<'a> {
         self.problem(span, message, label, Some(help.as_str()).filter(|help| !help.is_empty()));
     }
 
-    /// Whether there was a problem.
+    /// Returns whether any problem has been reported.
     pub fn has_problems(&self) -> bool {
         !self.problems.is_empty()
     }
 
-    /// The problems, in the order of the files.
+    /// Returns the problems, sorted by file and position.
     pub fn into_problems(mut self) -> Problems {
         let files = self.files;
         let index = |p: &Problem| files.iter().position(|f| f.name == p.source);

@@ -1,9 +1,8 @@
-//! Variables that contain flags: `ARGS="--cluster.peer=a"` in a file of its own or after
-//! `Environment=`, and `$ARGS` among the arguments, as in Debian's packages.
+//! Expands variables that contain flags, as used by Debian packages: `ARGS="--cluster.peer=a"` in
+//! an environment file or after `Environment=`, and `$ARGS` on the command line.
 //!
-//! `$ARGS` is replaced by the flags of the variable. If no command line names the variables of a
-//! file, it is read alone: their flags count as arguments where they are set. This does not hold
-//! for a unit, which has a command line.
+//! If no command line references an environment file's variables, their flags are treated as
+//! arguments directly. This does not apply to systemd units, which have their own command line.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,10 +13,10 @@ use crate::{
     source_files::SyntaxError,
 };
 
-/// Largest number of arguments of a file: a variable may hold many, and be named often.
+/// Maximum number of arguments per file after expansion.
 const MAX_ARGUMENTS: usize = 1_000_000;
 
-/// The arguments of file number `file`, with variables replaced by their values.
+/// Returns the arguments in the file at index `file`, with variables expanded.
 pub fn arguments(files: &[File<'_>], file: usize) -> Result<Vec<Word>, SyntaxError> {
     let text = files.get(file).map_or("", |f| f.text);
     let own = file_words(files, file)?;
@@ -34,7 +33,7 @@ pub fn arguments(files: &[File<'_>], file: usize) -> Result<Vec<Word>, SyntaxErr
     let mut arguments = Vec::new();
     for word in own {
         match variable_reference(&word.text).and_then(|name| values.get(name)) {
-            // The flags in a variable count where a command line names it, not where it is set.
+            // A variable's flags apply where it is referenced, not where it is set.
             _ if word.variable.is_some() && plain_value(&word).is_none() && !is_standalone => {}
             Some(value) if arguments.len() + value.len() > MAX_ARGUMENTS => {
                 let message = format!("more than {MAX_ARGUMENTS} arguments");
@@ -52,7 +51,7 @@ fn file_words(files: &[File<'_>], file: usize) -> Result<Vec<Word>, SyntaxError>
     Ok(words.into_iter().map(|word| Word { file, ..word }).collect())
 }
 
-/// The value of each variable, from the last file that sets it.
+/// Returns each variable's value from the last file that sets it.
 fn values(all: &[Word]) -> BTreeMap<&str, Vec<Word>> {
     let mut values: BTreeMap<&str, Vec<Word>> = BTreeMap::new();
     for word in all {
@@ -67,13 +66,13 @@ fn values(all: &[Word]) -> BTreeMap<&str, Vec<Word>> {
     values
 }
 
-/// What follows `NAME=` in an assignment without flags, which is a single word.
+/// Returns the value of a `NAME=value` word that contains no flags.
 fn plain_value(word: &Word) -> Option<&str> {
     let (name, value) = split_assignment(&word.text)?;
     (word.variable.as_deref() == Some(name)).then_some(value)
 }
 
-/// The name of the variable, if the whole word is a reference: `$ARGS`, `${ARGS}`, `$(ARGS)`.
+/// Returns the variable name if the whole word is a reference: `$ARGS`, `${ARGS}` or `$(ARGS)`.
 pub fn variable_reference(word: &str) -> Option<&str> {
     let name = word.strip_prefix('$')?;
     let braces = name.strip_prefix('{').and_then(|n| n.strip_suffix('}'));
@@ -83,9 +82,9 @@ pub fn variable_reference(word: &str) -> Option<&str> {
     braces.or(brackets).or(Some(name)).filter(|name| is_name(name))
 }
 
-/// The name and the value of an assignment, also of a unit's `Environment=`.
+/// Splits an assignment into name and value, skipping a systemd `Environment=` prefix.
 pub fn split_assignment(word: &str) -> Option<(&str, &str)> {
-    // A unit may have blanks before the first `=`.
+    // A unit may have spaces before the first `=`.
     let pair = word.strip_prefix("Environment=").or(word.strip_prefix('=')).unwrap_or(word);
     pair.split_once('=').filter(|(name, _)| is_name(name) && *name != "ExecStart")
 }
@@ -95,30 +94,31 @@ fn is_name(name: &str) -> bool {
         && name.chars().all(is_name_char)
 }
 
-/// Whether a text is a unit of systemd.
+/// Returns whether `text` is a systemd unit.
 pub fn is_systemd_unit(text: &str) -> bool {
     text.lines().any(|line| line.trim() == "[Service]")
 }
 
-/// The file from which a unit takes its variables.
+/// Returns the path in a unit's `EnvironmentFile=`.
 pub fn environment_file(unit: &str) -> Option<&str> {
     let mut pairs = unit.lines().filter_map(|line| line.split_once('='));
     let (_, named) = pairs.find(|(key, _)| key.trim() == "EnvironmentFile")?;
     Some(named.trim().trim_start_matches('-')).filter(|path| !path.is_empty())
 }
 
-/// Whether a text starts with an assignment, as files of variables do.
+/// Returns whether `text` starts with a variable assignment.
 pub fn is_environment_file(text: &str) -> bool {
     assignments(text).next().is_some_and(|name| name.is_some())
 }
 
-/// Whether a text is a file of variables and not HCL: `datacenter="dc1"` differs only in its case.
+/// Returns whether `text` is an environment file with an uppercase name in it. Case is all that
+/// distinguishes it from HCL such as `datacenter="dc1"`.
 pub fn is_uppercase_environment_file(text: &str) -> bool {
     let capitals = |name: &str| !name.contains(|c: char| c.is_ascii_lowercase());
     is_environment_file(text) && assignments(text).flatten().any(capitals)
 }
 
-/// The variable that each line sets, if any; blank lines and comments are skipped.
+/// Returns the variable that each line sets, if any, skipping blank lines and comments.
 fn assignments(text: &str) -> impl Iterator<Item = Option<&str>> {
     let lines = text.lines().map(str::trim);
     let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));

@@ -1,4 +1,4 @@
-//! Settings in the syntaxes that products share: HCL, JSON and flags.
+//! Writers for the syntaxes that several products share: HCL, JSON and flags.
 
 use std::fmt::Write;
 
@@ -11,8 +11,8 @@ use crate::{
     source_files::{Node, NodeKind},
 };
 
-/// HCL or JSON, in which durations are strings, as Go's `mapstructure` wants them. With JSON the
-/// comments become notes.
+/// Writes HCL or JSON. Durations are strings, as Go's `mapstructure` expects. In JSON, comments
+/// become notes.
 pub fn hcl_or_json(
     settings: &ExportSettings,
     comments: Vec<String>,
@@ -26,7 +26,7 @@ pub fn hcl_or_json(
     Exported { text: hcl(settings, &comments, options), notes: Vec::new() }
 }
 
-/// A value in HCL and JSON.
+/// Formats a value as an HCL or JSON literal.
 pub fn literal(value: ConfigValue) -> String {
     match value {
         ConfigValue::Duration(_) => format!("\"{value}\""),
@@ -34,12 +34,12 @@ pub fn literal(value: ConfigValue) -> String {
     }
 }
 
-/// A key without the blocks around it.
+/// Returns the last segment of a dotted key.
 fn key_name(key: &str) -> &str {
     key.rsplit('.').next().unwrap_or(key)
 }
 
-/// The settings as HCL with comments; the keys of a block come first.
+/// Formats the settings as HCL with comments. Keys inside a block come first.
 fn hcl(settings: &ExportSettings, comments: &[String], options: ExportOptions<'_>) -> String {
     let mut out = options.comments_above(comments);
     let (inner, outer): (Vec<&(String, Difference)>, Vec<_>) =
@@ -59,8 +59,7 @@ fn hcl(settings: &ExportSettings, comments: &[String], options: ExportOptions<'_
     out
 }
 
-/// An object of JSON with these keys and values, those of a block first. Remarks on settings become
-/// notes.
+/// Writes `entries` as a JSON object, nested keys first. Comments on settings become notes.
 pub fn json(
     entries: Vec<(String, String)>,
     settings: &ExportSettings,
@@ -93,8 +92,8 @@ pub fn json(
     Exported { text: object(&entries, "") + "\n", notes }
 }
 
-/// A command line with one flag a line, and all comments above it, as a continued line cannot have
-/// any. `label` is the flag of the cluster label and its text.
+/// Formats the settings as a command line with one flag per line. Comments go at the top because
+/// continued lines cannot contain them. `label` is the cluster label's flag and text.
 pub fn flags(
     settings: &ExportSettings,
     label: Option<(&str, &str)>,
@@ -107,7 +106,7 @@ pub fn flags(
     if flags.is_empty() { above } else { above + &flags.join(" \\\n") + "\n" }
 }
 
-/// A value quoted for a shell, if necessary.
+/// Quotes a value for a shell, if necessary.
 fn shell_quoted(value: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@%+,".contains(c);
     if value.chars().all(plain) {
@@ -116,7 +115,7 @@ fn shell_quoted(value: &str) -> String {
     format!("'{}'", value.replace('\'', "'\\''"))
 }
 
-/// A value of a YAML file on one line.
+/// Formats a node as single-line YAML.
 pub fn flow_yaml(node: &Node) -> String {
     let items = || node.children().map(flow_yaml);
     match &node.kind {
@@ -131,7 +130,7 @@ pub fn flow_yaml(node: &Node) -> String {
     }
 }
 
-/// A text in quotation marks, as JSON and YAML read it.
+/// Formats `text` as a double-quoted string that is valid in JSON and YAML.
 pub fn quoted(text: &str) -> String {
     let mut out = String::from("\"");
     for c in text.chars() {

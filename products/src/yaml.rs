@@ -1,5 +1,5 @@
-//! Reads YAML as the products do, which are Go programs: merge keys (`<<`) are applied, a repeated
-//! key is an error, tags are ignored.
+//! Parses YAML the way the Go products do: merge keys (`<<`) are applied, duplicate keys are
+//! errors, and tags are ignored.
 
 use std::ops::Range;
 
@@ -7,12 +7,12 @@ use wavetank_scenarios::yaml;
 
 use crate::source_files::{Node, NodeKind, Pair, SourceFiles, SourceSpan};
 
-/// Resources of Argo CD, Flux and K3s that hold values of a Helm chart.
+/// Argo CD, Flux and K3s resources that contain Helm values.
 const CHART_RESOURCES: [&str; 5] =
     ["Application", "ApplicationSet", "HelmRelease", "HelmChart", "HelmChartConfig"];
 
-/// All documents of file number `file`; errors are reported. Values of a chart stand in place of
-/// the resource that holds them.
+/// Parses all documents in the file at index `file` and reports any errors. A resource that
+/// contains Helm values is replaced by those values.
 pub(crate) fn documents(sources: &mut SourceFiles<'_>, file: usize) -> Option<Vec<Node>> {
     let mut documents = Vec::new();
     for document in read(sources, file, 0..sources.text(file).len())? {
@@ -29,7 +29,7 @@ pub(crate) fn documents(sources: &mut SourceFiles<'_>, file: usize) -> Option<Ve
     Some(documents)
 }
 
-/// Adds the values of charts in a part of a resource, where they are a map or a text.
+/// Collects the Helm values under `part`, whether they are maps or strings.
 fn collect_values(sources: &mut SourceFiles<'_>, part: &Node, found: &mut Vec<Node>) {
     for Pair { key, value, .. } in part.pairs() {
         match (key.as_str(), &value.kind) {
@@ -47,8 +47,8 @@ fn collect_values(sources: &mut SourceFiles<'_>, part: &Node, found: &mut Vec<No
     }
 }
 
-/// Parses the documents in a block text at `at` (`config: |`), in place, so that messages name
-/// lines of the file.
+/// Parses the documents in the block scalar at `at` (`config: |`) in place, so that messages have
+/// correct line numbers.
 pub(crate) fn embedded_documents(
     sources: &mut SourceFiles<'_>,
     at: SourceSpan,
@@ -79,7 +79,7 @@ fn read(sources: &mut SourceFiles<'_>, file: usize, part: Range<usize>) -> Optio
     Some(documents)
 }
 
-/// Applies merge keys (`<<`): adds the keys that they refer to, unless the map has them itself.
+/// Applies merge keys (`<<`). A map's own keys take precedence.
 fn merge(node: &mut Node) {
     match &mut node.kind {
         NodeKind::Null | NodeKind::Scalar { .. } => {}
@@ -146,11 +146,11 @@ mod tests {
             ("{\"a\": null}", "{a=-}"),
             ("", "-"),
             ("a: |\n  x\n  y\n", "{a=x\ny\n\"@2}"),
-            ("a: 1\na: 2", "2:1 `a` is given twice (first on line 1)"),
+            ("a: 1\na: 2", "2:1 duplicate key `a` (first set on line 1)"),
         ] {
             assert_eq!(read(text), wanted, "{text}");
         }
-        assert!(read("a: [1").contains("not YAML"), "{}", read("a: [1"));
+        assert!(read("a: [1").contains("invalid YAML"), "{}", read("a: [1"));
     }
 
     #[test]
@@ -159,6 +159,6 @@ mod tests {
         for i in 1..40 {
             text = format!("{text}a{i}: &a{i} [*a{0}, *a{0}]\n", i - 1);
         }
-        assert!(read(&text).contains("aliases multiply"), "{}", read(&text).len());
+        assert!(read(&text).contains("aliases expand to too many values"), "{}", read(&text).len());
     }
 }

@@ -1,8 +1,8 @@
-//! Tests a property of your own settings with generated fault schedules:
-//! `cargo run -p wavetank --features proptest --example own_settings`.
+//! Tests your own settings against generated fault schedules. Run it with `cargo run -p wavetank
+//! --features proptest --example own_settings`.
 //!
-//! `tests/all/own_settings.rs` has the same as a `#[test]`. When a case fails, proptest shrinks it
-//! and prints the scenario file that reproduces it.
+//! When a case fails, proptest shrinks it and prints the scenario file that reproduces it. See
+//! `tests/all/own_settings.rs` for the `#[test]` version.
 
 use proptest::{
     prelude::*,
@@ -13,8 +13,8 @@ use wavetank::{
     strategies::{Cluster, Fault, scenarios_on},
 };
 
-/// The settings in question: five Consul servers with gossip at half the default rate. Servers do
-/// not put clashes of names to the vote, as clients do.
+/// Returns the cluster under test: five Consul servers that gossip at half the default rate. Unlike
+/// clients, servers have name conflict resolution disabled.
 fn my_cluster() -> Cluster {
     Cluster::new(
         "{preset: consul-lan, nodes: 5, \
@@ -34,12 +34,12 @@ const FAULTS: [Fault; 7] = [
     Fault::Duplicate,
 ];
 
-/// After all faults have ended, every member holds every other alive again.
+/// Checks that every node sees all nodes as alive after the faults end.
 fn recovers(scenario: &Scenario) -> Result<(), TestCaseError> {
     let report = scenario.run().map_err(|error| TestCaseError::fail(error.to_string()))?;
     let alive =
         report.curves.get("alive").and_then(|curves| curves.first()?.points.last().copied());
-    // Each of the five members holds all five alive.
+    // Five views with five alive members each.
     prop_assert_eq!(
         alive.map(|(_, records)| records),
         Some(25.0),

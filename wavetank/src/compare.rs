@@ -1,7 +1,7 @@
-//! Compares two scenarios, or two reports.
+//! Compares two scenarios or two reports.
 //!
-//! [`run`] runs scenarios over the same seeds, so that both sides have the same random numbers;
-//! [`Comparison::new`] pairs the runs of two reports and judges each figure.
+//! [`run`] runs scenarios with the same seeds, so both sides use common random numbers.
+//! [`Comparison::new`] pairs the runs of two reports and compares each metric.
 //!
 //! ```
 //! use wavetank::{Options, Scenario, compare};
@@ -36,9 +36,12 @@ pub use wavetank_reports::compare::{
     SettingDifference, SideInfo, Verdict, default_figures, margin,
 };
 
-/// Runs each scenario over its seeds, all on the same threads, and returns a report of each. The
-/// sides take turns, so that runs are still paired if they are stopped. Errors: the threads could
-/// not be started.
+/// Runs each scenario with its seeds on a shared set of threads and returns one report per
+/// scenario. Runs are interleaved so that they stay paired if the comparison is interrupted.
+///
+/// # Errors
+///
+/// Returns an error if threads cannot be started or the memory limit is exceeded.
 pub fn run(
     sides: &[(&wavetank_scenarios::CheckedScenario, &[u64])],
     options: Options<'_>,
@@ -63,8 +66,8 @@ pub fn run(
 /// Keys that have no effect on the simulation of a seed.
 const IGNORED_KEYS: [&str; 4] = ["name", "description", "seed", "seeds"];
 
-/// The settings in which two scenarios differ, in the order of A's file; those that only B has come
-/// last.
+/// Returns the settings that differ between two scenarios, in the order of `a`. Settings that only
+/// `b` has come last.
 pub fn settings(
     a: &wavetank_scenarios::CheckedScenario,
     b: &wavetank_scenarios::CheckedScenario,
@@ -89,8 +92,8 @@ pub fn settings(
     keys.into_iter().map(setting).filter(|s| s.a != s.b).collect()
 }
 
-/// The settings that a preset gives, by which [`settings`] tells a preset's values from the user's;
-/// empty if there is no such preset.
+/// Returns a preset's settings, or an empty list if it does not exist. [`settings`] uses them to
+/// distinguish preset values from user overrides.
 fn preset_settings(preset: Option<String>) -> Vec<(String, String)> {
     let text = "version: 1\nname: preset\nduration: 1s\ncluster: {nodes: 2}\n";
     let scenario = Scenario::parse(text).ok();

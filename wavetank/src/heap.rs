@@ -1,8 +1,8 @@
-//! Counts how much heap memory each thread holds.
+//! Per-thread heap usage tracking.
 //!
-//! One thread makes a run from start to end, so the growth of its count is the memory of the run.
-//! Requested bytes are counted, not pages, so a run that reaches its memory limit ends at the same
-//! simulated time every time.
+//! Each run executes on a single thread, so the growth in that thread's count is the run's memory
+//! usage. The count is in requested bytes rather than pages, so a run always reaches its memory
+//! limit at the same simulated time.
 
 #![expect(unsafe_code, reason = "`GlobalAlloc` is an unsafe trait")]
 
@@ -11,8 +11,8 @@ use std::{
     cell::Cell,
 };
 
-/// The system's allocator, with a count for each thread. A program that installs it can limit its
-/// runs ([`Options::memory`](crate::Options)):
+/// A wrapper around the system allocator that counts bytes per thread. Install it to enable memory
+/// limits ([`Options::memory`](crate::Options)):
 ///
 /// ```
 /// #[global_allocator]
@@ -22,12 +22,12 @@ use std::{
 pub struct Counting;
 
 thread_local! {
-    /// Bytes allocated less bytes freed; negative in a thread that frees memory of another.
+    /// Bytes allocated minus bytes freed. Can be negative if this thread frees another's memory.
     static HELD: Cell<i64> = const { Cell::new(0) };
 }
 
 fn count_bytes(allocated: usize, freed: usize) {
-    // A thread may allocate while it ends, when its counter is gone.
+    // A thread may allocate during teardown, after its counter is destroyed.
     let _ = HELD.try_with(|held| held.set(held.get() + allocated as i64 - freed as i64));
 }
 
@@ -54,8 +54,8 @@ unsafe impl GlobalAlloc for Counting {
     }
 }
 
-/// Bytes that this thread has allocated less those that it has freed, which may belong to another
-/// thread; 0 if [`Counting`] is not the program's allocator.
+/// Returns the bytes allocated minus the bytes freed by the current thread, or 0 if [`Counting`] is
+/// not the global allocator.
 pub fn held() -> i64 {
     HELD.get()
 }

@@ -1,54 +1,58 @@
-//! Simulated gossip clusters in a Rust test: load or write a scenario, run it over seeds, assert on
-//! the report.
+//! Wavetank is a deterministic discrete-event simulator for SWIM gossip clusters built on
+//! HashiCorp's memberlist and Serf. Use this crate to run scenarios from Rust and assert on the
+//! results.
 //!
 //! ```
 //! # fn main() -> Result<(), wavetank::Error> {
 //! use wavetank::Scenario;
 //!
-//! let report = Scenario::parse(
-//!     "version: 1
-//! name: small
+//! // Crash one of eight nodes and require the others to detect it within 25 seconds.
+//! let scenario = Scenario::parse(
+//!     r#"
+//! version: 1
+//! name: one-crash
 //! duration: 40s
 //! cluster: {preset: memberlist-local, nodes: 8}
 //! timeline:
 //!   - {at: 2s, crash: {nodes: {pick: 1}}}
 //! thresholds:
-//!   detection.all: [\"max < 25s\"]
-//! ")?
-//! .set("cluster.config.gossip_interval", "50ms")
-//! .seeds(1..=3)
-//! .run()?;
+//!   detection.all: ["max < 25s"]
+//! "#,
+//! )?;
+//!
+//! // Override a setting and run three seeds.
+//! let report = scenario.set("cluster.config.gossip_interval", "50ms").seeds(1..=3).run()?;
 //!
 //! report.assert_passed();
-//! assert_eq!(report.metric("detection.all").count(), 3);
 //! report.assert("false_positives.episodes", "count == 0");
+//! assert_eq!(report.metric("detection.all").count(), 3);
 //! # Ok(())
 //! # }
 //! ```
 //!
-//! A run is a function of its scenario and its seed and of nothing else, so a test that passes once
-//! passes always, and one that fails prints the scenario file and the command that show the same
-//! again.
+//! A run depends only on its scenario and seed, so tests are never flaky. A failed threshold
+//! assertion prints the scenario file and the command that reproduces it.
 //!
-//! | to | use |
+//! # API overview
+//!
+//! | Task | API |
 //! |---|---|
-//! | load, write or change a scenario | [`Scenario`] |
-//! | run it with progress, a number of threads, or a way to stop | [`Scenario::run_with`], [`Options`] |
-//! | run every combination of settings | [`Scenario::sweep`], [`study::Sweep`] |
-//! | judge | [`ScenarioReport::assert_passed`], [`ScenarioReport::assert`], [`MetricView`] |
-//! | write it | [`ScenarioReport::render`], [`ScenarioReport::plots`], [`ScenarioReport::html`] |
-//! | see what an operator of one agent would see | [`operator::OperatorView`] |
-//! | write results into a folder that nobody else writes | [`output_folder::OutputFolder`] |
-//! | watch every event of one run | [`Scenario::watch`], [`watch::Watch`] |
-//! | record who believed what, for a page | [`Scenario::replay`] |
-//! | have every event of one run as JSON Lines | [`trace::run`], [`trace::TraceWriter`] |
-//! | compare two scenarios or reports | [`compare::run`], [`compare::Comparison`] |
-//! | take the settings of a product's file | [`products::import`], [`Scenario::with_config`] |
-//! | generate clusters, fault schedules and scenarios | `strategies` (feature `proptest`) |
+//! | Load, parse or modify a scenario | [`Scenario`] |
+//! | Control threads, progress and cancellation | [`Scenario::run_with`], [`Options`] |
+//! | Check results | [`ScenarioReport::assert_passed`], [`ScenarioReport::assert`], [`MetricView`] |
+//! | Render a report | [`ScenarioReport::render`], [`ScenarioReport::plots`], [`ScenarioReport::html`] |
+//! | Write a results directory | [`output_folder::OutputFolder`] |
+//! | Sweep settings | [`Scenario::sweep`], [`study::Sweep`] |
+//! | Compare two scenarios or reports | [`compare::run`], [`compare::Comparison`] |
+//! | Search for better settings | `tune::tune` |
+//! | Import a product's configuration | [`products::import`], [`Scenario::with_config`] |
+//! | View one agent's log and member list | [`operator::OperatorView`] |
+//! | Observe, trace or replay a run | [`Scenario::watch`], [`trace::run`], [`Scenario::replay`] |
+//! | Generate scenarios for property tests | `strategies` (requires the `proptest` feature) |
 //!
-//! The crates below this one are re-exported for what is not here: [`protocol`] (the protocol's
-//! state machine and its formulas), [`products`] (configuration files), [`sim_core`] (plan, kernel,
-//! network), [`scenarios`] (the file format), [`reports`].
+//! The lower-level crates are re-exported as [`protocol`] (state machines and formulas),
+//! [`sim_core`] (simulation kernel and network model), [`scenarios`] (file format), [`products`]
+//! (configuration import and export) and [`reports`] (statistics and rendering).
 
 pub mod compare;
 pub mod heap;

@@ -1,8 +1,7 @@
-//! Estimates how much memory a run needs, from its plan, before anything is simulated.
+//! Estimates a run's memory usage from its plan, without simulating it.
 //!
-//! The estimate is meant to be right within a factor of two, so that a run that cannot fit is
-//! refused instead of killed. The constants are measured by `make scale`; `docs/scale.md` has the
-//! figures.
+//! The estimate aims to be within a factor of two, so that an oversized run can be rejected up
+//! front. `make scale` measures the constants, and `docs/scale.md` lists the results.
 
 mod in_flight;
 mod run_time;
@@ -22,60 +21,58 @@ use crate::{Scenario, scenario::Error};
 use in_flight::InFlight;
 pub use run_time::estimate_time;
 
-/// Bytes of an idle node with its slot, its name and its entries in the event queue; all `PER_`
-/// constants are in bytes.
+/// An idle node, including its slot, name and event queue entries. All `PER_` constants are in
+/// bytes.
 const PER_NODE: u64 = 1100;
 /// The record of a suspect at one observer: 24 bytes, and spare capacity.
 const PER_SUSPICION: u64 = 44;
 /// A queued broadcast with its name.
 const PER_BROADCAST: u64 = 32;
-/// What the death of a member takes at one observer beyond its record and its broadcast.
+/// A dead member at one observer, excluding its record and broadcast.
 const PER_DEATH: u64 = 18;
 /// An entry of a member list that is stored explicitly.
 const PER_MEMBER_ENTRY: u64 = 6;
 /// An entry of an application's store.
 const PER_APP_ENTRY: u64 = size_of::<app::Entry>() as u64;
-/// A Serf node beside its SWIM node: clocks, queues, rings, pipeline.
+/// Serf's state per node, in addition to SWIM: clocks, queues, ring buffers and pipeline.
 const PER_SERF: u64 = 1300;
-/// What Serf adds for a failed member at each observer: an entry in the list of failed members, and
-/// an event for handlers.
+/// Serf's state per failed member and observer: a failed-list entry and a handler event.
 const PER_SERF_FAILURE: u64 = 55;
-/// The same for a member that leaves, whose intent is also queued and kept.
+/// Serf's state per leaving member and observer, including the queued and stored intent.
 const PER_SERF_LEAVER: u64 = 115;
-/// The same for a member that joins, changes or sends an event: a queued intent or event.
+/// A queued Serf intent or event at one observer, for a join, update or user event.
 const PER_SERF_BROADCAST: u64 = 40;
-/// A Serf node that has heard an event or a query: the buffers by which it recognizes duplicates,
-/// and a queue.
+/// Deduplication buffers and a queue at a Serf node that has received an event or query.
 const PER_SERF_RECEIVER: u64 = 600;
-/// An answer to a query: its payload, its packet, and its metrics.
+/// A query response: its payload, packet and metrics.
 const PER_ANSWER: u64 = 500;
 /// Memory of a run without nodes.
 const BASE: u64 = 4 << 20;
-/// Beliefs that spread because of one change: suspect, dead, alive again.
+/// State updates per change: suspect, dead and alive again.
 const BELIEFS_PER_CHANGE: u64 = 3;
 
 /// One kind of object in a memory estimate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemoryPart {
-    /// Its name in the plural.
+    /// A plural label, such as `suspicions`.
     pub what: &'static str,
-    /// Largest number at one time.
+    /// Peak number of objects.
     pub count: u64,
-    /// Bytes of all of them.
+    /// Total size in bytes.
     pub bytes: u64,
 }
 
-/// The peak memory of one run of a plan, roughly, by kind of object, the largest first.
+/// Estimates the peak memory of one run by kind of object, largest first.
 ///
-/// Nodes share most beliefs, so that the memory of an idle cluster is proportional to its nodes.
-/// What grows with their square: a suspicion, a queued broadcast and a death at each observer for
-/// each member that fails at the same time, and what joining nodes learn of each other.
+/// Nodes share most member state, so an idle cluster's memory is linear in its size. Quadratic
+/// growth comes from concurrent failures, which cost a suspicion, a broadcast and a dead record at
+/// every observer, and from joining nodes learning about each other.
 pub fn plan_memory(plan: &Plan) -> Vec<MemoryPart> {
     let nodes = u64::from(plan.cluster.slots());
     let part =
         |what, count: u64, each: u64| MemoryPart { what, count, bytes: count.saturating_mul(each) };
     let in_flight = InFlight::of(plan);
-    // Pairs of an observer and a member that it holds dead, or whose change it learns.
+    // Count (observer, member) pairs in which the observer sees a failure or an update.
     let failures = peak_pairs(plan, |action| causes_suspicions(action).into())
         .max(in_flight.unanswered_pairs as u64)
         .min(nodes * nodes);
@@ -91,7 +88,7 @@ pub fn plan_memory(plan: &Plan) -> Vec<MemoryPart> {
         part("queued broadcasts", broadcasts, PER_BROADCAST),
         part("dead member records", failures, PER_DEATH),
         part("member list entries", learned_pairs, PER_MEMBER_ENTRY),
-        // Each belief has a bit for each node; rows are allocated by 64.
+        // Each member state has one bit per node. Rows are allocated in blocks of 64.
         part(
             "member state updates",
             changed_members.saturating_mul(BELIEFS_PER_CHANGE).next_multiple_of(64),
@@ -111,19 +108,23 @@ pub fn plan_memory(plan: &Plan) -> Vec<MemoryPart> {
     parts
 }
 
-/// The peak memory of one run of a plan in bytes, roughly; see [`plan_memory`].
+/// Estimates the peak memory of one run, in bytes. See [`plan_memory`] for a breakdown.
 pub fn estimate_memory(plan: &Plan) -> u64 {
     plan_memory(plan).iter().fold(0, |sum: u64, part| sum.saturating_add(part.bytes))
 }
 
-/// The largest number of nodes with which one run of a scenario needs at most `limit` bytes; `None`
-/// if there is no such number. Errors: the scenario is invalid.
+/// Returns the largest node count, up to the scenario's own, whose estimated memory fits in `limit`
+/// bytes, or `None` if no size fits.
+///
+/// # Errors
+///
+/// Returns an error if the scenario is invalid.
 pub fn nodes_that_fit(scenario: &Scenario, limit: u64) -> Result<Option<u32>, Error> {
     let (mut fits, mut too_many) = (0, scenario.check()?.plan.cluster.slots() + 1);
     while fits + 1 < too_many {
         let nodes = fits + (too_many - fits) / 2;
-        // A size with which the scenario is invalid, as it names a missing node, counts as too
-        // large.
+        // A size that makes the scenario invalid, for example by removing a named node, counts as
+        // too large.
         let plan = scenario.clone().nodes(nodes).check();
         if plan.is_ok_and(|checked| estimate_memory(&checked.plan) <= limit) {
             fits = nodes;
@@ -134,8 +135,7 @@ pub fn nodes_that_fit(scenario: &Scenario, limit: u64) -> Result<Option<u32>, Er
     Ok((fits > 0).then_some(fits))
 }
 
-/// Whether an entry makes nodes suspect others and declare them dead, rather than announce a
-/// change.
+/// Returns whether an action causes suspicions and failures rather than announced changes.
 fn causes_suspicions(action: &Action) -> bool {
     !matches!(
         action,
@@ -148,7 +148,7 @@ fn causes_suspicions(action: &Action) -> bool {
     )
 }
 
-/// Number of pairs of an observer and a member whose record an entry changes at the observer.
+/// Returns the number of (observer, member) pairs that a timeline event changes.
 fn affected_pairs(plan: &Plan, entry: &Entry) -> u64 {
     let nodes = u64::from(plan.cluster.slots());
     if is_unnoticed(plan, entry) {
@@ -167,14 +167,14 @@ fn affected_pairs(plan: &Plan, entry: &Entry) -> u64 {
     members_changed(plan, entry).min(nodes).saturating_mul(nodes)
 }
 
-/// Whether members stop answering, but answer again before the time-out of a probe.
+/// Returns whether a timeline event ends before a probe can time out.
 fn is_unnoticed(plan: &Plan, entry: &Entry) -> bool {
     let timeout = plan.cluster.configs.first().map_or(0, |config| config.probe_timeout);
     matches!(entry.action, Action::Pause { .. } | Action::Partition { .. } | Action::Block { .. })
         && entry.duration.is_some_and(|duration| duration <= timeout)
 }
 
-/// Largest number of affected pairs at one time, each multiplied by the weight of its entry.
+/// Returns the peak number of affected pairs, weighted by action.
 fn peak_pairs(plan: &Plan, weight: impl Fn(&Action) -> u64) -> u64 {
     let mut changes: Vec<(Nanos, i128)> = Vec::new();
     for entry in &plan.timeline {
@@ -191,8 +191,8 @@ fn peak_pairs(plan: &Plan, weight: impl Fn(&Action) -> u64) -> u64 {
     sums.max().unwrap_or(0).try_into().unwrap_or(u64::MAX)
 }
 
-/// From when until when the records and broadcasts that an entry causes take memory, and for how
-/// many pairs of an observer and a member at the same time.
+/// Returns the start and end of the period in which a timeline event uses memory, and its peak
+/// number of (observer, member) pairs.
 fn pairs_over_time(plan: &Plan, entry: &Entry) -> (Nanos, Nanos, u64) {
     let nodes = u64::from(plan.cluster.slots());
     let config = plan.cluster.configs.first().cloned().unwrap_or_else(Config::lan);
@@ -203,7 +203,7 @@ fn pairs_over_time(plan: &Plan, entry: &Entry) -> (Nanos, Nanos, u64) {
         // In 20 rounds of gossip or so all nodes finish sending a broadcast.
         action if !causes_suspicions(action) => config.gossip_interval * 20,
         _ if is_brief => suspicion,
-        // A dead member is remembered for long.
+        // Dead members stay in the member list for a long time.
         _ => entry.duration.unwrap_or(plan.duration).saturating_add(suspicion),
     };
     let (from, to) = first_times(plan, entry);
@@ -214,7 +214,7 @@ fn pairs_over_time(plan: &Plan, entry: &Entry) -> (Nanos, Nanos, u64) {
     let times = occurrences(plan, entry);
     let until =
         to.saturating_add(every.saturating_mul(times.saturating_sub(1))).saturating_add(lasting);
-    // A repetition hits the same members again, unless it draws others.
+    // A repetition affects the same nodes unless it picks new ones.
     let overlapping = (lasting / every.max(1)).saturating_add(1).min(times);
     let pairs = affected_pairs(plan, entry);
     let pairs = match &entry.action {
@@ -225,8 +225,8 @@ fn pairs_over_time(plan: &Plan, entry: &Entry) -> (Nanos, Nanos, u64) {
     (from, until.saturating_add(1), pairs)
 }
 
-/// The earliest and the latest time at which an entry first happens, if those that it waits for are
-/// known at once.
+/// Returns the earliest and latest time of an event's first occurrence, assuming that the events it
+/// waits for complete immediately.
 fn first_times<'p>(plan: &'p Plan, mut entry: &'p Entry) -> (Nanos, Nanos) {
     let (mut least, mut most) = (0_u64, 0_u64);
     loop {
@@ -241,7 +241,7 @@ fn first_times<'p>(plan: &'p Plan, mut entry: &'p Entry) -> (Nanos, Nanos) {
     }
 }
 
-/// The members that an action is about, if a single selector names them.
+/// Returns an action's node selector, if it has exactly one.
 fn selector(action: &Action) -> Option<&Selector> {
     match action {
         Action::Crash { who, .. }
@@ -261,7 +261,7 @@ fn selector(action: &Action) -> Option<&Selector> {
     }
 }
 
-/// Whether each repetition of an action draws its members anew.
+/// Returns whether each repetition of an action picks new nodes.
 fn repicks(action: &Action) -> bool {
     match action {
         Action::Partition { groups, .. } => groups.iter().any(|who| who.repick),
@@ -270,8 +270,8 @@ fn repicks(action: &Action) -> bool {
     }
 }
 
-/// Number of entries that all applications hold together: each member holds everything that any
-/// member announces, and in a ring or in networks also an entry for every member.
+/// Returns the total number of application entries. Each node stores every announced entry and, in
+/// a ring or networkdb, one entry per node.
 fn kept_entries(plan: &Plan) -> u64 {
     let members = |has: fn(Kind) -> bool| -> u64 {
         let kind = |config: u16| plan.cluster.configs[usize::from(config)].app.map(|app| app.kind);
@@ -282,7 +282,7 @@ fn kept_entries(plan: &Plan) -> u64 {
     with_own_entry.pow(2).saturating_add(members(|_| true).saturating_mul(announced_entries(plan)))
 }
 
-/// Number of entries that the timeline lets applications announce.
+/// Returns the number of application entries that the timeline announces.
 fn announced_entries(plan: &Plan) -> u64 {
     let of_entry = plan.timeline.iter().map(|entry| {
         let Action::App { who, what } = &entry.action else { return 0 };
@@ -299,9 +299,8 @@ fn announced_entries(plan: &Plan) -> u64 {
     of_entry.fold(0, u64::saturating_add)
 }
 
-/// Bytes that Serf adds: its nodes with their coordinates and the latency samples of those whom
-/// each has probed, the records of changes at each observer, and the answers to queries. `failures`
-/// is the number of pairs that fail at the same time.
+/// Returns the bytes that Serf adds for nodes, coordinates, latency samples, per-observer records
+/// and query responses. `failures` is the peak number of failed (observer, member) pairs.
 fn serf_memory(plan: &Plan, failures: u64) -> u64 {
     let nodes = u64::from(plan.cluster.slots());
     let Some(swim) = plan.cluster.configs.iter().find(|c| c.serf.is_some()) else { return 0 };
@@ -340,7 +339,7 @@ fn serf_memory(plan: &Plan, failures: u64) -> u64 {
         .saturating_add(updates)
 }
 
-/// About how often an entry occurs.
+/// Estimates how many times a timeline event occurs.
 fn occurrences(plan: &Plan, entry: &Entry) -> u64 {
     let Some(repeat) = entry.repeat else { return 1 };
     let (RepeatInterval::Fixed(every) | RepeatInterval::Poisson(every)) = repeat.every;
@@ -351,7 +350,7 @@ fn occurrences(plan: &Plan, entry: &Entry) -> u64 {
     }
 }
 
-/// Largest number of members whose records an entry changes at once.
+/// Returns the maximum number of members that a timeline event changes at the same time.
 fn members_changed(plan: &Plan, entry: &Entry) -> u64 {
     let slots = plan.cluster.slots();
     let count = |who: &Selector| u64::from(max_selected(who, slots));
@@ -364,13 +363,13 @@ fn members_changed(plan: &Plan, entry: &Entry) -> u64 {
         // `affected_pairs` counts partitions, and actions of applications change no member's
         // record.
         Action::Partition { .. } | Action::App { .. } => 0,
-        // A guess: how many members a fault of paths makes suspect is not known before the run.
+        // A guess: the number of suspects that a network fault causes is unknown before the run.
         Action::Fault { .. } => u64::from(slots.isqrt()),
         action => selector(action).map_or(0, count),
     }
 }
 
-/// Largest number of nodes that a selector can match.
+/// Returns the maximum number of nodes that a selector can match.
 fn max_selected(who: &Selector, slots: u32) -> u32 {
     let candidates = match &who.candidates {
         Candidates::Set(set) => set.len(),

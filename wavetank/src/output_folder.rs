@@ -1,13 +1,12 @@
-//! Writes results into a folder and replaces old ones, without touching the files of others.
+//! Writes results to a directory safely, replacing old results and leaving other files alone.
 //!
-//! - One program writes at a time: the folder is locked as long as its [`OutputFolder`] exists.
-//! - Every file is written completely or not at all, and inside the folder: no link is followed.
-//! - Results are replaced together. New files are written under temporary names until all are on
-//!   the disk; then the old ones are removed, the new ones renamed, and last the file that marks
-//!   complete results ([`FolderKind::marker`]). If the program is killed earlier, the old results
-//!   stay; if it is killed while renaming, the marker is missing.
-//! - Only files of this program are removed or replaced: it knows their names, and plots also
-//!   contain a signature.
+//! - Only one process writes at a time. The directory is locked while its [`OutputFolder`] exists.
+//! - Each file is written atomically, and symlinks are never followed.
+//! - Results are replaced as a set. New files are first synced under temporary names. Then the old
+//!   files are removed and the new ones renamed, with the marker file ([`FolderKind::marker`])
+//!   last. A crash before that step keeps the old results, and a crash during it leaves no marker.
+//! - Only Wavetank's own files are removed or replaced. They are recognized by name, and plots also
+//!   by a signature.
 
 use std::{
     ffi::OsString,
@@ -21,31 +20,31 @@ use wavetank_reports::plots::{self, Plot};
 
 use crate::Error;
 
-/// The end of the names of temporary files.
+/// Suffix of temporary file names.
 const TEMP_SUFFIX: &str = ".wavetank.part";
-/// The subfolders: of plots, of stored runs, and of the two sides of a comparison.
+/// Subdirectories for plots, stored runs and the two sides of a comparison.
 const PLOTS: &str = "plots";
 pub(crate) const RUNS: &str = "runs";
 const FOLDERS: [&str; 4] = [PLOTS, RUNS, "a", "b"];
-/// Pixels of a PNG per unit of a plot, which is 400 units wide.
+/// PNG pixels per plot unit. A plot is 400 units wide.
 pub const PNG_SCALE: u32 = 3;
-/// A signature is searched in this number of bytes from the start of a file.
+/// Number of bytes at the start of a file to search for a signature.
 const SIGNATURE_BYTES: u64 = 1 << 16;
 
-/// A kind of output folder.
+/// A kind of output directory.
 #[derive(Clone, Copy, Debug)]
 pub struct FolderKind {
-    /// Its name in messages: `run folder`.
+    /// The name used in messages, such as `results directory`.
     pub what: &'static str,
-    /// The name of the file that marks a folder of this kind with complete results.
+    /// The name of the file that identifies a complete directory of this kind.
     pub marker: &'static str,
-    /// A text near the start of the marker, by which it is recognized: the name of its schema.
+    /// The schema name that must appear near the start of the marker file.
     pub schema: &'static str,
-    /// The other files of its results, without plots.
+    /// The other result files, excluding plots.
     pub files: &'static [&'static str],
 }
 
-/// A folder that is locked for this program as long as the value exists.
+/// An output directory that stays locked until this value is dropped.
 #[derive(Debug)]
 pub struct OutputFolder {
     path: PathBuf,
@@ -54,9 +53,13 @@ pub struct OutputFolder {
 }
 
 impl OutputFolder {
-    /// Claims a folder: a new one, an empty one, or one of this kind. Temporary files of an earlier
-    /// program are removed. Errors: it holds other files, another program is writing into it, or it
-    /// cannot be written.
+    /// Creates or opens a directory, locks it, and removes leftover temporary files. An existing
+    /// directory must be empty or of the given kind.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the directory contains unrelated files, is locked by another process, or
+    /// is not writable.
     pub fn claim(path: &Path, kind: FolderKind) -> Result<Self, Error> {
         let refused = |why: &str| {
             Err(Error::Usage(format!(
@@ -86,32 +89,32 @@ impl OutputFolder {
                 let _ = fs::remove_file(folder.join(name));
             }
         }
-        // Create a file now, so that a folder that cannot be written is reported before any run.
+        // Create a file now to report an unwritable directory before any run starts.
         let test_file =
             temp_file(&path.join(kind.marker)).map_err(|error| Error::write_error(path, &error))?;
         fs::remove_file(test_file.0).map_err(|error| Error::write_error(path, &error))?;
         Ok(target)
     }
 
-    /// Where it is.
+    /// Returns the directory's path.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Writes one file.
+    /// Writes one file atomically.
     pub fn put(&self, name: &str, content: &[u8]) -> Result<(), Error> {
         let target = make_path(&self.path, name);
         let written = target.and_then(|target| write_atomically(&target, content));
         written.map_err(|error| Error::write_error(&self.path.join(name), &error))
     }
 
-    /// Begins new results.
+    /// Starts staging a new set of results.
     pub fn results(&self) -> StagedResults<'_> {
         StagedResults { folder: self, staged: Vec::new(), foreign: Vec::new() }
     }
 
-    /// Whether a folder with these names in it is one of this kind, or only holds files of a
-    /// program that was killed before it wrote its first results.
+    /// Returns whether a directory with these entries is of this kind, or contains only leftovers
+    /// from a process that was killed before it wrote any results.
     fn is_ours(&self, names: &[OsString]) -> bool {
         let FolderKind { marker, schema, .. } = self.kind;
         let is_leftover = |name: &OsString| {
@@ -125,40 +128,41 @@ impl OutputFolder {
     }
 }
 
-/// The result of writing into a folder.
+/// A summary of the files written to a directory.
 #[derive(Clone, Debug)]
 pub struct WrittenFiles {
-    /// The files to name to the user.
+    /// The files to show to the user.
     pub to_open: Vec<PathBuf>,
-    /// Files of others with the names of results; they were not replaced.
+    /// Existing files that Wavetank did not create and therefore did not overwrite.
     pub foreign: Vec<PathBuf>,
 }
 
-/// New results in temporary files until [`StagedResults::commit`]. If it is not called, they are
-/// removed.
+/// New results, kept in temporary files until [`StagedResults::commit`]. Dropping this value
+/// without committing removes them.
 #[derive(Debug)]
 pub struct StagedResults<'a> {
     folder: &'a OutputFolder,
     /// Temporary files, with their temporary and their final path.
     staged: Vec<(File, PathBuf, PathBuf)>,
-    /// As in [`WrittenFiles`].
+    /// Files that were not overwritten. See [`WrittenFiles`].
     foreign: Vec<PathBuf>,
 }
 
 impl StagedResults<'_> {
-    /// Writes a file.
+    /// Stages one file.
     pub fn put(&mut self, name: &str, content: &[u8]) -> Result<(), Error> {
         let path = self.folder.path.join(name);
         let write_error = |error: io::Error| Error::write_error(&path, &error);
         let target = make_path(&self.folder.path, name).map_err(write_error)?;
         let (temp, mut file) = temp_file(&target).map_err(write_error)?;
         let written = file.write_all(content);
-        // Once it is in the list, `drop` removes it if something goes wrong.
+        // Register the file first, so that `drop` removes it on error.
         self.staged.push((file, temp, target));
         written.map_err(write_error)
     }
 
-    /// Writes plots into their subfolder, with `png` also as PNG. Files of others are not replaced.
+    /// Stages plots as SVG, and also as PNG if `png` is true. Files that Wavetank did not create
+    /// are not overwritten.
     pub fn plots(&mut self, plots: &[Plot], png: bool) -> Result<(), Error> {
         for plot in plots {
             let mut put = |ending: &str, content: &[u8]| {
@@ -178,8 +182,8 @@ impl StagedResults<'_> {
         Ok(())
     }
 
-    /// Replaces the old results by the new ones. Those of `worth_opening` that exist are returned
-    /// to be named to the user.
+    /// Replaces the old results with the staged ones. The return value lists the files in
+    /// `worth_opening` that exist.
     pub fn commit(mut self, worth_opening: &[&str]) -> Result<WrittenFiles, Error> {
         let FolderKind { marker, files, .. } = self.folder.kind;
         let path = &self.folder.path;
@@ -192,8 +196,8 @@ impl StagedResults<'_> {
         if self.staged.last().is_some_and(|(_, _, target)| *target == marker) {
             remove(&marker)?;
         }
-        // The first file, such as a page that somebody reads, is never missing: renaming replaces
-        // it.
+        // The first file, such as a report open in a browser, is replaced by the rename so that it
+        // is never missing.
         let first = self.staged.first().map(|(_, _, target)| target.clone());
         for old in files.iter().map(|name| path.join(name)).chain(own_plots(&path.join(PLOTS))?) {
             if Some(&old) != first.as_ref() {
@@ -203,7 +207,7 @@ impl StagedResults<'_> {
         for (_, temp, target) in self.staged.drain(..) {
             fs::rename(&temp, &target).map_err(|error| Error::write_error(&target, &error))?;
         }
-        // This removes the folder only if it is empty.
+        // This removes the directory only if it is empty.
         let _ = fs::remove_dir(path.join(PLOTS));
         let _ = File::open(path).and_then(|folder| folder.sync_all());
         let to_open = worth_opening.iter().map(|name| path.join(name)).filter(|it| it.exists());
@@ -219,13 +223,16 @@ impl Drop for StagedResults<'_> {
     }
 }
 
-/// Writes a file completely or not at all, even if the machine stops. Errors: it cannot be written.
+/// Writes a file atomically and syncs it to disk.
+///
+/// # Errors
+///
+/// Returns any I/O error.
 pub fn write_atomically(path: &Path, content: &[u8]) -> io::Result<()> {
     write_file(path, content, true)
 }
 
-/// Writes a file completely or not at all; with `synced` even if the machine stops. Errors: it
-/// cannot be written.
+/// Writes a file atomically. If `synced` is true, also syncs it to disk.
 pub(crate) fn write_file(path: &Path, content: &[u8], synced: bool) -> io::Result<()> {
     let (temp, mut file) = temp_file(path)?;
     let written = file.write_all(content);
@@ -234,13 +241,17 @@ pub(crate) fn write_file(path: &Path, content: &[u8], synced: bool) -> io::Resul
     written.inspect_err(|_| drop(fs::remove_file(&temp)))
 }
 
-/// Writes a new file and never replaces one. Errors: the path exists, or it cannot be written.
+/// Creates a file without overwriting an existing one.
+///
+/// # Errors
+///
+/// Returns an error if the path exists or cannot be written.
 pub fn write_new(path: &Path, content: &[u8]) -> Result<(), Error> {
     let (temp, mut file) = temp_file(path).map_err(|error| Error::write_error(path, &error))?;
     let written = file.write_all(content).and_then(|()| {
         file.sync_all()?;
         match fs::hard_link(&temp, path) {
-            // Not every file system has such links.
+            // Some file systems do not support hard links.
             Err(error) if error.kind() != ErrorKind::AlreadyExists => fs::symlink_metadata(path)
                 .map_or_else(
                     |_| fs::rename(&temp, path),
@@ -259,8 +270,8 @@ pub fn write_new(path: &Path, content: &[u8]) -> Result<(), Error> {
     })
 }
 
-/// The path of a name below a folder; missing subfolders are created. Errors: a part of the path is
-/// no folder, such as a link that leads out.
+/// Joins `name` to `folder` and creates any missing subdirectories. Fails if the path escapes
+/// `folder` or passes through a file or symlink.
 pub(crate) fn make_path(folder: &Path, name: &str) -> io::Result<PathBuf> {
     let mut target = folder.to_owned();
     let mut parts = Path::new(name).components().peekable();
@@ -287,7 +298,7 @@ pub(crate) fn make_path(folder: &Path, name: &str) -> io::Result<PathBuf> {
     Ok(target)
 }
 
-/// Creates a temporary file beside `target`, under an unused name.
+/// Creates a uniquely named temporary file next to `target`.
 fn temp_file(target: &Path) -> io::Result<(PathBuf, File)> {
     static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
     loop {
@@ -301,26 +312,26 @@ fn temp_file(target: &Path) -> io::Result<(PathBuf, File)> {
     }
 }
 
-/// Whether a name is that of a temporary file.
+/// Returns whether `name` is a temporary file name.
 pub(crate) fn is_temp_file(name: &OsString) -> bool {
     name.to_string_lossy().ends_with(TEMP_SUFFIX)
 }
 
-/// Whether a name is that of a stored run: a seed.
+/// Returns whether `name` is a stored run's file name: `SEED.json`.
 pub(crate) fn is_run(name: &OsString) -> bool {
     let name = name.to_string_lossy();
     let seed = name.strip_suffix(".json").unwrap_or_default();
     !seed.is_empty() && seed.bytes().all(|b| b.is_ascii_digit())
 }
 
-/// The folders of stored runs in an output folder, without links, which may lead out.
+/// Returns the stored-run directories in an output directory, skipping symlinks.
 pub(crate) fn run_folders(path: &Path) -> Result<Vec<PathBuf>, Error> {
     let runs = path.join(RUNS);
     let folders = names(&runs)?.into_iter().map(|name| runs.join(name));
     Ok(folders.filter(|it| fs::symlink_metadata(it).is_ok_and(|it| it.is_dir())).collect())
 }
 
-/// Whether a folder only holds stored runs, in subfolders with hexadecimal names.
+/// Returns whether a directory contains only stored runs, in subdirectories with hexadecimal names.
 fn holds_runs(runs: &Path) -> bool {
     let entries = names(runs).unwrap_or_default();
     entries.iter().all(|name| {
@@ -330,19 +341,19 @@ fn holds_runs(runs: &Path) -> bool {
     })
 }
 
-/// Plots in a folder that the program wrote.
+/// Returns the plots in a directory that Wavetank wrote.
 fn own_plots(folder: &Path) -> Result<Vec<PathBuf>, Error> {
     let all = names(folder)?.into_iter().map(|name| folder.join(name));
     Ok(all.filter(|file| is_own_plot(file)).collect())
 }
 
-/// Whether a file contains the signature of this program for a plot of its name.
+/// Returns whether a file contains Wavetank's signature for a plot of that name.
 fn is_own_plot(file: &Path) -> bool {
     let stem = file.file_stem().unwrap_or_default().to_string_lossy();
     contains(file, plots::signature(&stem).as_bytes())
 }
 
-/// Whether a file, which must be no link, contains `wanted` near its start.
+/// Returns whether `file` is a regular file with `wanted` near its start.
 fn contains(file: &Path, wanted: &[u8]) -> bool {
     let mut head = Vec::new();
     let is_file = fs::symlink_metadata(file).is_ok_and(|it| it.is_file());
@@ -353,7 +364,7 @@ fn contains(file: &Path, wanted: &[u8]) -> bool {
         && head.windows(wanted.len()).any(|window| window == wanted)
 }
 
-/// Removes a file, if it is there.
+/// Removes a file if it exists.
 pub(crate) fn remove(file: &Path) -> Result<(), Error> {
     match fs::remove_file(file) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(Error::write_error(file, &error)),
@@ -361,7 +372,7 @@ pub(crate) fn remove(file: &Path) -> Result<(), Error> {
     }
 }
 
-/// The names in a folder, sorted; none if it does not exist.
+/// Returns a directory's entry names, sorted, or an empty list if it does not exist.
 pub(crate) fn names(folder: &Path) -> Result<Vec<OsString>, Error> {
     let read_error =
         |error: &io::Error| Error::Runtime(format!("cannot read {}: {error}", folder.display()));
@@ -376,7 +387,7 @@ pub(crate) fn names(folder: &Path) -> Result<Vec<OsString>, Error> {
     Ok(names)
 }
 
-/// Locks a folder for this program; `None` if the file system has no locks.
+/// Locks a directory. Returns `None` if the file system does not support locks.
 fn lock(folder: &Path) -> Result<Option<File>, Error> {
     let Ok(open) = File::open(folder) else { return Ok(None) };
     match open.try_lock() {
@@ -391,7 +402,7 @@ fn lock(folder: &Path) -> Result<Option<File>, Error> {
 }
 
 impl Error {
-    /// A file or folder that cannot be written.
+    /// Creates the error for a file or directory that cannot be written.
     pub fn write_error(path: &Path, error: &io::Error) -> Self {
         Self::Runtime(format!(
             "cannot write {}: {error}; check the permissions or choose another path",

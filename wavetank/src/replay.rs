@@ -1,5 +1,4 @@
-//! Records a run for a page that replays it: what members believe about each other, and who has
-//! which message.
+//! Records a run for replay in the browser: each node's view and the messages it has received.
 
 mod messages;
 
@@ -27,18 +26,22 @@ use wavetank_sim_core::{
 use crate::{Error, Scenario};
 use messages::Messages;
 
-/// Largest cluster whose beliefs a page can show.
+/// Maximum cluster size that a replay can display.
 pub const MAX_MEMBERS: u32 = 1000;
-/// Most changes in a recording; each takes five to eight bytes of the page.
+/// Maximum number of changes in a recording. Each adds five to eight bytes to the HTML.
 const MAX_CHANGES: u32 = 100_000;
-/// Most performed timeline entries in a recording.
+/// Maximum number of timeline events in a recording.
 const MAX_ENTRIES: usize = 1000;
 
-/// Runs with more effects ([`Outcome::effects`]) than this take too long to be repeated for a page.
+/// Maximum [`Outcome::effects`] of a run that is fast enough to repeat for a replay.
 const MAX_EFFECTS: u64 = 2_000_000;
 
 impl Scenario {
-    /// Runs one seed and records it for a page that replays it. Errors: invalid.
+    /// Runs one seed and records it for replay.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the scenario is invalid.
     pub fn replay(&self, seed: u64) -> Result<Replay, Error> {
         let plan = self.check()?.plan;
         let (outcome, recorder) = Simulation::run(&plan, seed, Recorder::new(&plan));
@@ -46,8 +49,8 @@ impl Scenario {
     }
 }
 
-/// Repeats the run with the worst value of the report's headline, and records it. `None` if that
-/// takes too long, or if the run has another digest than in the report.
+/// Reruns and records the seed with the worst value of the report's headline metric. Returns `None`
+/// if the run is too large or its digest differs from the report's.
 pub fn replay_of_worst_run(
     report: &Report,
     scenario: &str,
@@ -70,7 +73,7 @@ struct Changes {
     count: u32,
     /// Time of the last change, in microseconds.
     last: u64,
-    /// The time of the first change that was left out, as there were too many.
+    /// Time of the first change dropped because the recording was full.
     truncated_at: Option<Nanos>,
 }
 
@@ -91,19 +94,19 @@ impl Changes {
     }
 }
 
-/// A watcher that records a run for a page.
+/// A watcher that records a run for replay.
 #[derive(Debug)]
 pub struct Recorder {
     changes: Changes,
     entries: Vec<ReplayedEntry>,
-    /// By member: the slots whose latest process has this name. It is one, or several where a
-    /// process has started under another node's name.
+    /// For each member, the slots whose latest process has its name. A name conflict produces more
+    /// than one slot.
     slots: Vec<Vec<Slot>>,
     messages: Messages,
 }
 
 impl Recorder {
-    /// A recorder for a run of this plan.
+    /// Creates a recorder for a run of `plan`.
     pub fn new(plan: &Plan) -> Self {
         Self {
             changes: Changes::default(),
@@ -113,7 +116,7 @@ impl Recorder {
         }
     }
 
-    /// The recorded run.
+    /// Finishes the recording and returns the replay.
     pub fn replay(mut self, plan: &Plan, outcome: &Outcome) -> Replay {
         let cluster = &plan.cluster;
         for replayed in self.entries.iter_mut().filter(|replayed| replayed.until_ns.is_none()) {
@@ -139,7 +142,7 @@ impl Recorder {
         self.changes.push(now, observer, subject.0, change);
     }
 
-    /// Adds a change that is about a member, unless no process has its name any more.
+    /// Records a change about a member, unless no process has that name anymore.
     fn push_about(&mut self, context: EventContext<'_>, member: MemberId, change: Change) {
         for &subject in self.slots.get(member.0 as usize).into_iter().flatten() {
             self.changes.push(context.now, context.slot, subject.0, change);
@@ -148,7 +151,7 @@ impl Recorder {
 }
 
 impl Watch for Recorder {
-    /// Without it [`Watch::app`] does not tell what applications spread and which alerts fire.
+    /// Enables [`Watch::app`] callbacks for application broadcasts and alerts.
     const SPREADS: bool = true;
 
     fn event(&mut self, context: EventContext<'_>, event: &Event) {

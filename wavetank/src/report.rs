@@ -1,4 +1,4 @@
-//! Runs a scenario's seeds and makes their report, with the scenario that reproduces them.
+//! Runs a scenario's seeds and builds the report.
 
 use std::{fmt::Write, ops::Deref};
 
@@ -16,31 +16,45 @@ use crate::{
     study::{Job, Store, run_or_load},
 };
 
-/// The report of a scenario, together with the scenario: everything of
-/// [`wavetank_reports::Report`], and assertions that print how to reproduce a failure.
+/// A report together with the scenario that produced it.
+///
+/// Dereferences to [`wavetank_reports::Report`] and adds assertions that print how to reproduce a
+/// failure.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ScenarioReport {
     pub(crate) inner: wavetank_reports::Report,
-    /// The text of the scenario file of its runs; empty if it is not known.
+    /// The scenario file's text, or empty if it is unknown.
     pub file: String,
-    /// What plots show of the plan beside the results, such as the suspicion times.
+    /// Values from the plan that plots display, such as suspicion timeouts.
     pub(crate) plan_facts: PlanFacts,
 }
 
 impl Scenario {
-    /// Runs all seeds on all processors. Errors: invalid, no threads.
+    /// Runs all seeds in parallel on all cores.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the scenario is invalid or threads cannot be started.
     pub fn run(&self) -> Result<ScenarioReport, Error> {
         self.run_with(Options::default())
     }
 
-    /// Runs all seeds. Errors: invalid, no threads.
+    /// Runs all seeds with the given thread, progress, cancellation and memory options.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the scenario is invalid or threads cannot be started.
     pub fn run_with(&self, options: Options<'_>) -> Result<ScenarioReport, Error> {
         self.run_resumable(options, None)
     }
 
-    /// The same, but finished runs are stored, and those that the store has are not made again. The
-    /// caller has to [clear](Store::clear) the store when the report is written. Errors: also if a
-    /// run cannot be stored.
+    /// Runs all seeds, reusing the runs in `store` and saving new ones to it. The caller should
+    /// [clear](Store::clear) the store after writing the report.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the scenario is invalid, threads cannot be started, or a run cannot be
+    /// loaded or stored.
     pub fn run_resumable(
         &self,
         options: Options<'_>,
@@ -55,7 +69,7 @@ impl Scenario {
         Ok(self.report_of(&checked, runs.into_iter().filter_map(|(_, run)| run).collect()))
     }
 
-    /// The report of runs that were already made; `checked` is this scenario.
+    /// Builds a report from finished runs. `checked` must be the checked form of this scenario.
     pub fn report_of(
         &self,
         checked: &wavetank_scenarios::CheckedScenario,
@@ -77,46 +91,48 @@ impl Scenario {
 }
 
 impl ScenarioReport {
-    /// A report that was read from a file, and the scenario file beside it.
+    /// Combines a report loaded from disk with the text of its scenario file.
     pub fn read_back(inner: wavetank_reports::Report, file: String) -> Self {
         let checked = Scenario::raw("scenario", &file).check();
         let plan_facts = checked.map(|checked| PlanFacts::from_plan(&checked.plan));
         Self { inner, file, plan_facts: plan_facts.unwrap_or_default() }
     }
 
-    /// Writes the report in a format. The result ends with a line feed.
+    /// Renders the report in `format`. The result ends with a newline.
     pub fn render(&self, format: Format, options: &RenderOptions) -> String {
         wavetank_reports::render(&self.inner, format, options)
     }
 
-    /// All plots for which the report has data.
+    /// Returns all plots that the report has data for.
     pub fn plots(&self) -> Vec<Plot> {
         plots::all(&Inputs::new(&self.inner, self.plan_facts.clone()))
     }
 
-    /// The report as one HTML page with these plots.
+    /// Renders the report as a single HTML page that includes `plots`.
     pub fn html(&self, plots: &[Plot]) -> String {
         let replay = replay::replay_of_worst_run(&self.inner, &self.file, &self.plan_facts);
         self.inner.html(plots, &self.plan_facts, replay.as_ref())
     }
 
-    /// Asserts that all runs were finished and every threshold of the scenario passed.
+    /// Asserts that all runs finished and all thresholds passed.
     ///
     /// # Panics
     ///
-    /// If not, with what failed or is unfinished, the scenario file and the command that reproduces it.
+    /// Panics if a run is incomplete or a threshold failed. The message includes the scenario file
+    /// and the command that reproduces the failure.
     #[track_caller]
     pub fn assert_passed(&self) {
         let failed: Vec<&ThresholdVerdict> = self.thresholds.iter().filter(|t| !t.passed).collect();
         assert!(self.passed(), "{}", self.reproduction(&failed, self.thresholds.len()));
     }
 
-    /// Asserts one more condition, written as in a scenario file:
+    /// Asserts an additional threshold, written in scenario syntax:
     /// `report.assert("heal", "max < 60s")`.
     ///
     /// # Panics
     ///
-    /// If it does not hold, as [`Self::assert_passed`], or if it cannot be parsed.
+    /// Panics if the threshold cannot be parsed, or if it fails, with a message like that of
+    /// [`Self::assert_passed`].
     #[track_caller]
     pub fn assert(&self, metric: &str, expression: &str) {
         let verdict = match self.judge(metric, expression) {
@@ -126,7 +142,7 @@ impl ScenarioReport {
         assert!(verdict.passed, "{}", self.reproduction(&[&verdict], 1));
     }
 
-    /// The thresholds that failed, of `total` judged ones, what is unfinished, and how to reproduce that.
+    /// Formats the failed thresholds (out of `total`), incomplete runs and reproduction steps.
     fn reproduction(&self, failed: &[&ThresholdVerdict], total: usize) -> String {
         let name = &self.inner.scenario.name;
         let plural = if total == 1 { "threshold" } else { "thresholds" };
@@ -142,7 +158,7 @@ impl ScenarioReport {
         for missing in &self.unfinished {
             let _ = writeln!(out, "incomplete: {missing}");
         }
-        // One seed that fails alone is enough to reproduce it; without one, all seeds are needed.
+        // Prefer a single failing seed. If no seed fails by itself, all seeds are needed.
         let bad = failed.iter().find_map(|v| v.by_seed.iter().find(|s| !s.passed));
         let seeds = match (bad, self.inner.runs.first(), self.inner.runs.last()) {
             (Some(bad), ..) => format!("--seed {}", bad.seed),

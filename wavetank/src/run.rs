@@ -23,35 +23,37 @@ use crate::heap;
 
 /// Number of steps in which a run reports its progress and checks whether it should stop.
 const PROGRESS_STEPS: u64 = 200;
-/// The reason of a run that ends because of [`Plan::most_queued`], after "more than N".
+/// The early-end reason for a run that exceeds [`Plan::most_queued`]. It follows "more than N".
 pub const TOO_MANY_QUEUED: &str = "queued messages per node on average";
 
 /// The progress of all runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
-    /// Finished runs.
+    /// Number of finished runs.
     pub finished: usize,
-    /// All runs.
+    /// Total number of runs.
     pub runs: usize,
     /// Simulated time of all runs so far, in nanoseconds.
     pub simulated: u128,
-    /// Simulated time of all runs when they are finished, in nanoseconds.
+    /// Total simulated time of all runs, in nanoseconds.
     pub total: u128,
 }
 
-/// How to run; the default uses all processors and reports no progress.
+/// Execution options. The default uses all cores and does not report progress.
 #[derive(Clone, Copy, Default)]
 pub struct Options<'a> {
-    /// Number of threads; 0 for the number of processors.
+    /// Number of threads, or 0 for one per core.
     pub threads: usize,
-    /// Called regularly, from any thread.
+    /// Progress callback, called periodically from any thread.
     pub progress: Option<&'a (dyn Fn(Progress) + Sync)>,
-    /// Once it is true, unfinished runs are dropped and no others begin; finished ones are
-    /// reported.
+    /// Cancellation flag. Once it is set, runs in progress are discarded and no new runs start.
+    /// Finished runs are still reported.
     pub stop: Option<&'a AtomicBool>,
-    /// Memory limit in bytes; 0 for none. A run that reaches it ends early, with the results so
-    /// far. No further runs begin once the results of a thread take a quarter of it. It needs
-    /// [`heap::Counting`](crate::heap::Counting) as the program's allocator.
+    /// Memory limit per run in bytes, or 0 for no limit.
+    ///
+    /// A run that reaches the limit ends early with partial results. No new runs start once a
+    /// thread's results use a quarter of the limit. Requires
+    /// [`heap::Counting`](crate::heap::Counting) as the global allocator.
     pub memory: u64,
 }
 
@@ -64,12 +66,12 @@ impl std::fmt::Debug for Options<'_> {
 /// A run that has ended.
 pub(crate) struct FinishedRun {
     pub outcome: Outcome,
-    /// If it reached its memory limit: a sentence about that.
+    /// A message if the run reached its memory limit.
     pub memory_limit_message: Option<String>,
 }
 
 impl FinishedRun {
-    /// The outcome of a complete run. Errors: it reached its memory limit.
+    /// Returns the outcome, or an error if the run reached its memory limit.
     pub fn into_outcome(self) -> Result<Outcome, String> {
         match self.memory_limit_message {
             None => Ok(self.outcome),
@@ -78,18 +80,17 @@ impl FinishedRun {
     }
 }
 
-/// Decides whether a run should be aborted, from the index of its job, its counters, and the number
-/// of its effects so far ([`Outcome::effects`]). It must depend on these alone, so that a run is
-/// aborted at the same simulated time every time.
+/// Decides whether to abort a run, given its job index, counters and effects so far
+/// ([`Outcome::effects`]). It must depend only on these arguments, so that aborts are
+/// deterministic.
 pub(crate) type AbortCheck<'a> = dyn Fn(usize, &Counts, u64) -> bool + Sync + 'a;
 
-/// The index of a job and the result of its run; `None` if it was aborted. Jobs that did not run
-/// before a stop have no entry.
+/// A job's index and result, which is `None` if the run was aborted. Canceled jobs have no entry.
 pub(crate) type JobResult<T> = (usize, Option<T>);
 
-/// Runs jobs, each a plan and a seed, on all threads, and calls `on_finished` with the index of
-/// each and its run. The results are in the order of the jobs. Errors: the first of `on_finished`,
-/// or the threads could not be started.
+/// Runs (plan, seed) jobs in parallel and passes each job's index and run to `on_finished`. Returns
+/// the results in job order. Fails with the first error from `on_finished`, or if threads cannot be
+/// started.
 pub(crate) fn run_batch<T: Send>(
     jobs: &[(&Plan, u64)],
     options: Options<'_>,
@@ -121,7 +122,7 @@ pub(crate) fn run_batch<T: Send>(
         let simulated = simulated.load(Ordering::Relaxed).into();
         progress(Progress { finished, runs: jobs.len(), simulated, total });
     };
-    // What each thread does: it takes jobs until there are no more.
+    // Each thread takes jobs until none are left.
     let work = || {
         let before = heap::held();
         loop {
@@ -175,8 +176,8 @@ pub(crate) fn run_batch<T: Send>(
     Ok(done)
 }
 
-/// Runs one seed. After each of [`PROGRESS_STEPS`], `should_continue` is called with the simulation
-/// and the simulated time since the last call; if it returns false, there is no result.
+/// Runs one seed in [`PROGRESS_STEPS`] steps. After each step, calls `should_continue` with the
+/// simulation and the step's simulated duration. Returns `None` if it returns `false`.
 fn run_one(
     plan: &Plan,
     seed: u64,

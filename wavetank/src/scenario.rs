@@ -1,7 +1,7 @@
-//! A scenario to be run: its text, where it came from, and the caller's changes.
+//! A runnable scenario: its text, source and overrides.
 //!
-//! The text is parsed only when the scenario is checked or run, so that every change has the effect
-//! of `--set`, and messages point into the text or into the change.
+//! The text is parsed each time the scenario is checked or run. Overrides therefore behave exactly
+//! like `--set`, and errors point to either the text or the override.
 
 use std::{
     fmt,
@@ -26,68 +26,85 @@ use wavetank_sim_core::{
     watch::Watch,
 };
 
-/// Why a command or a call failed.
+/// An error from loading or running a scenario.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The caller asked for something that does not exist or makes no sense; the text says what to
-    /// do.
+    /// The request is invalid, for example because it names something that does not exist. The
+    /// message suggests a fix.
     #[error("{0}")]
     Usage(String),
-    /// The text is no valid scenario: all problems at once.
+    /// The scenario is invalid. Contains all problems found.
     #[error("{0}")]
     Invalid(#[from] Problems),
-    /// The request is valid and failed nevertheless: a file could not be read or written, threads
-    /// could not be started, memory ran out, or a search found nothing.
+    /// A valid request failed, for example because of an I/O error, a thread or memory limit, or a
+    /// search with no result.
     #[error("{0}")]
     Runtime(String),
 }
 
-/// A scenario and the changes to it. Its `Debug` form is the scenario file that reproduces it.
+/// A scenario with optional overrides. Its `Debug` output is the equivalent scenario file.
 #[derive(Clone)]
 pub struct Scenario {
     name: String,
     text: String,
-    /// The folder of files that it names; `None` if it may name none.
+    /// The base directory for referenced files, or `None` if file references are not allowed.
     folder: Option<PathBuf>,
     overrides: Overrides,
 }
 
 impl Scenario {
-    /// Reads and checks a file. Files that it names are read from its folder. Errors: unreadable,
-    /// invalid.
+    /// Reads and validates a scenario file. Files that it references are resolved relative to its
+    /// directory.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the file cannot be read or the scenario is invalid.
     pub fn load(path: impl AsRef<Path>) -> Result<Self, Error> {
         Self::open(path)?.checked()
     }
 
-    /// The same, unchecked until [`Self::check`] or a run. Errors: unreadable.
+    /// Reads a scenario file, deferring validation until [`Self::check`] or a run.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the file cannot be read.
     pub fn open(path: impl AsRef<Path>) -> Result<Self, Error> {
         let path = path.as_ref();
         let name = path.display().to_string();
         let text = read_text(path, MAX_FILE_BYTES).map_err(|why| {
-            Error::Usage(format!("cannot read {name}: {why}; a scenario is a YAML file"))
+            Error::Usage(format!("cannot read {name}: {why}; expected a YAML scenario file"))
         })?;
         Ok(Self { folder: path.parent().map(Path::to_owned), ..Self::raw(&name, &text) })
     }
 
-    /// From the text of a scenario file, which may name no other files. Errors: invalid.
+    /// Parses and validates a scenario from YAML text, which cannot reference other files.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the scenario is invalid.
     pub fn parse(text: &str) -> Result<Self, Error> {
         Self::raw("scenario", text).checked()
     }
 
-    /// A built-in scenario. Errors: no such name.
+    /// Loads a built-in scenario by name.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the name is unknown.
     pub fn builtin(name: &str) -> Result<Self, Error> {
         let Some(builtin) = library::get(name) else {
             let names: Vec<&str> = library::list().iter().map(|b| b.name).collect();
             let hint = match nearest(name, &names) {
                 Some(near) => format!("did you mean `{near}`?"),
-                None => format!("there are {}", names.join(", ")),
+                None => format!("available scenarios: {}", names.join(", ")),
             };
-            return Err(Error::Usage(format!("no built-in scenario is called `{name}`; {hint}")));
+            return Err(Error::Usage(format!("unknown built-in scenario `{name}`; {hint}")));
         };
         Self::raw(builtin.name, builtin.text).checked()
     }
 
-    /// From a text, with its name for messages. It is not checked before [`Self::check`] or a run.
+    /// Creates a scenario from YAML text, deferring validation until [`Self::check`] or a run.
+    /// `name` appears in error messages.
     pub fn raw(name: &str, text: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -97,7 +114,7 @@ impl Scenario {
         }
     }
 
-    /// Adds changes to those made so far.
+    /// Adds overrides on top of the existing ones.
     #[must_use]
     pub fn with_overrides(mut self, more: Overrides) -> Self {
         let Overrides { set, nodes, seed, seeds } = more;
@@ -109,16 +126,16 @@ impl Scenario {
         self
     }
 
-    /// Sets a key of the file: `.set("cluster.config.gossip_interval", "500ms")`. Errors in it are
-    /// reported when the scenario is checked or run.
+    /// Overrides a key, as in `.set("cluster.config.gossip_interval", "500ms")`. An invalid path or
+    /// value is reported when the scenario is checked or run.
     #[must_use]
     pub fn set(mut self, path: &str, value: impl fmt::Display) -> Self {
         self.overrides.set.push((path.to_owned(), value.to_string()));
         self
     }
 
-    /// Sets keys that are named as for `--vary`: `nodes` scales all groups, `preset` is
-    /// `cluster.preset`, and any other is a path as for [`Self::set`].
+    /// Overrides keys using `--vary` names: `nodes` scales all groups, `preset` means
+    /// `cluster.preset`, and any other key is a path for [`Self::set`].
     #[must_use]
     pub fn with_settings(self, settings: &[(String, String)]) -> Self {
         settings.iter().fold(self, |scenario, (path, value)| match (path.as_str(), value.parse()) {
@@ -128,26 +145,17 @@ impl Scenario {
         })
     }
 
-    /// Gives the cluster the settings of a product's file, which replace the scenario's preset and
-    /// its `config`; a later [`Self::set`] may change them. What no file of the product can say
-    /// stays, such as `processors`. Members get the product's usual metadata, unless the scenario
-    /// has its own.
+    /// Replaces the cluster's preset and `config` with an imported product configuration.
+    ///
+    /// Simulation-only settings such as `processors` are kept, and later calls to [`Self::set`]
+    /// take precedence.
     #[must_use]
     pub fn with_config(mut self, imported: &Imported) -> Self {
         self.overrides.set.extend(imported.changes(&self.text));
-        self.with_product_metadata()
-    }
-
-    /// Gives members the usual metadata of the preset's product, unless the scenario has its own.
-    #[must_use]
-    pub fn with_product_metadata(mut self) -> Self {
-        if let Some(sizes) = self.check().ok().and_then(|checked| checked.missing_sizes) {
-            self.overrides.set.extend(sizes.changes());
-        }
         self
     }
 
-    /// Gives one group the settings of a product's file; the other groups stay as they are.
+    /// Applies an imported product configuration to one group, leaving the other groups unchanged.
     #[must_use]
     pub fn with_group_config(mut self, group: &str, imported: &Imported) -> Self {
         self.overrides.set.extend(imported.group_changes(group, &self.text));
@@ -161,18 +169,19 @@ impl Scenario {
         self
     }
 
-    /// One run with this seed.
+    /// Selects a single seed to run.
     #[must_use]
     pub fn seed(mut self, seed: u64) -> Self {
         (self.overrides.seed, self.overrides.seeds) = (Some(seed), None);
         self
     }
 
-    /// One run for each seed of a range: `.seeds(1..=20)`. Without a start it begins at 1.
+    /// Selects a range of seeds to run, as in `.seeds(1..=20)`. A range without a start begins at
+    /// 1.
     ///
     /// # Panics
     ///
-    /// If the range is empty, endless or longer than `u32::MAX`.
+    /// Panics if the range is empty, has no end, or is longer than `u32::MAX`.
     #[must_use]
     pub fn seeds(mut self, seeds: impl RangeBounds<u64>) -> Self {
         let first = match seeds.start_bound() {
@@ -186,13 +195,17 @@ impl Scenario {
             Bound::Unbounded => None,
         };
         let count = count.and_then(|n| u32::try_from(n).ok()).filter(|&n| n > 0);
-        let count = count.expect("a range of seeds that is neither empty nor endless");
+        let count =
+            count.expect("the seed range must be bounded and contain 1 to `u32::MAX` seeds");
         (self.overrides.seed, self.overrides.seeds) = (None, Some((first, count)));
         self
     }
 
-    /// Reads and checks everything, without running it. Errors: all problems of the text and the
-    /// changes.
+    /// Parses and validates the scenario without running it.
+    ///
+    /// # Errors
+    ///
+    /// Returns all problems in the text and the overrides.
     pub fn check(&self) -> Result<wavetank_scenarios::CheckedScenario, Problems> {
         let source = Source::new(&self.name, &self.text);
         match &self.folder {
@@ -204,15 +217,19 @@ impl Scenario {
         }
     }
 
-    /// Runs one seed with a watcher, which is told of everything that happens. Errors: invalid.
+    /// Runs one seed and reports every event to `watch`. Returns the outcome and the watcher.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the scenario is invalid.
     pub fn watch<W: Watch>(&self, seed: u64, watch: W) -> Result<(Outcome, W), Error> {
         let plan = self.check()?.plan;
         Ok(Simulation::run(&plan, seed, watch))
     }
 
-    /// A self-contained scenario file with all changes: the text itself if it has no changes and
-    /// names no files, or if it is invalid; else the resolved scenario, with every default written
-    /// out.
+    /// Returns a self-contained scenario file with all overrides applied and all defaults written
+    /// out. Returns the original text if it is already self-contained and has no overrides, or if
+    /// it is invalid.
     pub fn file(&self) -> String {
         let alone = || Self::raw(&self.name, &self.text).check().is_ok();
         if self.overrides == Overrides::default() && alone() {
@@ -221,24 +238,24 @@ impl Scenario {
         self.check().map_or_else(|_| self.text.clone(), |checked| checked.resolved())
     }
 
-    /// The keys that were set, with their values.
+    /// Returns the overridden keys and their values.
     pub(crate) fn changed_keys(&self) -> &[(String, String)] {
         &self.overrides.set
     }
 
-    /// The text as it was read, without the changes.
+    /// Returns the original text, without overrides.
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// The line of each threshold in the text, from 1, in the order of `thresholds`; 0 if it is not
-    /// in the text, as when an option set it.
+    /// Returns the line number of each threshold, starting at 1. A threshold that is not in the
+    /// text, such as one set by an override, gets 0.
     pub fn threshold_lines(&self, thresholds: &[Threshold]) -> Vec<u32> {
         let lines: Vec<&str> = self.text.lines().collect();
         let start = lines.iter().position(|l| l.starts_with("thresholds:")).unwrap_or(lines.len());
         let mut from = start;
         let mut line_of = |t: &Threshold| {
-            // Not one of a longer name: `dissemination.t999` begins with `dissemination.t99`.
+            // Match whole names: `dissemination.t99` is a prefix of `dissemination.t999`.
             let named = |l: &str| {
                 let key = l.trim_start().trim_start_matches(['"', '\'']);
                 let rest = key.strip_prefix(t.metric.name);
@@ -262,11 +279,11 @@ impl Scenario {
 
 impl fmt::Debug for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "# scenario file; run it with: wavetank run FILE\n{}", self.file())
+        write!(f, "# To reproduce, save this scenario and run: wavetank run FILE\n{}", self.file())
     }
 }
 
-/// The description of a scenario for its report.
+/// Returns the scenario metadata for a report.
 pub(crate) fn scenario_info(checked: &wavetank_scenarios::CheckedScenario) -> ScenarioInfo {
     ScenarioInfo {
         name: checked.plan.name.clone(),
@@ -277,7 +294,8 @@ pub(crate) fn scenario_info(checked: &wavetank_scenarios::CheckedScenario) -> Sc
     }
 }
 
-/// The longest time from a failed probe to the death of a member, if nobody confirms it.
+/// Returns the maximum time from a failed probe until the member is declared dead, assuming no
+/// confirmations.
 fn longest_suspicion(plan: &Plan) -> Option<u64> {
     let configs = plan.cluster.configs.iter().map(|config| &config.memberlist);
     let spans = configs.map(|config| {
@@ -287,7 +305,7 @@ fn longest_suspicion(plan: &Plan) -> Option<u64> {
     spans.max()
 }
 
-/// Facts of a plan for the line under the title.
+/// Returns the facts shown under a report's title.
 fn facts(plan: &Plan) -> OrderedMap<String> {
     let simulated = units::human(plan.duration as f64, Unit::Nanoseconds);
     let nodes = plan.cluster.slots().to_string();

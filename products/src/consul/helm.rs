@@ -1,8 +1,8 @@
-//! Consul on Kubernetes and in compose files: the YAML contains the agents' JSON or HCL.
+//! Consul agent configuration embedded in Helm values, Kubernetes manifests and Compose files.
 //!
-//! In values of the Helm chart `client.extraConfig` and `server.extraConfig` are block texts of
-//! indented JSON. It is parsed in place, so that messages name lines of the file. Manifests have
-//! files of the agent in ConfigMaps.
+//! In Helm values, `client.extraConfig` and `server.extraConfig` are block scalars of JSON. They
+//! are parsed in place so that messages have correct line numbers. Manifests keep agent config
+//! files in ConfigMaps.
 
 use crate::{
     File, NoteKind, Pool, hcl,
@@ -11,30 +11,30 @@ use crate::{
     yaml,
 };
 
-/// What was found in charts beside the agents' JSON.
+/// Data found in Helm values, other than the agents' JSON.
 #[derive(Default)]
 pub struct Chart {
-    /// The key that switches gossip encryption on.
+    /// Location of the key that enables gossip encryption.
     encryption: Option<SourceSpan>,
-    /// Whether there are values of a chart.
+    /// Whether any file contains Helm values.
     pub has_values: bool,
-    /// Sections that say nothing of gossip: name and place.
+    /// Name and location of each section that is unrelated to gossip.
     other_sections: Vec<(String, SourceSpan)>,
     /// Whether servers and clients both have JSON.
     configures_servers_and_clients: bool,
 }
 
-/// The variable of which the official image makes a file.
+/// The environment variable that the official image writes to a config file.
 const LOCAL_CONFIG: &str = "CONSUL_LOCAL_CONFIG";
 
-/// Whether a file is YAML, such as values of the chart.
+/// Returns whether a file is YAML, such as Helm values.
 pub fn is_yaml(file: &File<'_>) -> bool {
     let extension = file.name.rsplit_once('.').map_or("", |(_, extension)| extension);
     let braces = file.text.trim_start().starts_with('{');
     matches!(extension, "yaml" | "yml") || !braces && file.text.contains("extraConfig:")
 }
 
-/// The files of the agent that stand in a manifest or a compose file: their names and texts.
+/// Returns the name and content of each agent config file embedded in a manifest or Compose file.
 pub fn embedded_files(files: &[File<'_>], index: usize) -> Vec<(String, String)> {
     let mut found = Vec::new();
     for root in yaml::documents(&mut SourceFiles::new(files), index).iter().flatten() {
@@ -56,8 +56,8 @@ fn collect_files(node: &Node, found: &mut Vec<(String, String)>) {
     node.children().for_each(|child| collect_files(child, found));
 }
 
-/// The agents' configurations in values of the chart: the servers', and for the LAN pool the
-/// clients', which is laid over it.
+/// Parses the agent configurations in Helm values: the server's and, for the LAN pool, the
+/// client's, which overrides it.
 pub fn parse(
     sources: &mut SourceFiles<'_>,
     index: usize,
@@ -94,13 +94,13 @@ pub fn parse(
     trees
 }
 
-/// The JSON of an `extraConfig`.
+/// Parses the JSON in an `extraConfig` value.
 fn extra_config(sources: &mut SourceFiles<'_>, index: usize, value: &Node) -> Option<Node> {
     if matches!(value.kind, NodeKind::Null) || value.text().is_some_and(|t| t.trim().is_empty()) {
         return None;
     }
     let text = sources.files().get(index)?.text;
-    // The span of a block text may start at its `|`.
+    // The span of a block scalar may start at its `|`.
     let start =
         text.get(value.span.from..).and_then(|rest| rest.find('{')).map(|i| value.span.from + i);
     let escaped = text.as_bytes().get(value.span.from) == Some(&b'"');

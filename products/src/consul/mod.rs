@@ -1,9 +1,9 @@
-//! Consul: HCL 1 or JSON, several files laid over each other, two pools.
+//! Consul import and export: layered HCL 1 or JSON files, for the LAN or WAN pool.
 //!
-//! Each pool has a block of six keys, and a few more stand at the top level; all other settings of
-//! memberlist and Serf are fixed (`agent/config/config.go`, `agent/consul/config.go`). As in the
-//! agent, a duration has to be a string and a number must not be one, and any other key in a pool's
-//! block is an error.
+//! Each pool has a block of six keys, and a few more keys are at the top level. All other
+//! memberlist and Serf settings are hardcoded (`agent/config/config.go`, `agent/consul/config.go`).
+//! As in the agent, durations must be quoted, numbers must be unquoted, and an unknown key in a
+//! pool's block is an error.
 
 mod helm;
 mod table;
@@ -24,7 +24,7 @@ use KeyMeaning::{EncryptionKey, Setting};
 
 pub use write::export;
 
-/// The preset of a pool, and the profile of memberlist below it.
+/// Returns the names of a pool's preset and its underlying memberlist profile.
 pub const fn preset_names(pool: Pool) -> (&'static str, &'static str) {
     match pool {
         Pool::Lan => ("consul-lan", "memberlist-lan"),
@@ -32,7 +32,7 @@ pub const fn preset_names(pool: Pool) -> (&'static str, &'static str) {
     }
 }
 
-/// See [`crate::import`].
+/// Imports Consul configuration. See [`crate::import`].
 pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let only_flags = files.iter().all(has_flags);
     let flags = all_flags(files);
@@ -45,7 +45,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let embedded: Vec<(String, String)> = embedded.collect();
     let only_flags = only_flags && embedded.is_empty();
     let embedded = embedded.iter().map(|(name, text)| File { name, text });
-    // The agent reads pieces among its flags as further files, after all others.
+    // The agent reads `-hcl` fragments as additional files, after all others.
     let files = &[files, &embedded.chain(fragments).collect::<Vec<_>>()].concat();
     let mut sources = SourceFiles::new(files);
     let mut trees: Vec<Node> = Vec::new();
@@ -97,11 +97,11 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     builder.finish()
 }
 
-/// What `-dev` sets in both pools; files are laid over it.
+/// Settings that `-dev` changes in both pools. Config files override them.
 const DEV_SETTINGS: [&str; 5] =
     ["gossip_interval", "probe_interval", "probe_timeout", "suspicion_mult", "snapshot"];
 
-/// Flags of the agent with a say in gossip.
+/// Agent flags that affect gossip.
 const FLAGS: &[Key] = &[
     ("encrypt", EncryptionKey),
     ("rejoin", Setting("rejoin_after_leave")),
@@ -113,12 +113,12 @@ const FLAGS: &[Key] = &[
     ("segment", table::SEGMENT),
 ];
 
-/// Whether a file holds flags, as a manifest or a compose file may.
+/// Returns whether a file contains flags, including in a manifest or Compose file.
 fn has_flags(file: &File<'_>) -> bool {
     file.is_flags() || helm::is_yaml(file) && !containers(&[*file], 0).is_empty()
 }
 
-/// The flags in all files, but for those that cannot be read: `read_flags` reports them.
+/// Returns the flags from all files. Skips files with syntax errors, which `read_flags` reports.
 fn all_flags(files: &[File<'_>]) -> Vec<Pair> {
     let of_flags = (0..files.len()).filter(|file| has_flags(&files[*file]));
     let read = |file| flags::find(files, file, Product::Consul, &takes_value).ok();
@@ -133,7 +133,7 @@ fn takes_value(flag: &str) -> Option<bool> {
     }
 }
 
-/// Reads the flags of an agent; `alone` if no configuration file is imported with them.
+/// Reads agent flags. `only_flags` is true if no config file is imported with them.
 fn read_flags(builder: &mut ImportBuilder<'_>, file: usize, only_flags: bool) {
     for flag in flags::read(builder, file, &takes_value).unwrap_or_default() {
         let key = format!("-{}", flag.key);
@@ -151,8 +151,8 @@ fn read_flags(builder: &mut ImportBuilder<'_>, file: usize, only_flags: bool) {
     }
 }
 
-/// Reads a `reconnect_timeout` of zero, which the agent takes for none, and notes one below the
-/// documented least value. Returns whether the key has been read.
+/// Treats a `reconnect_timeout` of zero as unset, like the agent, and adds a note for a value below
+/// the documented minimum. Returns whether the key was handled.
 fn read_reconnect_timeout(
     builder: &mut ImportBuilder<'_>,
     key: &str,
@@ -177,12 +177,12 @@ fn read_reconnect_timeout(
 
 /// `agent/agent.go: newConsulConfig`.
 const ZERO_IS_ABSENT: &str = "Consul treats zero as unset and uses the default";
-/// Documented least `reconnect_timeout`.
+/// Documented minimum `reconnect_timeout`, in nanoseconds.
 const MIN_RECONNECT_TIMEOUT: u64 = 8 * 3600 * 1_000_000_000;
 const SHORT_RECONNECT_WARNING: &str =
     "the documented minimum is 8h; with less, nodes that fail overnight are reaped";
 
-/// Adds notes that belong to no key of the files.
+/// Adds notes about Consul behavior that are not tied to a key in the files.
 fn note_rules(builder: &mut ImportBuilder<'_>, pool: Pool, dev: bool) {
     if let Some(set) = builder.describe_unset(&DEV_SETTINGS[..4]).filter(|_| dev) {
         builder.note_rule("-dev", format!("development mode sets {set} in both pools"));

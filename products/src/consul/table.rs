@@ -1,4 +1,4 @@
-//! Consul's keys (`agent/config/config.go`), and what each means for gossip.
+//! Consul's configuration keys (`agent/config/config.go`) and their effect on gossip.
 
 use crate::{
     Pool,
@@ -9,8 +9,7 @@ use KeyMeaning::{
     Block, EncryptionKey, Irrelevant, NotModelled, NotModelledUnless, Secret, Setting, StrictBlock,
 };
 
-/// The keys at the top level of a file, for agents of a pool. Keys of the other pool are valid, but
-/// not used.
+/// Returns the top-level keys for a pool. The other pool's keys are valid but ignored.
 pub fn top_level_keys(pool: Pool) -> Vec<Key> {
     let (lan, wan) = (["gossip_lan", "reconnect_timeout"], ["gossip_wan", "reconnect_timeout_wan"]);
     let (own, other) = if pool == Pool::Lan { (lan, wan) } else { (wan, lan) };
@@ -40,11 +39,11 @@ const PERFORMANCE: &[Key] = &[
     ("raft_multiplier rpc_hold_timeout grpc_keepalive_interval grpc_keepalive_timeout", Irrelevant),
 ];
 
-/// For an agent's segment.
+/// Meaning of the `segment` key and flag.
 pub const SEGMENT: KeyMeaning =
     NotModelled("each segment is a separate gossip pool; import its agents as a separate cluster");
 
-/// What `disable_coordinates` does (`agent/agent.go: Start`).
+/// Note that explains `disable_coordinates` (`agent/agent.go: Start`).
 pub const COORDINATES_NOTE: &str =
     "Consul only stops sending coordinates to the catalog; acks still carry them";
 

@@ -1,4 +1,4 @@
-//! Settings as Consul's HCL.
+//! Exports settings as Consul HCL or JSON.
 
 use wavetank_protocol::Config;
 use wavetank_scenarios::ConfigValue;
@@ -9,7 +9,7 @@ use crate::{
     preset_config, writers::hcl_or_json,
 };
 
-/// See [`crate::export`].
+/// Exports Consul configuration. See [`crate::export`].
 pub fn export(
     pool: Pool,
     config: &Config,
@@ -25,7 +25,7 @@ pub fn export(
         }
     });
     let table = table::top_level_keys(pool);
-    // Consul takes a timeout of zero for none, so zero cannot be written.
+    // Consul treats a zero timeout as unset, so zero cannot be exported.
     let is_zero = config.serf.is_some_and(|serf| serf.reconnect_timeout == 0);
     let key = |name: &str| key_of(&table, name).filter(|_| !is_zero || name != "reconnect_timeout");
     let mut settings =
@@ -46,7 +46,7 @@ pub fn export(
     Ok(exported)
 }
 
-/// Why there is no key for a setting.
+/// Explains why Consul cannot express a setting.
 fn why_inexpressible(name: &str) -> String {
     match name {
         "tombstone_timeout" => "Consul always uses Serf's default",

@@ -1,11 +1,10 @@
-//! Where manifests and values of Helm charts keep what becomes the `memberlist:` block, and the
-//! flags.
+//! Locates dskit's `memberlist:` block and flags in Kubernetes manifests and Helm values.
 //!
-//! The charts write a configuration of their own and lay `structuredConfig` over it; Cortex's has
-//! it as a map below `config`. Loki's has a key for the block besides, `memberlistConfig`, without
-//! which `extraMemberlistConfig` is added to the chart's own. A block called `memberlist` may also
-//! be about the chart's Kubernetes service. Flags of one component stand in `extraArgs`, rendered
-//! in `args`.
+//! The charts generate a base configuration and merge `structuredConfig` over it. The Cortex chart
+//! uses a map under `config`. The Loki chart also has `memberlistConfig`, which replaces the block,
+//! and `extraMemberlistConfig`, which otherwise extends it. A block named `memberlist` may instead
+//! configure the chart's Kubernetes service. Per-component flags are in `extraArgs`, or in `args`
+//! once rendered.
 
 use super::{ring, store};
 use crate::{
@@ -13,39 +12,38 @@ use crate::{
     source_files::{Node, NodeKind, Pair, SourceSpan},
 };
 
-/// Deepest place of a block or of arguments.
+/// Maximum nesting depth to search.
 const MAX_DEPTH: usize = 9;
 
-/// What charts set of the Kubernetes service under the name of `memberlist`.
+/// Keys under `memberlist` that configure the chart's Kubernetes service.
 const SERVICE_KEYS: [&str; 7] =
     ["annotations", "appProtocol", "enabled", "labels", "port", "port_name", "service"];
 
-/// A map of memberlist's settings and the path to it; empty at the top level.
+/// A map of memberlist settings and its parent path, which is empty at the top level.
 pub struct Block<'v> {
     pub entry: &'v Pair,
     pub path: String,
 }
 
 impl Block<'_> {
-    /// Its settings, without what is the chart's.
+    /// Returns the memberlist settings, excluding Kubernetes service keys.
     pub fn settings(&self) -> impl Iterator<Item = &Pair> {
         self.entry.value.pairs().iter().filter(|entry| !SERVICE_KEYS.contains(&entry.key.as_str()))
     }
 
-    /// Whether it says anything of memberlist.
+    /// Returns whether the block has any memberlist settings.
     pub fn has_settings(&self) -> bool {
         self.settings().next().is_some()
     }
 
-    /// The part of the values that is about its application.
+    /// Returns the path of the values section for this block's application.
     fn owner(&self) -> &str {
         let path = self.path.strip_suffix("structuredConfig").or(self.path.strip_suffix("config"));
         path.unwrap_or(&self.path).trim_end_matches('.')
     }
 }
 
-/// The blocks of one application in the order in which they are laid over each other, and those of
-/// others.
+/// Returns the first application's blocks in merge order, and the blocks of other applications.
 pub fn blocks<'v>(roots: &'v [Node]) -> (Vec<Block<'v>>, Vec<Block<'v>>) {
     let mut found = Vec::new();
     let mut visit = |entry: &'v Pair, path: &str| {
@@ -57,7 +55,7 @@ pub fn blocks<'v>(roots: &'v [Node]) -> (Vec<Block<'v>>, Vec<Block<'v>>) {
             "memberlist" => 3,
             _ => return,
         };
-        // A block that is all about the service is the chart's.
+        // Skip blocks that only configure the Kubernetes service.
         let block = Block { entry, path: path.to_owned() };
         if block.has_settings() || entry.value.pairs().is_empty() {
             found.push((rank, block));
@@ -82,13 +80,13 @@ pub fn blocks<'v>(roots: &'v [Node]) -> (Vec<Block<'v>>, Vec<Block<'v>>) {
     found.into_iter().map(|(_, block)| block).partition(same)
 }
 
-/// A flag of a component, without its dashes, and the path to its arguments.
+/// A component's flag, without leading dashes, and the path to its argument list.
 pub struct Argument {
     pub path: String,
     pub flag: Pair,
 }
 
-/// The flags of memberlist's and of the ring among the components' arguments.
+/// Returns the memberlist, ring and store flags in the components' arguments.
 pub fn arguments(roots: &[Node]) -> Vec<Argument> {
     let mut found = Vec::new();
     let mut visit = |entry: &Pair, path: &str| {
@@ -128,8 +126,8 @@ pub fn arguments(roots: &[Node]) -> Vec<Argument> {
     found
 }
 
-/// Texts that hold a configuration with a `memberlist:` block, each with the path to it:
-/// `config: |`, `data: {loki.yaml: |}`.
+/// Returns the path and span of each string that contains a `memberlist:` block, such as
+/// `config: |` or `data: {loki.yaml: |}`.
 pub fn embedded_configs(roots: &[Node]) -> Vec<(String, SourceSpan)> {
     let mut found = Vec::new();
     let mut visit = |entry: &Pair, path: &str| {
@@ -144,30 +142,32 @@ pub fn embedded_configs(roots: &[Node]) -> Vec<(String, SourceSpan)> {
     found
 }
 
-/// Whether these are values of Mimir's chart that keep its configuration, in which the rings gossip.
+/// Returns whether these are Mimir chart values that keep the chart's base configuration, which
+/// uses gossip for its rings.
 pub fn has_mimirs_own_config(roots: &[Node]) -> bool {
     let mut values = roots.iter().filter_map(|root| root.get("mimir"));
     values.any(|mimir| mimir.get("structuredConfig").is_some() && mimir.get("config").is_none())
 }
 
-/// The number of ingesters in values of a chart, if there are several, and where it stands.
+/// Returns the ingester replica count and its location, if the count is greater than 1.
 pub fn ingester_replicas(roots: &[Node]) -> Option<(u32, SourceSpan)> {
     let replicas = roots.iter().rev().find_map(|root| root.get("ingester")?.get("replicas"))?;
     let count = replicas.text()?.parse().ok()?;
     (count > 1).then_some((count, replicas.span))
 }
 
-/// The path of a key below another.
+/// Appends `key` to a dotted path.
 pub fn join(path: &str, key: &str) -> String {
     if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") }
 }
 
-/// Whether a path ends with these whole keys: `pattern_ingester` is no `ingester`.
+/// Returns whether `path` ends with `keys` at a key boundary. For example, `pattern_ingester` does
+/// not end with `ingester`.
 pub fn ends_with(path: &str, keys: &str) -> bool {
     path.strip_suffix(keys).is_some_and(|above| above.is_empty() || above.ends_with('.'))
 }
 
-/// Visits every entry with the path above it.
+/// Visits every entry with its parent path.
 pub fn walk<'v>(value: &'v Node, path: &str, depth: usize, visit: &mut dyn FnMut(&'v Pair, &str)) {
     if depth > MAX_DEPTH {
         return;

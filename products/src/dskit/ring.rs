@@ -1,6 +1,7 @@
-//! The ring's settings, which stand with the component: below `ingester.ring` (Mimir),
-//! `ingester.lifecycler` and its `ring` (Loki, Tempo, Cortex), as flags under two names. Each
-//! program has other defaults.
+//! Ingester ring settings and each application's defaults for them.
+//!
+//! Mimir keeps these settings under `ingester.ring`. Loki, Tempo and Cortex use
+//! `ingester.lifecycler` and its `ring`. The flag names differ in the same way.
 
 use wavetank_protocol::time::{MINUTE, SECOND};
 use wavetank_scenarios::ConfigValue::{self, Duration, Flag, Number};
@@ -13,8 +14,8 @@ use crate::{
 };
 use KeyMeaning::{Custom, Setting};
 
-/// Keys in YAML. The last makes Loki forget an instance whose last heartbeat is older than
-/// `heartbeat_timeout`.
+/// YAML keys for the ring. `autoforget_unhealthy` makes Loki forget an instance whose last
+/// heartbeat is older than `heartbeat_timeout`.
 pub const KEYS: &[Key] = &[
     ("num_tokens", Setting("tokens")),
     ("heartbeat_period heartbeat_timeout", SAME_NAME),
@@ -22,7 +23,7 @@ pub const KEYS: &[Key] = &[
     ("autoforget_unhealthy", Custom),
 ];
 
-/// The same as flags, Mimir's before those of the others.
+/// Ring flags. Each entry lists Mimir's name first.
 pub const FLAGS: &[Key] = &[
     ("ingester.ring.num-tokens ingester.num-tokens", Setting("tokens")),
     ("ingester.ring.heartbeat-period ingester.heartbeat-period", Setting("heartbeat_period")),
@@ -31,27 +32,27 @@ pub const FLAGS: &[Key] = &[
     ("ingester.autoforget-unhealthy", Custom),
 ];
 
-/// Whether a flag, given without its dashes, is the ring's.
+/// Returns whether `name`, without leading dashes, is a ring flag.
 pub fn is_flag(name: &str) -> bool {
     keys::each_key(FLAGS).any(|(known, _)| known == name)
 }
 
-/// The key at the top of a chart's values below which its program's settings stand.
+/// Returns the top-level Helm values key that contains the application's settings.
 pub fn chart_key(roots: &[Node]) -> Option<String> {
     let is_chart = |key: &&String| matches!(key.as_str(), "mimir" | "loki" | "pyroscope" | "tempo");
     roots.iter().flat_map(Node::pairs).map(|pair| &pair.key).find(is_chart).cloned()
 }
 
-/// Number of tokens of an instance if nobody sets it.
+/// Default number of tokens per instance.
 pub const DEFAULT_TOKENS: u32 = 128;
 const TOKENS: (&str, ConfigValue) = ("tokens", Number(DEFAULT_TOKENS as u64));
 
-/// The program that the files are for. Where they suggest several, the last of these counts.
+/// The application that the files configure. If several match, the last variant wins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Program {
     #[default]
     Mimir,
-    /// Values of Mimir's Helm chart, which adds settings of its own.
+    /// Mimir's Helm chart, which has its own defaults.
     MimirChart,
     /// Loki, Pyroscope.
     Loki,
@@ -60,7 +61,7 @@ enum Program {
 }
 
 impl Program {
-    /// The program whose chart has its values below a key.
+    /// Detects the application from a top-level Helm values key.
     fn of_chart(key: &str) -> Option<Self> {
         let charts = [
             ("mimir", Self::MimirChart),
@@ -68,13 +69,13 @@ impl Program {
             ("pyroscope", Self::Loki),
             ("tempo", Self::Tempo),
             ("cortex", Self::Cortex),
-            // Cortex's chart has the configuration itself below this key.
+            // The Cortex chart keeps the configuration directly under this key.
             ("config", Self::Cortex),
         ];
         charts.into_iter().find(|(chart, _)| key.starts_with(chart)).map(|(_, program)| program)
     }
 
-    /// The program that has a key below a path.
+    /// Detects the application from a config key and its parent path.
     fn of_key(path: &str, key: &str) -> Self {
         match key {
             "lifecycler" | "schema_config" | "pyroscopedb" | "self_profiling" => Self::Loki,
@@ -84,11 +85,11 @@ impl Program {
         }
     }
 
-    /// Its defaults that differ from the preset.
+    /// Returns the application's defaults that differ from the preset.
     const fn defaults(self) -> &'static [(&'static str, ConfigValue)] {
         match self {
             Self::Mimir => &[TOKENS],
-            // The heartbeats are these since version 5.3.0 of the chart (grafana/mimir#6860).
+            // The chart has used these heartbeat settings since 5.3.0 (grafana/mimir#6860).
             Self::MimirChart => &[
                 ("heartbeat_period", Duration(2 * MINUTE)),
                 ("heartbeat_timeout", Duration(10 * MINUTE)),
@@ -96,7 +97,7 @@ impl Program {
                 ("enable_compression", Flag(false)),
             ],
             Self::Loki => &[TOKENS, ("heartbeat_period", Duration(5 * SECOND))],
-            // It has a copy of dskit's older code (`pkg/ring/kv/memberlist`).
+            // Cortex has a copy of older dskit code (`pkg/ring/kv/memberlist`).
             Self::Cortex => &[
                 TOKENS,
                 ("heartbeat_period", Duration(5 * SECOND)),
@@ -117,21 +118,22 @@ impl Program {
     }
 }
 
-/// The ring as it was found.
+/// Ring data collected during an import.
 #[derive(Default)]
 pub struct Ring {
-    /// Where it is set that unhealthy instances are forgotten.
+    /// The key that enables forgetting unhealthy instances, and its location.
     auto_forget: Option<(String, SourceSpan)>,
     program: Program,
-    /// Loki's `common` block configures all rings, and has a heartbeat of its own.
+    /// Whether Loki's `common` block is present. It configures all rings and has a different
+    /// default heartbeat.
     has_common_block: bool,
-    /// There are settings of `blocks_storage`, which Mimir and Cortex have.
+    /// Whether `blocks_storage` is present, which indicates Mimir or Cortex.
     has_blocks_storage: bool,
 }
 
 impl Ring {
-    /// Reads what the files say of an ingester's ring; gives the paths to it. `owner` is the top
-    /// key above memberlist's settings, if they are not at the top themselves.
+    /// Reads the ingester ring settings and returns their paths. `owner` is the top-level key that
+    /// contains the memberlist settings, or empty if they are at the top level.
     pub fn read_yaml<'v>(
         &mut self,
         roots: &'v [Node],
@@ -160,7 +162,7 @@ impl Ring {
         for root in roots {
             walk(root, "", 0, &mut visit);
         }
-        // The ingester's own ring counts over the common one.
+        // The ingester's own ring overrides the common ring.
         found.sort_by_key(|(path, _)| !ends_with(path, "common.ring"));
         for (path, entry) in &found {
             self.read(entry, &format!("{path}."), KEYS, builder);
@@ -168,7 +170,7 @@ impl Ring {
         found.into_iter().map(|(path, _)| path).collect()
     }
 
-    /// Learns from a flag which program it is.
+    /// Detects the application from a flag name.
     pub fn infer_program_from_flag(&mut self, name: &str) {
         let program = match name.split_once('.') {
             Some(("memberlist", "host-port")) => Program::Tempo,
@@ -179,7 +181,7 @@ impl Ring {
         self.has_blocks_storage |= name.starts_with("blocks-storage.");
     }
 
-    /// Reads a key or a flag of a table.
+    /// Reads one key or flag using `table`.
     pub fn read(
         &mut self,
         entry: &Pair,
@@ -187,7 +189,7 @@ impl Ring {
         table: &[Key],
         builder: &mut ImportBuilder<'_>,
     ) {
-        // Only Mimir's flags are all called after the ring.
+        // Only Mimir prefixes all of these flags with `ingester.ring.`.
         if prefix == "-" && !entry.key.starts_with("ingester.ring.") {
             self.program = self.program.max(Program::Loki);
         }
@@ -208,11 +210,11 @@ impl Ring {
         );
     }
 
-    /// Sets the defaults of the program, once all is read.
+    /// Applies the detected application's defaults. Call this after reading all files.
     pub fn finish(self, builder: &mut ImportBuilder<'_>) {
         let program = match self.program {
             Program::Loki if self.has_blocks_storage => Program::Cortex,
-            // The heartbeat of Loki's common ring is Mimir's.
+            // Loki's common ring has the same default heartbeat as Mimir.
             Program::Loki if self.has_common_block => Program::Mimir,
             program => program,
         };

@@ -1,5 +1,5 @@
-//! What dskit's key-value store holds beside the ingesters' ring, which is other rings and the HA
-//! tracker, and whether that ring is in memberlist's store at all.
+//! Detects which key-value store the ingester ring uses, and what else is stored in memberlist:
+//! other rings and the HA tracker.
 
 use wavetank_scenarios::ConfigKey;
 
@@ -10,13 +10,14 @@ use crate::{
     source_files::{Node, Pair, SourceSpan},
 };
 
-/// Where the ingesters' ring stands; the others count over the first.
+/// Paths of the ingester ring. The later paths override the first.
 const RING_PLACES: [&str; 3] = ["common.ring", "ingester.ring", "ingester.lifecycler.ring"];
 
-/// Flags that name its store: Mimir's, and that of the others.
+/// Flags that select the ring's store, Mimir's first.
 const STORE_FLAGS: [&str; 2] = ["ingester.ring.store", "ring.store"];
 
-/// The HA tracker's time between updates, which Mimir 2.17 has moved. A tenant's own is not read.
+/// Keys for the HA tracker's update timeout, which moved in Mimir 2.17. Per-tenant overrides are
+/// not read.
 const HA_TIMEOUT_KEYS: [&str; 2] =
     ["ha_tracker.ha_tracker_update_timeout", "limits.ha_tracker_update_timeout"];
 const HA_TIMEOUT_FLAG: &str = "distributor.ha-tracker.update-timeout";
@@ -24,20 +25,20 @@ const HA_TIMEOUT_FLAG: &str = "distributor.ha-tracker.update-timeout";
 /// Stores that do not gossip.
 const OTHER_STORES: [&str; 3] = ["consul", "etcd", "inmemory"];
 
-/// Whether a flag, given without its dashes, is read here.
+/// Returns whether this module handles the flag `name`, given without leading dashes.
 pub fn is_flag(name: &str) -> bool {
     STORE_FLAGS.contains(&name) || name == HA_TIMEOUT_FLAG
 }
 
-/// The store of the ingesters' ring, as it was found.
+/// The ingester ring's store, as found during an import.
 #[derive(Default)]
 pub struct Store {
-    /// The key that names it, and its value.
+    /// The key that selects the store, and its value.
     named: Option<(String, Node)>,
 }
 
 impl Store {
-    /// Reads or notes rings and the HA tracker; gives the paths to them.
+    /// Reads ring and HA tracker entries and returns their paths.
     pub fn read_yaml<'v>(
         &mut self,
         roots: &'v [Node],
@@ -54,7 +55,7 @@ impl Store {
         entries.into_iter().map(|(path, _)| path).collect()
     }
 
-    /// Returns whether the entry has to do with gossip.
+    /// Reads one entry and returns whether it affects gossip.
     fn read_entry(&mut self, path: &str, entry: &Pair, builder: &mut ImportBuilder<'_>) -> bool {
         let Pair { key, key_span: at, value } = entry;
         let store = value.get("kvstore").and_then(|kvstore| kvstore.get("store"));
@@ -89,7 +90,7 @@ impl Store {
         true
     }
 
-    /// Reads a flag for which [`is_flag`] holds.
+    /// Reads a flag accepted by [`is_flag`].
     pub fn read_flag(&mut self, flag: &Pair, builder: &mut ImportBuilder<'_>) {
         let key = format!("-{}", flag.key);
         if flag.key == HA_TIMEOUT_FLAG {
@@ -99,12 +100,12 @@ impl Store {
         }
     }
 
-    /// Whether the files say that the ring gossips.
+    /// Returns whether the files explicitly select the memberlist store.
     pub fn is_memberlist(&self) -> bool {
         self.named.as_ref().is_some_and(|(_, store)| store.text() == Some("memberlist"))
     }
 
-    /// Notes a ring that is kept elsewhere, once all is read.
+    /// Adds a note if the ring uses another store. Call this after reading all files.
     pub fn finish(self, builder: &mut ImportBuilder<'_>) {
         if let Some((key, store)) = self.named.filter(|(_, store)| is_other_store(store)) {
             let text = "this store does not use gossip; the ring is simulated as if migrated to \
@@ -119,13 +120,13 @@ fn is_other_store(store: &Node) -> bool {
 }
 
 fn read_ha_timeout(key: &str, value: &Node, builder: &mut ImportBuilder<'_>) {
-    // The simulator takes no 0, which is no reason to refuse the file.
+    // The simulator does not support 0, but that should not fail the import.
     if matches!(value.text(), None | Some("0" | "0s")) {
         return;
     }
     let setting = ConfigKey::named("ha_update_timeout");
     builder.set_from(setting.name, key, value);
-    // What is exported leaves it as it is.
+    // Exports never change this setting.
     let time = setting.get(&builder.config).unwrap_or(setting.default());
     let _ = setting.set(&mut builder.defaults, time);
 }

@@ -1,8 +1,8 @@
-//! The Serf agent: JSON files, merged as the agent does.
+//! Serf agent import and export: JSON files, merged using the agent's rules.
 //!
-//! Of memberlist's settings only the profile can be chosen. The agent refuses to start with an
-//! unknown key, ignores zeros, and a file cannot switch off a boolean that an earlier one switched
-//! on (`cmd/serf/command/agent/config.go: DecodeConfig, MergeConfig`; serf 1.3).
+//! The profile is the agent's only memberlist setting. The agent rejects unknown keys and ignores
+//! zero values, and a later file cannot turn off a boolean that an earlier file turned on
+//! (`cmd/serf/command/agent/config.go: DecodeConfig, MergeConfig`; serf 1.3).
 
 mod write;
 
@@ -23,7 +23,7 @@ use KeyMeaning::{
 
 pub use write::export;
 
-/// The profiles, with the presets of the agent and of memberlist.
+/// Each profile's name, Serf preset and memberlist preset.
 pub const PROFILES: [(&str, &str, &str); 3] = [
     ("lan", "serf-lan", "memberlist-lan"),
     ("wan", "serf-wan", "memberlist-wan"),
@@ -57,10 +57,10 @@ pub const KEYS: &[Key] = &[
     ),
 ];
 
-/// For keys that the agent has but does not use.
+/// Note for keys that the agent parses but does not use.
 const IGNORED_KEY: &str = "has no effect; the agent parses this key but never uses it";
 
-/// See [`crate::import`]. The agent has one pool.
+/// Imports Serf agent configuration, which has a single pool. See [`crate::import`].
 pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let mut sources = SourceFiles::new(files);
     let trees: Vec<Node> =
@@ -83,7 +83,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
             };
         keys::read(&mut builder, tree.pairs(), "", KEYS, UnknownKeys::Refused, custom);
     }
-    // The agent sets this tag last, whatever `tags` and later files say.
+    // The agent sets this tag last, so it overrides `tags` in every file.
     tags.retain(|(name, _)| name != "role" || role.is_empty());
     tags.append(&mut role);
     if !tags.is_empty() {
@@ -96,7 +96,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     builder.finish()
 }
 
-/// Records that a file chose the profile; reports one that the agent does not have.
+/// Records the file that selected the profile, or reports an unknown profile.
 fn apply_profile(builder: &mut ImportBuilder<'_>, profile: &Node, known: bool, name: &str) {
     let NodeKind::Scalar { text, plain: false } = &profile.kind else {
         return builder.wrong_type("profile", profile, "a string");
@@ -110,7 +110,7 @@ fn apply_profile(builder: &mut ImportBuilder<'_>, profile: &Node, known: bool, n
     builder.set_profile_rule(&format!("profile {name}, {place}"));
 }
 
-/// Reads the keys that need more than the table; returns whether it has read the key.
+/// Reads keys that need special handling. Returns whether the key was handled.
 fn read_custom(
     builder: &mut ImportBuilder<'_>,
     key: &str,
@@ -140,7 +140,7 @@ fn read_custom(
             }
             _ => builder.wrong_type(key, value, "a map of strings"),
         },
-        // The agent's older way to say `tags: {role: ...}`.
+        // Legacy form of `tags: {role: ...}`.
         ("role", _) if value.text() == Some("") => {}
         ("role", _) => add_tag(builder, entry, "role", tags),
         (_, Setting(name)) => read_setting(builder, name, key, value),
@@ -191,12 +191,12 @@ fn add_tag(
         return builder.wrong_type(&format!("tags.{}", shorten(name)), &entry.value, "a string");
     };
     tags.retain(|(known, _)| known != name);
-    // Only the length of a secret matters, for the length of packets.
+    // Mask secrets. Only their length matters, because it affects packet sizes.
     let value = if is_secret(name) { "*".repeat(text.len()) } else { text.clone() };
     tags.push((name.to_owned(), value));
 }
 
-/// A text cut short, for messages.
+/// Truncates `text` for use in a message.
 fn shorten(text: &str) -> String {
     text.chars().filter(|c| !c.is_control()).take(40).collect()
 }

@@ -1,5 +1,5 @@
-//! Settings as the Serf agent's JSON, with no other keys than the agent's: it refuses to start with
-//! an unknown one.
+//! Exports settings as Serf agent JSON. Only known keys are written, because the agent rejects any
+//! others.
 
 use wavetank_protocol::{Config, time::SECOND};
 use wavetank_scenarios::{ConfigKey, ConfigValue};
@@ -13,7 +13,8 @@ use crate::{
     writers::{json, literal},
 };
 
-/// See [`crate::export`]. The profile is the one with the fewest settings that cannot be expressed.
+/// Exports Serf agent configuration, using the profile that leaves the fewest inexpressible
+/// settings. See [`crate::export`].
 pub fn export(
     _pool: Pool,
     config: &Config,
@@ -65,7 +66,7 @@ pub fn export(
 /// The path of the snapshot in an exported file.
 const SNAPSHOT: &str = "/var/lib/serf/snapshot";
 
-/// The settings to write if the agent's profile has the given preset.
+/// Returns the settings to export on top of `preset`.
 fn settings_over(config: &Config, preset: &str, always_written: &[&str]) -> ExportSettings {
     let key = |name: &str| key_of(KEYS, name);
     let mut settings = export_settings(config, preset_config(preset), key, why, always_written);
@@ -90,8 +91,8 @@ fn settings_over(config: &Config, preset: &str, always_written: &[&str]) -> Expo
     settings
 }
 
-/// If the agent has a key for a setting but ignores this value: the value in force instead, and
-/// why.
+/// Returns the effective value and the reason if the agent has a key for the setting but ignores
+/// the requested value.
 fn ignored_value(difference: &Difference, config: &Config) -> Option<(String, &'static str)> {
     let default = difference.default.to_string();
     match (difference.setting.name, difference.wanted) {
@@ -108,7 +109,7 @@ fn ignored_value(difference: &Difference, config: &Config) -> Option<(String, &'
     }
 }
 
-/// Why there is no key for a setting.
+/// Explains why the agent cannot express a setting.
 fn why(name: &str) -> String {
     match name {
         "enable_compression" => {

@@ -84,7 +84,7 @@ fn peer_count_rule() {
         assert_eq!(origin, Origin::Derived { rule: format!("max({count} peers / 2, 3)") });
     }
     let quirks = notes(&read(ALERTMANAGER, &peers(8)), NoteKind::Quirk);
-    assert!(quirks.contains("8 peers: gossip_nodes is half"), "{quirks}");
+    assert!(quirks.contains("gossip_nodes is 4, half of the 8 peers"), "{quirks}");
 }
 
 #[test]
@@ -115,11 +115,11 @@ fn peers_of_several_services_are_not_added_up() {
     let services = format!("services:\n{}{}{}{}", service(0), service(1), service(2), service(3));
     let imported = read(ALERTMANAGER, &services);
     assert_eq!((imported.nodes, imported.config.gossip_nodes), (4, 3));
-    assert!(!notes(&imported, NoteKind::Quirk).contains("other settings"));
+    assert!(!notes(&imported, NoteKind::Quirk).contains("settings differ"));
     let other = format!("{services}    - --cluster.gossip-interval=1s\n");
     let imported = read(ALERTMANAGER, &other);
     assert_eq!(imported.config.gossip_interval, 200 * MILLISECOND);
-    assert!(notes(&imported, NoteKind::Quirk).contains("other settings than at file:4"));
+    assert!(notes(&imported, NoteKind::Quirk).contains("settings differ from file:4"));
     let others = "services:\n  a: {command: [--cluster.peer=b, --cluster.peer=c]}\n  \
                   b: {command: [--cluster.peer=a, --cluster.peer=c]}\n  c: {command: [--cluster.peer=a]}\n";
     assert_eq!(read(ALERTMANAGER, others).nodes, 3);
@@ -204,13 +204,16 @@ fn alertmanager_yml_in_a_manifest_is_read() {
     assert_eq!(setting(&imported, "repeat_interval").0, "12h0m0s");
     let base64 = format!("{operator}---\nkind: Secret\ndata: {{alertmanager.yaml: cm91dGU6}}\n");
     let told = notes(&read(ALERTMANAGER, &base64), NoteKind::UnreadSource);
-    assert!(told.starts_with("5: alertmanager.yaml: in base64"), "{told}");
+    assert!(
+        told.starts_with("5: alertmanager.yaml: skipped because it is base64-encoded"),
+        "{told}"
+    );
 }
 
 #[test]
 fn a_group_interval_of_0_is_refused() {
     let text = "route:\n  group_wait: 1s\n  group_interval: 0s\n";
-    let wanted = "f:3:19: route.group_interval: it must be more than 0 | out of range";
+    let wanted = "f:3:19: route.group_interval: expected a duration greater than 0 | out of range";
     assert_eq!(problems(ALERTMANAGER, &[("f", text)]), wanted);
 }
 
@@ -221,10 +224,10 @@ fn gossip_nodes_above_three_needs_more_peers() {
     assert_eq!(refused.len(), 1);
     let Inexpressible { name, instead, why, .. } = &refused[0];
     assert_eq!((name.as_str(), instead.as_str()), ("gossip_nodes", "3"));
-    assert!(why.contains("name 10 or 11 of them with `--cluster.peer`"), "{why}");
+    assert!(why.contains("list 10 or 11 peers with `--cluster.peer`"), "{why}");
     let fewer = config.with(|c| c.gossip_nodes = 2);
     assert!(
-        refusals(ALERTMANAGER, &fewer, Form::ProductDefault)[0].why.contains("never fewer than 3")
+        refusals(ALERTMANAGER, &fewer, Form::ProductDefault)[0].why.contains("with a minimum of 3")
     );
 }
 
@@ -251,7 +254,7 @@ fn an_empty_listen_address_is_no_cluster() {
     ] {
         let said = problems(ALERTMANAGER, &[("f", text)]);
         assert!(
-            said.contains("forms no cluster") && said.contains("0.0.0.0:9094"),
+            said.contains("an empty address disables clustering") && said.contains("0.0.0.0:9094"),
             "{text}: {said}"
         );
     }
@@ -287,11 +290,11 @@ fn operator_fields_become_flags() {
     let unknown = notes(&imported, NoteKind::Unknown);
     assert!(unknown.lines().count() == 1 && unknown.starts_with("6: "), "{unknown}");
     let one = "kind: Alertmanager\nspec: {replicas: 1}\n";
-    assert!(problems(ALERTMANAGER, &[("f", one)]).contains("turns clustering off"));
+    assert!(problems(ALERTMANAGER, &[("f", one)]).contains("the operator disables clustering"));
     let forced = "kind: Alertmanager\nspec: {replicas: 1, forceEnableClusterMode: true}\n";
     assert_eq!(read(ALERTMANAGER, forced).config.gossip_nodes, 3);
     let usual = "kind: Alertmanager\nspec: {retention: 1h}\n";
-    assert!(problems(ALERTMANAGER, &[("f", usual)]).contains("turns clustering off"));
+    assert!(problems(ALERTMANAGER, &[("f", usual)]).contains("the operator disables clustering"));
 }
 
 #[test]
@@ -320,7 +323,7 @@ fn empty_fields_in_values_of_the_chart_count_for_nothing() {
     let imported = read(ALERTMANAGER, text);
     assert_eq!(imported.config.gossip_interval, 200 * MILLISECOND);
     assert_eq!(imported.cluster, []);
-    assert!(notes(&imported, NoteKind::Quirk).contains("labels packets NAMESPACE/NAME"));
+    assert!(notes(&imported, NoteKind::Quirk).contains("labels packets with NAMESPACE/NAME"));
 }
 
 #[test]
@@ -379,36 +382,39 @@ fn what_cannot_be_read_says_where_and_what_to_write() {
     for (text, wanted) in [
         (
             "alertmanager \\\n --cluster.gossip-interval=200",
-            "f:2:2: --cluster.gossip-interval: a bare number is no duration: it needs a unit | write `200s` or `200ms`",
+            "f:2:2: --cluster.gossip-interval: duration is missing a unit | write `200s` or \
+             `200ms`",
         ),
         (
             "--cluster.probe-interval=1s\n--cluster.probe-interval=2s",
-            "f:2:1: --cluster.probe-interval: given twice, which Alertmanager refuses | line 1 has it already: \
-             keep one",
+            "f:2:1: --cluster.probe-interval: Alertmanager rejects duplicate flags | already set \
+             at line 1",
         ),
         (
             "--cluster.peer",
-            "f:1:1: the flag `--cluster.peer` has no value | write `--cluster.peer=VALUE`",
+            "f:1:1: flag `--cluster.peer` requires a value | use `--cluster.peer=VALUE`",
         ),
         (
             "args:\n  - --cluster.peer a:9094",
-            "f:2:5: an item of a list is one argument: alertmanager finds no flag with a blank in its name | \
-             write `--cluster.peer=VALUE`",
+            "f:2:5: a list item is a single argument, so alertmanager treats the space as part \
+             of the flag name | use `--cluster.peer=VALUE`",
         ),
         (
             "--cluster.tcp-timeout=$TIMEOUT",
-            "f:1:1: --cluster.tcp-timeout: the value is a variable, which nobody has expanded | write the value \
-             | run the file through `envsubst`, or write the value itself",
+            "f:1:1: --cluster.tcp-timeout: the value is an unexpanded variable | expected a \
+             literal value | run the file through `envsubst`, or replace the variable with its \
+             value",
         ),
         (
             "route:\n  receiver: ops\nreceivers:\n  - name: ops\n",
-            "f:1:1: no flag in this file: `alertmanager.yml` has no say in gossip | here | give the command line \
-             with its `--cluster.` flags, the unit file or the manifest that holds it, or the operator's `kind: \
-             Alertmanager`; of a chart's values what `helm template` renders",
+            "f:1:1: no flags found; `alertmanager.yml` does not configure gossip | here | pass a \
+             command line, systemd unit or manifest with `--cluster.*` flags, or a `kind: \
+             Alertmanager` resource; for a Helm chart, pass the output of `helm template`",
         ),
         (
             "kind: Alertmanager\nspec:\n  replicas: some\n",
-            "f:3:13: spec.replicas: expected a number up to 1000, found a word | write a number up to 1000",
+            "f:3:13: spec.replicas: expected a number up to 1000, found an unquoted string | use \
+             a number up to 1000",
         ),
     ] {
         assert_eq!(problems(ALERTMANAGER, &[("f", text)]), wanted, "{text}");

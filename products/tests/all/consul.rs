@@ -53,10 +53,10 @@ fn the_wan_pool_gossips_to_three() {
     let default = read_wan("datacenter = \"a\"");
     assert_eq!(default.config.gossip_nodes, 3);
     assert_eq!(setting(&default, "gossip_nodes").1, Origin::Product);
-    assert!(notes(&default, NoteKind::Quirk).contains("3 targets, not the documented 4"));
+    assert!(notes(&default, NoteKind::Quirk).contains("defaults to 3, not the documented 4"));
     let set = read_wan("gossip_wan { gossip_nodes = 4 }");
     assert_eq!(set.config.gossip_nodes, 4);
-    assert!(!notes(&set, NoteKind::Quirk).contains("3 targets"), "the file sets it");
+    assert!(!notes(&set, NoteKind::Quirk).contains("defaults to 3"), "the file sets it");
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn each_pool_reads_its_own_block() {
     let hours = |i: &Imported| i.config.serf.map(|s| s.reconnect_timeout / HOUR);
     assert_eq!((lan.config.suspicion_mult, hours(&lan)), (5, Some(10)));
     assert_eq!((wan.config.suspicion_mult, hours(&wan)), (7, Some(20)));
-    assert!(notes(&lan, NoteKind::NotModelled).contains("of the other pool"));
+    assert!(notes(&lan, NoteKind::NotModelled).contains("applies to the other gossip pool"));
 }
 
 #[test]
@@ -94,9 +94,9 @@ fn members_that_left_are_kept_for_a_day_whatever_reconnect_timeout_says() {
     let imported = read(CONSUL, "reconnect_timeout = \"200h\"");
     let serf = imported.config.serf.unwrap_or(wavetank_protocol::serf::Config::library());
     assert_eq!((serf.reconnect_timeout, serf.tombstone_timeout), (200 * HOUR, 24 * HOUR));
-    assert!(notes(&imported, NoteKind::Quirk).contains("kept for 24h"));
+    assert!(notes(&imported, NoteKind::Quirk).contains("kept for Serf's default of 24h"));
     let short = read(CONSUL, "reconnect_timeout = \"1h\"");
-    assert!(notes(&short, NoteKind::Quirk).contains("least value is 8h"));
+    assert!(notes(&short, NoteKind::Quirk).contains("minimum is 8h"));
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn servers_do_not_vote_about_their_names() {
 fn agents_gossip_with_coordinates_whatever_the_file_says() {
     let imported = read(CONSUL, "disable_coordinates = true");
     assert_eq!(imported.config, preset("consul-lan"));
-    assert!(notes(&imported, NoteKind::NotModelled).contains("acks carry them"));
+    assert!(notes(&imported, NoteKind::NotModelled).contains("acks still carry them"));
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn a_reconnect_timeout_of_zero_is_the_default() {
     let files = [("a", "reconnect_timeout = \"9h\""), ("b", "reconnect_timeout = \"0s\"")];
     let imported = read_all(CONSUL, &files);
     assert_eq!(setting(&imported, "reconnect_timeout"), ("72h0m0s".to_owned(), Origin::Product));
-    assert!(notes(&imported, NoteKind::Quirk).contains("the default holds: 72h0m0s"));
+    assert!(notes(&imported, NoteKind::Quirk).contains("uses the default: 72h0m0s"));
     let mut wanted = preset("consul-lan");
     wanted.serf =
         wanted.serf.map(|s| wavetank_protocol::serf::Config { reconnect_timeout: 0, ..s });
@@ -157,7 +157,7 @@ fn extra_config_of_the_chart_is_read_in_place() {
     assert_eq!(setting(&lan, "suspicion_mult"), ("6".to_owned(), at(20)));
     assert_eq!(setting(&lan, "reconnect_timeout"), ("48h0m0s".to_owned(), at(14)));
     assert!(
-        lan.config.encryption.is_some() && notes(&lan, NoteKind::Quirk).contains("mixed fleet")
+        lan.config.encryption.is_some() && notes(&lan, NoteKind::Quirk).contains("mixed settings")
     );
     let irrelevant = notes(&lan, NoteKind::Irrelevant);
     for section in ["global", "server", "client"] {
@@ -172,8 +172,8 @@ fn extra_config_of_the_chart_is_read_in_place() {
             "client:\n  extraConfig: |\n    {\"gossip_lan\": {\"gossip_node\": 1}}",
             "file:3:21: gossip_lan.gossip_node",
         ),
-        ("client:\n  extraConfig: \"{\\\"a\\\": 1}\"", "write `extraConfig: |`"),
-        ("client:\n  extraConfig: {a: 1}", "expected JSON in a block text"),
+        ("client:\n  extraConfig: \"{\\\"a\\\": 1}\"", "use `extraConfig: |`"),
+        ("client:\n  extraConfig: {a: 1}", "expected JSON in a block scalar"),
     ] {
         let found = problems(CONSUL, &[("file", text)]);
         assert!(found.contains(says), "{text}: {found}");
@@ -199,7 +199,7 @@ fn manifests_and_compose_files_are_read() {
     let origin = Origin::File { file: "server.json".to_owned(), line: 1 };
     assert_eq!(setting(&read_all(CONSUL, &[("a.yaml", map)]), "suspicion_mult").1, origin);
     let nothing = problems(CONSUL, &[("a.yaml", "kind: Service\n")]);
-    assert!(nothing.contains("nothing here configures an agent"), "{nothing}");
+    assert!(nothing.contains("no Consul agent configuration found"), "{nothing}");
 }
 
 #[test]
@@ -257,9 +257,12 @@ fn every_key_is_accounted_for() {
 fn an_unknown_key_of_a_gossip_block_is_refused() {
     for (text, says) in [
         ("gossip_lan { gossip_node = 4 }", "did you mean `gossip_nodes`?"),
-        ("gossip_lan { suspicion_max_timeout_mult = 4 }", "the product has no such key"),
+        (
+            "gossip_lan { suspicion_max_timeout_mult = 4 }",
+            "unknown key; the product would fail to start",
+        ),
         ("gossip_wan { push_pull_interval = \"1m\" }", "file:1:14: gossip_wan.push_pull_interval"),
-        ("gossip_lan { }\ngossip_lan { }", "file:2:1: gossip_lan: the block is given twice"),
+        ("gossip_lan { }\ngossip_lan { }", "file:2:1: gossip_lan: duplicate block"),
         ("gossip_lan = 4", "expected a block, found a number"),
     ] {
         let found = problems(CONSUL, &[("file", text)]);
@@ -272,20 +275,17 @@ fn values_of_the_wrong_type_are_refused() {
     for (text, says) in [
         (
             "gossip_lan { gossip_interval = 500 }",
-            "1:32: gossip_lan.gossip_interval: expected a duration in quotation marks",
+            "1:32: gossip_lan.gossip_interval: expected a quoted duration",
         ),
-        ("gossip_lan { gossip_interval = \"500\" }", "a bare number is no duration"),
-        ("gossip_lan { gossip_interval = \"1d\" }", "`d` is no unit of time"),
+        ("gossip_lan { gossip_interval = \"500\" }", "duration is missing a unit"),
+        ("gossip_lan { gossip_interval = \"1d\" }", "unknown time unit `d`"),
         ("gossip_lan { gossip_interval = \"1m 30s\" }", "write `1m30s`"),
-        (
-            "gossip_lan { gossip_nodes = \"4\" }",
-            "expected a whole number without quotation marks, found a string",
-        ),
-        ("gossip_lan { gossip_nodes = 4.5 }", "expected a whole number"),
-        ("gossip_lan { gossip_nodes = -1 }", "expected a whole number"),
-        ("gossip_lan { gossip_nodes = 100000 }", "the simulator takes 0 to 1000"),
-        ("rejoin_after_leave = \"yes\"", "expected true or false"),
-        ("reconnect_timeout = 72", "expected a duration in quotation marks"),
+        ("gossip_lan { gossip_nodes = \"4\" }", "expected an unquoted integer, found a string"),
+        ("gossip_lan { gossip_nodes = 4.5 }", "expected an integer"),
+        ("gossip_lan { gossip_nodes = -1 }", "expected an integer"),
+        ("gossip_lan { gossip_nodes = 100000 }", "expected a number from 0 to 1000"),
+        ("rejoin_after_leave = \"yes\"", "expected unquoted true or false"),
+        ("reconnect_timeout = 72", "expected a quoted duration"),
     ] {
         let found = problems(CONSUL, &[("file", text)]);
         assert!(found.contains(says), "{text}: {found}");
@@ -295,23 +295,23 @@ fn values_of_the_wrong_type_are_refused() {
 #[test]
 fn bad_hcl_says_where_and_what_to_do() {
     for (text, says) in [
-        ("a = 1\nb {\n", "file:2:3: not HCL: a `{` without its `}`"),
-        ("a = 1\n}", "file:2:1: not HCL: a `}` without its `{`"),
-        ("a = [1 2]", "items of a list without a comma | add `,`"),
-        ("a = [1, 2", "file:1:5: not HCL: a `[` without its `]`"),
-        ("a = \"x\nb = 2", "file:1:5: not HCL: a string without its end"),
-        ("a = yes", "a bare word as a value"),
-        ("a = 500ms", "not a number | write it in quotation marks"),
-        ("a: 1", "write `=`"),
-        ("a\n", "a key without a value"),
-        ("a = <<EOF\nx\n", "write `EOF` alone on a line"),
-        ("a = \"\\q\"", "an unknown escape"),
-        ("/* x", "a comment without an end"),
-        ("= 3", "a key was expected"),
-        ("{\"a\": 1,}", "not JSON: a key was expected"),
-        ("{\"a\": 1} x", "something after the end"),
-        ("{\n// why\n}", "file:2:1: not JSON: a comment"),
-        ("{\"a\": 01}", "not a number"),
+        ("a = 1\nb {\n", "file:2:3: invalid HCL: unclosed `{`"),
+        ("a = 1\n}", "file:2:1: invalid HCL: unmatched `}`"),
+        ("a = [1 2]", "expected `,` between list items | add `,`"),
+        ("a = [1, 2", "file:1:5: invalid HCL: unclosed `[`"),
+        ("a = \"x\nb = 2", "file:1:5: invalid HCL: unterminated string"),
+        ("a = yes", "unquoted string"),
+        ("a = 500ms", "invalid number | add quotes"),
+        ("a: 1", "use `=`"),
+        ("a\n", "missing value"),
+        ("a = <<EOF\nx\n", "add `EOF` on its own line"),
+        ("a = \"\\q\"", "unknown escape sequence"),
+        ("/* x", "unterminated comment"),
+        ("= 3", "expected a key"),
+        ("{\"a\": 1,}", "invalid JSON: expected a key"),
+        ("{\"a\": 1} x", "unexpected trailing characters"),
+        ("{\n// why\n}", "file:2:1: invalid JSON: comments are not allowed"),
+        ("{\"a\": 01}", "invalid number"),
     ] {
         let found = problems(CONSUL, &[("file", text)]);
         assert!(found.contains(says), "{text}: {found}");
@@ -323,7 +323,7 @@ fn bad_hcl_says_where_and_what_to_do() {
         "{\"a\":".repeat(5000),
         "a ".repeat(5000),
     ] {
-        assert!(problems(CONSUL, &[("file", &deep)]).contains("not "), "{}", &deep[..8]);
+        assert!(problems(CONSUL, &[("file", &deep)]).contains("invalid "), "{}", &deep[..8]);
     }
 }
 

@@ -58,7 +58,7 @@ fn nothing_else_has_a_key() {
         c.udp_buffer_size = 1 << 20;
         c.gossip_nodes = 3;
     });
-    assert!(refusals(DOCKER, &wide, Form::ProductDefault)[0].why.contains("at most 65535"));
+    assert!(refusals(DOCKER, &wide, Form::ProductDefault)[0].why.contains("cannot exceed 65535"));
 }
 
 #[test]
@@ -93,32 +93,34 @@ fn what_cannot_be_read_says_where_and_what_to_write() {
     for (texts, wanted) in [
         (
             vec![("f", "{\n  \"network-control-plane-mtu\": \"1500\"\n}")],
-            "f:2:32: network-control-plane-mtu: expected a whole number of bytes such as 1500, found a string | \
-             write a whole number of bytes such as 1500",
+            "f:2:32: network-control-plane-mtu: expected a byte count such as 1500, found a \
+             string | use a byte count such as 1500",
         ),
         (
             vec![("f", "debug: true\n")],
-            "f:1:1: no JSON and no flag of Docker | here | give `daemon.json`, or the command line of `dockerd`",
+            "f:1:1: no Docker JSON config or flags found | here | pass `daemon.json` or the \
+             `dockerd` command line",
         ),
         (
             vec![("f", "{\"network-control-plane-mtu\": 500}")],
-            "f:1:31: network-control-plane-mtu: 500 bytes; the simulator takes 612 to 65535 | out of range | the \
-             control plane runs over UDP: 1500 is Ethernet's, 9000 that of jumbo frames",
+            "f:1:31: network-control-plane-mtu: expected 612 to 65535 bytes, found 500 | out of \
+             range | the control plane uses UDP; typical values are 1500 (Ethernet) and 9000 \
+             (jumbo frames)",
         ),
         (
             vec![("daemon.json", in_file), ("flags", "--network-control-plane-mtu=9000")],
-            "flags:1:1: --network-control-plane-mtu: given as a flag and in the file, with which Docker does not \
-             start | daemon.json has it too: keep one",
+            "flags:1:1: --network-control-plane-mtu: Docker does not start if this is set both \
+             as a flag and in the config file | also set in daemon.json",
         ),
         (
             vec![("f", "dockerd --network-control-plane-mtu")],
-            "f:1:9: the flag `--network-control-plane-mtu` has no value | write \
+            "f:1:9: flag `--network-control-plane-mtu` requires a value | use \
              `--network-control-plane-mtu=VALUE`",
         ),
     ] {
         assert_eq!(problems(DOCKER, &texts), wanted, "{texts:?}");
     }
-    assert!(problems(DOCKER, &[("f", "{\"mtu\": 1,}")]).starts_with("f:1:11: not JSON"));
+    assert!(problems(DOCKER, &[("f", "{\"mtu\": 1,}")]).starts_with("f:1:11: invalid JSON"));
 }
 
 proptest! {

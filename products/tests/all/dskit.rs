@@ -226,9 +226,12 @@ fn other_rings_and_the_ha_tracker_have_to_do_with_gossip() {
                 ha_tracker_update_timeout: 30s\n    kvstore: {store: memberlist}\nstore_gateway:\n  \
                 sharding_ring: {heartbeat_period: 9s}\nruler:\n  ring: {kvstore: {store: etcd}}\n";
     let imported = read(DSKIT, text);
-    assert_eq!(notes(&imported, NoteKind::Irrelevant), "9: ruler: has nothing to do with gossip");
+    assert_eq!(notes(&imported, NoteKind::Irrelevant), "9: ruler: does not affect gossip");
     let rings = notes(&imported, NoteKind::NotModelled);
-    assert!(rings.starts_with("8: store_gateway.sharding_ring: another ring"), "{rings}");
+    assert!(
+        rings.starts_with("8: store_gateway.sharding_ring: this ring adds gossip traffic"),
+        "{rings}"
+    );
     let quirks = notes(&imported, NoteKind::Quirk);
     assert!(
         quirks.starts_with("3: distributor.ha_tracker: ") && quirks.contains("ha_pairs"),
@@ -265,7 +268,7 @@ fn a_ring_in_another_store_is_told_of() {
         let imported =
             read_all(DSKIT, &[("file", &format!("memberlist: {{}}\n{text}")), ("flags", flags)]);
         let quirks = notes(&imported, NoteKind::Quirk);
-        assert_eq!(quirks.contains("does not travel by gossip"), is_told, "{text} {flags}");
+        assert_eq!(quirks.contains("does not use gossip"), is_told, "{text} {flags}");
     }
 }
 
@@ -331,7 +334,7 @@ fn each_program_has_defaults_of_its_own() {
         assert_eq!(config.enable_compression, compression, "{text}");
     }
     let never = "memberlist: {}\ningester: {ring: {heartbeat_period: 0}}";
-    assert!(problems(DSKIT, &[("f", never)]).contains("it must be more than 0"));
+    assert!(problems(DSKIT, &[("f", never)]).contains("expected a duration greater than 0"));
 }
 
 #[test]
@@ -344,7 +347,7 @@ fn the_version_of_mimirs_chart_is_named_where_it_decides() {
     };
     assert!(
         told("{}").contains(
-            "5.3.0 or newer, which sets heartbeat_period 2m0s and heartbeat_timeout 10m0s;"
+            "5.3.0 or later, which sets heartbeat_period 2m0s and heartbeat_timeout 10m0s;"
         )
     );
     assert!(told("{heartbeat_period: 9s}").contains("which sets heartbeat_timeout 10m0s;"));
@@ -392,7 +395,7 @@ fn the_rest_of_the_file_is_named() {
     let text = "server: {}\nlimits:\n  a: 1\nmemberlist:\n  gossip_nodes: 4\n  gosip_interval: 1s\nstorage: {}\n";
     let imported = read(DSKIT, text);
     let said = notes(&imported, NoteKind::Irrelevant);
-    let keys = said.lines().filter_map(|note| note.strip_suffix(": has nothing to do with gossip"));
+    let keys = said.lines().filter_map(|note| note.strip_suffix(": does not affect gossip"));
     assert_eq!(keys.collect::<Vec<_>>(), ["1: server", "2: limits", "7: storage"]);
     let unknown = notes(&imported, NoteKind::Unknown);
     assert_eq!(unknown.lines().count(), 1);
@@ -418,42 +421,50 @@ fn what_cannot_be_read_says_where_and_what_to_write() {
     for (text, wanted) in [
         (
             "memberlist:\n  gossip_interval: 200\n",
-            "f:2:20: memberlist.gossip_interval: a bare number is no duration: it needs a unit | write `200s` or `200ms`",
+            "f:2:20: memberlist.gossip_interval: duration is missing a unit | write `200s` or \
+             `200ms`",
         ),
         (
             "memberlist:\n  gossip_nodes: [1]\n",
-            "f:2:17: memberlist.gossip_nodes: expected a single value, found a list | write a single value",
+            "f:2:17: memberlist.gossip_nodes: expected a single value, found a list | use a \
+             single value",
         ),
         (
             "memberlist:\n  gossip_interval: ${EVERY}\n",
-            "f:2:20: memberlist.gossip_interval: the value is a variable, which nobody has expanded | write the \
-             value | run the file through `envsubst`, or write the value itself",
+            "f:2:20: memberlist.gossip_interval: the value is an unexpanded variable | expected \
+             a literal value | run the file through `envsubst`, or replace the variable with its \
+             value",
         ),
         (
             "memberlist: 3\n",
-            "f:1:13: memberlist: expected a map of settings, found a number | write a map of settings",
+            "f:1:13: memberlist: expected a map of settings, found a number | use a map of \
+             settings",
         ),
         (
             "config: |\n  memberlist:\n    gossip_nodes: {{ .Values.nodes }}\n",
-            "f:2:3: the `memberlist:` block is in a template, which nobody has rendered | here it begins | render it \
-             first (`helm template`, consul-template, ansible, terraform) and import what comes out",
+            "f:2:3: the `memberlist:` block is inside an unrendered template | template starts \
+             here | render the template first (`helm template`, consul-template, Ansible, \
+             Terraform) and import the output",
         ),
         (
             "memberlist:\n  service:\n    annotations: {}\n",
-            "f:1:1: nothing here sets memberlist: no `memberlist:` block with settings, no `-memberlist.` flag |  | the \
-             defaults are `wavetank run --preset dskit`; a chart's own are in what `helm template` renders",
+            "f:1:1: no memberlist settings found: expected a non-empty `memberlist:` block or \
+             `-memberlist.*` flags |  | to simulate the defaults, run `wavetank run --preset \
+             dskit`; for a Helm chart, import the output of `helm template`",
         ),
         (
             "memberlist:\n  gossip_nodes: 3\n  gossip_nodes: 4\n",
-            "f:3:3: `gossip_nodes` is given twice | first on line 2 | remove one of the two",
+            "f:3:3: duplicate key `gossip_nodes` | first set on line 2 | remove one of them",
         ),
         (
             "-memberlist.gossip-nodes=2000",
-            "f:1:1: -memberlist.gossip-nodes: the simulator takes 0 to 1000, not 2000 | out of range",
+            "f:1:1: -memberlist.gossip-nodes: expected a number from 0 to 1000, found 2000 | out \
+             of range",
         ),
         (
             "mimir -target=all \\\n  -memberlist.gossip-nodes",
-            "f:2:3: the flag `-memberlist.gossip-nodes` has no value | write `-memberlist.gossip-nodes=VALUE`",
+            "f:2:3: flag `-memberlist.gossip-nodes` requires a value | use \
+             `-memberlist.gossip-nodes=VALUE`",
         ),
     ] {
         assert_eq!(problems(DSKIT, &[("f", text)]), wanted, "{text}");
@@ -563,9 +574,11 @@ fn values_of_charts_are_read_where_they_stand() {
         read(DSKIT, "tempo: {memberlist: {appProtocol: tcp}}\nmemberlist: {gossip_nodes: 2}\n");
     assert_eq!(service.config.gossip_nodes, 2);
     let one = read(DSKIT, "ingester:\n  extraArgs: {memberlist.gossip-nodes: 7}\n");
-    assert!(notes(&one, NoteKind::Quirk).contains("these members alone (`ingester.extraArgs`)"));
+    assert!(notes(&one, NoteKind::Quirk).contains("for one component (`ingester.extraArgs`)"));
     let text = "loki: {memberlistConfig: {gossip_nodes: 4}}\nconfig: |\n  {{ x }}\n  memberlist:\n    gossip_nodes: 9\n";
-    assert!(notes(&read(DSKIT, text), NoteKind::Quirk).contains("which is not read"));
+    assert!(
+        notes(&read(DSKIT, text), NoteKind::Quirk).contains("skipped another `memberlist:` block")
+    );
 }
 
 #[test]
@@ -636,7 +649,7 @@ fn a_ring_may_gossip_without_any_setting_of_memberlist() {
         "ingester: {ring: {kvstore: {store: consul}}}",
         "mimir: {config: 'target: all', structuredConfig: {}}",
     ] {
-        assert!(problems(DSKIT, &[("f", text)]).contains("nothing here sets memberlist"), "{text}");
+        assert!(problems(DSKIT, &[("f", text)]).contains("no memberlist settings found"), "{text}");
     }
 }
 
@@ -648,7 +661,10 @@ fn applications_in_one_file_are_not_mixed() {
     let alone = "mimir: {structuredConfig: {memberlist: {gossip_nodes: 6}}}\n";
     assert_eq!(imported.config, read(DSKIT, alone).config);
     let quirks = notes(&imported, NoteKind::Quirk);
-    assert!(quirks.contains("of another application (`loki.structuredConfig`)"), "{quirks}");
+    assert!(
+        quirks.contains("belongs to another application (`loki.structuredConfig`)"),
+        "{quirks}"
+    );
     let text = "loki: {memberlistConfig: {gossip_nodes: 6}}\nloki-canary: {memberlistConfig: {gossip_nodes: 9}}\n";
     assert_eq!(read(DSKIT, text).config.gossip_nodes, 6);
 }
@@ -658,15 +674,21 @@ fn applications_in_one_file_are_not_mixed() {
 fn notes_agree_with_the_settings() {
     let told = |text: &str| notes(&read(DSKIT, text), NoteKind::Quirk);
     let none = told("memberlist: {}");
-    assert!(none.contains("fixes probe_interval 5s, probe_timeout 2s and suspicion_mult 4: three members suspect for at \
-                           least 20s"), "{none}");
+    assert!(
+        none.contains(
+            "hardcodes probe_interval 5s, probe_timeout 2s and suspicion_mult 4, so the suspicion \
+        timeout in a 3-node cluster is at least 20s"
+        ),
+        "{none}"
+    );
     let one = told("memberlist: {probe_interval: 1s}");
     assert!(
-        !one.contains("5s") && one.contains("fixes probe_timeout 2s and suspicion_mult 4"),
+        !one.contains("5s") && one.contains("hardcodes probe_timeout 2s and suspicion_mult 4"),
         "{one}"
     );
     assert!(
-        one.contains("at least 4s") && one.contains("released versions refuse this key"),
+        one.contains("at least 4s")
+            && one.contains("released versions fail to start with this key"),
         "{one}"
     );
 }

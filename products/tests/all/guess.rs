@@ -21,12 +21,13 @@ fn a_word_that_only_one_product_has_decides() {
 #[test]
 fn an_ambiguous_file_names_the_candidates_and_an_unknown_one_is_reported() {
     let tie = guessed("datacenter = \"a\"").err().unwrap_or_default();
-    assert!(tie.contains("consul (`datacenter`) or to nomad (`datacenter`)"), "{tie}");
+    assert!(tie.contains("consul (`datacenter`) or nomad (`datacenter`)"), "{tie}");
     let file = File { name: "x.conf", text: "hello = 1" };
     let problems = import(&[file], None, Pool::Lan).err().unwrap_or_default();
     let shown = problems.to_string();
     assert!(
-        shown.contains("nothing in x.conf says") && shown.contains("--product consul"),
+        shown.contains("cannot detect the product from x.conf")
+            && shown.contains("--product consul"),
         "{shown}"
     );
 }
@@ -78,7 +79,7 @@ fn a_failed_guess_points_at_a_line_and_shows_no_secret() {
         (text, "x.hcl:4:1", "datacenter = \"a\""),
         ("hello = 1", "x.hcl:1:1", "***** = 1"),
         ("\nmy_token = \"abc\"", "x.hcl:2:1", "my_token = "),
-        ("", "x.hcl", "nothing in x.hcl says"),
+        ("", "x.hcl", "cannot detect the product from x.hcl"),
     ] {
         let problems = import(&[File { name: "x.hcl", text }], None, Pool::Lan).err();
         let told = problems.unwrap_or_default().to_string();

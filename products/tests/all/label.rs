@@ -40,7 +40,7 @@ fn a_label_comes_back_in_every_syntax_that_has_one() {
         }
         // Without the text of the label, a note says that it is missing.
         let written = kit::write(product, &imported.config, form);
-        assert!(written.notes[0].contains("the cluster label is not written"), "{written:?}");
+        assert!(written.notes[0].contains("the cluster label is not exported"), "{written:?}");
     }
 }
 
@@ -48,6 +48,6 @@ fn a_label_comes_back_in_every_syntax_that_has_one() {
 fn a_label_that_is_too_long_is_refused() {
     let text = |bytes| format!("memberlist:\n  cluster_label: {}\n", "x".repeat(bytes));
     assert_eq!(read(Product::Dskit, &text(255)).config.label.len, 255);
-    let wanted = "f:2:18: memberlist.cluster_label: a label has at most 255 bytes | 256 bytes";
+    let wanted = "f:2:18: memberlist.cluster_label: a label cannot exceed 255 bytes | 256 bytes";
     assert_eq!(kit::problems(Product::Dskit, &[("f", &text(256))]), wanted);
 }

@@ -167,28 +167,29 @@ fn what_cannot_be_read_says_where_and_what_to_write() {
     for (text, wanted) in [
         (
             "package main\n",
-            "f:1:1: only JSON with the fields of `memberlist.Config` is read |  | name settings on \
-             the command line, as in `--preset memberlist-lan --set gossip_interval=500ms`, or write them as JSON, as \
-             in `{\"GossipInterval\": \"500ms\"}`",
+            "f:1:1: expected JSON with `memberlist.Config` fields |  | pass settings on the \
+             command line (`--preset memberlist-lan --set gossip_interval=500ms`) or as JSON \
+             (`{\"GossipInterval\": \"500ms\"}`)",
         ),
         (
             "{\"ReconnectTimeout\": 1, \"MemberlistConfig\": {}}",
-            "f:1:45: this is the `Config` of Serf, which is not read | memberlist's part | import the value of \
-             `MemberlistConfig` alone for memberlist without Serf, or name settings of both, as in `--preset serf-lan \
-             --set reconnect_timeout=48h`",
+            "f:1:45: cannot import a Serf `Config` | memberlist settings | to simulate \
+             memberlist without Serf, import only the value of `MemberlistConfig`; otherwise \
+             pass settings on the command line, such as `--preset serf-lan --set \
+             reconnect_timeout=48h`",
         ),
         (
             "{\"GossipNodes\": \"many\"}",
-            "f:1:17: GossipNodes: expected a whole number without quotation marks, found a string | write a \
-             whole number without quotation marks",
+            "f:1:17: GossipNodes: expected an unquoted integer, found a string | use an unquoted \
+             integer",
         ),
         (
             "{\"GossipInterval\": \"200\"}",
-            "f:1:20: GossipInterval: a bare number is no duration: it needs a unit | write `200s` or `200ms`",
+            "f:1:20: GossipInterval: duration is missing a unit | write `200s` or `200ms`",
         ),
         (
             "{\"GossipNodes\": 4000}",
-            "f:1:17: GossipNodes: the simulator takes 0 to 1000, not 4000 | out of range",
+            "f:1:17: GossipNodes: expected a number from 0 to 1000, found 4000 | out of range",
         ),
     ] {
         assert_eq!(problems(MEMBERLIST, &[("f", text)]), wanted, "{text}");

@@ -32,7 +32,7 @@ fn servers_run_the_wan_profile_and_nothing_can_be_set() {
     assert_eq!(setting(&imported, "gossip_nodes"), ("4".to_owned(), Origin::Profile));
     assert_eq!(setting(&imported, "reconnect_timeout"), ("72h0m0s".to_owned(), Origin::Fixed));
     assert!(notes(&imported, NoteKind::Unknown).contains("server.gossip_interval"));
-    assert!(notes(&imported, NoteKind::Quirk).contains("no gossip setting of Nomad has a key"));
+    assert!(notes(&imported, NoteKind::Quirk).contains("Nomad does not expose gossip tuning"));
     let wanted = default().with(|c| {
         c.suspicion_mult = 8;
         c.gossip_nodes = 2;
@@ -58,8 +58,8 @@ fn joining_encryption_and_heartbeats_are_seen() {
     assert!(imported.config.encryption.is_some());
     assert_eq!(imported.config.serf.map(|s| s.rejoin_after_leave), Some(true));
     assert!(notes(&imported, NoteKind::NotModelled).contains("server.server_join.retry_join"));
-    assert!(notes(&imported, NoteKind::NotModelled).contains("older form of `server_join`"));
-    assert!(notes(&imported, NoteKind::NotModelled).contains("clients do not gossip"));
+    assert!(notes(&imported, NoteKind::NotModelled).contains("legacy form of `server_join`"));
+    assert!(notes(&imported, NoteKind::NotModelled).contains("do not gossip"));
     let written = write(NOMAD, &imported.config, Form::ProductDefault);
     assert!(written.text.contains("# gossip is encrypted"), "{}", written.text);
     assert!(written.text.contains("rejoin_after_leave = true"), "{}", written.text);

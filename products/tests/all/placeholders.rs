@@ -33,8 +33,8 @@ fn templates_are_recognised() {
     ] {
         let said = problems(product, &[("f", text)]);
         assert!(said.starts_with(&format!("f:{line}:")), "{said}");
-        assert!(said.contains("this is a template"), "{said}");
-        assert!(said.contains("`helm template`, consul-template, ansible"), "{said}");
+        assert!(said.contains("cannot import an unrendered template"), "{said}");
+        assert!(said.contains("`helm template`, consul-template, Ansible"), "{said}");
         assert!(!said.contains("CANARY"), "{said}");
     }
     // A value in quotation marks is no error of syntax.
@@ -44,7 +44,7 @@ fn templates_are_recognised() {
         (Product::Alertmanager, "--cluster.gossip-interval='{{ x }}'"),
     ] {
         let said = problems(product, &[("f", text)]);
-        assert!(said.contains("the value is a template, which nobody has rendered"), "{said}");
+        assert!(said.contains("the value is an unrendered template"), "{said}");
     }
 }
 
@@ -57,7 +57,7 @@ fn templates_for_others_in_a_manifest_do_not_matter() {
 #[test]
 fn an_error_far_from_a_template_is_not_blamed_on_it() {
     let text = "a: \"{{ x }}\"\nb: 1\nc: 2\nd: 3\nmemberlist: {}\ne: [\n";
-    assert!(problems(Product::Dskit, &[("f", text)]).contains("not YAML"));
+    assert!(problems(Product::Dskit, &[("f", text)]).contains("invalid YAML"));
 }
 
 #[test]
@@ -76,10 +76,7 @@ fn the_default_of_a_variable_is_used_and_noted() {
     ] {
         let imported = read(product, text);
         assert_eq!(imported.config.gossip_interval, 5_000_000_000, "{text}");
-        assert!(
-            notes(&imported, NoteKind::Quirk).contains("the default beside it is taken"),
-            "{text}"
-        );
+        assert!(notes(&imported, NoteKind::Quirk).contains("using its default value"), "{text}");
     }
 }
 
@@ -90,8 +87,8 @@ fn advice_for_a_variable_without_a_default_works() {
     {
         let text = format!("--cluster.gossip-interval='{value}'");
         let said = problems(Product::Alertmanager, &[("f", &text)]);
-        assert!(said.contains("a variable, which nobody has expanded"), "{said}");
-        assert!(said.contains("write the value itself"), "{said}");
+        assert!(said.contains("the value is an unexpanded variable"), "{said}");
+        assert!(said.contains("replace the variable with its value"), "{said}");
         assert_eq!(said.contains("`envsubst`"), envsubst, "{said}");
     }
 }

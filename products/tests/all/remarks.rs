@@ -77,8 +77,8 @@ fn a_value_without_a_reason_names_what_it_replaces() {
     (config.gossip_nodes, config.retransmit_mult) = (5, 6);
     let options = ExportOptions { remarks: Some(Remarks::default()), ..ExportOptions::default() };
     let go = export(Product::Memberlist, Pool::Lan, &config, options).expect("Go").text;
-    let wanted = "conf := memberlist.DefaultLANConfig()\nconf.RetransmitMult = 6 // default 4\n\
-                  conf.GossipNodes = 5    // default 3\n";
+    let wanted = "conf := memberlist.DefaultLANConfig()\nconf.RetransmitMult = 6 // default: \
+        4\nconf.GossipNodes = 5    // default: 3\n";
     assert_eq!(go, wanted);
 }
 
@@ -110,7 +110,7 @@ fn the_default_that_a_remark_names_is_a_value_of_its_key() {
         let options = ExportOptions { form: Form::Json, remarks, ..ExportOptions::default() };
         let written = export(product, Pool::Lan, &config, options).expect("it has a key");
         let told = written.notes.join("\n") + "\n";
-        assert!(told.contains(&format!("{key}: default {default}\n")), "{told}");
+        assert!(told.contains(&format!("{key}: default: {default}\n")), "{told}");
         if default != "none" && !key.contains('.') {
             let text = format!("{{\"{key}\": {default}}}");
             assert!(kit::read(product, &text).config == defaults, "{text}");

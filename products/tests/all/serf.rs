@@ -64,17 +64,20 @@ fn a_file_that_the_agent_refuses_is_refused() {
         ("{\"reconect_timeout\": \"1h\"}", "did you mean `reconnect_timeout`?"),
         (
             "{\n \"gossip_interval\": \"1s\"}",
-            "file:2:2: gossip_interval: the product has no such key",
+            "file:2:2: gossip_interval: unknown key; the product would fail to start",
         ),
-        ("{\"mdns\": {\"iface\": \"eth0\"}}", "mdns.iface: the product has no such key"),
-        ("{\"profile\": \"metro\"}", "no profile `***` | write lan, wan or local"),
+        (
+            "{\"mdns\": {\"iface\": \"eth0\"}}",
+            "mdns.iface: unknown key; the product would fail to start",
+        ),
+        ("{\"profile\": \"metro\"}", "unknown profile `***` | expected lan, wan or local"),
         ("{\"profile\": 3}", "profile: expected a string, found a number"),
-        ("{\"reconnect_timeout\": 3600}", "expected a duration in quotation marks"),
-        ("{\"protocol\": 7}", "the simulator takes 2 to 5"),
-        ("{\"user_event_size_limit\": 10000}", "the simulator takes 0 to 9216"),
+        ("{\"reconnect_timeout\": 3600}", "expected a quoted duration"),
+        ("{\"protocol\": 7}", "expected a number from 2 to 5"),
+        ("{\"user_event_size_limit\": 10000}", "expected a number from 0 to 9216"),
         ("{\"tags\": {\"a\": 1}}", "tags.a: expected a string"),
-        ("[]", "a configuration is one object"),
-        ("", "not JSON: a value was expected"),
+        ("[]", "expected a JSON object"),
+        ("", "invalid JSON: expected a value"),
     ] {
         let found = problems(SERF, &[("file", text)]);
         assert!(found.contains(says), "{text}: {found}");
@@ -97,7 +100,7 @@ fn compression_is_on_whatever_the_file_says() {
 fn broadcast_timeout_is_at_least_a_second() {
     let imported = read(SERF, "{\"broadcast_timeout\": \"200ms\"}");
     assert_eq!(setting(&imported, "broadcast_timeout").0, "1s");
-    assert!(notes(&imported, NoteKind::Quirk).contains("raised to 1s"));
+    assert!(notes(&imported, NoteKind::Quirk).contains("raised to the agent's minimum of 1s"));
     let mut wanted = preset("serf-lan");
     wanted.serf = wanted.serf.map(|s| Serf { broadcast_timeout: SECOND / 2, ..s });
     assert_eq!(refusals(SERF, &wanted, Form::ProductDefault)[0].instead, "1s");
@@ -126,7 +129,7 @@ fn keys_that_the_agent_ignores_are_noted() {
     );
     let quirks = notes(&imported, NoteKind::Quirk);
     assert_eq!(quirks.lines().count(), 2, "{quirks}");
-    assert!(quirks.lines().all(|note| note.contains("forgets it")), "{quirks}");
+    assert!(quirks.lines().all(|note| note.contains("never uses it")), "{quirks}");
 }
 
 #[test]
@@ -152,7 +155,7 @@ fn files_are_merged_as_the_agent_does() {
         (2 * HOUR, 1024),
         "zero is absent"
     );
-    assert!(notes(&imported, NoteKind::Quirk).contains("zero is the same as absent"));
+    assert!(notes(&imported, NoteKind::Quirk).contains("treats zero and false as unset"));
     let tags = imported.cluster.iter().find(|(key, _)| key == "tags").map(|(_, v)| v.as_str());
     assert_eq!(tags, Some("{\"x\": \"1\", \"role\": \"b\", \"apiToken\": \"***\"}"));
     let scenario = imported.scenario(4, None, None);
@@ -189,7 +192,9 @@ fn a_key_or_a_keyring_encrypts_and_is_not_read() {
         let imported = read(SERF, text);
         assert!(imported.config.encryption.is_some(), "{text}");
         let written = write(SERF, &imported.config, Form::ProductDefault);
-        assert!(written.notes.iter().any(|n| n.contains("`encrypt_key`, which is not copied")));
+        assert!(
+            written.notes.iter().any(|n| n.contains("the key is not exported; set `encrypt_key`"))
+        );
         let all = format!("{imported:?}{written:?}{}", imported.scenario(3, None, None));
         assert!(!all.contains("CANARY"), "{all}");
     }

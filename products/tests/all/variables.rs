@@ -33,8 +33,8 @@ fn unexpanded_variables_are_reported_with_advice() {
                 ExecStart=/bin/am --web.on $ARGS --cluster.probe-interval=4s $ARGS\n\
                 ExecReload=/bin/kill -HUP $MAINPID\n";
     let imported = read(Product::Alertmanager, unit);
-    let told = "5: $ARGS: nobody has expanded this variable; import the file that sets it too: \
-                `import file /etc/default/am`";
+    let told = "5: $ARGS: unexpanded variable; also import the file that sets it: `import file \
+        /etc/default/am`";
     assert_eq!(notes(&imported, NoteKind::UnreadSource), told);
     for (text, names) in [
         ("alertmanager ${ARGS} --cluster.peer $PEER", &["${ARGS}"][..]),
@@ -73,7 +73,7 @@ fn flags_from_a_variable_take_its_position() {
     let said = problems(Product::Dskit, &[("u", &unit), ("v", wrong)]);
     assert!(said.starts_with("v:2:7: -memberlist.gossip-nodes"), "{said}");
     let twice = [("u", "am $A --cluster.label=x"), ("v", "\nA=\"--cluster.label=y\"")];
-    assert!(problems(Product::Alertmanager, &twice).ends_with("| v:2 has it already: keep one"));
+    assert!(problems(Product::Alertmanager, &twice).ends_with("| already set at v:2"));
 }
 
 #[test]
@@ -123,7 +123,9 @@ fn a_unit_may_have_blanks_around_equals_signs() {
 #[test]
 fn placeholders_in_labels_are_resolved_or_reported() {
     let block = |label: &str| format!("memberlist:\n  cluster_label: \"{label}\"\n");
-    for (label, wanted) in [("{{ .x }}", "a template"), ("${L}", "a variable")] {
+    for (label, wanted) in
+        [("{{ .x }}", "an unrendered template"), ("${L}", "an unexpanded variable")]
+    {
         let said = problems(Product::Dskit, &[("f", &block(label))]);
         assert!(said.starts_with("f:2:") && said.contains(wanted), "{said}");
     }
@@ -154,8 +156,7 @@ fn variables_in_consuls_command_are_expanded() {
 fn files_that_flags_refer_to_are_reported() {
     let unit = "[Service]\nExecStart=/bin/mimir -config.file=/etc/mimir.yaml -target=all\n";
     let told = |imported| notes(&imported, NoteKind::UnreadSource);
-    let wanted =
-        "2: -config.file: gossip may be set there too; import that as well: /etc/mimir.yaml";
+    let wanted = "2: -config.file: may contain gossip settings; also import /etc/mimir.yaml";
     assert_eq!(told(read(Product::Dskit, unit)), wanted);
     let both = [("u", unit), ("mimir.yaml", "memberlist: {gossip_nodes: 4}")];
     assert_eq!(told(read_all(Product::Dskit, &both)), "");
@@ -165,7 +166,7 @@ fn files_that_flags_refer_to_are_reported() {
     let consul = read(Product::Consul, unit);
     assert!(consul.preset == "consul-dev" && consul.config.encryption.is_some());
     assert!(!format!("{consul:?}").contains("CANARY"));
-    assert!(told(consul).contains("import that as well: /etc/consul.d"));
+    assert!(told(consul).contains("also import /etc/consul.d"));
     assert_eq!(told(read_all(Product::Consul, &[("u", unit), ("a.hcl", "gossip_lan {}")])), "");
     assert!(told(read(Product::Docker, "dockerd --config-file /a.json")).contains("/a.json"));
 
@@ -176,7 +177,7 @@ fn files_that_flags_refer_to_are_reported() {
         let unit = format!("[Service]\nExecStart=/bin/{command}\n");
         assert_eq!(guess(&[File { name: "f", text: &unit }]).map(|g| g.product), Ok(product));
         let said = problems(product, &[("f", &unit)]);
-        assert!(said.starts_with("f:2:1: flags of") && said.contains(flag), "{said}");
+        assert!(said.starts_with("f:2:1: cannot import") && said.contains(flag), "{said}");
     }
 }
 
@@ -200,7 +201,7 @@ fn no_note_shows_a_secret() {
     }
     let label = [("u", "am --cluster.label $DB_PASSWORD"), ("v", "DB_PASSWORD=CANARY")];
     let said = problems(Product::Alertmanager, &label);
-    assert!(said.contains("a variable") && !said.contains("CANARY"), "{said}");
+    assert!(said.contains("an unexpanded variable") && !said.contains("CANARY"), "{said}");
     let manifest = "env:\n- name: DB_PASSWORD\n  value: -x\n- name: A\n  value: -y\nargs:\n\
                     - --cluster.gossip-interval=5s";
     let imported = read(Product::Alertmanager, manifest);

@@ -1,5 +1,5 @@
-//! Estimates packets in flight, which take memory with a long latency, an added delay or a slow
-//! link, and the suspicions that follow from late and lost answers.
+//! Estimates the packets in flight on slow or delayed links, and the suspicions caused by late or
+//! lost acks.
 
 use wavetank_protocol::{Config, Nanos, formulas, time::SECOND};
 use wavetank_sim_core::{
@@ -11,42 +11,42 @@ use super::max_selected;
 
 /// Memory of a packet in flight with its event, in bytes.
 const PER_PACKET: f64 = 80.0;
-/// The same for a packet that is full of gossip.
+/// Memory of a full gossip packet in flight, in bytes.
 const PER_FULL_PACKET: f64 = 200.0;
 /// Messages in a packet that is full of gossip: alive messages with some metadata.
 const MESSAGES_PER_PACKET: f64 = 12.0;
-/// Accusations and refutations for each gossip packet from which on queues fill, as measured: more
-/// than fit into one, since a refutation replaces the accusation that still waits.
+/// Measured number of suspect messages and refutations per gossip packet above which queues grow.
+/// This exceeds a packet's capacity because a refutation replaces a queued suspect message.
 const MAX_ACCUSATIONS_PER_PACKET: f64 = 57.0;
 /// Length of a ping or an ack on the wire, in bytes.
 const PROBE_PACKET_BYTES: f64 = 70.0;
 
-/// The largest numbers at one time.
+/// Peak in-flight estimates.
 #[derive(Debug, Default)]
 pub(super) struct InFlight {
     /// Packets in flight.
     pub packets: f64,
-    /// Their memory in bytes.
+    /// Memory of the packets, in bytes.
     pub bytes: f64,
-    /// Pairs of an observer and a member that does not answer it in time.
+    /// Number of (observer, member) pairs in which the member does not respond in time.
     pub unanswered_pairs: f64,
 }
 
 /// Paths with the same properties.
 pub(super) struct PathShare {
-    /// Their share of all paths.
+    /// Fraction of all paths.
     share: f64,
-    /// How long they have these properties.
+    /// How long the properties apply.
     pub duration: Nanos,
     /// Latency of a packet.
     latency: Nanos,
-    /// The share of packets that are lost.
+    /// Fraction of packets lost.
     loss: f64,
     bandwidth: Option<Bandwidth>,
 }
 
 impl InFlight {
-    /// The sum over all links and faults of a plan.
+    /// Sums the estimates over all links and faults in a plan.
     pub fn of(plan: &Plan) -> Self {
         let lan = Config::lan();
         let config = plan.cluster.configs.first().unwrap_or(&lan);
@@ -61,12 +61,12 @@ impl InFlight {
     }
 }
 
-/// How often something happens in a second; never if its interval is 0.
+/// Converts an interval to a rate per second. An interval of 0 gives 0.
 pub(super) fn per_second(interval: Nanos) -> f64 {
     if interval == 0 { 0.0 } else { SECOND as f64 / interval as f64 }
 }
 
-/// The paths of a plan by their properties. Those of a fault come on top of the links.
+/// Groups a plan's paths by their properties. Faults are counted in addition to links.
 pub(super) fn path_shares(plan: &Plan) -> Vec<PathShare> {
     let nodes = plan.cluster.slots();
     let share_of_paths = |from: u32, to: u32, both: bool| {
@@ -109,23 +109,23 @@ pub(super) fn path_shares(plan: &Plan) -> Vec<PathShare> {
     paths
 }
 
-/// The share of probes of healthy members that fail because of lost packets.
+/// Returns the fraction of probes of healthy nodes that fail because of packet loss.
 fn failing_probes(loss: f64) -> f64 {
     let there_and_back = (1.0 - loss) * (1.0 - loss);
-    // An indirect probe takes two round trips, and so does a stream.
+    // An indirect probe and a TCP fallback ping each take two round trips.
     let (direct, other) = (1.0 - there_and_back, 1.0 - there_and_back * there_and_back);
-    // The direct probe, three indirect ones, and the stream.
+    // The direct probe, three indirect probes and the TCP fallback ping must all fail.
     direct * other * other * other * other
 }
 
 impl PathShare {
-    /// How many probes of healthy members fail because packets are lost or late.
+    /// Estimates how many probes of healthy nodes fail because packets are lost or late.
     pub fn failed_probes(&self, config: &Config, nodes: f64) -> f64 {
         let affected_nodes = nodes * self.share;
         let seconds = self.duration as f64 / SECOND as f64;
         let probes = affected_nodes * per_second(config.probe_interval) * seconds;
         if self.loss >= 1.0 || self.latency >= self.duration {
-            // Members that hold each other dead no longer probe each other.
+            // Nodes stop probing members that they have marked dead.
             probes.min(affected_nodes)
         } else if self.latency.saturating_mul(2) >= config.probe_interval {
             probes
@@ -134,8 +134,8 @@ impl PathShare {
         }
     }
 
-    /// About how many pairs of an observer and a member have a suspicion or news of it at a time,
-    /// if probes fail now and then.
+    /// Estimates the concurrent (observer, member) pairs with a suspicion or a pending update when
+    /// probes fail occasionally.
     fn suspected_pairs(&self, config: &Config, nodes: f64) -> f64 {
         let failed = self.failed_probes(config, nodes);
         let failed_per_second = failed * SECOND as f64 / self.duration.max(1) as f64;
@@ -182,9 +182,8 @@ impl PathShare {
         let probes = affected_nodes / interval / f64::from(slowdown);
         let each = 1.0 + f64::from(config.indirect_checks) + 2.0 * copies;
         let probe_packets = (probes * each * time_in_flight).min(capacity);
-        // Late acks cause suspicions: all nodes declare each other dead, and each refutes its
-        // death. Every node sends some four messages about each member, each as often as the
-        // retransmit limit says.
+        // Late acks cause suspicions: all nodes declare each other dead, and each refutes. Every
+        // node sends about four messages per member, each up to the retransmit limit.
         let packet_rate = f64::from(config.gossip_nodes) * per_second(config.gossip_interval);
         let gossip_seconds = if lost { 0.0 } else { (duration - latency).max(0.0) };
         let packets_for_all = 4.0 * nodes * copies / MESSAGES_PER_PACKET;

@@ -1,7 +1,7 @@
-//! Estimates how long a run takes, from its plan, before anything is simulated.
+//! Estimates a run's wall-clock time from its plan, without simulating it.
 //!
-//! The time goes into idle nodes and into gossip. The amount of gossip is limited both by the
-//! number of broadcasts and by what nodes can send in full packets.
+//! The cost has two parts: idle nodes and gossip. Gossip is limited both by the number of
+//! broadcasts and by packet capacity.
 
 use std::time::Duration;
 
@@ -16,29 +16,29 @@ use super::{
 
 /// Nanoseconds to create a node and to collect its metrics.
 const PER_NODE: f64 = 25_000.0;
-/// Nanoseconds for a simulated second of an idle node, for each power of ten in the number of
-/// nodes: twice as many among 100 nodes as among 10.
+/// Nanoseconds per simulated second of an idle node, multiplied by log10 of the node count.
 const PER_NODE_SECOND: f64 = 55.0;
-/// Additional time for a Serf agent, as a share of that.
+/// Extra idle cost of a Serf agent, as a fraction of the memberlist cost.
 const SERF_SHARE: f64 = 0.5;
-/// Nanoseconds of a gossiped message, from its sender's queue to its receiver's.
+/// Nanoseconds per gossiped message, from the sender's queue to the receiver's.
 const PER_MESSAGE: f64 = 180.0;
-/// The same of an application's message, which is merged into its store.
+/// Nanoseconds per application message, including the merge into the store.
 const PER_APP_MESSAGE: f64 = 300.0;
-/// Nanoseconds of a heartbeat in a ring at one of those who hear it, with all its copies.
+/// Nanoseconds per ring heartbeat and receiver, including retransmissions.
 const PER_HEARTBEAT: f64 = 1800.0;
-/// Nanoseconds of an entry that an application announces, beside its copies: its measures and
-/// results.
+/// Nanoseconds to measure and report an announced application entry, excluding retransmissions.
 const PER_ANNOUNCEMENT: f64 = 26_000.0;
-/// Messages in a full packet, chosen so that estimates fit measured run times; really fewer fit.
+/// Messages per full packet, fitted to measured run times. Real packets hold fewer.
 const MESSAGES_PER_PACKET: f64 = 42.0;
 /// How long the gossip about one change lasts.
 const GOSSIP_DURATION: Nanos = 25 * SECOND;
 
-/// The time that one run of a plan takes on one processor, roughly: within a factor of two for the
-/// runs in `docs/scale.md`, with a release build on a processor like the one there.
+/// Estimates the wall-clock time of one run on one core.
+///
+/// The estimate is within a factor of two for the runs in `docs/scale.md`, given a release build
+/// and similar hardware.
 pub fn estimate_time(plan: &Plan) -> Duration {
-    // The settings of the cluster stand for those of all groups.
+    // Use the cluster's settings for all groups.
     let lan = Config::lan();
     let config = plan.cluster.configs.first().unwrap_or(&lan);
     let slots = plan.cluster.slots();
@@ -47,7 +47,7 @@ pub fn estimate_time(plan: &Plan) -> Duration {
     let seconds = |span: Nanos| span as f64 / SECOND as f64;
     let rate =
         f64::from(config.gossip_nodes) * per_second(config.gossip_interval) * MESSAGES_PER_PACKET;
-    // The messages of a number of broadcasts within a time, limited by what their senders can send.
+    // Messages sent for `broadcasts` within `duration`, limited by the senders' capacity.
     let sent_by = |senders: f64, broadcasts: f64, duration: Nanos| {
         let wanted = broadcasts * copies;
         let possible = senders * rate * seconds(duration.min(plan.duration));
@@ -63,13 +63,13 @@ pub fn estimate_time(plan: &Plan) -> Duration {
         let times = occurrences(plan, entry).saturating_mul(batches(plan, entry));
         let pairs = affected_pairs(plan, entry) as f64 * times as f64;
         if entry.action.restart().is_some() {
-            // Whoever restarts broadcasts all members that it learns of.
+            // A restarted node rebroadcasts every member that it learns about.
             messages += sent_by(pairs / nodes, 2.0 * pairs, GOSSIP_DURATION);
             continue;
         }
-        // Broadcasts for each pair of an observer and an affected member, and how many times gossip
-        // about them begins. A failure has a suspicion, its confirmations and a death; a partition
-        // has these and, once it ends, refutations. The numbers fit the runs in the test below.
+        // Broadcasts per (observer, member) pair, and the number of gossip waves. A failure causes
+        // suspect messages, confirmations and a dead message. A partition also causes refutations
+        // when it heals. The numbers are fitted to the runs in the test below.
         let (broadcasts, waves) = match &entry.action {
             Action::Partition { .. } => (7.0, 2),
             action if causes_suspicions(action) => (3.0, 1),
@@ -81,7 +81,7 @@ pub fn estimate_time(plan: &Plan) -> Duration {
         messages += sent(nodes * nodes, plan.duration);
     }
     let serf = if config.serf.is_some() { 1.0 + SERF_SHARE } else { 1.0 };
-    // Smaller clusters cost as much a node as those of 100.
+    // Below 100 nodes, the cost per node is constant.
     let powers_of_ten = f64::from(slots.max(100).ilog10());
     let ring = config.app.filter(|app| app.kind == Kind::Ring);
     let heartbeats = nodes * ring.map_or(0.0, |app| per_second(app.heartbeat_period));
@@ -90,7 +90,7 @@ pub fn estimate_time(plan: &Plan) -> Duration {
     Duration::from_nanos((idle + messages * PER_MESSAGE + announcement_nanos(plan, config)) as u64)
 }
 
-/// The number of batches in which members restart during a run; 1 if it is no rolling restart.
+/// Returns the number of batches in a rolling restart, or 1 for any other action.
 fn batches(plan: &Plan, entry: &Entry) -> u64 {
     let Action::RollingRestart { who, parallel, every, .. } = &entry.action else { return 1 };
     let all = max_selected(who, plan.cluster.slots()).div_ceil((*parallel).max(1));
@@ -98,7 +98,7 @@ fn batches(plan: &Plan, entry: &Entry) -> u64 {
     (plan.duration.saturating_sub(start) / (*every).max(1) + 1).min(all.into())
 }
 
-/// Nanoseconds for all that the timeline lets applications announce, and for its copies.
+/// Estimates the nanoseconds spent on application announcements and their retransmissions.
 fn announcement_nanos(plan: &Plan, config: &Config) -> f64 {
     let Some(app) = config.app else { return 0.0 };
     let slots = plan.cluster.slots();

@@ -1,5 +1,4 @@
-//! The log lines of Serf when it cannot send a message, change its keyring, or leave in time (serf
-//! 13.2).
+//! Serf's log lines for failed sends, keyring errors and leave timeouts (serf 13.2).
 
 use wavetank_protocol::{
     Compat, Time,
@@ -42,8 +41,7 @@ impl Log<'_> {
         self.log_serf(now, Level::Err, format_args!("Failed to {what}: {why}"));
     }
 
-    /// Logs that one of the waits of a leave has timed out. Serf v0.9.4 does not log it: it returns
-    /// an error.
+    /// Logs a timeout during a leave. Serf v0.9.4 returns an error instead of logging.
     pub(super) fn leave_timed_out(&mut self, now: Time, wait: LeaveWait) {
         let is_logged = self.memberlist.config.compat == Compat::Head;
         self.is_leave_incomplete |= !is_logged || wait == LeaveWait::Caller;
@@ -59,8 +57,8 @@ impl Log<'_> {
         }
     }
 
-    /// Logs that the host refused to send a datagram. The content of the datagram decides whether
-    /// Serf, its agent or memberlist logs it.
+    /// Logs a failed UDP send. The packet's content determines whether Serf, the agent or
+    /// memberlist logs it.
     pub(super) fn send_failed(
         &mut self,
         context: EventContext<'_>,
@@ -87,7 +85,7 @@ impl Log<'_> {
             SerfMessage::Response { response: Response::Ack, .. } => {
                 self.log_serf(now, Level::Err, format_args!("failed to send ack: {why}"));
             }
-            // The original uses the words of key queries for all internal queries.
+            // Serf says "key query" for all internal queries.
             SerfMessage::Response { response: Response::Key { lists_keys: list, .. }, .. } => {
                 let repeated = if list { "" } else { "failed to respond to key query: " };
                 let text = format_args!("Failed to respond to key query: {repeated}{why}");
@@ -108,7 +106,7 @@ impl Log<'_> {
                 self.log_agent(now, Level::Warn, text);
             }
             SerfMessage::Relay { inner, .. } => {
-                // The original relays an ack until the first failure, and does not relay a response
+                // Serf stops relaying an ack at the first failure, and does not relay a response
                 // that it could not send directly.
                 let is_ack = matches!(
                     payloads.message(inner),

@@ -1,7 +1,7 @@
-//! The log of an agent, written from the events of its node (serf 13.2).
+//! Generates an agent's log from its node's events (serf 13.2).
 //!
-//! One line is not in the original's log: the error of a key operation, which Serf returns to the
-//! command `serf keys`.
+//! One line has no upstream equivalent: the error of a key operation, which Serf returns to the
+//! `serf keys` command instead of logging it.
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
@@ -41,7 +41,7 @@ pub enum Level {
 }
 
 impl Level {
-    /// Its name in the log.
+    /// Returns the level's name in the log.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Debug => "DEBUG",
@@ -67,7 +67,7 @@ impl FromStr for Level {
 pub struct Line {
     /// The simulated time.
     pub time: Time,
-    /// Its level.
+    /// The log level.
     pub level: Level,
     /// The text, which begins with `agent`, `serf` or `memberlist`.
     pub text: String,
@@ -85,7 +85,7 @@ impl fmt::Display for Line {
     }
 }
 
-/// The date and time this many seconds after the beginning of the year 2000, written as in a log.
+/// Formats seconds since 2000-01-01 as a log timestamp.
 fn date(seconds: u64) -> String {
     const LENGTHS: [u64; 12] = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
     let (mut day, second_of_day) = (seconds / 86_400, seconds % 86_400);
@@ -107,29 +107,29 @@ fn date(seconds: u64) -> String {
     format!("{year}/{:02}/{:02} {hour:02}:{minute:02}:{second:02}", month + 1, day + 1)
 }
 
-/// A watcher of a run that writes the log of one slot.
+/// A watcher that generates the log of one slot.
 #[derive(Debug)]
 pub(super) struct Log<'p> {
     pub(super) plan: &'p Plan,
     pub(super) slot: Slot,
     level: Level,
-    /// Whether the node runs the program `serf`, which adds lines of its agent.
+    /// Whether the node runs the `serf` agent, which logs additional lines.
     is_agent: bool,
-    /// Whether the process on each slot runs.
+    /// Whether each slot's process is running.
     running: Vec<bool>,
-    /// By slot: the name of the latest process there.
+    /// The name of the latest process on each slot.
     names: BTreeMap<Slot, String>,
-    /// The name of the process once it has started; that of another slot in a conflict of names.
+    /// The process's member ID. In a name conflict, this is another slot's ID.
     pub(super) me: MemberId,
     pub(super) memberlist: MemberlistLog<'p>,
-    /// The member event that the handlers took last, with its time. An event about several members
-    /// is emitted for each of them, but logged once.
+    /// The last member event passed to handlers, and its time. A coalesced event is emitted per
+    /// member but logged once.
     last_member_event: Option<(Time, MemberEvent)>,
     /// Whether the leave returned before the node counted as left.
     pub(super) is_leave_incomplete: bool,
     /// Whether the leave has returned.
     has_leave_returned: bool,
-    /// The ack whose relaying has failed last, by its number.
+    /// The ID of the last ack that could not be relayed.
     pub(super) last_failed_relay: Option<u32>,
     pub(super) lines: Vec<Line>,
 }
@@ -167,19 +167,19 @@ impl<'p> Log<'p> {
         }
     }
 
-    /// Writes a line of the agent, if the node runs the program `serf`.
+    /// Logs an `agent:` line if the node runs the `serf` agent.
     pub(super) fn log_agent(&mut self, now: Time, level: Level, text: impl fmt::Display) {
         if self.is_agent {
             self.write(now, level, format!("agent: {text}"));
         }
     }
 
-    /// Writes a line of Serf.
+    /// Logs a `serf:` line.
     pub(super) fn log_serf(&mut self, now: Time, level: Level, text: impl fmt::Display) {
         self.write(now, level, format!("serf: {text}"));
     }
 
-    /// Writes a line of memberlist.
+    /// Logs a `memberlist:` line.
     pub(super) fn log_memberlist(&mut self, now: Time, level: Level, text: impl fmt::Display) {
         self.write(now, level, format!("memberlist: {text}"));
     }
@@ -188,13 +188,13 @@ impl<'p> Log<'p> {
         self.running.get(slot.index()).copied().unwrap_or(false)
     }
 
-    /// A member's address as `IP:PORT`.
+    /// Formats a member's address as `IP:PORT`.
     fn member_address(&self, member: MemberId) -> String {
         self.memberlist.address_text(self.memberlist.address(member))
     }
 
-    /// Whether this agent is the one that forces a slot to leave. False if the agent was drawn by a
-    /// `pick`, whose result a watcher does not get.
+    /// Returns whether this agent issues the force-leave for `slot`. Returns `false` if the agent
+    /// was chosen by `pick`, because watchers cannot see that choice.
     fn is_force_leaving(&self, by: Option<&Selector>, slot: Slot) -> bool {
         let runs_serf = |s: Slot| self.plan.cluster.config(s).serf.is_some();
         let has_agent = |&s: &Slot| self.is_running(s) && runs_serf(s);
@@ -209,7 +209,7 @@ impl<'p> Log<'p> {
         forcing == Some(self.slot)
     }
 
-    /// The line of Serf for one of its events, if the original has one.
+    /// Returns the line that Serf logs for an event, if any.
     fn serf_line(
         &self,
         context: EventContext<'_>,
@@ -322,7 +322,7 @@ impl<'p> Log<'p> {
         })
     }
 
-    /// The line of the agent for an event of Serf, if the original has one.
+    /// Returns the line that the agent logs for a Serf event, if any.
     fn agent_line(
         &mut self,
         now: Time,
@@ -398,14 +398,14 @@ impl<'p> Log<'p> {
     }
 }
 
-/// The name of a query.
+/// Returns the name of a query.
 pub(super) fn query_name(payloads: &PayloadTable, params: QueryParamId) -> &str {
     let body: MessageBodyId = payloads.query_param(params).body;
     &payloads.body(body).name
 }
 
 impl Watch for Log<'_> {
-    /// Without it the methods for packets, streams and joins are not called.
+    /// Enables the packet, stream and join callbacks.
     const DETAILED: bool = true;
 
     fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {

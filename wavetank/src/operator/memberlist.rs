@@ -1,8 +1,7 @@
-//! The log lines of memberlist (memberlist 15), in the words of the simulated release.
+//! memberlist's log lines (memberlist 15), worded as in the simulated release.
 //!
-//! Simulated hosts have only an address, so some details are made up: streams get ephemeral ports
-//! as Linux assigns them, a datagram that the host refuses to send fails with the error for an
-//! unreachable network, and the length of metadata stands for their content.
+//! Some details are synthesized: TCP connections get ports from Linux's ephemeral range, a rejected
+//! UDP send usually fails with "network is unreachable", and metadata is shown by length.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -19,37 +18,37 @@ use wavetank_sim_core::{Slot, cluster::LONGEST_DATAGRAM, units::write_duration};
 
 use super::log::Level;
 
-/// A stream that the node dialled.
+/// An outbound TCP connection.
 #[derive(Debug)]
 struct Dial {
-    /// The node's number for it.
+    /// The node's identifier for the connection.
     token: u32,
     to: AddressId,
     purpose: DialPurpose,
     is_connected: bool,
 }
 
-/// Words the log lines of a node's memberlist, and keeps what they need from earlier events.
+/// Formats a node's memberlist log lines and tracks the state that they need.
 #[derive(Debug)]
 pub(super) struct MemberlistLog<'p> {
     scenario: &'p CheckedScenario,
     /// The settings of the process.
     pub(super) config: Config,
-    /// By member: the latest address that the node has heard of, or else that of the member's slot.
+    /// Each member's latest known address, initially the address of its slot.
     addresses: BTreeMap<MemberId, AddressId>,
-    /// The streams that the node has dialled; at most one for each purpose.
+    /// Outbound connections, at most one per purpose.
     dials: Vec<Dial>,
-    /// The streams that it has accepted, by their id: the dialler's address and its token.
+    /// The remote address and token of each accepted connection, by ID.
     accepted: BTreeMap<u32, (AddressId, u32)>,
-    /// The errors so far of the join that the application has called.
+    /// Errors so far in the application's current join.
     join_errors: Vec<String>,
-    /// How long the latest probe may take in all, indirect pings included.
+    /// Total time allowed for the latest probe, including indirect probes.
     scaled_probe_interval: Nanos,
     /// The sequence number of the latest probe.
     probe_seq: u32,
-    /// The primary message of the packet that came last.
+    /// The primary message of the last packet received.
     last_primary: Primary,
-    /// The first byte of that packet: the type of its message.
+    /// The message type (first byte) of the last packet received.
     last_type: u8,
 }
 
@@ -69,7 +68,7 @@ impl<'p> MemberlistLog<'p> {
         }
     }
 
-    /// Another process of the node starts.
+    /// Resets per-process state when the node restarts.
     pub(super) fn restart(&mut self) {
         *self = Self {
             addresses: std::mem::take(&mut self.addresses),
@@ -77,23 +76,23 @@ impl<'p> MemberlistLog<'p> {
         };
     }
 
-    /// A process has started or stopped. Slots have the addresses of their numbers at first.
+    /// Registers a process that has started or stopped. A slot's initial address ID equals its
+    /// index.
     pub(super) fn process(&mut self, member: MemberId, slot: Slot) {
         self.addresses.entry(member).or_insert(AddressId(slot.0));
     }
 
-    /// The latest address of a member whose process has started.
+    /// Returns the latest address of a member whose process has started.
     pub(super) fn address(&self, member: MemberId) -> AddressId {
         self.addresses.get(&member).copied().unwrap_or_default()
     }
 
-    /// An address as `IP:PORT`.
+    /// Formats an address as `IP:PORT`.
     pub(super) fn address_text(&self, address: AddressId) -> String {
         address.text(self.scenario.preset.port)
     }
 
-    /// The error of a join to which no node answered, made of the errors collected since the last
-    /// one.
+    /// Combines and clears the collected errors of a join that reached no node.
     pub(super) fn take_join_error(&mut self) -> String {
         let errors = std::mem::take(&mut self.join_errors);
         let count = match errors.len() {
@@ -103,7 +102,7 @@ impl<'p> MemberlistLog<'p> {
         format!("{count} occurred:\n\t* {}", errors.join("\n\t* "))
     }
 
-    /// The text of an error, which begins with a capital letter in v0.2.2.
+    /// Formats an error message, capitalizing it for v0.2.2.
     pub(super) fn error_text(&self, text: impl fmt::Display) -> String {
         let text = text.to_string();
         if self.config.compat == Compat::Head {
@@ -123,7 +122,7 @@ impl<'p> MemberlistLog<'p> {
         })
     }
 
-    /// Where something came from, as `from=ADDRESS`.
+    /// Formats a message's source as `from=ADDRESS`.
     fn source_text(&self, source: Source) -> String {
         match source {
             Source::Packet(address) => format!("from={}", self.address_text(address)),
@@ -161,14 +160,14 @@ impl<'p> MemberlistLog<'p> {
         (self.last_primary, self.last_type) = (packet.primary, kind as u8);
     }
 
-    /// The line for an accepted stream.
+    /// Returns the line for an accepted TCP connection, or `None` if it was already logged.
     pub(super) fn accepted(&mut self, stream: u32, from: AddressId, token: u32) -> Option<String> {
-        // A frozen process reports a stream again when it thaws.
+        // A paused process reports the connection again when it resumes.
         let known = self.accepted.insert(stream, (from, token)) == Some((from, token));
         (!known).then(|| format!("Stream connection {}", self.source_text(Source::Stream(stream))))
     }
 
-    /// The line for a packet or stream that the node cannot read.
+    /// Returns the line for a packet or connection that the node cannot decode.
     pub(super) fn unreadable(&self, source: Source, why: RejectReason) -> String {
         let from = self.source_text(source);
         let what = if matches!(source, Source::Packet(_)) { "packet" } else { "stream" };
@@ -183,8 +182,8 @@ impl<'p> MemberlistLog<'p> {
             (_, Source::Stream(_)) => {
                 format!("failed to receive: {} {from}", self.reject_error(why))
             }
-            // The node has no keys, or also accepts packets that it cannot decrypt. It takes the
-            // first byte, which is the version of the encryption, for the type of a message.
+            // The node has no keys, or accepts packets that it cannot decrypt. It misreads the
+            // first byte, the encryption version, as the message type.
             (RejectReason::Encrypted | RejectReason::Key, _)
                 if why == RejectReason::Encrypted || !self.config.gossip_verify_incoming =>
             {
@@ -196,8 +195,7 @@ impl<'p> MemberlistLog<'p> {
                      can be decoded into a struct {from}"
                 )
             }
-            // The node takes the first byte, which is the type of a message, for the version of the
-            // encryption.
+            // The node misreads the first byte, the message type, as the encryption version.
             (RejectReason::Plaintext, _) if self.last_type > 1 => {
                 let why = self
                     .error_text(format_args!("unsupported encryption version {}", self.last_type));
@@ -207,7 +205,7 @@ impl<'p> MemberlistLog<'p> {
         }
     }
 
-    /// The error when the host refuses to send a datagram of the node, which has `len` bytes.
+    /// Returns the error for a failed UDP send of `len` bytes.
     pub(super) fn send_error(&self, me: MemberId, to: AddressId, len: u32) -> String {
         let (own, to) = (self.address_text(self.address(me)), self.address_text(to));
         let why =
@@ -215,7 +213,7 @@ impl<'p> MemberlistLog<'p> {
         format!("write udp {own}->{to}: sendto: {why}")
     }
 
-    /// The line for a packet that the host refused to send.
+    /// Returns the line for a packet that the host refused to send.
     pub(super) fn send_failed(
         &self,
         interner: &Interner,
@@ -255,7 +253,7 @@ impl<'p> MemberlistLog<'p> {
         }
     }
 
-    /// The line for an event of the node, if the original has one.
+    /// Returns the line that memberlist logs for an event, if any.
     pub(super) fn event_line(
         &mut self,
         interner: &Interner,
@@ -372,7 +370,7 @@ impl<'p> MemberlistLog<'p> {
                 let dial = self.dials.remove(i);
                 let error = self.stream_error(&dial, why, me);
                 match dial.purpose {
-                    // The original does not log that a node could not be dialled.
+                    // memberlist does not log dial failures for fallback pings.
                     DialPurpose::Ping(_) if !dial.is_connected => return None,
                     DialPurpose::Ping(_) if !is_head => {
                         (Level::Err, format!("Failed fallback ping: {error}"))
@@ -403,12 +401,12 @@ impl<'p> MemberlistLog<'p> {
         })
     }
 
-    /// The words for the refutation of an alive message, `claim`, by a node that holds `held`.
+    /// Returns the line for refuting the alive message `claim`. `held` is the node's current state.
     fn refuted_alive(&self, interner: &Interner, claim: Belief, held: BeliefId) -> String {
         let held = interner.belief(held);
         let theirs = interner.attributes(claim.attributes);
         let own = interner.attributes(held.attributes);
-        // The delegate's least and greatest protocol version, and the one in use.
+        // The delegate's minimum, maximum and current protocol versions.
         let [least, most, current] = match self.config.serf {
             Some(serf) => [2, 5, serf.serf_protocol_version],
             None => [0; 3],
@@ -426,12 +424,12 @@ impl<'p> MemberlistLog<'p> {
     }
 }
 
-/// The address in a member's attributes, if there are any.
+/// Returns the address in a member's attributes, if it has any.
 fn address_in(interner: &Interner, attributes: AttributesId) -> Option<AddressId> {
     (attributes != Interner::NO_ATTRIBUTES).then(|| interner.attributes(attributes).address)
 }
 
-/// The dialler's address of a stream, with an ephemeral port.
+/// Formats a connection's source address, with an ephemeral port.
 fn ephemeral_address(address: AddressId, token: u32) -> String {
     format!("{}:{}", address.ip(), 32_768 + token % 28_232)
 }

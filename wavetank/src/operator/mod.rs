@@ -1,8 +1,8 @@
-//! What the operator of an agent sees: its log and the output of `serf members` and `serf info`, in
-//! the words of the original.
+//! Reproduces what an operator sees on one agent: its log and the output of `serf members` and
+//! `serf info`.
 //!
-//! As a run has no date, the log begins at 2000/01/01 00:00:00. Members are sorted by name and tags
-//! by key, where the original's order is random.
+//! The text matches upstream. Log timestamps start at 2000/01/01 00:00:00. Members are sorted by
+//! name and tags by key, whereas the upstream order is random.
 
 mod failures;
 mod log;
@@ -19,25 +19,25 @@ pub use log::{Level, Line};
 
 use log::Log;
 
-/// What the operator of a node sees at some time of a run.
+/// One node's log, member list and status at a point in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OperatorView {
     /// The log up to that time.
     pub log: Vec<Line>,
-    /// Whether the node's process runs.
+    /// Whether the node's process is running.
     pub is_running: bool,
-    /// The member list, a line for each member: as `serf members` prints it or, without Serf, that
-    /// of memberlist.
+    /// The member list, one line per member, in `serf members` format. Without Serf, this is
+    /// memberlist's view.
     pub members: Vec<String>,
     /// The output of `serf info`; empty without Serf.
     pub info: Vec<String>,
-    /// Whether the node runs the program `serf`, rather than one that uses the library.
+    /// Whether the node runs the `serf` agent rather than an application that embeds the library.
     pub is_agent: bool,
 }
 
 impl OperatorView {
-    /// Runs a scenario with a seed until `time`, which is included, and returns the view of the
-    /// node on a slot. The log has the lines of `level` and above.
+    /// Runs one seed up to and including `time` (in nanoseconds) and captures the node on `slot`.
+    /// The log includes lines at `level` and above.
     pub fn new(
         scenario: &CheckedScenario,
         seed: u64,
@@ -88,8 +88,11 @@ impl fmt::Display for OperatorView {
     }
 }
 
-/// The slot whose node has this name in a plan. Errors: there is none; the message has similar
-/// names.
+/// Returns the slot of the node named `name`.
+///
+/// # Errors
+///
+/// Returns a message with suggestions if no node has that name.
 pub fn slot_of(plan: &Plan, name: &str) -> Result<Slot, String> {
     let names: Vec<String> = plan.cluster.all_slots().map(|s| plan.cluster.name(s)).collect();
     if let Some(index) = names.iter().position(|n| n == name) {

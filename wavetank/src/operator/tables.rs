@@ -8,7 +8,7 @@ use wavetank_protocol::{
 use wavetank_reports::document::{Cell, Table};
 use wavetank_sim_core::{Slot, cluster::Simulation, watch::Watch};
 
-/// `serf members`: name, address, status, tags.
+/// Returns the lines of `serf members`: name, address, status and tags.
 pub(super) fn serf_members<W: Watch>(
     sim: &Simulation<'_, W>,
     slot: Slot,
@@ -22,7 +22,7 @@ pub(super) fn serf_members<W: Watch>(
     table(sim.serf_members(slot).into_iter().map(row).collect())
 }
 
-/// The member list of a node without Serf.
+/// Returns the member list of a node without Serf.
 pub(super) fn members<W: Watch>(sim: &Simulation<'_, W>, slot: Slot, port: u16) -> Vec<String> {
     let interner = sim.interner();
     let rows = (0..interner.member_count()).map(MemberId).filter_map(|member| {
@@ -33,7 +33,7 @@ pub(super) fn members<W: Watch>(sim: &Simulation<'_, W>, slot: Slot, port: u16) 
     table(rows.collect())
 }
 
-/// A member's name, address, status and tags.
+/// Returns a member's name, address, status and tags.
 fn row(
     interner: &Interner,
     port: u16,
@@ -50,7 +50,7 @@ fn row(
     [name, attributes.address.text(port), status, tags(attributes.meta)]
 }
 
-/// The value of a tag or, if it is only padding for `meta_bytes`, its length.
+/// Returns a tag's value, or its length if it is only padding for `meta_bytes`.
 fn shortened(value: &str) -> String {
     if value.len() > 8 && value.bytes().all(|byte| byte == b'x') {
         format!("({} bytes)", value.len())
@@ -59,14 +59,14 @@ fn shortened(value: &str) -> String {
     }
 }
 
-/// Tags as `k=v,k=v`.
+/// Formats tags as `k=v,k=v`.
 fn tags(payloads: &PayloadTable, meta: u32) -> String {
     let shown = |(k, v): &(String, String)| format!("{k}={}", shortened(v));
     let tags: Vec<String> = payloads.tags(meta).iter().map(shown).collect();
     tags.join(",")
 }
 
-/// A table with columns two spaces apart, sorted by name.
+/// Formats rows as a table sorted by name, with columns two spaces apart.
 fn table(mut rows: Vec<[String; 4]>) -> Vec<String> {
     rows.sort_unstable();
     let rows = rows.into_iter().map(|row| row.map(Cell::from).to_vec());
@@ -75,7 +75,7 @@ fn table(mut rows: Vec<[String; 4]>) -> Vec<String> {
     text.lines().map(|line| line[2..].to_owned()).collect()
 }
 
-/// The lines of `serf info` that a simulated agent has.
+/// Returns the `serf info` lines that apply to a simulated agent.
 pub(super) fn info<W: Watch>(sim: &Simulation<'_, W>, slot: Slot, is_agent: bool) -> Vec<String> {
     let (Some(node), Some(serf)) = (sim.node(slot), sim.serf(slot)) else { return Vec::new() };
     let me = node.identity();

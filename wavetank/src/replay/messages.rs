@@ -1,4 +1,4 @@
-//! Records how messages spread, and who notifies of which alerts.
+//! Records message dissemination and alert notifications for a replay.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,10 +16,10 @@ use wavetank_sim_core::{
 
 use super::Changes;
 
-/// Most messages in a recording.
+/// Maximum number of messages in a recording.
 const MAX_MESSAGES: usize = 1000;
 
-/// What identifies a message.
+/// A message's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum MessageKey {
     /// The number of an application's entry.
@@ -28,20 +28,20 @@ enum MessageKey {
     UserEvent(LTime, MessageBodyId),
 }
 
-/// A message that spreads.
+/// A message being disseminated.
 #[derive(Debug)]
 struct SpreadingMessage {
-    /// Its index in [`Messages::listed`].
+    /// Index in [`Messages::listed`].
     index: u32,
-    /// The version of the entry that the message is about: who has this or a newer one has it.
+    /// The entry version. A node with this version or a newer one counts as a receiver.
     version: u64,
-    /// By slot: whether the process has it.
+    /// Whether each slot's process has received the message.
     receivers: Vec<bool>,
-    /// What it is about.
+    /// The kind of content.
     content: Content,
 }
 
-/// What a message is about, as far as it matters here.
+/// The kinds of message content that the replay distinguishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Content {
     /// A silence: processes that start later need it too.
@@ -55,7 +55,7 @@ enum Content {
 /// A group of alerts, firing or resolved.
 #[derive(Debug)]
 struct Alerts {
-    /// Its index in [`Messages::listed`].
+    /// Index in [`Messages::listed`].
     index: u32,
     /// When the first notification was sent.
     first: Option<Time>,
@@ -64,15 +64,15 @@ struct Alerts {
 /// The messages of a run.
 #[derive(Debug)]
 pub(super) struct Messages {
-    /// Those that the page shows.
+    /// The messages shown in the replay.
     pub listed: Vec<Message>,
     /// Messages whose receivers are recorded; an entry has one for each of its versions.
     spreads: BTreeMap<MessageKey, Vec<SpreadingMessage>>,
-    /// By number of the group, and whether it fires.
+    /// Alert groups, keyed by group number and firing state.
     alerts: BTreeMap<(u32, bool), Alerts>,
-    /// By slot: whether its process has a delegate that can receive messages.
+    /// Whether each slot's process has a delegate that can receive messages.
     can_receive: Vec<bool>,
-    /// Each Docker network with each slot whose node is in it.
+    /// Pairs of a Docker network and an attached slot.
     attached: BTreeSet<(u16, Slot)>,
 }
 
@@ -91,7 +91,7 @@ impl Messages {
         }
     }
 
-    /// A process stops and loses all messages. Its containers stop with it.
+    /// Records that a process stopped, losing its messages and containers.
     pub fn stopped(&mut self, changes: &mut Changes, context: EventContext<'_>) {
         let slot = context.slot;
         self.attached.retain(|(_, other)| *other != slot);
@@ -108,7 +108,7 @@ impl Messages {
         });
     }
 
-    /// A process has started, and needs all silences.
+    /// Records that a process started and needs all silences.
     pub fn started(&self, changes: &mut Changes, context: EventContext<'_>) {
         if self.can_receive[context.slot.index()] {
             for spread in self.spreads.values().flatten() {
@@ -119,7 +119,7 @@ impl Messages {
         }
     }
 
-    /// A node heard a user event of Serf's for the first time.
+    /// Records that a node received a Serf user event for the first time.
     pub fn user_event(
         &mut self,
         changes: &mut Changes,
@@ -136,7 +136,7 @@ impl Messages {
         self.learned(changes, context, key, 0);
     }
 
-    /// An application that is not Serf did something.
+    /// Records a step of an application other than Serf.
     pub fn app(&mut self, changes: &mut Changes, context: EventContext<'_>, step: AppStep<'_>) {
         match step {
             AppStep::Spreads { occurrence, what, entry, to, network, .. } => {
@@ -193,8 +193,8 @@ impl Messages {
         }
     }
 
-    /// The slots that a message is for: one slot, the members of a network, or all that can receive
-    /// messages. `None` for all slots.
+    /// Returns a message's recipients: one slot, a network's members, or every slot that can
+    /// receive messages. `None` means all slots.
     fn recipients(&self, to: Option<Slot>, network: Option<u16>) -> Option<Vec<Slot>> {
         if to.is_none() && network.is_none() && !self.can_receive.contains(&false) {
             return None;
@@ -216,7 +216,7 @@ impl Messages {
         })
     }
 
-    /// Lists a message that begins to spread from a node.
+    /// Adds a message that starts spreading from a node.
     fn begin(
         &mut self,
         changes: &mut Changes,
@@ -261,8 +261,8 @@ impl Messages {
         }
     }
 
-    /// DNS at a node no longer resolves a container's name. The node needs it again, unless it has
-    /// left the network, or DNS at the container's own node was told to forget it.
+    /// Records that a node's DNS no longer resolves a container. The node needs the entry again
+    /// unless it left the network or the container's own node also removed the entry.
     fn lost(&mut self, changes: &mut Changes, context: EventContext<'_>, key: MessageKey) {
         for spread in self.spreads.get_mut(&key).into_iter().flatten() {
             let Content::Container(network, node) = spread.content else { continue };
@@ -285,7 +285,7 @@ impl Messages {
         let Some(mut alerts) = self.alerts.remove(&key) else { return };
         let first = *alerts.first.get_or_insert(sent);
         if sent >= first + repeat_interval {
-            // After `repeat_interval` the next notification is no duplicate.
+            // After `repeat_interval`, the next notification is not a duplicate.
             let message =
                 Message { at_ns: sent.since_start(), ..self.listed[alerts.index as usize].clone() };
             let Some(index) = self.add_message(message) else { return };

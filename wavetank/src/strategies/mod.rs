@@ -1,8 +1,8 @@
-//! Proptest strategies: clusters, fault schedules, whole scenarios.
+//! Proptest strategies for clusters, fault schedules and complete scenarios.
 //!
-//! They all generate text: the `Debug` form of a value is a part of a scenario file, so a failing
-//! case of proptest prints the (shrunken) file that reproduces it. Clusters are small and have
-//! short timers, so a run takes milliseconds; every fault ends long before the run does.
+//! Each value's `Debug` output is scenario YAML, so a failing test prints a minimized file that
+//! reproduces it. Generated clusters are small and have short timers, so a run takes milliseconds.
+//! All faults end well before the run does.
 //!
 //! ```
 //! use proptest::prelude::*;
@@ -25,25 +25,25 @@ use crate::Scenario;
 const EARLIEST: u32 = 1_000;
 /// Time by which all faults have ended, in milliseconds.
 const LATEST: u32 = 20_000;
-/// Simulated time in milliseconds. After the last fault it leaves enough for a suspicion with
-/// `suspicion_mult` 6 and probes every second, and for a few rounds of push/pull; with the WAN
-/// profile it may be too short.
+/// Simulated duration in milliseconds. It leaves time after the last fault for a suspicion
+/// (`suspicion_mult` 6, 1s probes) and a few push/pull syncs, but may be too short for the WAN
+/// profile.
 const DURATION: u32 = 120_000;
 
-/// The `cluster` of a scenario file, in flow style.
+/// The `cluster` section of a scenario, in YAML flow style.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Cluster {
     text: String,
 }
 
 impl Cluster {
-    /// From the value of `cluster` in a scenario file, for example `{preset: consul-lan, nodes: 5,
-    /// config: {gossip_interval: 100ms}}`. It is checked with the scenario.
+    /// Creates a cluster from YAML, such as `{preset: consul-lan, nodes: 5}`. The text is validated
+    /// when the scenario is checked or run.
     pub fn new(text: impl Into<String>) -> Self {
         Self { text: text.into() }
     }
 
-    /// The value of `cluster`.
+    /// Returns the YAML value of `cluster`.
     pub fn text(&self) -> &str {
         &self.text
     }
@@ -55,19 +55,19 @@ impl fmt::Debug for Cluster {
     }
 }
 
-/// The entries of a `timeline`, in flow style, by ascending time of their start.
+/// The events of a `timeline` in YAML flow style, sorted by start time.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Faults {
     entries: Vec<(u32, String)>,
 }
 
 impl Faults {
-    /// No faults.
+    /// Creates an empty fault schedule.
     pub fn none() -> Self {
         Self { entries: Vec::new() }
     }
 
-    /// The entries as in a scenario file, without the dash.
+    /// Returns each timeline event as YAML, without the leading dash.
     pub fn entries(&self) -> impl Iterator<Item = &str> {
         self.entries.iter().map(|(_, text)| text.as_str())
     }
@@ -83,7 +83,7 @@ impl fmt::Debug for Faults {
     }
 }
 
-/// Small clusters with short timers: 4 to 24 nodes in one or two zones, settings that converge
+/// Generates clusters of 4 to 24 nodes in one or two zones, with short timers that converge
 /// quickly.
 pub fn clusters() -> impl Strategy<Value = Cluster> {
     let config = (
@@ -124,7 +124,7 @@ pub fn clusters() -> impl Strategy<Value = Cluster> {
     })
 }
 
-/// Digits of the greatest index among `nodes`.
+/// Returns the number of digits in the highest node index.
 fn index_digits(nodes: u32) -> usize {
     (nodes.max(1) - 1).to_string().len()
 }
@@ -138,18 +138,18 @@ pub enum Fault {
     Update,
     /// Some nodes freeze.
     Pause,
-    /// Some nodes need milliseconds for each message.
+    /// Some nodes take milliseconds to process each message.
     Slow,
-    /// Up to 40 % of all datagrams are lost.
+    /// Up to 40% of UDP packets are lost.
     Loss,
-    /// All datagrams, and all messages of streams, take up to 60 ms longer.
+    /// UDP packets and TCP messages are delayed by up to 60ms.
     Delay,
-    /// Up to 40 % of all datagrams arrive twice.
+    /// Up to 40% of UDP packets are duplicated.
     Duplicate,
-    /// Only datagrams, or only streams, of some nodes are blocked.
+    /// Either UDP or TCP is blocked on some nodes.
     Block,
-    /// Some nodes are cut off from the rest, one way or both. memberlist alone may not recover:
-    /// when each side holds the other dead, none contacts the other any more.
+    /// Some nodes are partitioned from the rest, in one or both directions. memberlist alone may
+    /// not recover: once the sides declare each other dead, they stop contacting each other.
     Partition,
 }
 
@@ -168,12 +168,12 @@ impl Fault {
     ];
 }
 
-/// Schedules of up to `max` faults of these kinds, for any cluster of two or more nodes. All faults
-/// end within the first 20 s.
+/// Generates schedules of up to `max` faults of the given kinds, for any cluster of two or more
+/// nodes. All faults end within the first 20s.
 ///
 /// # Panics
 ///
-/// If there are no kinds.
+/// Panics if `kinds` is empty.
 pub fn faults(kinds: &[Fault], max: usize) -> impl Strategy<Value = Faults> + use<> {
     vec(fault(kinds.to_vec()), 0..=max).prop_map(|mut entries| {
         entries.sort();
@@ -199,7 +199,7 @@ fn fault(kinds: Vec<Fault>) -> impl Strategy<Value = (u32, String)> {
                     "restart: {{nodes: {who}, delay: {duration}ms, address: {address}}}"
                 ))
             }
-            // With Serf metadata is tags, which take 8 bytes at least.
+            // Serf encodes metadata as tags, which need at least 8 bytes.
             Fault::Update => {
                 at_once(format!("update: {{nodes: {who}, meta_bytes: {}}}", 4 + n * 4))
             }
@@ -221,12 +221,13 @@ fn fault(kinds: Vec<Fault>) -> impl Strategy<Value = (u32, String)> {
     })
 }
 
-/// Whole scenarios: any of [`clusters`] under up to four [`faults`] of all kinds, one seed.
+/// Generates single-seed scenarios that combine [`clusters`] with up to four [`faults`] of any
+/// kind.
 pub fn scenarios() -> impl Strategy<Value = Scenario> {
     scenarios_on(clusters(), &Fault::ALL)
 }
 
-/// Scenarios on your own clusters under up to four faults of these kinds:
+/// Generates scenarios for your own clusters, with up to four faults of the given kinds:
 /// `scenarios_on(Just(Cluster::new("{preset: consul-lan, nodes: 5}")), &Fault::ALL)`.
 pub fn scenarios_on<C: Strategy<Value = Cluster>>(
     clusters: C,
@@ -239,8 +240,8 @@ pub fn scenarios_on<C: Strategy<Value = Cluster>>(
     })
 }
 
-/// A scenario from its parts; `network` is the value of that key in a file. It is checked when it
-/// is run.
+/// Assembles a scenario from its parts. `network` is the YAML value of that section. The scenario
+/// is validated when it runs.
 pub fn scenario(cluster: &Cluster, network: &str, faults: &Faults, seed: u32) -> Scenario {
     let text = format!(
         "version: 1\nname: generated\nseed: {seed}\nduration: {DURATION}ms\n{cluster:?}\n\

@@ -1,10 +1,8 @@
-//! The folder of a sweep: its description (`sweep.json`), finished runs, and the results when all
-//! runs are there.
+//! A sweep's output directory: its manifest (`sweep.json`), finished runs and final results.
 //!
-//! Every file is written completely or not at all, and its content does not depend on when, where
-//! or in how many shards the runs were made. The exception is `shard.json`, which tells a later
-//! merge which shard the folder holds. A folder belongs to one sweep and is written by one program
-//! at a time.
+//! Files are written atomically, and their content does not depend on when, where or in how many
+//! shards the sweep ran. The exception is `shard.json`, which identifies the shard for a later
+//! merge. A directory belongs to one sweep and has one writer at a time.
 
 use std::{fs, path::Path};
 
@@ -22,9 +20,9 @@ use crate::{
 
 const SWEEP: &str = "sweep.json";
 const SHARD: &str = "shard.json";
-/// The scenario of a point, beside its runs.
+/// File name of a point's scenario, stored next to its runs.
 pub(super) const SCENARIO: &str = "scenario.yaml";
-/// The folder of a sweep.
+/// The layout of a sweep directory.
 const SWEEP_FOLDER: FolderKind = FolderKind {
     what: "sweep directory",
     marker: SWEEP,
@@ -32,7 +30,7 @@ const SWEEP_FOLDER: FolderKind = FolderKind {
     files: &["sweep.md", "sweep.html", "summary.csv", "results.jsonl", "results.csv"],
 };
 
-/// The shard of a sweep that a folder holds.
+/// The shard stored in a directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ShardInfo {
     pub index: u32,
@@ -41,16 +39,20 @@ pub(super) struct ShardInfo {
     pub command: String,
 }
 
-/// A folder that is open for the runs of one sweep.
+/// A locked output directory for one sweep.
 #[derive(Debug)]
 pub struct SweepFolder {
     output: OutputFolder,
 }
 
 impl SweepFolder {
-    /// Claims a folder for a sweep: a new one, an empty one, or one that holds runs of the same
-    /// sweep. Errors: it holds other files, another program is writing into it, or it cannot be
-    /// written.
+    /// Creates or opens a directory for `sweep` and locks it. An existing directory must be empty
+    /// or belong to the same sweep.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the directory contains unrelated files, is locked by another process, or
+    /// is not writable.
     pub fn claim(path: &Path, sweep: &Sweep) -> Result<Self, Error> {
         let output = OutputFolder::claim(path, SWEEP_FOLDER)?;
         let manifest = sweep.manifest();
@@ -71,7 +73,7 @@ impl SweepFolder {
         if text != manifest.text() {
             output.put(SWEEP, manifest.text().as_bytes())?;
         }
-        // Each point's scenario with every default written out, to look at and to merge by.
+        // Write each point's resolved scenario, for inspection and for merging.
         for point in &sweep.points {
             let name = format!("{RUNS}/{}/{SCENARIO}", point.folder);
             let text = point.checked.resolved();
@@ -82,18 +84,18 @@ impl SweepFolder {
         Ok(Self { output })
     }
 
-    /// Where it is.
+    /// Returns the directory's path.
     pub fn path(&self) -> &Path {
         self.output.path()
     }
 
-    /// Its runs.
+    /// Returns the directory's run store.
     pub(super) fn store(&self) -> Store {
         Store::new(self.path())
     }
 
-    /// Records which shard this folder holds, with the command that runs it (without `--shard` and
-    /// `--out`); `None` for the whole sweep.
+    /// Records this directory's shard and the command that runs it, without `--shard` and `--out`.
+    /// Pass `None` for the whole sweep.
     pub fn set_shard(&self, shard: Option<Shard>, command: &str) -> Result<(), Error> {
         let Some(Shard { index, count }) = shard else { return remove(&self.path().join(SHARD)) };
         let info = ShardInfo { index, count, command: command.to_owned() };
@@ -101,7 +103,7 @@ impl SweepFolder {
         self.output.put(SHARD, text.as_bytes())
     }
 
-    /// Number of files with runs of a shard, which may be damaged.
+    /// Returns the number of stored run files for a shard, including any that are corrupt.
     pub fn stored_run_count(&self, sweep: &Sweep, shard: Shard) -> usize {
         let is_stored = |&run: &usize| {
             let job = sweep.job(run);
@@ -110,7 +112,11 @@ impl SweepFolder {
         (0..sweep.run_count()).filter(is_stored).count()
     }
 
-    /// Writes the results of the whole sweep. Errors: it cannot be written.
+    /// Writes the results of the whole sweep.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if a file cannot be written.
     pub fn write(&self, study: &Study, png: bool) -> Result<WrittenFiles, Error> {
         let drawn = study.plots();
         let mut results = self.output.results();
@@ -129,7 +135,7 @@ impl SweepFolder {
 }
 
 impl Manifest {
-    /// Parses `sweep.json`. Errors: it is malformed.
+    /// Parses `sweep.json`. Fails if it is malformed or has a different schema.
     pub fn read(text: &str) -> Result<Self, String> {
         let manifest: Self =
             serde_json::from_str(text).map_err(|error| json::describe_error(&error))?;
@@ -140,7 +146,7 @@ impl Manifest {
         Ok(manifest)
     }
 
-    /// Reads `sweep.json` of a folder. Errors: it does not exist, or is malformed.
+    /// Loads `sweep.json` from a directory. Fails if it is missing or malformed.
     pub fn load(folder: &Path) -> Result<Self, Error> {
         let file = folder.join(SWEEP);
         let text = fs::read_to_string(&file).map_err(|error| {
@@ -154,12 +160,12 @@ impl Manifest {
     }
 }
 
-/// The shard that a folder holds, if that is recorded.
+/// Returns the shard recorded in a directory, if any.
 pub(super) fn shard_info(folder: &Path) -> Option<ShardInfo> {
     serde_json::from_str(&fs::read_to_string(folder.join(SHARD)).ok()?).ok()
 }
 
-/// The first thing in which the sweeps of two folders differ, in words.
+/// Describes the first difference between two sweeps.
 pub(super) fn difference(theirs: &Manifest, ours: &Manifest) -> String {
     if theirs.version != ours.version {
         return format!("created by Wavetank {}, not {}", theirs.version, ours.version);

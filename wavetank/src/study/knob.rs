@@ -1,38 +1,43 @@
-//! A key that is varied and its values, as in `--vary KEY=V1,V2` and `--vary KEY=LO..HI:STEP`. A
-//! search also takes ranges without a step (`crate::tune`).
+//! Parses `--vary KEY=V1,V2` and `--vary KEY=LO..HI:STEP`. Tuning also accepts ranges without a
+//! step (`crate::tune`).
 
 use wavetank_scenarios::{full_path, parse_duration, write_duration};
 
-/// A key of the scenario and the values that it may take.
+/// A scenario key and the values to try for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Knob {
-    /// The key: a path as `--set` takes it, or `nodes`, or `preset` for `cluster.preset`.
+    /// The key: a `--set` path, `nodes`, or `preset` for `cluster.preset`.
     pub path: String,
-    /// Its values as in a scenario file. They give the order of a sweep's points; a search takes
-    /// adjacent values for neighbours.
+    /// The values, in scenario syntax. A sweep runs them in this order, and tuning treats adjacent
+    /// values as neighbors.
     pub values: Vec<String>,
 }
 
-/// Largest number of values in one range; more are probably a mistake.
+/// Maximum number of values in a range. A larger range is probably a mistake.
 const MAX_VALUES: f64 = 10_000.0;
 
 impl Knob {
-    /// A key and its values: `Knob::new("cluster.config.gossip_nodes", [2, 3, 4])`.
+    /// Creates a knob, as in `Knob::new("cluster.config.gossip_nodes", [2, 3, 4])`.
     pub fn new<V: ToString>(path: &str, values: impl IntoIterator<Item = V>) -> Self {
         let values = values.into_iter().map(|v| v.to_string()).collect();
         Self { path: path.to_owned(), values }
     }
 
-    /// Reads `KEY=V1,V2,...`; the bare name of a setting is the cluster's. Commas within brackets
-    /// and quotation marks do not separate; a value `LO..HI:STEP` stands for LO, LO + STEP and so
-    /// on up to HI (the default step of whole numbers is 1). Errors: what is wrong, and what to
-    /// write instead.
+    /// Parses `KEY=V1,V2,...`.
+    ///
+    /// A bare setting name refers to the cluster's setting. Commas inside brackets or quotes are
+    /// not separators. `LO..HI:STEP` expands to LO, LO + STEP and so on up to HI. The step defaults
+    /// to 1 for integers.
     ///
     /// ```
     /// use wavetank::study::Knob;
     /// let knob = Knob::parse_list("cluster.config.gossip_interval=100ms..300ms:100ms,1s").unwrap();
     /// assert_eq!(knob.values, ["100ms", "200ms", "300ms", "1s"]);
     /// ```
+    ///
+    /// # Errors
+    ///
+    /// Returns a message if the syntax is invalid or a value is repeated.
     pub fn parse_list(text: &str) -> Result<Self, String> {
         let Some((path, list)) = text.split_once('=') else {
             return Err(format!(
@@ -60,7 +65,7 @@ impl Knob {
     }
 }
 
-/// The items of a list, separated by commas outside of brackets and quotation marks, trimmed.
+/// Splits a list at commas outside brackets and quotes, and trims each item.
 fn split(list: &str) -> Result<Vec<&str>, String> {
     let mut parts = Vec::new();
     let (mut start, mut open, mut quote) = (0, Vec::new(), None);
@@ -72,7 +77,7 @@ fn split(list: &str) -> Result<Vec<&str>, String> {
                 continue;
             }
             (Some(q), c) if c == q && !escaped => quote = None,
-            // Within a word a quotation mark is a letter: `it's`.
+            // A quote inside a word is an ordinary character: `it's`.
             (None, '"' | '\'') if list[start..at].trim_end().ends_with(['[', '{', ',', ':']) => {
                 quote = Some(c);
             }
@@ -98,7 +103,7 @@ fn split(list: &str) -> Result<Vec<&str>, String> {
     Ok(parts)
 }
 
-/// A decimal number and the unit behind it: `12.5ms` as 12.5 and `ms`.
+/// Splits a quantity such as `12.5ms` into its number and unit.
 fn quantity(text: &str) -> Option<(f64, &str)> {
     let text = text.trim();
     let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
@@ -106,7 +111,7 @@ fn quantity(text: &str) -> Option<(f64, &str)> {
     Some((number.parse().ok()?, unit.trim()))
 }
 
-/// The values of `LO..HI:STEP`; `None` if the text is no range.
+/// Expands `LO..HI:STEP`. Returns `None` if `text` is not a range.
 fn range(text: &str) -> Result<Option<Vec<String>>, String> {
     let Some((low, rest)) = text.split_once("..") else { return Ok(None) };
     let Some((mut from, mut unit)) = quantity(low) else { return Ok(None) };
@@ -124,7 +129,7 @@ fn range(text: &str) -> Result<Option<Vec<String>>, String> {
     if unit.is_empty() && unit_of_high == unit_of_step {
         unit = unit_of_high;
     }
-    // `1m30s` is no number of a unit `m30s`.
+    // Do not parse `1m30s` as 1 with the unit `m30s`.
     let is_compound = unit.contains(|c: char| c.is_ascii_digit());
     if unit != unit_of_high || unit != unit_of_step || is_compound {
         let [Ok(l), Ok(h), Ok(s)] = [low, high, step].map(|part| parse_duration(part.trim()))
@@ -186,16 +191,16 @@ mod tests {
     fn what_is_wrong_is_said() {
         for (text, wanted) in [
             ("gossip_nodes", "expected KEY=V1,V2"),
-            ("=1", "a key is missing"),
-            ("a=1,,2", "a value is empty"),
-            ("a=[1,2", "`]` is missing"),
-            ("a=1]", "closes nothing"),
-            ("a=1,2,1", "`1` is there twice"),
-            ("a=1s..5s", "a step is missing; write 1s..5s:STEP"),
+            ("=1", "missing key"),
+            ("a=1,,2", "empty value"),
+            ("a=[1,2", "missing closing `]`"),
+            ("a=1]", "unmatched"),
+            ("a=1,2,1", "duplicate value `1`"),
+            ("a=1s..5s", "missing step; use 1s..5s:STEP"),
             ("a=5..1", "the range is empty"),
-            ("a=1..5:0", "the step is zero"),
-            ("a=1..5s:1%", "different units"),
-            ("a=1..100000000", "a greater step"),
+            ("a=1..5:0", "the step must be greater than zero"),
+            ("a=1..5s:1%", "incompatible units"),
+            ("a=1..100000000", "a larger step"),
         ] {
             let error = Knob::parse_list(text).expect_err(text);
             assert!(error.contains(wanted), "{text}: {error}");

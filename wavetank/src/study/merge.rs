@@ -1,7 +1,7 @@
-//! Merges the shards of a sweep from any number of folders in any order.
+//! Merges the shards of a sweep from any number of directories, in any order.
 //!
-//! The merged folder is byte for byte what one machine would have written. So no run may be
-//! missing, and a run in two folders must be the same in both.
+//! The merged directory is byte-for-byte identical to that of an unsharded sweep. Every run must be
+//! present, and duplicate runs must match.
 
 use std::{
     fmt::Write,
@@ -18,20 +18,24 @@ use super::{
 };
 use crate::scenario::{Error, Scenario};
 
-/// Largest number of missing runs that are named one by one.
+/// Maximum number of missing runs to list individually.
 const MAX_LISTED: usize = 10;
 
-/// A sweep from folders, with all its runs.
+/// A complete sweep, merged from shard directories.
 #[derive(Debug)]
 pub struct Merged {
     /// The sweep.
     pub sweep: Sweep,
-    /// All its runs; for a damaged file, that of another folder.
+    /// All runs. A corrupt file is replaced by the copy from another directory.
     pub sweep_runs: SweepRuns,
 }
 
-/// Reads all runs of a sweep from several folders. Errors: folders of different sweeps, missing
-/// runs (with the commands that make them), or two different runs of the same settings and seed.
+/// Loads all runs of a sweep from several directories.
+///
+/// # Errors
+///
+/// Returns an error if the directories belong to different sweeps, duplicate runs differ, or runs
+/// are missing. For missing runs, the message includes the commands that produce them.
 pub fn merge_folders(folders: &[PathBuf]) -> Result<Merged, Error> {
     let Some(first) = folders.first() else {
         return Err(Error::Usage("no directories to merge".to_owned()));
@@ -69,7 +73,11 @@ pub fn merge_folders(folders: &[PathBuf]) -> Result<Merged, Error> {
 }
 
 impl Merged {
-    /// Writes all runs into one folder. Errors: as [`SweepFolder::claim`].
+    /// Writes all runs to one directory.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if [`SweepFolder::claim`] fails or a run cannot be written.
     pub fn write(&self, out: &Path) -> Result<SweepFolder, Error> {
         let folder = SweepFolder::claim(out, &self.sweep)?;
         folder.set_shard(None, "")?;
@@ -81,7 +89,8 @@ impl Merged {
 }
 
 impl Sweep {
-    /// The sweep that a `sweep.json` describes, with the points' scenarios from any of the folders.
+    /// Reconstructs a sweep from its manifest, loading each point's scenario from any of the
+    /// directories.
     fn read(manifest: &Manifest, folders: &[PathBuf]) -> Result<Self, Error> {
         if manifest.version != VERSION {
             return Err(Error::Usage(format!(
@@ -125,8 +134,8 @@ impl Sweep {
         Ok(sweep)
     }
 
-    /// The run with this number from any of the stores. Errors: two stores have different runs, or
-    /// one has a run of another scenario or seed.
+    /// Loads a run by number from any store. Fails if two stores disagree or a file has the wrong
+    /// scenario or seed.
     fn find_run(
         &self,
         run: usize,
@@ -154,7 +163,7 @@ impl Sweep {
     }
 }
 
-/// A message about missing runs, with the commands that make them.
+/// Formats the error for missing runs, with the commands that produce them.
 fn missing_runs(
     sweep: &Sweep,
     missing: &[usize],

@@ -1,9 +1,8 @@
-//! Studies: many settings over the same seeds.
+//! Runs many configurations with the same seeds.
 //!
-//! Sweeps, comparisons and searches all run pairs of settings and seeds. They share [`points`],
-//! which makes checked scenarios from settings, [`run_all`], which runs scenarios over seeds on all
-//! processors, and [`Store`], which has a file for each finished run. All points run over the same
-//! seeds, so that they are compared with common random numbers.
+//! Sweeps, comparisons and tuning share three building blocks: [`points`] builds validated
+//! scenarios from settings, [`run_all`] runs them in parallel, and [`Store`] saves each finished
+//! run to a file. All points use the same seeds, so they are compared with common random numbers.
 
 mod folder;
 mod knob;
@@ -36,31 +35,35 @@ pub use store::Store;
 pub(crate) use store::VERSION;
 pub use sweep::{Sweep, SweepRuns};
 
-/// A run to be made.
+/// A pending run: one plan and one seed.
 #[derive(Clone, Copy, Debug)]
 pub struct Job<'a> {
     /// The plan to run.
     pub plan: &'a Plan,
     /// Hash of the scenario that the plan comes from.
     pub hash: &'a str,
-    /// The folder in a [`Store`] that has the runs of this scenario.
+    /// The [`Store`] subdirectory for this scenario's runs.
     pub folder: &'a str,
     /// The seed.
     pub seed: u64,
 }
 
 impl<'a> Job<'a> {
-    /// A run whose folder in a store is named after the scenario's hash.
+    /// Creates a job whose store subdirectory is named after the scenario's hash.
     pub fn new(plan: &'a Plan, hash: &'a str, seed: u64) -> Self {
         Self { plan, hash, folder: Store::folder_of(hash), seed }
     }
 }
 
-/// Runs all jobs. Those that `store` has are read instead, and new runs are stored as soon as they
-/// are finished. Returns runs [without details](Run::without_details), each with the index of its
-/// job, in the order of the jobs; runs that were stopped are missing. Messages about damaged files
-/// are added to `damaged`, and their runs are made again. Errors: a run cannot be read or stored,
-/// there is no memory for it, or the threads could not be started.
+/// Runs all jobs, reusing the runs in `store` and saving new ones as they finish.
+///
+/// Returns each job's index and run, [without details](Run::without_details), in job order.
+/// Canceled runs are omitted. Corrupt files are rerun and reported in `damaged`.
+///
+/// # Errors
+///
+/// Returns an error if a run cannot be loaded or stored, the memory limit is exceeded, or threads
+/// cannot be started.
 pub fn run_all(
     jobs: &[Job<'_>],
     options: Options<'_>,
@@ -71,7 +74,7 @@ pub fn run_all(
     Ok(made.into_iter().filter_map(|(i, run)| Some((i, run?))).collect())
 }
 
-/// [`run_all`] with a function that may abort runs.
+/// Like [`run_all`], but `should_abort` can abort individual runs.
 pub(crate) fn run_all_or_abort(
     jobs: &[Job<'_>],
     options: Options<'_>,
@@ -93,8 +96,8 @@ pub(crate) fn run_all_or_abort(
     Ok(done)
 }
 
-/// Makes the runs that the store does not have. `result` converts each finished run; the value is
-/// stored, unless the run reached its memory limit.
+/// Loads stored runs and executes the rest. Each new run is converted by `result` and stored,
+/// unless it reached its memory limit.
 pub(crate) fn run_or_load<T: Serialize + DeserializeOwned + Send>(
     jobs: &[Job<'_>],
     options: Options<'_>,
@@ -104,7 +107,7 @@ pub(crate) fn run_or_load<T: Serialize + DeserializeOwned + Send>(
     result: fn(FinishedRun) -> Result<T, String>,
 ) -> Result<Vec<JobResult<T>>, Error> {
     let (mut done, mut missing) = (Vec::new(), Vec::new());
-    // An empty store is not searched for every job, as there may be a million.
+    // Skip lookups in an empty store, because there may be a million jobs.
     let kept = store.filter(|store| store.has_runs());
     for (i, job) in jobs.iter().enumerate() {
         match kept.map_or(Ok(None), |store| store.get(job, damaged))? {
@@ -131,7 +134,7 @@ pub(crate) fn run_or_load<T: Serialize + DeserializeOwned + Send>(
     Ok(done)
 }
 
-/// The report of a checked scenario from runs of it.
+/// Builds a report from a checked scenario and its runs.
 pub fn report(checked: &wavetank_scenarios::CheckedScenario, runs: Vec<Run>) -> Report {
     Report::from_runs(crate::scenario::scenario_info(checked), runs, &checked.thresholds)
 }

@@ -8,9 +8,9 @@ use crate::scenario::{Error, Scenario};
 /// One combination of values.
 #[derive(Clone, Debug)]
 pub struct Point {
-    /// Its index in the cross product; the last key changes fastest.
+    /// Index in the cross product. The last key changes fastest.
     pub index: usize,
-    /// The name of the folder of its runs: the index with at least four digits.
+    /// The subdirectory for this point's runs: the index, padded to at least four digits.
     pub folder: String,
     /// Keys and values, in the order of the keys.
     pub settings: Vec<(String, String)>,
@@ -21,9 +21,13 @@ pub struct Point {
 /// The name of the option in messages.
 const OPTION: &str = "--vary";
 
-/// All points of a cross product, checked; without keys only the scenario itself. Keys are those of
-/// [`Scenario::with_settings`]. Errors: all problems of all points, each once; those of a varied
-/// value point into `--vary`.
+/// Builds and validates every point in the cross product of `knobs`. With no knobs, the only point
+/// is `base`. Keys are interpreted as in [`Scenario::with_settings`].
+///
+/// # Errors
+///
+/// Returns the distinct problems of all points. A problem with a varied value points to its
+/// `--vary` argument.
 pub fn points(base: &Scenario, knobs: &[Knob]) -> Result<Vec<Point>, Error> {
     let mut problems: Vec<Problem> = check_keys(knobs);
     if !problems.is_empty() {
@@ -53,13 +57,13 @@ pub fn points(base: &Scenario, knobs: &[Knob]) -> Result<Vec<Point>, Error> {
     if problems.is_empty() { Ok(points) } else { Err(Problems(problems).into()) }
 }
 
-/// The name of the folder for a point's runs, if there are `points` in all.
+/// Returns the subdirectory name for point `index` out of `points`.
 pub(super) fn folder(index: usize, points: usize) -> String {
     let width = points.saturating_sub(1).to_string().len().max(4);
     format!("{index:0width$}")
 }
 
-/// The settings of a point; the last key changes fastest.
+/// Returns the settings of a point. The last key changes fastest.
 fn settings(knobs: &[Knob], index: usize) -> Vec<(String, String)> {
     let mut rest = index;
     let mut settings: Vec<(String, String)> = Vec::with_capacity(knobs.len());
@@ -72,7 +76,7 @@ fn settings(knobs: &[Knob], index: usize) -> Vec<(String, String)> {
     settings
 }
 
-/// Checks the scenario with settings, which override its own changes.
+/// Validates the scenario with `settings` applied on top of its own overrides.
 fn check_with(
     base: &Scenario,
     settings: &[(String, String)],
@@ -88,12 +92,12 @@ fn check_with(
     base.clone().with_settings(settings).check()
 }
 
-/// The path that `--set` takes.
+/// Converts a `--vary` key to a `--set` path.
 fn key(path: &str) -> &str {
     if path == "preset" { "cluster.preset" } else { path }
 }
 
-/// Problems of the varied keys themselves.
+/// Validates the varied keys themselves.
 fn check_keys(knobs: &[Knob]) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (i, knob) in knobs.iter().enumerate() {
@@ -131,15 +135,15 @@ fn problem(text: &str, marked: (usize, usize), message: &str) -> Problem {
     }
 }
 
-/// The problem of a varied value, changed so that it points into the option `--vary` that the user
-/// wrote; other problems are returned unchanged.
+/// Rewrites a problem with a varied value to point to the user's `--vary` argument. Other problems
+/// are returned unchanged.
 fn point_at_value(problem: Problem, base: &Scenario, settings: &[(String, String)]) -> Problem {
     let own = |text: &str| base.changed_keys().iter().any(|(k, v)| text == format!("{k}={v}"));
     for (path, value) in settings {
         let shown = format!("{path}={value}");
         let set = format!("{}={value}", key(path));
-        // How much longer the text of `--set` is than that of `--vary`, as it has `cluster.preset`
-        // for `preset`.
+        // The `--set` text can be longer than the `--vary` text, because `preset` expands to
+        // `cluster.preset`.
         let extra_len = match problem.source.as_str() {
             "--set" if problem.quoted == set && !own(&set) => set.len() - shown.len(),
             // The option's text is the number alone.

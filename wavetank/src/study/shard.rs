@@ -1,28 +1,28 @@
-//! Shards: parts of a sweep that run on different machines.
+//! Splits a sweep into shards that can run on different machines.
 //!
-//! Run r of a sweep belongs to shard r mod n, so that all shards have runs of every point. Shards
-//! do not communicate. A batch system tells each task its index in environment variables, which are
-//! read here.
+//! Run r belongs to shard r mod n, which spreads each point across the shards. Shards do not
+//! communicate. This module also detects the shard index from a batch system's environment
+//! variables.
 
 use std::fmt;
 
-/// One of `count` equal parts.
+/// One of `count` equal parts of a sweep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shard {
-    /// Its index, from 0.
+    /// The shard index, starting at 0.
     pub index: u32,
     /// Number of shards.
     pub count: u32,
 }
 
-/// A shard that was found in environment variables of a batch system.
+/// A shard detected from a batch system's environment variables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DetectedShard {
     /// The shard.
     pub shard: Shard,
-    /// The batch system.
+    /// A description of the batch system, such as `a Slurm array`.
     pub system: &'static str,
-    /// The variable with the index.
+    /// The environment variable that contains the index.
     pub variable: &'static str,
 }
 
@@ -41,15 +41,15 @@ struct BatchSystem {
     total: TaskCount,
 }
 
-/// The variable from which the number of tasks follows; an empty name if there is none.
+/// The variable that determines the task count. An empty name means that there is none.
 enum TaskCount {
-    /// It has the number of tasks.
+    /// The variable contains the number of tasks.
     Count(&'static str),
-    /// It has the last index.
+    /// The variable contains the last index.
     Last(&'static str),
 }
 
-/// A system that counts from 0 and only has a variable with the index.
+/// Describes a system that counts from 0 and provides only an index variable.
 const fn system(name: &'static str, index: &'static str) -> BatchSystem {
     let total = TaskCount::Count("");
     BatchSystem { name, index, unset_value: "", default_first: 0, first: "", step: "", total }
@@ -95,7 +95,11 @@ impl Shard {
     /// The whole sweep as one shard.
     pub const WHOLE: Self = Self { index: 0, count: 1 };
 
-    /// Shard `index` of `count`, from 0. Errors: there is no such shard.
+    /// Creates shard `index` of `count`, counting from 0.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error unless `index < count`.
     pub fn new(index: u32, count: u32) -> Result<Self, String> {
         if index < count {
             return Ok(Self { index, count });
@@ -111,7 +115,11 @@ impl Shard {
         })
     }
 
-    /// Parses `i/n`. Errors: what is wrong, and what to write instead.
+    /// Parses `i/n`.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message if the syntax is invalid or the index is out of range.
     pub fn parse(text: &str) -> Result<Self, String> {
         let numbers = text.split_once('/').and_then(|(index, count)| {
             Some((index.trim().parse().ok()?, count.trim().parse().ok()?))
@@ -122,14 +130,17 @@ impl Shard {
         Self::new(index, count)
     }
 
-    /// Whether the run of the sweep with this number belongs to it.
+    /// Returns whether run number `run` belongs to this shard.
     pub fn holds(self, run: usize) -> bool {
         run % self.count as usize == self.index as usize
     }
 
-    /// The shard that the variables of a batch system name; `None` without such variables. `total`
-    /// is the number of shards, if the caller knows it; then the array may have been submitted only
-    /// in part. Errors: a variable has a wrong value, or the number of shards is unknown.
+    /// Detects the shard from a batch system's environment variables, or returns `None` if none are
+    /// set. Passing the shard count in `total` allows submitting only part of an array.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if a variable is invalid or the shard count is unknown.
     pub fn detect(
         variable: &dyn Fn(&str) -> Option<String>,
         total: Option<u32>,
@@ -139,7 +150,7 @@ impl Shard {
             let Some(text) = set(system.index).filter(|v| v.trim() != system.unset_value) else {
                 continue;
             };
-            // Every allocation of Nomad has an index; that of a job with a single one is 0.
+            // Nomad sets an index on every allocation, including 0 for a single-allocation job.
             if system.index == "NOMAD_ALLOC_INDEX" && text.trim() == "0" && total.is_none() {
                 continue;
             }
@@ -288,13 +299,13 @@ mod tests {
             ("JOB_COMPLETION_INDEX=3", None, "--shards N"),
             ("NOMAD_ALLOC_INDEX=3", None, "WAVETANK_SHARDS"),
             ("PBS_ARRAY_INDEX=3", None, "--shards N"),
-            ("JOB_COMPLETION_INDEX=x", Some(2), "is no number"),
-            ("JOB_COMPLETION_INDEX=4", Some(4), "none of 4 shards"),
-            ("SGE_TASK_ID=0", Some(4), "count from 1"),
+            ("JOB_COMPLETION_INDEX=x", Some(2), "is not a number"),
+            ("JOB_COMPLETION_INDEX=4", Some(4), "out of range for 4 shards"),
+            ("SGE_TASK_ID=0", Some(4), "starting at 1"),
             (
                 "SLURM_ARRAY_TASK_ID=9 SLURM_ARRAY_TASK_COUNT=3 SLURM_ARRAY_TASK_MIN=1",
                 None,
-                "submit all of them",
+                "submit the whole array",
             ),
         ] {
             let error = detect(variables, total).expect_err(variables);

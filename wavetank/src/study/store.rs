@@ -1,8 +1,7 @@
-//! Stores finished runs on disk, one file for each: `runs/FOLDER/SEED.json`.
+//! Stores finished runs on disk, one file per run: `runs/FOLDER/SEED.json`.
 //!
-//! A file is written under a temporary name, synced and renamed, so that it is complete even if the
-//! program is killed. It contains the hash of the scenario, the seed, the version of the program
-//! and a checksum, which are checked when it is read.
+//! Files are written atomically. Each contains the scenario hash, seed, Wavetank version and a
+//! checksum, all of which are verified on load.
 
 use std::{
     fs,
@@ -21,10 +20,10 @@ use crate::{
 
 /// The schema of a file.
 const SCHEMA: &str = "wavetank.run/1";
-/// The version of the program and the sources of this build, as `build.rs` names them.
+/// The Wavetank version plus the source hash from `build.rs`.
 pub(crate) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "+", env!("WAVETANK_SOURCES"));
 
-/// A folder of finished runs.
+/// A directory of finished runs.
 #[derive(Clone, Debug)]
 pub struct Store {
     folder: PathBuf,
@@ -43,27 +42,29 @@ struct StoreFile<S, T> {
 }
 
 impl Store {
-    /// The runs in an existing folder.
+    /// Opens the store in an existing directory.
     pub fn new(folder: impl Into<PathBuf>) -> Self {
         Self { folder: folder.into(), unsynced: false }
     }
 
-    /// The same, but writing does not wait for the disk: the last runs are lost if the machine
-    /// stops.
+    /// Disables syncing to disk. Recent runs may be lost if the machine crashes.
     #[must_use]
     pub fn unsynced(self) -> Self {
         Self { unsynced: true, ..self }
     }
 
-    /// The name of the folder for runs of the scenario with this hash; sweeps number folders
+    /// Returns the subdirectory name for a scenario hash. Sweeps use numbered subdirectories
     /// instead.
     pub fn folder_of(hash: &str) -> &str {
         let hash = hash.trim_start_matches("blake3:");
         hash.get(..16).unwrap_or(hash)
     }
 
-    /// Removes the runs of all scenarios, and folders that are empty then. Errors: a folder cannot
-    /// be read.
+    /// Removes all stored runs and any directories left empty.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if a directory cannot be read.
     pub fn clear(&self) -> Result<(), Error> {
         for folder in run_folders(&self.folder)? {
             for name in names(&folder)?.iter().filter(|name| is_run(name) || is_temp_file(name)) {
@@ -75,29 +76,34 @@ impl Store {
         Ok(())
     }
 
-    /// Whether it may contain runs.
+    /// Returns whether the store may contain runs.
     pub(super) fn has_runs(&self) -> bool {
         self.folder.join(RUNS).is_dir()
     }
 
-    /// Number of runs of all scenarios.
+    /// Returns the number of stored runs across all scenarios.
     pub fn count(&self) -> usize {
         run_folders(&self.folder).unwrap_or_default().iter().map(|folder| runs_in(folder)).sum()
     }
 
-    /// Number of runs in a folder.
+    /// Returns the number of stored runs in one subdirectory.
     pub fn count_in(&self, folder: &str) -> usize {
         runs_in(&self.folder.join(RUNS).join(folder))
     }
 
-    /// The path of a run's file.
+    /// Returns the path of a run's file.
     pub fn path(&self, folder: &str, seed: u64) -> PathBuf {
         self.folder.join(RUNS).join(folder).join(format!("{seed}.json"))
     }
 
-    /// The stored run of a job. `None` if it does not exist or cannot be used: it is damaged, or
-    /// has another schema or version of the program. A message about the latter is added to
-    /// `damaged`. Errors: the file is unreadable, or of another scenario or seed.
+    /// Loads a job's stored run.
+    ///
+    /// Returns `None` if the file is missing, corrupt, or from another schema or Wavetank version.
+    /// An unusable file is also reported in `damaged`.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the file cannot be read or belongs to another scenario or seed.
     pub fn get<T: Serialize + DeserializeOwned>(
         &self,
         job: &Job<'_>,
@@ -107,7 +113,7 @@ impl Store {
         let text = match fs::read_to_string(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            // A file that is no text is damaged.
+            // Treat invalid UTF-8 as corruption.
             Err(error) if error.kind() == ErrorKind::InvalidData => String::new(),
             Err(error) => return Err(Error::Runtime(format!("{}: {error}", path.display()))),
         };
@@ -143,7 +149,11 @@ impl Store {
         Ok(None)
     }
 
-    /// Stores the run of a job. Errors: it cannot be written.
+    /// Stores a job's run.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the file cannot be written.
     pub fn put<T: Serialize>(&self, job: &Job<'_>, run: &T) -> Result<(), Error> {
         let Job { hash: scenario, folder, seed, .. } = *job;
         let checksum = checksum(run);
@@ -162,7 +172,7 @@ fn runs_in(folder: &Path) -> usize {
     names(folder).unwrap_or_default().iter().filter(|name| is_run(name)).count()
 }
 
-/// BLAKE3 of a run as it is written.
+/// Returns the BLAKE3 hash of a run's JSON.
 fn checksum(run: &impl Serialize) -> String {
     let text = serde_json::to_string(run).unwrap_or_default();
     format!("blake3:{}", blake3::hash(text.as_bytes()).to_hex())
@@ -212,14 +222,14 @@ mod tests {
         let path = store.path("0", 1);
         let whole = fs::read_to_string(&path).expect("a file");
         for (content, hash, wanted) in [
-            (whole[..whole.len() / 2].to_owned(), "h", "is damaged"),
-            (String::new(), "h", "is damaged"),
+            (whole[..whole.len() / 2].to_owned(), "h", "is unusable"),
+            (String::new(), "h", "is unusable"),
             (whole.replace("\"effects\":", "\"effects\":1"), "h", "checksum"),
-            (whole.clone(), "other", "a run of the scenario h, not other"),
+            (whole.clone(), "other", "its scenario hash is h, not other"),
             (whole.replace("run/1", "run/9"), "h", "schema"),
             // Another build of this version.
-            (whole.replace(VERSION, env!("CARGO_PKG_VERSION")), "h", "of the program made it"),
-            (whole.replace("\"seed\":1", "\"seed\":2"), "h", "seed 2, not 1"),
+            (whole.replace(VERSION, env!("CARGO_PKG_VERSION")), "h", "created by Wavetank"),
+            (whole.replace("\"seed\":1", "\"seed\":2"), "h", "seed is 2, not 1"),
         ] {
             fs::write(&path, content).expect("a file");
             let error = get(hash).expect_err(wanted);

@@ -1,8 +1,7 @@
-//! A sweep: the points of a cross product, each over the same seeds.
+//! Parameter sweeps: every combination of settings, run with the same seeds.
 //!
-//! A sweep has a run for each point and seed. Runs are numbered by point, then by seed; a [`Shard`]
-//! takes every n-th. The hash of the points and seeds (`plan` in `sweep.json`) tells
-//! whether two folders hold runs of the same sweep.
+//! Runs are numbered by point, then by seed, and a [`Shard`] takes every nth run. A hash of the
+//! points and seeds (`plan` in `sweep.json`) identifies the sweep across directories.
 
 use serde::{Deserialize, Serialize};
 use wavetank_reports::{
@@ -21,7 +20,7 @@ use crate::{
 /// The schema of `sweep.json`.
 pub(super) const SCHEMA: &str = "wavetank.sweep/1";
 
-/// Default figures, if a point has them: detection time, whether cuts heal, false deaths, traffic.
+/// Default metrics, shown if measured: failure detection, heal time, false positives and bandwidth.
 const DEFAULT_FIGURES: [&str; 4] =
     ["detection.all:p(99)", "heal:max", "false_positives.episodes:rate", "bandwidth.node:avg"];
 
@@ -32,7 +31,7 @@ pub struct Sweep {
     pub knobs: Vec<Knob>,
     /// All points, by index; at least one.
     pub points: Vec<Point>,
-    /// The figures in tables; if empty, those of the thresholds and the default ones.
+    /// The metrics to show in tables. If empty, the threshold metrics and the defaults are shown.
     pub figures: Vec<Figure>,
     pub(super) base: BaseScenario,
 }
@@ -42,7 +41,7 @@ pub struct Sweep {
 pub(super) struct Manifest {
     pub schema: String,
     pub version: String,
-    /// Hash of everything that the runs depend on: equal in all folders with runs of one sweep.
+    /// Hash of everything that the runs depend on: identical across all shards of a sweep.
     #[serde(rename = "plan")]
     pub plan_hash: String,
     pub scenario: BaseScenario,
@@ -68,7 +67,7 @@ pub(super) struct Seeds {
     pub count: u32,
 }
 
-/// A point and the folder of its runs.
+/// A point and the subdirectory of its runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct PointFolder {
     pub folder: String,
@@ -79,30 +78,34 @@ pub(super) struct PointFolder {
 /// The runs of a sweep or of a shard.
 #[derive(Debug)]
 pub struct SweepRuns {
-    /// By the runs' numbers; `None` for those of other shards, and those that were stopped.
+    /// Runs by number. An entry is `None` if it belongs to another shard or was canceled.
     pub runs: Vec<Option<Run>>,
     /// Number of runs in the shard.
     pub wanted: usize,
-    /// Messages about damaged files, whose runs were made again or, in a merge, taken from another
-    /// folder.
+    /// Messages about corrupt files, which were rerun or, in a merge, loaded from another
+    /// directory.
     pub damaged: Vec<String>,
 }
 
 impl SweepRuns {
-    /// Number of finished runs.
+    /// Returns the number of finished runs.
     pub fn finished(&self) -> usize {
         self.runs.iter().flatten().count()
     }
 
-    /// Whether all runs of the whole sweep are there.
+    /// Returns whether every run of the whole sweep has finished.
     pub fn is_complete(&self) -> bool {
         self.runs.iter().all(Option::is_some)
     }
 }
 
 impl Sweep {
-    /// The cross product of the varied keys, over the seeds of the scenario. Nothing is simulated
-    /// yet. Errors: all problems of all points.
+    /// Creates a sweep over the cross product of `knobs` and the scenario's seeds, without running
+    /// it.
+    ///
+    /// # Errors
+    ///
+    /// Returns the problems of all invalid points.
     pub fn new(base: &Scenario, knobs: &[Knob]) -> Result<Self, Error> {
         let points = points(base, knobs)?;
         let (text, hash) = base.check().map_or_else(
@@ -113,38 +116,38 @@ impl Sweep {
         Ok(Self { knobs: knobs.to_vec(), points, figures: Vec::new(), base })
     }
 
-    /// With these figures in its tables and plots.
+    /// Sets the metrics to show in tables and plots.
     #[must_use]
     pub fn with_figures(self, figures: Vec<Figure>) -> Self {
         Self { figures, ..self }
     }
 
-    /// The first seed of every point, and the number of seeds.
+    /// Returns the first seed and the number of seeds per point.
     pub fn seeds(&self) -> (u64, u32) {
         let plan = &self.points[0].checked.plan;
         (plan.seed, plan.seeds)
     }
 
-    /// Number of runs: points times seeds.
+    /// Returns the number of runs: points times seeds.
     pub fn run_count(&self) -> usize {
         self.points.len() * self.seeds().1 as usize
     }
 
-    /// Point and seed of the run with this number.
+    /// Returns the point and seed of run number `run`.
     pub fn point_and_seed(&self, run: usize) -> (&Point, u64) {
         let (first, count) = self.seeds();
         let (point, nth) = (run / count as usize, run % count as usize);
         (&self.points[point], first.wrapping_add(nth as u64))
     }
 
-    /// The run with this number, to be made.
+    /// Returns the job for run number `run`.
     pub(super) fn job(&self, run: usize) -> Job<'_> {
         let (point, seed) = self.point_and_seed(run);
         let (plan, hash) = (&point.checked.plan, &point.checked.hash);
         Job { plan, hash, folder: &point.folder, seed }
     }
 
-    /// The point whose runs need the most memory.
+    /// Returns the point with the highest estimated memory usage.
     pub fn largest(&self) -> &Point {
         let largest = self.points.iter().max_by_key(|p| estimate_memory(&p.checked.plan));
         largest.expect("a sweep has a point")
@@ -172,8 +175,11 @@ impl Sweep {
         manifest
     }
 
-    /// Makes the runs of a shard. Those that `folder` has are read instead, and new ones are stored
-    /// there. Errors: as [`run_all`].
+    /// Runs a shard, reusing the runs in `folder` and saving new ones to it.
+    ///
+    /// # Errors
+    ///
+    /// Returns any error from [`run_all`].
     pub fn run(
         &self,
         shard: Shard,
@@ -182,8 +188,8 @@ impl Sweep {
     ) -> Result<SweepRuns, Error> {
         let mut wanted: Vec<usize> =
             (0..self.run_count()).filter(|&run| shard.holds(run)).collect();
-        // Seed by seed, so that the points have the same seeds if the sweep is stopped. Long runs
-        // of each seed come first: if one began last, the other processors would be idle.
+        // Run seed by seed, so that all points have the same seeds if the sweep is interrupted.
+        // Within a seed, start long runs first to keep all cores busy.
         wanted.sort_by_key(|&run| {
             let (point, seed) = self.point_and_seed(run);
             (seed.wrapping_sub(self.seeds().0), std::cmp::Reverse(run_cost(point)))
@@ -198,7 +204,7 @@ impl Sweep {
         Ok(SweepRuns { runs, wanted: wanted.len(), damaged })
     }
 
-    /// The results, point by point. Runs that are missing are left out.
+    /// Aggregates runs into per-point results, skipping missing runs.
     pub fn study(&self, runs: Vec<Option<Run>>) -> Study {
         let seeds = self.seeds().1 as usize;
         let mut runs = runs.into_iter();
@@ -217,8 +223,8 @@ impl Sweep {
         Study { title: self.base.name.clone(), keys, figures, points: points.collect() }
     }
 
-    /// The results of a sweep that was stopped: only the seeds that all points have, so that points
-    /// are comparable; if there is none, the points that have a run.
+    /// Aggregates the runs of an interrupted sweep. To keep points comparable, uses only the seeds
+    /// that finished for all points. If there are none, includes every point that has a run.
     pub fn study_so_far(&self, mut runs: Vec<Option<Run>>) -> Study {
         let seeds = self.seeds().1 as usize;
         let everywhere: Vec<bool> = (0..seeds)
@@ -233,8 +239,7 @@ impl Sweep {
         study
     }
 
-    /// The figures that were asked for; else those of the thresholds, then the usual ones that
-    /// there are.
+    /// Returns the requested metrics, or else the threshold and default metrics that have samples.
     fn shown_figures(&self, reports: &[Report]) -> Vec<Figure> {
         if !self.figures.is_empty() {
             return self.figures.clone();
@@ -254,7 +259,7 @@ impl Sweep {
 }
 
 impl Scenario {
-    /// Runs every combination of settings over the scenario's seeds, on all processors.
+    /// Runs every combination of settings with the scenario's seeds, on all cores.
     ///
     /// ```
     /// # fn main() -> Result<(), wavetank::Error> {
@@ -272,28 +277,30 @@ impl Scenario {
     /// # }
     /// ```
     ///
-    /// Errors: all problems of all points, no threads.
+    /// # Errors
+    ///
+    /// Returns an error if any combination is invalid or threads cannot be started.
     pub fn sweep(&self, knobs: &[Knob]) -> Result<Study, Error> {
         let sweep = Sweep::new(self, knobs)?;
         Ok(sweep.study(sweep.run(Shard::WHOLE, Options::default(), None)?.runs))
     }
 }
 
-/// How long a run of a point takes, roughly and in no unit.
+/// Estimates the relative cost of one run of a point.
 fn run_cost(point: &Point) -> u128 {
     let plan = &point.checked.plan;
     u128::from(plan.duration) * u128::from(plan.cluster.slots())
 }
 
 impl Manifest {
-    /// The value of `plan_hash`: a hash of everything that the runs depend on.
+    /// Computes `plan_hash`, a hash of everything that the runs depend on.
     pub fn hash(&self) -> String {
         let plan = (&self.version, &self.keys, self.seeds, &self.points);
         let text = serde_json::to_string(&plan).unwrap_or_default();
         format!("blake3:{}", blake3::hash(text.as_bytes()).to_hex())
     }
 
-    /// As the file has it.
+    /// Serializes the manifest as it appears in `sweep.json`.
     pub fn text(&self) -> String {
         let mut text = serde_json::to_string_pretty(self).unwrap_or_default();
         text.push('\n');

@@ -1,4 +1,4 @@
-//! Lines about applications above memberlist other than Serf.
+//! Trace lines for applications other than Serf that run on top of memberlist.
 
 use std::io::Write;
 
@@ -10,7 +10,7 @@ use wavetank_sim_core::watch::AppStep;
 
 use super::TraceWriter;
 
-/// The name of an application.
+/// Returns an application's name in the trace.
 pub(super) const fn app_name(kind: Kind) -> &'static str {
     match kind {
         Kind::UserProgram => "own",

@@ -1,8 +1,7 @@
-//! The trace of a run: its events as JSON Lines. `docs/trace.md` describes each kind of line and
-//! each key.
+//! Traces a run's events as JSON Lines. See `docs/trace.md` for the line kinds and their keys.
 //!
-//! A line is written when its event happens; only [`run`] keeps them all in memory. All metrics of
-//! `docs/metrics.md` can be computed from the lines alone, which `tests/src/recount` does.
+//! Lines are streamed as events occur. Only [`run`] buffers them in memory. Every metric in
+//! `docs/metrics.md` can be recomputed from a trace, which `tests/src/recount` verifies.
 
 mod app;
 mod network;
@@ -17,45 +16,45 @@ use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, plan::Plan};
 pub use writer::TraceWriter;
 pub(crate) use writer::status_name;
 
-/// Kinds of lines.
+/// The kind of a trace line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LineKind {
-    /// The scenario, the seed, and how the cluster starts.
+    /// The scenario, seed and initial cluster state.
     Run,
-    /// Datagrams sent.
+    /// UDP packets sent.
     Sent,
-    /// Datagrams that arrived.
+    /// UDP packets delivered.
     Delivered,
-    /// Datagrams that did not arrive, and why.
+    /// UDP packets lost, with the reason.
     Lost,
-    /// Deadlines of a node.
+    /// Node timers firing.
     Timer,
-    /// Changes of belief.
+    /// Member state changes in a node's view.
     State,
-    /// Probes and how they end.
+    /// Probes and their outcomes.
     Probe,
-    /// Confirmations, expiries, refutations.
+    /// Suspicion confirmations, timeouts and refutations.
     Suspicion,
-    /// The health score.
+    /// Local health score changes.
     Health,
-    /// Lengths of broadcast queues.
+    /// Broadcast queue depths.
     Queue,
-    /// Steps of streams.
+    /// TCP connection activity.
     Stream,
-    /// Processes: their starts, stops and leaves, their attributes, their faults.
+    /// Process starts, stops, leaves, metadata changes and faults.
     Process,
-    /// Actions of the timeline.
+    /// Timeline events.
     Script,
-    /// Which nodes can reach each other, and the round trips between them.
+    /// Reachability and round-trip times between nodes.
     Reach,
-    /// Events of Serf nodes.
+    /// Serf events.
     Serf,
-    /// All other events of nodes.
+    /// All other node events.
     Other,
 }
 
 impl LineKind {
-    /// All kinds in their order, each with its name in a line and a description.
+    /// All kinds in declaration order, each with its name in the trace and a description.
     pub const ALL: [(Self, &'static str, &'static str); 16] = [
         (Self::Run, "run", "Scenario, seed and initial cluster state"),
         (Self::Sent, "sent", "UDP packets sent"),
@@ -75,24 +74,24 @@ impl LineKind {
         (Self::Other, "other", "All other node events"),
     ];
 
-    /// Its name in a line.
+    /// Returns the kind's name in the trace.
     pub const fn name(self) -> &'static str {
         Self::ALL[self as usize].1
     }
 }
 
-/// Selects the lines that are written; by default all.
+/// Selects which trace lines to write. The default selects all lines.
 #[derive(Clone, Debug)]
 pub struct Filter {
-    /// Only events at this node, and lines with lists that have it.
+    /// Only events at this node, and lines whose node lists include it.
     pub node: Option<String>,
     /// Only lines that name this node.
     pub about: Option<String>,
-    /// Only events at or after this time.
+    /// Only events at or after this time, in nanoseconds.
     pub from: Nanos,
-    /// Only events at or before this time.
+    /// Only events at or before this time, in nanoseconds.
     pub to: Nanos,
-    /// Only these kinds; empty: all.
+    /// Only these kinds, or all kinds if empty.
     pub kinds: Vec<LineKind>,
 }
 

@@ -1,5 +1,4 @@
-//! Lines about the round trips between nodes, and the groups of slots that all lines of the kind
-//! `reach` contain.
+//! Trace lines of kind `reach`: round-trip times and slot groups.
 
 use std::io::Write;
 
@@ -8,12 +7,11 @@ use wavetank_sim_core::{Slot, net::Net};
 
 use super::{LineKind, TraceWriter};
 
-/// Round trips are not written for larger clusters, as their number grows with the square of the
-/// nodes.
+/// Maximum cluster size for writing round-trip times, whose number grows quadratically.
 const MAX_NODES: u32 = 1024;
 
 impl<O: Write> TraceWriter<'_, O> {
-    /// Writes the usual round trips if metrics depend on them and they have changed.
+    /// Writes the typical round-trip times if metrics depend on them and they have changed.
     pub(super) fn round_trips(&mut self, now: Time, net: &Net) {
         let cluster = &self.plan.cluster;
         let has_coordinates =

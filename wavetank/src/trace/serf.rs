@@ -1,4 +1,4 @@
-//! Lines about the events of Serf nodes.
+//! Trace lines for Serf events.
 
 use std::io::Write;
 

@@ -1,5 +1,4 @@
-//! The writer of the trace's lines. Lines have names instead of ids, times in whole nanoseconds,
-//! and keys in a fixed order.
+//! The trace writer. Lines use names instead of IDs, integer nanoseconds, and a fixed key order.
 
 use std::{
     cell::Cell,
@@ -27,25 +26,25 @@ use wavetank_sim_core::{
 
 use super::{Filter, LineKind, network::RoundTrips};
 
-/// What was last written about a slot.
+/// The last values written for a slot.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LastReported {
-    /// The member whose name its process has, or had before it stopped.
+    /// The member ID of the slot's current or most recent process.
     member: Option<MemberId>,
-    /// Lengths of its queues: memberlist's, then Serf's in the order of [`QueueName`].
+    /// Queue depths: memberlist's, then Serf's in [`QueueName`] order.
     depths: [u32; 4],
-    /// Its Lamport clocks.
+    /// Lamport clocks.
     clocks: [u64; 3],
 }
 
-/// How many occurrences of an entry of the timeline have started and ended.
+/// The number of started and ended occurrences of a timeline event.
 #[derive(Clone, Copy, Debug, Default)]
 struct Occurrences {
     started: u32,
     ended: u32,
 }
 
-/// A watcher of a run that writes its trace. If writing fails, no more lines are written.
+/// A watcher that writes a run's trace. It stops writing after the first I/O error.
 #[derive(Debug)]
 pub struct TraceWriter<'a, O> {
     out: O,
@@ -55,20 +54,21 @@ pub struct TraceWriter<'a, O> {
     write_error: &'a Cell<Option<ErrorKind>>,
     /// By slot.
     last_reported: Vec<LastReported>,
-    /// By entry.
+    /// By timeline event ID.
     occurrences: BTreeMap<String, Occurrences>,
     /// The round trips that were last written.
     pub(super) round_trips: Option<RoundTrips>,
     /// The line being written.
     pub(super) line: String,
-    /// Whether it names the node of `Filter::about`.
+    /// Whether the current line matches `Filter::about`.
     matches_about: bool,
-    /// Whether its event is at the node of `Filter::node`, or a list in it has that node.
+    /// Whether the current line matches `Filter::node`.
     matches_node: bool,
 }
 
 impl<'a, O: Write> TraceWriter<'a, O> {
-    /// Begins the trace of a plan's run with a seed. An error of `out` is stored in `write_error`.
+    /// Creates a writer and writes the first trace line. Any I/O error from `out` is stored in
+    /// `write_error`.
     pub fn new(
         out: O,
         plan: &'a Plan,
@@ -92,7 +92,7 @@ impl<'a, O: Write> TraceWriter<'a, O> {
         writer
     }
 
-    /// The writer to which the lines were written.
+    /// Returns the underlying writer.
     pub fn into_inner(self) -> O {
         self.out
     }
@@ -179,7 +179,7 @@ impl<'a, O: Write> TraceWriter<'a, O> {
         self
     }
 
-    /// Writes which other slot has the name of a process, if one has.
+    /// Writes the other slot that owns a process's name, if any.
     fn write_name_owner(&mut self, context: EventContext<'_>, name: MemberId) {
         let cluster = &self.plan.cluster;
         let has_name = |&slot: &Slot| {
@@ -205,7 +205,7 @@ impl<'a, O: Write> TraceWriter<'a, O> {
         self.line.push(']');
     }
 
-    /// Writes a comma before all items of a list but the first.
+    /// Writes a comma unless this is the first item of a list.
     pub(super) fn comma(&mut self) {
         if !self.line.ends_with('[') {
             self.line.push(',');
@@ -232,7 +232,7 @@ impl<'a, O: Write> TraceWriter<'a, O> {
         self
     }
 
-    /// Writes the key `what`, which says what happened.
+    /// Writes the `what` key, which names the event.
     pub(super) fn what(&mut self, what: &str) -> &mut Self {
         self.put("what", what)
     }
@@ -386,7 +386,7 @@ impl<'a, O: Write> TraceWriter<'a, O> {
 }
 
 impl<O: Write> Watch for TraceWriter<'_, O> {
-    /// Without it packets, streams, timers and attributes are not reported.
+    /// Enables the packet, stream, timer and attribute callbacks.
     const DETAILED: bool = true;
 
     fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
@@ -570,8 +570,7 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
 
     fn script(&mut self, now: Time, entry: &str, verb: &'static str, slots: &[Slot]) {
         let count = self.occurrences.entry(entry.to_owned()).or_default();
-        // All occurrences of an entry last equally long, so they end in the order in which they
-        // started.
+        // All occurrences of an event have the same duration, so they end in start order.
         let occurrences = if verb == "end" { &mut count.ended } else { &mut count.started };
         *occurrences += 1;
         let occurrence = *occurrences - 1;
@@ -589,14 +588,15 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
     fn reachability(&mut self, now: Time, sides: &[Vec<Slot>], apart: &[(u32, u32)]) {
         if self.begin(now, LineKind::Reach) {
             self.groups(sides);
-            // Pairs of indices in `sides`: between these, datagrams do not pass both ways.
+            // Index pairs into `sides` between which UDP is blocked in at least one direction.
             self.put("apart", apart).end();
         }
     }
 }
 
 impl<O: Write> TraceWriter<'_, O> {
-    /// Writes the length of a broadcast queue if it has changed. `queue` is none for memberlist's.
+    /// Writes a broadcast queue's depth if it has changed. `queue` is `None` for memberlist's
+    /// queue.
     fn queue_line(&mut self, context: EventContext<'_>, queue: Option<QueueName>, depth: u32) {
         let i = queue.map_or(0, |queue| queue as usize + 1);
         let last = &mut self.last_reported[context.slot.index()].depths[i];
@@ -606,8 +606,7 @@ impl<O: Write> TraceWriter<'_, O> {
         }
     }
 
-    /// Writes an action of the timeline. It happens at no node, so for `Filter::node` it counts
-    /// whether the action names the node.
+    /// Writes a timeline event. It matches `Filter::node` if it targets that node.
     fn script_line(
         &mut self,
         now: Time,
@@ -640,7 +639,7 @@ fn stream_error(error: StreamError) -> &'static str {
     }
 }
 
-/// The name of a member's status in memberlist.
+/// Returns memberlist's name for a member status.
 pub(crate) fn status_name(status: Status) -> &'static str {
     match status {
         Status::Alive => "alive",

@@ -15,12 +15,12 @@ use super::{
 const MAX_ENUMERATED: usize = 4096;
 /// Combinations drawn at random in each round from larger spaces.
 const RANDOM_CANDIDATES: usize = 1500;
-/// Leaders whose neighbours are added to the candidates.
+/// Number of leaders whose neighbors are added to the candidates.
 const MAX_CENTRES: usize = 3;
-/// Candidates for which the deviation is predicted as well, which is what takes time.
+/// Number of top candidates that get a full prediction, including the costly deviation.
 const MAX_PREDICTED: usize = 240;
-/// Distance, as a share of a knob's range, at which the score of a candidate is halved by another
-/// one that was chosen before.
+/// Distance from an already chosen candidate, as a fraction of a knob's range, at which a
+/// candidate's score is halved.
 const CANDIDATE_SPACING: f64 = 0.12;
 /// Expected violation up to which settings that passed with all seeds still count as safe.
 const PASSED_ALL_SEEDS_TOLERANCE: f64 = 0.12;
@@ -35,7 +35,7 @@ pub(super) struct Race {
     /// The Pareto front of those that are expected to pass on fresh seeds, ordered by the first
     /// goal.
     pub leaders: Vec<Contender>,
-    /// By goal: the lowest value among the leaders, and the width of their range.
+    /// For each goal, the leaders' minimum value and the width of their range.
     goal_ranges: Vec<(f64, f64)>,
 }
 
@@ -64,8 +64,8 @@ impl Race {
         Self { goal_ranges: goal_ranges.collect(), contenders, leaders }
     }
 
-    /// The goals as one number, and its standard deviation: the greatest of the weighted goals
-    /// (augmented Chebyshev scalarization).
+    /// Combines the goals into one value and its standard deviation, using the maximum weighted
+    /// goal (augmented Chebyshev scalarization).
     fn scalarize(&self, goals: &[GoalEstimate], weights: &[f64]) -> (f64, f64) {
         let (mut worst, mut deviation, mut sum) = (f64::NEG_INFINITY, 0.0, 0.0);
         for ((goal, (low, span)), weight) in goals.iter().zip(&self.goal_ranges).zip(weights) {
@@ -80,8 +80,8 @@ impl Race {
         (if goals.len() > 1 { worst + 0.05 * sum } else { worst }, deviation)
     }
 
-    /// The expected improvement over the leaders times the probability to pass; while there are no
-    /// leaders, that probability alone.
+    /// Returns the expected improvement over the leaders times the probability of passing, or just
+    /// that probability if there are no leaders.
     fn constrained_improvement(&self, expected: &Prediction, weights: &[f64]) -> f64 {
         let leaders = self.leaders.iter().map(|c| self.scalarize(&c.expected.goals, weights).0);
         let improvement = leaders.min_by(f64::total_cmp).map_or(1.0, |leader| {
@@ -91,8 +91,8 @@ impl Race {
         expected.pass_probability * improvement
     }
 
-    /// Trials that are not expected to pass, but whose expected improvement is worth more seeds;
-    /// the most promising first.
+    /// Returns the trials that are not expected to pass but deserve more seeds, most promising
+    /// first.
     pub(super) fn promising_trials(&self, min_improvement: f64) -> Vec<usize> {
         let goals = self.goal_ranges.len();
         let unsure = self.contenders.iter().filter(|c| c.expected.violation > 0.0);
@@ -130,7 +130,7 @@ impl<'a> CandidatePool<'a> {
         } else {
             random_positions(evaluator.first_seed, round, knobs)
         };
-        // Above all the expected violation of the limits, then the goals; less is better.
+        // Rank mainly by expected threshold violation, then by the goals. Lower is better.
         let score = |positions: &Vec<u16>| {
             if !evaluator.has_time_for_indirect_probes(positions) {
                 return f64::INFINITY;
@@ -179,8 +179,8 @@ impl<'a> CandidatePool<'a> {
         Self { race, knobs, candidates: scored.into_iter().map(predicted).collect() }
     }
 
-    /// Up to `most` candidates by expected improvement; candidates near one that was chosen before
-    /// count less.
+    /// Returns up to `most` candidates by expected improvement, penalizing those near an earlier
+    /// choice.
     pub(super) fn best(&self, min_improvement: f64, most: usize, round: usize) -> Vec<Vec<u16>> {
         let points: Vec<Vec<f64>> = self
             .candidates
@@ -215,7 +215,7 @@ impl<'a> CandidatePool<'a> {
         chosen
     }
 
-    /// Up to `most` candidates with the least expected violation, none near another.
+    /// Returns up to `most` well-separated candidates with the lowest expected violation.
     pub(super) fn least_violating(&self, most: usize) -> Vec<Vec<u16>> {
         let violation = |i: &usize| self.candidates[*i].1.violation;
         let mut order: Vec<usize> = (0..self.candidates.len()).collect();
@@ -241,8 +241,8 @@ fn squared_distance(a: &[f64], b: &[f64]) -> f64 {
     a.iter().zip(b).map(|(a, b)| (a - b) * (a - b)).sum()
 }
 
-/// Indices of the Pareto front, ordered by the first objective; less is better. Of equal entries
-/// the first is kept.
+/// Returns the indices of the Pareto front, ordered by the first objective. Lower is better, and
+/// ties keep the first entry.
 pub(super) fn pareto_front(objectives: &[Vec<f64>]) -> Vec<usize> {
     let dominates = |a: usize, b: usize| {
         let as_good = objectives[a].iter().zip(&objectives[b]).all(|(a, b)| a <= b);
@@ -317,7 +317,8 @@ pub(super) fn single_steps(positions: &[u16], knobs: &[Knob]) -> Vec<Vec<u16>> {
     steps.flatten().collect()
 }
 
-/// All settings that differ in one knob by up to three steps, or in a second one by up to two.
+/// Returns the settings that move one knob by up to three steps and optionally a second by up to
+/// two.
 fn neighbours(positions: &[u16], knobs: &[Knob]) -> Vec<Vec<u16>> {
     let mut found = Vec::new();
     for a in 0..knobs.len() {
@@ -333,7 +334,7 @@ fn neighbours(positions: &[u16], knobs: &[Knob]) -> Vec<Vec<u16>> {
     found
 }
 
-/// Moves each of these knobs by its number of steps; nothing where one would leave its range.
+/// Moves each given knob by its number of steps. Returns `None` if one would leave its range.
 fn stepped(positions: &[u16], knobs: &[Knob], steps: &[(usize, i32)]) -> Option<Vec<u16>> {
     let mut moved = positions.to_vec();
     for (knob, by) in steps {

@@ -1,8 +1,7 @@
-//! What the recommended changes do: all of them, and each by itself, on seeds that the search never
-//! saw. Without a winner, or after a stop, the best settings so far are compared on the search's own
-//! seeds, all changes together.
+//! Measures the effect of the recommended changes, together and individually, on fresh seeds.
 //!
-//! A change by itself means today's settings with that one key changed.
+//! Each individual change is applied to the current settings. If there is no winner or tuning was
+//! interrupted, the best settings so far are compared as a whole on the search seeds.
 
 use wavetank_reports::{
     Figure, Report,
@@ -22,26 +21,26 @@ use super::{
 };
 use crate::scenario::Error;
 
-/// Fewest seeds on which changes are measured: with fewer, the effect of one among several changes
-/// is rarely significant.
+/// Minimum number of seeds for measuring changes. With fewer, an individual effect is rarely
+/// significant.
 const MIN_EFFECT_SEEDS: usize = 12;
 
-/// Reports of today's settings and of changed ones on the same seeds.
+/// Reports for the current and changed settings, on the same seeds.
 #[derive(Clone, Debug)]
 pub struct ChangeEffects {
-    /// Today's settings.
+    /// The report for the current settings.
     pub today: Report,
-    /// With all changes.
+    /// The report with all changes applied.
     pub all: Report,
-    /// With one change each; empty where there is only one, where the search found no winner, and where
-    /// it was stopped.
+    /// One result per individual change. Empty if there is only one change, there is no winner, or
+    /// tuning was interrupted.
     pub single_changes: Vec<SingleChange>,
 }
 
 impl ChangeEffects {
-    /// The figures by which changes are compared: the goals, and the default figure of each
-    /// other metric that has a threshold, since cheaper settings may be slower. Such metrics without
-    /// a sample in any report are left out.
+    /// Returns the metrics for comparing changes: the goals, plus every other threshold metric that
+    /// has samples, with its default aggregation. Thresholds are included because cheaper settings
+    /// may be slower.
     pub fn figures(&self, goals: &[Figure], thresholds: &[Threshold]) -> Vec<Figure> {
         let single = self.single_changes.iter().filter_map(|change| change.report.as_ref());
         let reports: Vec<&Report> = [&self.today, &self.all].into_iter().chain(single).collect();
@@ -56,7 +55,7 @@ impl ChangeEffects {
         figures
     }
 
-    /// Keys whose change by itself is not shown to improve any figure by more than
+    /// Returns the keys whose individual change does not measurably improve any metric by more than
     /// [`GOAL_TOLERANCE`].
     pub(super) fn ineffective_keys(&self, criteria: &Criteria<'_>) -> Vec<&str> {
         let helps = |report: &Report| {
@@ -74,24 +73,24 @@ impl ChangeEffects {
     }
 }
 
-/// One change by itself.
+/// The result of applying one change by itself.
 #[derive(Clone, Debug)]
 pub struct SingleChange {
     /// The key that is changed.
     pub key: String,
-    /// Its report; nothing where the scenario is not valid without the other changes.
+    /// The report, or `None` if the scenario is invalid without the other changes.
     pub report: Option<Report>,
 }
 
 impl TuneRequest {
-    /// Today's value of each knob, where it has one.
+    /// Returns each knob's current value, if it has one.
     pub fn today(&self) -> Vec<Option<String>> {
         let settings = self.base.check().map(|checked| checked.settings()).unwrap_or_default();
         self.knobs.iter().map(|knob| current_value(&settings, knob)).collect()
     }
 }
 
-/// The value of a knob among a scenario's settings, written as in the knob's list if it is there.
+/// Returns a knob's value in `settings`, using the spelling from the knob's list if it is there.
 pub(super) fn current_value(settings: &[(String, String)], knob: &Knob) -> Option<String> {
     let path = match knob.path.as_str() {
         "preset" => "cluster.preset",
@@ -99,7 +98,7 @@ pub(super) fn current_value(settings: &[(String, String)], knob: &Knob) -> Optio
         path => path,
     };
     let value_of = |path: &str| settings.iter().find(|(key, _)| key == path).map(|(_, v)| v);
-    // What a group does not set, it has from the cluster.
+    // A group inherits unset values from the cluster.
     let inherited = || {
         let (group, key) = path.strip_prefix("cluster.groups.")?.split_once('.')?;
         let is_known = |(key, _): &(String, String)| {
@@ -136,7 +135,7 @@ pub(super) fn from_search(
 }
 
 impl Validation<'_> {
-    /// Measures what a winner changes against today's settings; nothing if it was stopped.
+    /// Measures the winner's changes against the current settings. Returns `None` if interrupted.
     pub(super) fn measure_changes(
         &mut self,
         request: &TuneRequest,
@@ -171,7 +170,7 @@ impl Validation<'_> {
         let (Some(today), Some(mut all)) = (reports.next(), reports.next()) else {
             return Ok(None);
         };
-        // More runs than these have confirmed that the winner holds all thresholds.
+        // A larger set of runs has already confirmed that the winner passes all thresholds.
         all.thresholds.iter_mut().for_each(|verdict| verdict.passed = true);
         let single_changes = changed.into_iter().zip(&single).map(|((key, _), valid)| {
             SingleChange { key, report: valid.as_ref().and_then(|_| reports.next()) }

@@ -1,8 +1,8 @@
 //! Validates the winner on seeds that the search never used.
 //!
-//! The best of many trials owes part of its result to chance. So it runs with fresh seeds, twice as
-//! many each time, until every threshold is judged. A threshold of zero events needs enough runs to
-//! bring the upper bound of the rate below the allowed one.
+//! The best of many trials owes part of its result to chance, so it is rerun on fresh seeds in
+//! doubling batches until every threshold is decided. A zero-event threshold needs enough runs to
+//! bring the upper bound of the event rate below the allowed rate.
 
 use wavetank_reports::{
     report::{OrderedMap, Run},
@@ -21,35 +21,35 @@ use super::{
 };
 use crate::{scenario::Error, study::Job};
 
-/// Distance of the first fresh seed from the first seed of the search.
+/// Offset from the first search seed to the first fresh seed.
 pub(super) const FRESH_SEED_OFFSET: u64 = 1_000_000_000;
-/// Fresh seeds for thresholds other than those of zero events, as a multiple of the search's seeds.
+/// Number of fresh seeds for ordinary thresholds, as a multiple of the number of search seeds.
 const FRESH_SEEDS_FACTOR: usize = 4;
-/// Factor by which the number of runs may exceed the one that suffices if no event happens.
+/// Maximum number of runs, as a multiple of the number needed if no event occurs.
 const MAX_RUNS_FACTOR: usize = 4;
-/// The most fresh runs that are ever made.
+/// Absolute maximum number of fresh runs.
 const MAX_RUNS: usize = 200_000;
-/// The most runs between two evaluations.
+/// Maximum number of runs between evaluations.
 const BATCH: usize = 2000;
-/// Factor by which more runs are made than computed, against rounding.
+/// Safety factor on the number of runs, to absorb rounding errors.
 const RUNS_MARGIN: f64 = 1.001;
 
-/// The result on fresh seeds.
+/// The result of validating settings on fresh seeds.
 #[derive(Clone, Debug)]
 pub struct Confirmation {
-    /// Whether all thresholds hold, those of zero events by the upper bound of the rate.
+    /// Whether all thresholds passed. Zero-event thresholds use the upper bound of the rate.
     pub passed: bool,
     /// The evaluation on the fresh seeds.
     pub evaluation: Evaluation,
     /// First fresh seed.
     pub first_seed: u64,
-    /// Fresh runs.
+    /// Number of fresh runs.
     pub runs: usize,
-    /// Whether the user stopped it.
+    /// Whether the user interrupted the validation.
     pub stopped: bool,
 }
 
-/// Makes the runs outside the search itself: they confirm a winner and measure its effects.
+/// Executes the runs that confirm a winner and measure its effects.
 pub(super) struct Validation<'a> {
     pub criteria: Criteria<'a>,
     pub runner: Runner<'a>,
@@ -87,13 +87,13 @@ impl Validation<'_> {
             let jobs: Vec<Job<'_>> = (runs.len()..wanted_runs).map(job).collect();
             let more = self.runner.run(&jobs, None)?;
             let stopped = more.len() < jobs.len();
-            // After a stop only the runs before the first gap count, so that they do not depend on
-            // which thread was faster.
+            // After an interrupt, keep only the runs before the first gap, so that the result does
+            // not depend on thread timing.
             let completed = more.into_iter().enumerate();
             let completed =
                 completed.map_while(|(i, (nth, run))| Some((i, run.filter(|_| nth == i)?)));
             let (runs_with_all_metrics, done) = (FRESH_SEEDS_FACTOR * seeds, runs.len());
-            // Small clusters need very many runs, so most keep only the metrics that are judged.
+            // Small clusters need many runs, so most runs keep only the evaluated metrics.
             runs.extend(completed.map(|(i, run)| {
                 if done + i < runs_with_all_metrics {
                     run
@@ -101,7 +101,7 @@ impl Validation<'_> {
                     keep_judged_metrics(run, criteria)
                 }
             }));
-            // If it was stopped before the first fresh run, the runs of the search are evaluated.
+            // If interrupted before the first fresh run, evaluate the search runs.
             let judged = if runs.is_empty() { &trial.runs } else { &runs };
             let evaluation = evaluate_fresh(checked, judged, seeds, criteria);
             let bounded = evaluation
@@ -131,8 +131,8 @@ impl Validation<'_> {
         }
     }
 
-    /// Evaluates today's settings on the same fresh seeds as another trial, since only figures of
-    /// the same seeds can be compared. Nothing if that trial has no fresh runs, or after a stop.
+    /// Evaluates the current settings on the same fresh seeds as another trial, for a paired
+    /// comparison. Returns `None` if that trial has no fresh runs or tuning was interrupted.
     pub(super) fn evaluate_today(
         &mut self,
         today: &Trial,
@@ -146,7 +146,7 @@ impl Validation<'_> {
     }
 }
 
-/// Removes from a run all metrics but those that are judged, and those that they are shares of.
+/// Removes all metrics from a run except the evaluated ones and their denominators.
 fn keep_judged_metrics(mut run: Run, criteria: &Criteria<'_>) -> Run {
     let thresholds = criteria.thresholds.iter().map(|t| t.metric);
     let judged: Vec<&Metric> = thresholds.chain(criteria.goals.iter().map(|g| g.metric)).collect();
@@ -161,10 +161,11 @@ fn keep_judged_metrics(mut run: Run, criteria: &Criteria<'_>) -> Run {
     run
 }
 
-/// Evaluates fresh runs: thresholds of zero events over all of them, counts over as many as the
-/// search had, because they grow with the seeds, and the others over the first
-/// [`FRESH_SEEDS_FACTOR`] times as many, because a maximum over more and more seeds exceeds any
-/// limit in the end.
+/// Evaluates fresh runs.
+///
+/// Zero-event thresholds use all runs. Counts use `seeds` runs, because they grow with the number
+/// of seeds. Other thresholds use [`FRESH_SEEDS_FACTOR`] times `seeds` runs, because a maximum over
+/// ever more seeds eventually exceeds any limit.
 pub(super) fn evaluate_fresh(
     checked: &wavetank_scenarios::CheckedScenario,
     runs: &[Run],
@@ -187,7 +188,8 @@ pub(super) fn evaluate_fresh(
     evaluation
 }
 
-/// How many fresh runs bring the upper bound of the rate below the allowed one if no event happens.
+/// Returns the number of event-free runs needed to bring the rate's upper bound below the allowed
+/// rate.
 fn runs_needed(thresholds: &[Threshold], runs: &[Run], max_event_rate: f64) -> usize {
     if !thresholds.iter().any(forbids_events) {
         return 0;
@@ -211,7 +213,7 @@ pub(super) fn provable_rate(runs: &[Run], proof_runs: usize) -> f64 {
     RUNS_MARGIN * poisson::interval(0).1 / (proof_runs.max(1) as f64 * exposure(runs))
 }
 
-/// The error message if even [`MAX_RUNS`] runs cannot prove that events are as rare as requested.
+/// Returns an error message if [`MAX_RUNS`] runs cannot confirm the requested event rate.
 pub(super) fn unprovable_rate_error(
     thresholds: &[Threshold],
     runs: &[Run],

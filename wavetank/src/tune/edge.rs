@@ -1,4 +1,5 @@
-//! Finds recommended values at the end of their range, where a wider range promises better ones.
+//! Detects recommended values at the edge of their range, where a wider range may give better
+//! results.
 
 use wavetank_scenarios::{parse_duration, write_duration};
 
@@ -9,7 +10,7 @@ use super::{
     surrogate::{Prediction, normalized},
 };
 
-/// Factor by which a range of durations is widened; ranges of numbers are widened by half of it.
+/// Factor by which duration ranges are widened. Numeric ranges use half this factor.
 const WIDENING: u64 = 4;
 /// Violations that differ by less than this count as equal.
 const VIOLATION_TOLERANCE: f64 = 0.01;
@@ -23,14 +24,14 @@ pub struct RangeEdge {
     pub value: String,
     /// Whether it is the lowest value, rather than the highest.
     pub is_lowest: bool,
-    /// A wider range, as `--vary` takes it.
+    /// A suggested wider range, in `--vary` syntax.
     pub wider: String,
 }
 
 impl Search<'_> {
-    /// The keys of a trial whose range may be too narrow: their value is at an end of it, one step
-    /// back is expected to be worse, and valid values follow beyond the end. Worse means a worse
-    /// first goal if the trial `passes`, and a greater violation if not.
+    /// Returns the keys whose range may be too narrow: the trial's value is at an edge, one step
+    /// inward is predicted to be worse, and valid values exist beyond the edge. "Worse" refers to
+    /// the first goal if the trial `passes`, and to the violation otherwise.
     pub(super) fn edges(&self, trial: usize, passes: bool) -> Vec<RangeEdge> {
         let surrogate = self.surrogate();
         let knobs = self.evaluator.knobs;
@@ -70,9 +71,9 @@ impl Search<'_> {
         knobs.iter().enumerate().filter_map(edge).collect()
     }
 
-    /// A value below a knob's first or above its last one, if it makes a valid scenario.
+    /// Returns a valid value below a knob's first value or above its last, if there is one.
     fn value_beyond(&self, knob: &Knob, below: bool) -> Option<String> {
-        // A suspicion_mult below 3 is not proposed: suspicions would wait for no confirmation.
+        // Never propose a suspicion_mult below 3, which disables suspicion confirmations.
         let at_minimum = |value: &str| value.parse::<u64>().is_ok_and(|n| n <= 3);
         if below && knob.path.ends_with(".suspicion_mult") && at_minimum(knob.values.first()?) {
             return None;

@@ -1,4 +1,4 @@
-//! The same cluster in another environment: half or twice the loss, half or twice the latency.
+//! Network variations for robustness checks: halved or doubled packet loss and latency.
 
 use wavetank_protocol::{Nanos, rng::Probability};
 use wavetank_sim_core::plan::{Latency, LatencyShape, LinkSpec, Loss, Network};
@@ -15,7 +15,7 @@ pub enum EnvironmentChange {
 }
 
 impl EnvironmentChange {
-    /// The changes under which a winner is tested.
+    /// Returns the variations used to test a winner.
     pub fn standard(network: &Network) -> Vec<Self> {
         let specs =
             || std::iter::once(&network.default).chain(network.links.iter().map(|l| &l.spec));
@@ -27,7 +27,7 @@ impl EnvironmentChange {
         loss.into_iter().chain([Self::Latency(0.5), Self::Latency(2.0)]).collect()
     }
 
-    /// Its name: `loss doubled`.
+    /// Returns a display name, such as `loss doubled`.
     pub fn name(self) -> String {
         let times = |factor: f64| match factor {
             0.5 => "halved".to_owned(),
@@ -41,7 +41,7 @@ impl EnvironmentChange {
         }
     }
 
-    /// The network after the change.
+    /// Returns a copy of `network` with the change applied.
     #[must_use]
     pub fn apply(self, network: &Network) -> Network {
         let mut changed = network.clone();
@@ -85,7 +85,7 @@ fn scaled_loss(loss: Loss, factor: f64) -> Loss {
             Loss::Correlated { probability: scaled(probability, factor), correlation }
         }
         Loss::GilbertElliott { p, r, h, k } => {
-            // In the good state a datagram is lost with probability 1 - k.
+            // In the good state, a packet is lost with probability 1 - k.
             let lost = 1.0 - k.share();
             let k = Probability::from_share(1.0 - (lost * factor).min(1.0));
             Loss::GilbertElliott { p: scaled(p, factor), r, h, k }

@@ -1,5 +1,4 @@
-//! Evaluates settings by their runs: which thresholds hold, by how much, and the values of the
-//! goals.
+//! Evaluates the thresholds and goals of a set of runs.
 
 use wavetank_reports::{
     Figure, Report,
@@ -11,46 +10,46 @@ use wavetank_sim_core::{
     threshold::{Aggregate, Op, Threshold},
 };
 
-/// The shortfall, as a multiple of the limit, of something that never happened.
+/// The shortfall, as a multiple of the limit, assigned to an outcome that never occurred.
 const NEVER_SHORTFALL: f64 = 10.0;
 
-/// The verdict of a threshold on some runs.
+/// The result of evaluating a threshold on a set of runs.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ThresholdResult {
     /// The threshold.
     pub threshold: Threshold,
-    /// Whether it holds. A threshold of zero events holds until the runs show a rate above the
-    /// allowed one.
+    /// Whether the threshold passed. A zero-event threshold passes until the runs show a rate above
+    /// the allowed rate.
     pub passed: bool,
     /// Whether no further run is expected to change the verdict.
     pub is_settled: bool,
-    /// The value of the threshold's figure: infinite if it never happened, nothing without samples.
+    /// The measured value: infinite if the outcome never occurred, or `None` without samples.
     pub actual: Option<f64>,
-    /// How far the limit is missed, as a share of it; 0 where it holds.
+    /// How far the value misses the limit, relative to the limit, or 0 if it passed.
     pub shortfall: f64,
-    /// For a threshold of zero events: the rate that the runs show.
+    /// The observed event rate, for zero-event thresholds.
     pub event_rate: Option<EventRate>,
 }
 
-/// The rate of events that must not happen.
+/// The observed rate of events that a threshold forbids.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct EventRate {
-    /// How many there were.
+    /// Number of events.
     pub count: u64,
-    /// Node-hours over which they could have happened.
+    /// Observed time, in node-hours.
     pub exposure: f64,
-    /// 95 % interval of their rate per node-hour.
+    /// 95% CI of the rate per node-hour.
     pub interval: [f64; 2],
 }
 
 impl ThresholdResult {
-    /// The figure that the threshold is about.
+    /// Returns the threshold's metric and aggregation.
     pub fn figure(&self) -> Figure {
         Figure::from(&self.threshold)
     }
 
-    /// The distance to the limit, as a share of it; nothing for thresholds of zero events, a limit
-    /// of 0, and equalities.
+    /// Returns the headroom as a fraction of the limit. Returns `None` for zero-event thresholds, a
+    /// limit of 0, `==` and `!=`, or if there is no finite value.
     pub fn margin(&self) -> Option<f64> {
         let limit = self.threshold.value;
         let actual = self.actual.filter(|a| a.is_finite())?;
@@ -63,16 +62,17 @@ impl ThresholdResult {
     }
 }
 
-/// Thresholds and goals of some settings over their runs.
+/// Threshold results and goal values for one configuration.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Evaluation {
-    /// How many runs.
+    /// Number of runs evaluated.
     pub seeds: usize,
-    /// A sentence about runs that ended before their time, if there are any.
+    /// A message about runs that ended early, if any.
     pub ended_early: Option<String>,
-    /// In the order of the scenario's thresholds.
+    /// Results in the order of the scenario's thresholds.
     pub threshold_results: Vec<ThresholdResult>,
-    /// The goals in their units; infinite where it never happened, or without samples.
+    /// Goal values in their metrics' units. A value is infinite if the outcome never occurred or
+    /// has no samples.
     pub goals: Vec<f64>,
 }
 
@@ -81,7 +81,7 @@ pub struct Evaluation {
 pub(super) struct Criteria<'a> {
     pub thresholds: &'a [Threshold],
     pub goals: &'a [Figure],
-    /// As in [`super::TuneRequest::max_event_rate`].
+    /// See [`super::TuneRequest::max_event_rate`].
     pub max_event_rate: f64,
 }
 
@@ -101,25 +101,25 @@ impl Evaluation {
         }
     }
 
-    /// Whether all runs went on to their end and all thresholds hold.
+    /// Returns whether all runs completed and all thresholds passed.
     pub fn holds(&self) -> bool {
         self.ended_early.is_none() && self.threshold_results.iter().all(|r| r.passed)
     }
 
-    /// The sum of the thresholds' shortfalls, and of one for runs that ended early; 0 where all is
-    /// well.
+    /// Returns the total threshold shortfall plus a penalty for runs that ended early, or 0 if
+    /// everything passed.
     pub(super) fn shortfall(&self) -> f64 {
         let early_end = if self.ended_early.is_some() { NEVER_SHORTFALL } else { 0.0 };
         early_end + self.threshold_results.iter().map(|r| r.shortfall).sum::<f64>()
     }
 
-    /// The goals, each so that less is better.
+    /// Returns the goal values, oriented so that lower is better.
     pub fn objectives<'a>(&'a self, goals: &'a [Figure]) -> impl Iterator<Item = f64> + 'a {
         self.goals.iter().zip(goals).map(|(value, goal)| goal.objective(*value))
     }
 }
 
-/// Whether a threshold allows no event at all.
+/// Returns whether a threshold requires zero events.
 pub(super) fn forbids_events(threshold: &Threshold) -> bool {
     let counter =
         threshold.metric.kind == MetricKind::Counter && threshold.metric.unit == Unit::Count;
@@ -146,10 +146,11 @@ fn judge_threshold(report: &Report, threshold: &Threshold, max_event_rate: f64) 
         Some(actual) if actual.is_finite() => {
             let scale = if threshold.value == 0.0 { 1.0 } else { threshold.value.abs() };
             let by = ((actual - threshold.value).abs() / scale).max(1e-9);
-            // Grows with the distance, but stays below the shortfall of what never happened.
+            // Grows with the distance, but stays below the shortfall of an outcome that never
+            // occurred.
             NEVER_SHORTFALL * by / (NEVER_SHORTFALL + by)
         }
-        // Grows with the share of samples that never happened.
+        // Grows with the fraction of samples that never completed.
         _ => {
             let view = report.metric(threshold.metric.name);
             let missing = view.missing() as f64 / view.count().max(1) as f64;
@@ -189,7 +190,7 @@ fn judge_zero_events(
     }
 }
 
-/// The report of a scenario with these runs, whose thresholds have the verdicts of the search.
+/// Builds a report whose threshold verdicts follow the tuning criteria.
 pub(super) fn judged_report(
     checked: &wavetank_scenarios::CheckedScenario,
     runs: &[Run],
@@ -203,7 +204,7 @@ pub(super) fn judged_report(
     report
 }
 
-/// The report of a scenario with these runs.
+/// Builds a report from a scenario and its runs.
 pub(super) fn report(checked: &wavetank_scenarios::CheckedScenario, runs: &[Run]) -> Report {
     crate::study::report(checked, runs.to_vec())
 }

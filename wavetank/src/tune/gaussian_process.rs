@@ -1,9 +1,9 @@
 //! Gaussian process regression.
 //!
-//! The kernel is a sum of three: a linear one, because logarithms of figures are nearly linear in
-//! the positions of intervals and multipliers; a rational quadratic one for each knob by itself;
-//! and one over all knobs together. Variance and length scales of the last are chosen by maximum
-//! likelihood. A rational quadratic kernel, 1 / (1 + d^2), needs only divisions, so every machine
+//! The kernel is the sum of three parts: a linear kernel, because log metrics are nearly linear in
+//! the positions of intervals and multipliers; a rational quadratic kernel per knob; and a joint
+//! kernel over all knobs. The joint kernel's variance and length scales are chosen by maximum
+//! likelihood. A rational quadratic kernel, 1 / (1 + d^2), needs only division, so every machine
 //! computes the same surface.
 
 /// Variance of the linear kernel, in units of the variance of the values.
@@ -14,17 +14,17 @@ const ADDITIVE_VARIANCE: f64 = 0.5;
 const ADDITIVE_INVERSE_SQUARE_SCALE: f64 = 4.0;
 /// Variances that are tried for the kernel over all knobs.
 const JOINT_VARIANCES: [f64; 3] = [0.003, 0.05, 0.5];
-/// Length scales that are tried for it, as shares of a knob's range.
+/// Length scales to try for the joint kernel, as fractions of a knob's range.
 const LENGTH_SCALES: [f64; 3] = [0.35, 0.8, 1.8];
 /// Variances that are tried for noise that is the same in all runs of a trial.
 const NUGGETS: [f64; 2] = [1e-4, 2e-2];
 /// Kernels are fitted to at most about this many of the measurements.
 const MAX_FIT_POINTS: usize = 120;
 
-/// What was measured at a point.
+/// A measurement at one point of the search space.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Measurement {
-    /// Positions of the knobs, as shares of their ranges.
+    /// Knob positions, as fractions of their ranges.
     pub point: Vec<f64>,
     /// The mean of the measurements.
     pub value: f64,
@@ -63,9 +63,9 @@ pub(super) struct GaussianProcess {
     kernel: Kernel,
     /// The factor of the covariance matrix.
     lower: Cholesky,
-    /// By point: its weight in a predicted mean.
+    /// Each point's weight in a predicted mean.
     weights: Vec<f64>,
-    /// Mean and standard deviation of the measured values, which are fitted in units of these.
+    /// Mean and standard deviation of the measured values, used to standardize them.
     mean: f64,
     scale: f64,
 }
@@ -190,7 +190,7 @@ impl Cholesky {
         lower
     }
 
-    /// A row up to the diagonal, or what there is of it while the matrix is factored.
+    /// Returns a row up to the diagonal, which may be incomplete during factorization.
     fn row(&self, i: usize) -> &[f64] {
         let begin = i * (i + 1) / 2;
         &self.entries[begin..(begin + i + 1).min(self.entries.len())]

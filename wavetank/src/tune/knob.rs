@@ -1,5 +1,4 @@
-//! The settings that a search may change. A range becomes a list of round values, like those that
-//! an operator would write.
+//! The settings that tuning may change. Ranges expand to round values that an operator would write.
 
 use wavetank_products::Product;
 use wavetank_protocol::Config;
@@ -7,22 +6,26 @@ use wavetank_scenarios::{full_path, parse_duration, write_duration};
 
 use crate::study::Knob;
 
-/// A range of fewer whole numbers than this is searched number by number.
+/// Integer ranges narrower than this include every value.
 const MAX_CONSECUTIVE: u64 = 24;
-/// Steps into which a range of shares or decimals is divided.
+/// Number of steps in a range of percentages or decimals.
 const LINEAR_STEPS: u64 = 10;
 /// Round values in a decade, in hundredths: each a tenth to a third above the one before.
 const PREFERRED_NUMBERS: [u64; 12] = [100, 125, 150, 200, 250, 300, 400, 500, 600, 700, 800, 900];
 
 impl Knob {
-    /// Parses `KEY=LO..HI`, for which round values are chosen, or what [`Knob::parse_list`] takes:
-    /// `KEY=V1,V2,...`, `KEY=LO..HI:STEP`. Errors: what is wrong, and what to write instead.
+    /// Parses `KEY=LO..HI`, choosing round values within the range. Also accepts the forms of
+    /// [`Knob::parse_list`]: `KEY=V1,V2,...` and `KEY=LO..HI:STEP`.
     ///
     /// ```
     /// use wavetank::tune::Knob;
     /// let knob = Knob::parse("cluster.config.gossip_interval=100ms..500ms").unwrap();
     /// assert_eq!(knob.values, ["100ms", "125ms", "150ms", "200ms", "250ms", "300ms", "400ms", "500ms"]);
     /// ```
+    ///
+    /// # Errors
+    ///
+    /// Returns a message if the syntax or range is invalid.
     pub fn parse(text: &str) -> Result<Self, String> {
         if let Some((path, range)) = text.split_once('=')
             && let Some((low, high)) = range.split_once("..")
@@ -96,7 +99,7 @@ fn ordered(low: u64, high: u64) -> Result<(), String> {
     }
 }
 
-/// Both ends, and the preferred numbers between them that differ from each end by at least 8 %.
+/// Returns both ends and the preferred numbers between them that are at least 8% from each end.
 fn preferred_numbers(low: u64, high: u64) -> Vec<u64> {
     let mut values = vec![low];
     let mut decade: u128 = 1;
@@ -138,9 +141,12 @@ fn linear(low: &str, high: &str, unit: &str) -> Option<Vec<String>> {
     Some((0..=LINEAR_STEPS).map(value).collect())
 }
 
-/// The gossip settings that a product's operator can change, with values around the current ones:
-/// intervals from a quarter to four times as long, multipliers from 1 up. Errors: the product has
-/// no such settings.
+/// Returns a product's tunable gossip settings, with ranges around the values in `config`.
+/// Intervals range from a quarter to four times the current value, and most counts start at 1.
+///
+/// # Errors
+///
+/// Returns an error if the product has no tunable settings.
 pub fn knobs_of(product: Product, config: &Config) -> Result<Vec<Knob>, String> {
     let names: &[&str] = match product {
         Product::Consul => &[
@@ -209,7 +215,7 @@ fn knob_around(name: &str, config: &Config) -> Option<Knob> {
         "peer_timeout" => span(config.app?.peer_timeout),
         "gossip_nodes" => count(config.gossip_nodes, 6),
         "retransmit_mult" => count(config.retransmit_mult, 8),
-        // Below 3 a suspicion waits for no confirmation, so lower values must be asked for.
+        // Values below 3 disable suspicion confirmations, so they must be requested explicitly.
         "suspicion_mult" => {
             let least = config.suspicion_mult.clamp(1, 3) as usize;
             count(config.suspicion_mult, 8).split_off(least - 1)
@@ -248,10 +254,10 @@ mod tests {
     #[test]
     fn invalid_ranges_are_explained() {
         for (text, wanted) in [
-            ("k=5..1", "the lower one"),
-            ("k=0s..1s", "cannot begin at 0"),
+            ("k=5..1", "less than its end"),
+            ("k=0s..1s", "cannot start at 0"),
             ("k=1s..x", "expected LO..HI"),
-            ("=1..2", "a key is missing"),
+            ("=1..2", "missing key"),
         ] {
             let error = Knob::parse(text).expect_err(text);
             assert!(error.contains(wanted), "{text}: {error}");

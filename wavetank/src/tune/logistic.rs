@@ -1,10 +1,9 @@
-//! Logistic regression for rare events in runs: an event that a threshold forbids, or a change that
-//! some member never hears of.
+//! Logistic regression for rare events, such as a forbidden event or an update that never reaches
+//! some node.
 //!
-//! A few runs say little about such an event for one setting, so the model is fitted to the runs of
-//! all trials. The log odds are assumed to be linear in the positions of the knobs: one more
-//! transmission, for example, divides the probability that a member is missed by the same factor
-//! for any number of transmissions.
+//! A few runs say little about a rare event, so the model is fitted to the runs of all trials. It
+//! assumes that the log odds are linear in the knob positions. For example, each additional
+//! retransmission reduces the chance of missing a node by the same factor.
 
 use super::gaussian_process::Cholesky;
 
@@ -12,15 +11,15 @@ use super::gaussian_process::Cholesky;
 const SLOPE_PRIOR: f64 = 5.0;
 /// Prior standard deviation of the intercept.
 const INTERCEPT_PRIOR: f64 = 1.5;
-/// How far the prior mean of the intercept lies below the allowed log odds.
+/// Offset of the intercept's prior mean below the allowed log odds.
 const PRIOR_OFFSET: f64 = 0.5;
-/// The greatest change of a coefficient in one Newton step.
+/// Maximum change of a coefficient in one Newton step.
 const MAX_STEP: f64 = 1.5;
 
 /// How many runs of a trial had the event.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct EventCount {
-    /// Positions of the knobs, as shares of their ranges.
+    /// Knob positions, as fractions of their ranges.
     pub point: Vec<f64>,
     /// Runs with the event.
     pub with_event: f64,
@@ -84,7 +83,7 @@ impl LogisticModel {
         Self { coefficients, allowed }
     }
 
-    /// By how much the log odds exceed what is allowed.
+    /// Returns the predicted log odds minus the allowed log odds.
     pub(super) fn excess_log_odds(&self, point: &[f64]) -> f64 {
         dot(&features(point), &self.coefficients) - self.allowed
     }

@@ -1,18 +1,19 @@
-//! Searches for the settings that pass the thresholds and are best by the goals.
+//! Searches for settings that pass all thresholds and optimize the goals.
 //!
 //! ```text
-//! initial design: today's settings with all
+//! initial design: current settings with all
 //!      seeds, others with one                     search.rs
 //!   -> surrogate model of all runs                surrogate.rs
 //!   -> race: leaders with 2, 4, ... all seeds,
 //!      and promising new settings                 search.rs, candidates.rs
 //!   -> winner on fresh seeds                      confirm.rs
-//!   -> effect of each of its changes by itself    change_effects.rs
+//!   -> effect of each individual change           change_effects.rs
 //!   -> winner with half and twice the loss and latency
 //! ```
-//! Thresholds are constraints; goals are traded off against each other. The result is a function of
-//! the scenario, the knobs, the goals and the budget in runs. Stored runs are read instead of made
-//! again, so an interrupted search continues where it stopped.
+//!
+//! Thresholds are constraints, and goals are traded off against each other. The result is
+//! determined by the scenario, knobs, goals and run budget. Stored runs are reused, so an
+//! interrupted search resumes where it stopped.
 
 mod candidates;
 mod change_effects;
@@ -58,17 +59,17 @@ use trials::{Evaluator, Runner, Trial};
 pub const MAX_EVENT_RATE: f64 = 1e-4;
 /// The value of [`TuneRequest::max_proof_runs`] for searches without `--fp-rate`.
 pub const MAX_PROOF_RUNS: usize = 3000;
-/// Fewest seeds of a search.
+/// Minimum number of seeds for a search.
 pub const MIN_SEEDS: usize = 4;
-/// A run is aborted when it has more than this many times the effects of the busiest run of today's
-/// settings. Effects are steps that others can observe, such as packets sent (`Outcome::effects`).
+/// A run is aborted once its effects exceed this multiple of the busiest run with the current
+/// settings. Effects are observable steps, such as packets sent (`Outcome::effects`).
 const MAX_EFFECTS_FACTOR: u64 = 6;
 /// How many winners may fail on fresh seeds before the search gives up.
 const MAX_REJECTIONS: usize = 8;
 /// How many cheaper settings are tried on fresh seeds once some have passed.
 const MAX_CHEAPER_ATTEMPTS: usize = 4;
 const SCHEMA: &str = "wavetank.tune/1";
-/// The folder of a search.
+/// The layout of a tuning directory.
 const TUNE_FOLDER: FolderKind = FolderKind {
     what: "tuning directory",
     marker: "tune.json",
@@ -87,24 +88,24 @@ const TUNE_FOLDER: FolderKind = FolderKind {
 /// The input of a search.
 #[derive(Clone, Debug)]
 pub struct TuneRequest {
-    /// Today's settings, with the thresholds that must hold.
+    /// The scenario with the current settings and the thresholds that must pass.
     pub base: Scenario,
-    /// The product's defaults, to be shown beside the answer.
+    /// The scenario with the product's defaults, shown for comparison.
     pub defaults: Option<Scenario>,
     /// The settings that the search may change, with their values.
     pub knobs: Vec<Knob>,
-    /// The figures to optimise, the most important first.
+    /// The metrics to optimize, most important first.
     pub goals: Vec<Figure>,
-    /// Seeds of the search.
+    /// Number of seeds used in the search.
     pub seeds: usize,
-    /// Runs that the search may make. Those on fresh seeds and in other environments are added.
+    /// Maximum number of search runs. Validation and robustness runs are extra.
     pub budget: usize,
-    /// The greatest rate, in events per node-hour, at which a threshold of zero events counts as
-    /// held, whatever the counter: no number of runs can prove that an event never happens. The
-    /// fresh runs of a winner must bring the 95 % upper bound of the rate down to this.
+    /// Maximum rate, in events per node-hour, at which a zero-event threshold passes. No number of
+    /// runs can prove that an event never occurs, so the winner's fresh runs must instead bring the
+    /// upper bound of the 95% CI down to this rate.
     pub max_event_rate: f64,
-    /// The most fresh runs that are made to show this rate. If so many runs without an event cannot
-    /// show it, the lowest rate that they can show is allowed instead. `None`: as many as it takes.
+    /// Maximum number of fresh runs for confirming the event rate, or `None` for as many as needed.
+    /// If this is too few, the allowed rate is raised to the lowest that these runs can confirm.
     pub max_proof_runs: Option<usize>,
 }
 
@@ -117,27 +118,27 @@ pub enum TuneProgress {
         tried: usize,
         /// Runs so far.
         runs: usize,
-        /// The value of the first goal with the best settings whose thresholds hold so far.
+        /// The first goal's value for the best passing settings so far.
         best: Option<f64>,
-        /// The most seeds that a leader has run with.
+        /// The highest number of seeds that any leader has run.
         seeds: usize,
     },
-    /// The winner runs with fresh seeds.
+    /// The winner is being validated on fresh seeds.
     Confirming {
-        /// Which attempt, from 1.
+        /// The attempt number, starting at 1.
         attempt: usize,
         /// The number of fresh runs that suffices if no forbidden event happens. Otherwise there
         /// may be several times as many.
         expected_runs: usize,
-        /// The rate of forbidden events, per node-hour, that these runs can show.
+        /// The rate of forbidden events, per node-hour, that these runs can confirm.
         max_event_rate: f64,
     },
-    /// Some of the fresh runs are done.
+    /// A batch of fresh runs has finished.
     Fresh {
-        /// How many.
+        /// Number of fresh runs so far.
         runs_done: usize,
     },
-    /// The winner runs in other environments.
+    /// The winner is being tested under other network conditions.
     Environments,
     /// The winner's changes are measured one by one.
     MeasuringChanges,
@@ -146,12 +147,12 @@ pub enum TuneProgress {
 /// Settings that were tried, with their results.
 #[derive(Clone, Debug)]
 pub struct TrialResult {
-    /// Keys and values that are set over the scenario's own, to which they may be equal; none in
-    /// today's settings.
+    /// Overrides applied to the scenario, which may equal its own values. Empty for the current
+    /// settings.
     pub settings: Vec<(String, String)>,
-    /// The evaluation on the seeds of the search that it ran with.
+    /// The evaluation on the search seeds that this trial ran.
     pub evaluation: Evaluation,
-    /// 95 % intervals of the goals.
+    /// 95% CI of each goal.
     pub intervals: Vec<[Option<f64>; 2]>,
     /// Whether it passed on fresh seeds.
     pub confirmed: bool,
@@ -163,16 +164,16 @@ pub struct TrialResult {
     pub fresh_evaluation: Option<Evaluation>,
 }
 
-/// The winner and today's settings in another environment.
+/// Results for the winner and the current settings under different network conditions.
 #[derive(Clone, Debug)]
 pub struct RobustnessCheck {
-    /// The change.
+    /// The network change.
     pub change: EnvironmentChange,
-    /// The winner's evaluation there.
+    /// The winner's evaluation.
     pub evaluation: Evaluation,
-    /// 95 % intervals of the goals.
+    /// 95% CI of each of the winner's goals.
     pub intervals: Vec<[Option<f64>; 2]>,
-    /// The evaluation of today's settings there.
+    /// The evaluation of the current settings.
     pub today: Evaluation,
 }
 
@@ -181,61 +182,65 @@ pub struct RobustnessCheck {
 pub struct TuneResult {
     /// The goals, as requested.
     pub goals: Vec<Figure>,
-    /// The thresholds, as the scenario has them.
+    /// The scenario's thresholds.
     pub thresholds: Vec<Threshold>,
-    /// All settings that were tried, in that order; the first are today's.
+    /// All settings tried, in order, starting with the current settings.
     pub tried: Vec<TrialResult>,
     /// Indices in `tried` of the Pareto front.
     pub front: Vec<usize>,
     /// Index in `tried` of the recommended settings, which passed on fresh seeds.
     pub winner: Option<usize>,
-    /// Index in `tried` of the product's defaults, unless they are today's settings.
+    /// Index in `tried` of the product's defaults, unless they equal the current settings.
     pub defaults: Option<usize>,
-    /// The result on fresh seeds of the winner, or of the last settings that failed there.
+    /// The fresh-seed result of the winner, or of the last rejected finalist.
     pub confirmation: Option<Confirmation>,
-    /// Today's settings on the same fresh seeds, or on the first of them where there are many.
+    /// The evaluation of the current settings on the same fresh seeds, or on the first few if there
+    /// are many.
     pub today_on_fresh_seeds: Option<Evaluation>,
-    /// The winner in other environments.
+    /// The winner's results under other network conditions.
     pub robustness: Vec<RobustnessCheck>,
-    /// Without a winner: index in `tried` of the settings that miss the thresholds least, or of the
-    /// best ones when the search was stopped.
+    /// If there is no winner, the index in `tried` of the settings closest to passing, or of the
+    /// best settings when the search was interrupted.
     pub nearest: Option<usize>,
-    /// The effects of the winner's changes, or else of the nearest settings'; nothing where these
-    /// are today's.
+    /// The effects of the changes in the winner or the nearest settings, or `None` if there are no
+    /// changes.
     pub change_effects: Option<ChangeEffects>,
-    /// Keys whose value in these settings is the first or last of its range, where a wider range
-    /// promises better ones.
+    /// Keys whose chosen value is at the edge of its range, where a wider range may do better.
     pub edges: Vec<RangeEdge>,
     /// Why the search ended.
     pub ended: EndReason,
-    /// Runs of all kinds.
+    /// Total number of runs, including validation.
     pub runs: usize,
-    /// Runs of the search alone.
+    /// Number of runs in the search phase.
     pub search_runs: usize,
     /// Simulated nanoseconds of all runs.
     pub simulated_ns: u128,
-    /// Simulated nanoseconds of the search alone.
+    /// Simulated nanoseconds in the search phase.
     pub search_simulated_ns: u128,
-    /// Seeds of the search.
+    /// Number of seeds used in the search.
     pub seeds: usize,
     /// First seed.
     pub first_seed: u64,
-    /// As in [`TuneRequest::max_event_rate`], or higher if [`TuneRequest::max_proof_runs`] runs
-    /// cannot show that rate.
+    /// The allowed event rate: [`TuneRequest::max_event_rate`], or higher if
+    /// [`TuneRequest::max_proof_runs`] runs cannot confirm that rate.
     pub max_event_rate: f64,
-    /// The folder of the search, if it has one, which stays locked.
+    /// The output directory, if any. It stays locked until this value is dropped.
     pub folder: Option<OutputFolder>,
 }
 
 impl TuneResult {
-    /// The recommended settings.
+    /// Returns the recommended settings, if any passed.
     pub fn answer(&self) -> Option<&TrialResult> {
         self.winner.map(|i| &self.tried[i])
     }
 }
 
-/// Searches until `out_of_time` returns true or the budget is spent, and reports its progress. With
-/// a folder, every run is stored there. Errors: the request is invalid, or a run failed.
+/// Searches for the best settings until no promising candidate remains, the budget is spent, or
+/// `out_of_time` returns `true`. If `folder` is given, every run is stored there.
+///
+/// # Errors
+///
+/// Returns an error if the request is invalid, the directory cannot be used, or a run fails.
 pub fn tune(
     request: &TuneRequest,
     options: Options<'_>,
@@ -253,7 +258,7 @@ pub fn tune(
     let mut evaluator = Evaluator::new(&request.base, &request.knobs, runner(), first, seeds);
     let positions = nearest_positions(&request.knobs, &checked);
     let nearest = evaluator.settings_at(&positions);
-    // A value that a group inherits may be set for it too, which makes another scenario.
+    // Setting an inherited value explicitly on a group changes the scenario hash.
     let is_equal =
         |((_, value), now): (&(String, String), Option<String>)| Some(value) == now.as_ref();
     let exact = nearest.iter().zip(request.today()).all(is_equal)
@@ -282,7 +287,7 @@ pub fn tune(
         rounds: 0,
         infeasible_rounds: 0,
     };
-    // Both are shown beside the answer, so they run with all seeds.
+    // Both are shown for comparison, so they run with all seeds.
     let references: Vec<(usize, usize)> =
         [Some(today), defaults].into_iter().flatten().map(|i| (i, seeds)).collect();
     let mut ended = Some(EndReason::Stopped);
@@ -321,8 +326,8 @@ pub fn tune(
             break;
         }
         let next = match winner {
-            // Today's settings are the last to be tried, so that nobody is told that none pass while
-            // these do.
+            // Try the current settings last, so that the search never reports failure when they
+            // pass.
             None if rejections + 1 == MAX_REJECTIONS && search.has_passed(today) => Some(today),
             None => search
                 .finalist(rejections + 1)?
@@ -370,7 +375,7 @@ pub fn tune(
         let ineffective =
             effects.iter().flat_map(|effects| effects.ineffective_keys(&validation.criteria));
         let ineffective: Vec<&str> = ineffective.collect();
-        // Also when the time for searching is over: it costs no more than another confirmation.
+        // Do this even if time has run out, because it costs only one more confirmation.
         let simpler = if ineffective.is_empty() {
             None
         } else {
@@ -497,15 +502,15 @@ fn validate(
     Ok(())
 }
 
-/// The limits at which runs of settings other than today's are aborted.
+/// Returns the limits at which candidate runs are aborted.
 fn abort_limits(
     today: &Trial,
     thresholds: &[Threshold],
     max_event_rate: f64,
 ) -> trials::AbortLimits {
     let exposure: f64 = today.runs.iter().map(|run| run.exposure_node_hours).sum();
-    // The count from which on even the lower bound of the rate exceeds the allowed one, if there is
-    // no other event with any seed of the search.
+    // The smallest count at which the rate's lower bound exceeds the allowed rate, even if no other
+    // search seed has an event.
     let max_count = (1..1000)
         .find(|count| poisson::interval(*count).0 > max_event_rate * exposure)
         .unwrap_or(1000);
@@ -529,7 +534,7 @@ fn nearest_positions(knobs: &[Knob], checked: &wavetank_scenarios::CheckedScenar
     knobs.iter().map(position).collect()
 }
 
-/// Adds the product's defaults as a trial, unless they are today's settings.
+/// Adds the product's defaults as a trial, unless they equal the current settings.
 fn add_defaults(
     request: &TuneRequest,
     checked: &wavetank_scenarios::CheckedScenario,
@@ -551,7 +556,7 @@ fn add_defaults(
     Ok(Some(trial))
 }
 
-/// Returns an error where the scenario has no samples of a threshold's metric or of a goal.
+/// Returns an error if a threshold or goal has no samples in the scenario.
 fn check_measured(search: &Search<'_>, today: usize) -> Result<(), Error> {
     let Some(evaluation) = search.evaluate(today) else { return Ok(()) };
     for result in &evaluation.threshold_results {
@@ -575,8 +580,8 @@ fn check_measured(search: &Search<'_>, today: usize) -> Result<(), Error> {
 }
 
 impl Validation<'_> {
-    /// Runs the winner and today's settings in other environments, on the seeds of the search.
-    /// Empty if it was stopped.
+    /// Runs the winner and the current settings under other network conditions, on the search
+    /// seeds. Returns an empty list if interrupted.
     fn check_robustness(
         &mut self,
         first: u64,
@@ -588,7 +593,7 @@ impl Validation<'_> {
             return Ok(Vec::new());
         };
         let changes = EnvironmentChange::standard(&after.plan.network);
-        // Today's settings may be the winner.
+        // The current settings may be the winner.
         let settings = if after.hash == before.hash { vec![after] } else { vec![after, before] };
         let mut plans = Vec::new();
         for change in &changes {
@@ -615,12 +620,12 @@ impl Validation<'_> {
     }
 }
 
-/// 95 % intervals of goals.
+/// Returns the 95% CI of each goal.
 fn intervals(goals: &[Figure], report: &Report) -> Vec<[Option<f64>; 2]> {
     goals.iter().map(|goal| goal.interval(report)).collect()
 }
 
-/// Locks a folder for a search; it may hold the stored runs of the same search.
+/// Locks a directory for a search. It may already contain runs of the same search.
 fn claim(
     folder: &Path,
     request: &TuneRequest,
@@ -642,7 +647,7 @@ fn claim(
     Ok(output)
 }
 
-/// What identifies a search. The budget is not part of it.
+/// Returns the JSON that identifies a search, which excludes the budget.
 fn description(request: &TuneRequest, checked: &wavetank_scenarios::CheckedScenario) -> Value {
     let knobs = request.knobs.iter().map(|k| json!({"key": k.path, "values": k.values}));
     json!({

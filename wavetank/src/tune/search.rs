@@ -23,28 +23,28 @@ use crate::scenario::Error;
 const MAX_PROPOSALS: usize = 6;
 /// Leaders that get more seeds in a round.
 const MAX_RACING: usize = 12;
-/// Least expected improvement, in logarithms, for which new settings are tried.
+/// Minimum expected improvement, on a log scale, for trying new settings.
 const MIN_IMPROVEMENT: f64 = 0.004;
-/// After each such number of runs, that improvement grows by its initial value.
+/// The required improvement grows by its initial value every this many runs.
 const RUNS_PER_INCREMENT: f64 = 100.0;
 /// Settings that do not lead need an expected improvement greater by this factor to get more seeds.
 const MORE_SEEDS_FACTOR: f64 = 4.0;
-/// In this number of first attempts the finalist is the best trial that passed with all seeds;
-/// later it is one that is expected to pass on fresh seeds.
+/// Number of initial attempts in which the finalist is the best trial that passed all seeds. Later
+/// finalists must be predicted to pass on fresh seeds.
 const OPTIMISTIC_ATTEMPTS: usize = 4;
-/// Neighbours of the best settings are tried only up to this expected violation.
+/// Maximum expected violation for trying neighbors of the best settings.
 const MAX_VIOLATION: f64 = 0.4;
-/// Goals that differ by less than this, in logarithms, count as equal.
+/// Goals that differ by less than this, on a log scale, count as equal.
 pub(super) const GOAL_TOLERANCE: f64 = 0.015;
-/// By how much, in logarithms, a goal after the first may be worse than with today's settings.
+/// How much worse, on a log scale, a secondary goal may be than with the current settings.
 const OTHER_GOALS_TOLERANCE: f64 = 0.03;
-/// Least probability to pass for which new settings are tried while there are no leaders.
+/// Minimum probability of passing for trying new settings while there are no leaders.
 const MIN_PASS_PROBABILITY: f64 = 0.02;
-/// Rounds with the settings of least expected violation, once none is expected to pass: the model
-/// alone does not prove that nothing passes.
+/// Maximum number of rounds to try when no settings are expected to pass. The model alone does not
+/// prove that the problem is infeasible.
 const MAX_INFEASIBLE_ROUNDS: usize = 24;
-/// Settings that may get all seeds when the search has failed, to find those that miss the
-/// thresholds least.
+/// Maximum number of trials to run with all seeds after a failed search, to find the one closest to
+/// passing.
 const MAX_NEAREST: usize = 12;
 
 /// Why a search ended.
@@ -52,11 +52,11 @@ const MAX_NEAREST: usize = 12;
 pub enum EndReason {
     /// No candidate was promising enough.
     Exhausted,
-    /// The budget of runs is spent.
+    /// The run budget was spent.
     Runs,
-    /// The time is over.
+    /// The time limit was reached.
     Time,
-    /// The user stopped it.
+    /// The user interrupted the search.
     Stopped,
 }
 
@@ -65,12 +65,12 @@ pub(super) struct Search<'a> {
     pub criteria: Criteria<'a>,
     /// How many seeds the search has.
     pub seeds: usize,
-    /// Runs that may be made.
+    /// Maximum number of runs.
     pub budget: usize,
-    /// Whether the time is over.
+    /// Returns whether the time limit has been reached.
     pub out_of_time: &'a dyn Fn() -> bool,
     pub progress: &'a dyn Fn(TuneProgress),
-    /// By threshold: how many winners it rejected on fresh seeds.
+    /// Number of winners that each threshold rejected on fresh seeds.
     pub rejections: Vec<u32>,
     pub rounds: usize,
     /// Rounds so far with the settings of least expected violation.
@@ -87,14 +87,14 @@ pub(super) struct Contender {
 }
 
 impl Search<'_> {
-    /// Runs the rest of the initial design, with one seed each: settings spread over the search
-    /// space, and the knobs' values nearest to today's if those differ from today's.
+    /// Runs the rest of the initial design with one seed each: settings spread over the search
+    /// space, plus the grid point nearest to the current settings.
     pub(super) fn run_initial_design(&mut self, today: usize) -> Result<Option<EndReason>, Error> {
         let knobs = self.evaluator.knobs;
         self.evaluator.seed_order = self.surrogate().seeds_by_difficulty(self.seeds);
         let mut first =
             vec![self.evaluator.trial_at(&self.evaluator.trials[today].positions.clone())];
-        // Settings that make no valid scenario are skipped.
+        // Skip settings that produce an invalid scenario.
         let (mut nth, wanted) = (0, 2 * knobs.len() + 4);
         while first.len() <= wanted && nth < 8 * wanted {
             nth += 1;
@@ -165,9 +165,8 @@ impl Search<'_> {
         }
     }
 
-    /// Before the search ends: neighbours of the best settings that are expected to be cheaper, and
-    /// were left out only because the model expects them to fail. Most of them fail on the first,
-    /// hardest seed.
+    /// Returns cheaper neighbors of the best settings that the model expects to fail, as a last
+    /// check before the search ends. Most fail on the first, hardest seed.
     fn cheaper_neighbours(
         &mut self,
         race: &Race,
@@ -260,7 +259,7 @@ impl Search<'_> {
         self.evaluate(index).is_some_and(|evaluation| {
             let share = (evaluation.seeds as f64 / self.seeds as f64).min(1.0);
             let failed = |r: &ThresholdResult| match r.event_rate {
-                // There may be no other event with the seeds to come.
+                // Assume that the remaining seeds produce no further events.
                 Some(rate) => share * rate.interval[0] > self.criteria.max_event_rate,
                 None => !r.passed && (r.is_settled || share == 1.0),
             };
@@ -268,7 +267,7 @@ impl Search<'_> {
         })
     }
 
-    /// Evaluates a trial's runs; nothing where it has none.
+    /// Evaluates a trial's runs. Returns `None` if it has none.
     pub(super) fn evaluate(&self, trial: usize) -> Option<Evaluation> {
         let trial = &self.evaluator.trials[trial];
         let checked = trial.checked.as_ref()?;
@@ -300,9 +299,11 @@ impl Search<'_> {
         });
     }
 
-    /// The trial to test on fresh seeds: at first the best one that passed with all seeds, since a
-    /// rejection costs few runs; later, and where events that must not happen take many seeds to
-    /// judge, the best one that is expected to pass. Nothing where there is none.
+    /// Selects the trial to validate on fresh seeds, if any.
+    ///
+    /// Early attempts use the best trial that passed all seeds, because a rejection is cheap. Later
+    /// attempts, and searches with costly zero-event thresholds, use the best trial that is
+    /// predicted to pass.
     pub(super) fn finalist(&mut self, attempt: usize) -> Result<Option<usize>, Error> {
         let Some(safe) = self.with_all_seeds(|search| search.likeliest_winner(1))? else {
             return Ok(None);
@@ -318,9 +319,9 @@ impl Search<'_> {
         self.drop_needless_changes(best.filter(is_better).unwrap_or(safe)).map(Some)
     }
 
-    /// After some settings passed on fresh seeds: cheaper ones that passed with all seeds and may
-    /// pass there too, since the safety margin of the model may be too great. Takes the median by
-    /// cost, a bisection. Nothing where none is noticeably cheaper.
+    /// Selects a cheaper trial to validate after `winner` has passed, in case the model's safety
+    /// margin was too large. Bisects by cost among the trials that passed all seeds. Returns `None`
+    /// if none is noticeably cheaper.
     pub(super) fn next_cheaper(&self, winner: usize) -> Option<usize> {
         let most = self.cost(winner)?;
         let rejected = self.evaluator.trials.iter().enumerate().filter(|(_, t)| t.rejected);
@@ -344,18 +345,18 @@ impl Search<'_> {
             && self.evaluate(trial).is_some_and(|evaluation| evaluation.holds())
     }
 
-    /// The goals of a trial, each so that less is better.
+    /// Returns a trial's goal values, oriented so that lower is better.
     fn objectives(&self, trial: usize) -> Option<Vec<f64>> {
         self.evaluate(trial).map(|evaluation| evaluation.objectives(self.criteria.goals).collect())
     }
 
-    /// The first goal of a trial, so that less is better.
+    /// Returns a trial's first goal value, oriented so that lower is better.
     fn cost(&self, trial: usize) -> Option<f64> {
         self.objectives(trial)?.first().copied()
     }
 
-    /// Whether no goal after the first is worse than with today's settings, except for a tolerance.
-    /// Without this the first goal would be improved at any cost to the others.
+    /// Returns whether all secondary goals are within tolerance of the current settings. This
+    /// prevents improving the first goal at any cost to the others.
     fn keeps_other_goals(&self, trial: usize) -> bool {
         let (Some(goals), Some(today)) = (self.objectives(trial), self.objectives(TODAY)) else {
             return false;
@@ -365,7 +366,7 @@ impl Search<'_> {
     }
 
     /// Among trials with at least this number of runs: the best one that is expected to pass on
-    /// other seeds, or else the one with the least expected violation.
+    /// other seeds, or else the one with the lowest expected violation.
     fn likeliest_winner(&self, runs: usize) -> Option<usize> {
         let surrogate = self.surrogate();
         let race = self.race(&surrogate);
@@ -389,16 +390,17 @@ impl Search<'_> {
         first.or(closest).map(|contender| contender.trial)
     }
 
-    /// The best trial when no more runs can be made: if possible not today's settings, and one with
-    /// more than one run.
+    /// Returns the best trial of an interrupted search, preferring one that differs from the
+    /// current settings and has more than one run.
     pub(super) fn best_so_far(&self) -> Option<usize> {
         let likeliest = [2, 1].map(|runs| self.likeliest_winner(runs));
         let other = likeliest.into_iter().flatten().find(|trial| *trial != TODAY);
         other.or(likeliest[0]).or_else(|| self.least_shortfall(1))
     }
 
-    /// Runs the trial that `best` returns with all seeds, whatever the budget, until `best` returns
-    /// one that has them. Nothing if `best` finds none, or the search was stopped.
+    /// Repeatedly runs the trial chosen by `best` with all seeds, ignoring the budget, until the
+    /// chosen trial is complete. Returns `None` if `best` finds no trial or the search is
+    /// interrupted.
     fn with_all_seeds(
         &mut self,
         best: impl Fn(&Self) -> Option<usize>,
@@ -414,8 +416,8 @@ impl Search<'_> {
         }
     }
 
-    /// Resets knobs to today's values where the change gains nothing, and returns the simpler
-    /// trial; or `best` itself where simpler ones fail or cost more.
+    /// Reverts changes that bring no benefit and returns the simpler trial, or `best` if the
+    /// simpler trials fail or cost more.
     fn drop_needless_changes(&mut self, best: usize) -> Result<usize, Error> {
         let knobs = self.evaluator.knobs;
         let surrogate = self.surrogate();
@@ -465,8 +467,8 @@ impl Search<'_> {
         self.may_lead(simpler) && pairs.all(|(a, b)| *a <= b + 1.5 * GOAL_TOLERANCE * b.abs())
     }
 
-    /// The trial without the changes of these keys, which turned out to have no effect. Nothing
-    /// where it fails or costs more.
+    /// Reverts the changes to `keys`, which had no measurable effect. Returns `None` if the
+    /// resulting trial fails or costs more.
     pub(super) fn without_changes(
         &mut self,
         best: usize,
@@ -477,7 +479,7 @@ impl Search<'_> {
             let mut positions = self.evaluator.trials[simpler].positions.clone();
             positions[k] = self.evaluator.trials[TODAY].positions[k];
             let next = self.evaluator.trial_at(&positions);
-            // A change may be needed for another one to be valid, as a timeout below an interval.
+            // One change may depend on another, such as a timeout that must stay below an interval.
             if self.evaluator.trials[next].checked.is_some() {
                 simpler = next;
             }
@@ -527,8 +529,8 @@ impl Search<'_> {
         pareto_front(&objectives).into_iter().map(|i| passed[i]).collect()
     }
 
-    /// Among trials with at least this number of runs, the one that misses the thresholds least; on
-    /// fresh seeds where these rejected it.
+    /// Returns the trial closest to passing among those with at least `runs` runs. Rejected trials
+    /// are evaluated on their fresh seeds.
     fn least_shortfall(&self, runs: usize) -> Option<usize> {
         let shortfall = |(i, trial): (usize, &Trial)| {
             let ran_enough = !trial.aborted && trial.runs.len() >= runs;
@@ -542,8 +544,8 @@ impl Search<'_> {
         all.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(trial, _)| trial)
     }
 
-    /// The trial that misses the thresholds least once it ran with all seeds. Most look better with
-    /// a single one, so only some get the others.
+    /// Returns the trial closest to passing with all seeds. Most trials look better on a single
+    /// seed, so only the most promising are completed.
     pub(super) fn nearest(&mut self) -> Result<Option<usize>, Error> {
         for _ in 0..MAX_NEAREST {
             let Some(trial) = self.least_shortfall(1) else { return Ok(None) };

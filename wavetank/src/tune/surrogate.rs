@@ -1,11 +1,11 @@
-//! The surrogate model: predicts goals and thresholds for any settings from the runs of all trials.
+//! The surrogate model, which predicts goals and thresholds for any settings from the runs of all
+//! trials.
 //!
-//! A goal is predicted by a regression over the logarithms of its figure. A threshold is predicted
-//! by two models: a regression over the typical value of its figure, plus a safety margin for the
-//! deviation of single runs, large enough that many fresh seeds pass; and a logistic regression
-//! ([`super::logistic`]) over the runs that miss the limit although the typical value keeps it, for
-//! example because one member never heard of a change. For events that must not happen there is
-//! only the logistic regression.
+//! Each goal is a regression on the logarithm of its metric. Each threshold uses two models. The
+//! first is a regression on the metric's typical value, plus a safety margin for run-to-run
+//! variation. The second is a logistic regression ([`super::logistic`]) for runs that fail although
+//! the typical value passes, for example because one node missed an update. Zero-event thresholds
+//! use only the logistic regression.
 
 use wavetank_reports::{Figure, report::Run};
 use wavetank_sim_core::{
@@ -25,24 +25,24 @@ use super::{
     },
 };
 
-/// Share of a limit that is added to it and to its figures, so that 0 has a logarithm.
+/// Fraction of a limit that is added to both the limit and the metric, to avoid log(0).
 const LIMIT_SMOOTHING: f64 = 0.02;
-/// The same for goals, as a share of their median.
+/// Fraction of a goal's median that is added to its values, to avoid log(0).
 const GOAL_SMOOTHING: f64 = 0.05;
 /// Logarithmic distances from a limit are clamped to this range.
 pub(super) const LOG_DISTANCE_RANGE: [f64; 2] = [-2.5, 1.1];
-/// Weight of log odds in a violation, in which a limit missed by 10 % counts 0.1.
+/// Weight of log odds in a violation. For scale, missing a limit by 10% counts as 0.1.
 const LOG_ODDS_WEIGHT: f64 = 0.1;
 
 /// The models of a threshold.
 #[derive(Clone, Debug)]
 struct ThresholdModel {
-    /// The typical distance of its figure from the limit, and the safety margin that is kept;
-    /// nothing for thresholds that a run can only keep or miss.
+    /// The metric's typical distance from the limit and the safety margin, or `None` for pass/fail
+    /// thresholds.
     typical: Option<(GaussianProcess, f64)>,
-    /// How often a run misses the limit although the typical value keeps it.
+    /// The odds that a run fails although the typical value passes.
     odds: Option<LogisticModel>,
-    /// By seed of the search: by how much it raises the distance from the limit.
+    /// Each search seed's effect on the distance from the limit.
     seed_effects: Vec<f64>,
 }
 
@@ -51,40 +51,39 @@ struct ThresholdModel {
 pub(super) struct SurrogateModel {
     goals: Vec<GaussianProcess>,
     thresholds: Vec<ThresholdModel>,
-    /// Predicts whether runs are aborted: above 0 they are. Nothing while none was aborted.
+    /// Predicts aborted runs (values above 0). `None` until a run has been aborted.
     abort_surface: Option<GaussianProcess>,
 }
 
-/// The predicted value of a goal, as a logarithm; less is better.
+/// A goal's predicted value on a log scale. Lower is better.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct GoalEstimate {
     pub mean: f64,
     pub deviation: f64,
 }
 
-/// What the model predicts for some settings.
+/// The model's prediction for one configuration.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Prediction {
     pub goals: Vec<GoalEstimate>,
     /// Probability that these settings pass on fresh seeds.
     pub pass_probability: f64,
-    /// By how much the limits are missed, summed over the thresholds; 0 where all are expected to
-    /// hold.
+    /// Total predicted violation of all thresholds, or 0 if all are expected to pass.
     pub violation: f64,
 }
 
-/// What the model needs to know about a search, besides its trials.
+/// Search parameters that the model needs in addition to the trials.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SearchContext<'a> {
     pub knobs: &'a [Knob],
     /// First seed of the search.
     pub first_seed: u64,
     pub criteria: Criteria<'a>,
-    /// Seeds of the search.
+    /// Number of seeds used in the search.
     pub seeds: usize,
     /// How many fresh seeds a winner has to pass.
     pub fresh_seeds: usize,
-    /// By threshold: how many winners it rejected on fresh seeds.
+    /// Number of winners that each threshold rejected on fresh seeds.
     pub rejections: &'a [u32],
 }
 
@@ -119,8 +118,7 @@ impl SurrogateModel {
         Self { goals: goals.collect(), thresholds: thresholds.collect(), abort_surface }
     }
 
-    /// Seeds of the search, counted from the first one, by how hard it is to pass with them; the
-    /// hardest first.
+    /// Returns the offsets of the search seeds, hardest to pass first.
     pub(super) fn seeds_by_difficulty(&self, seeds: usize) -> Vec<usize> {
         let difficulty = |nth: usize| {
             let by_threshold =
@@ -180,7 +178,7 @@ impl SurrogateModel {
     }
 }
 
-/// Models a threshold whose figure can be near its limit or far from it.
+/// Models a threshold whose metric has a continuous distance from the limit.
 fn fit_figure_threshold(
     threshold: &Threshold,
     rejections: u32,
@@ -214,8 +212,8 @@ fn fit_figure_threshold(
     let deviations = RunDeviations::of(&found);
     let margin = deviations.safety_margin(threshold, samples_per_run, context.fresh_seeds)
         + 0.03 * f64::from(rejections);
-    // Runs count only where the typical value keeps the limit; elsewhere the regression explains
-    // the failures.
+    // Count runs only where the typical value passes. Elsewhere, the regression explains the
+    // failures.
     let passing = found.iter().zip(points).filter(|(found, _)| found.typical + margin < 0.0);
     let seen = passing.map(|(found, point)| {
         let values = || found.runs.iter().map(|(_, value)| value).chain(&found.fresh);
@@ -224,7 +222,7 @@ fn fit_figure_threshold(
     });
     let seen: Vec<EventCount> = seen.filter(|s| s.runs > 0.0).collect();
     let odds = allowed_tail(threshold, samples_per_run).map(|tail| {
-        // Each rejected winner lowers the allowed share of failing runs.
+        // Each rejected winner lowers the allowed fraction of failing runs.
         let caution = f64::from(1 + rejections);
         let allowed =
             (2.0 / (WINNERS_PER_REJECTION * context.fresh_seeds as f64)).max(0.5 * tail) / caution;
@@ -233,8 +231,7 @@ fn fit_figure_threshold(
     ThresholdModel { typical: Some((surface, margin)), odds, seed_effects: deviations.seed_effects }
 }
 
-/// Models a threshold that a run can only keep or miss: on events that must not happen, with `==`
-/// or `!=`, or with a limit of 0.
+/// Models a pass/fail threshold: one that forbids events, uses `==` or `!=`, or has a limit of 0.
 fn fit_event_threshold(
     threshold: &Threshold,
     trials: &[Trial],
@@ -270,14 +267,15 @@ fn fit_event_threshold(
     }
 }
 
-/// Whether a threshold's figure can be near the limit, rather than just keep or miss it.
+/// Returns whether a threshold has a meaningful distance from its limit, rather than only pass or
+/// fail.
 fn has_distance_to_limit(threshold: &Threshold) -> bool {
     !forbids_events(threshold)
         && threshold.value > 0.0
         && !matches!(threshold.op, Op::Equal | Op::NotEqual)
 }
 
-/// A point of the search space: the positions of knobs as shares of their ranges.
+/// Converts knob positions to fractions of their ranges.
 pub(super) fn normalized(positions: &[u16], knobs: &[Knob]) -> Vec<f64> {
     let share = |(position, knob): (&u16, &Knob)| {
         f64::from(*position) / (knob.values.len().max(2) - 1) as f64
@@ -285,7 +283,7 @@ pub(super) fn normalized(positions: &[u16], knobs: &[Knob]) -> Vec<f64> {
     positions.iter().zip(knobs).map(share).collect()
 }
 
-/// The logarithm of a run's figure relative to the limit, negative where the limit is kept.
+/// Returns the log ratio of a run's value to the limit. Negative values pass.
 fn log_distance(threshold: &Threshold, figure: Figure, run: &Run, seeds: usize) -> f64 {
     let Some(found) = figure.value_in_run(run) else { return LOG_DISTANCE_RANGE[1] };
     // A limit on a count applies to the sum over as many runs as the search has seeds.
@@ -307,13 +305,13 @@ fn samples_per_run(threshold: &Threshold, runs: &[Run]) -> f64 {
     }
 }
 
-/// Turns a goal's figure into an objective: its logarithm, less is better.
+/// Converts a goal's value to a log-scale objective where lower is better.
 #[derive(Clone, Copy, Debug)]
 struct GoalScale {
     goal: Figure,
-    /// Added to the figure, so that 0 has a logarithm.
+    /// Added to the value to avoid log(0).
     offset: f64,
-    /// The greatest finite value in the first run of any trial.
+    /// The maximum finite value in the first run of any trial.
     greatest: f64,
 }
 
@@ -333,7 +331,7 @@ impl GoalScale {
     }
 
     fn objective(self, run: &Run) -> f64 {
-        // What never happened gets a bad value, but a finite one.
+        // An outcome that never occurred gets a bad but finite value.
         let found = self.goal.value_in_run(run).unwrap_or(f64::INFINITY);
         let more_is_better = self.goal.more_is_better();
         let found = match found {

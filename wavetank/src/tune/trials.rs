@@ -14,19 +14,18 @@ use crate::{
     study::{Job, Store, run_all_or_abort},
 };
 
-/// The index of today's settings among the trials, as they are added first.
+/// Index of the trial with the current settings, which is added first.
 pub(super) const TODAY: usize = 0;
 
 /// Settings that a search considered, with their runs.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Trial {
-    /// By knob: the index of its value. For settings whose values are not in the knobs' lists, the
-    /// index of the nearest one.
+    /// The index of each knob's value, or of the nearest value if it is not in the knob's list.
     pub positions: Vec<u16>,
-    /// Keys and values that are set over the scenario's own: those of all knobs; of the product's
-    /// defaults, all that differ; none in today's settings.
+    /// Overrides applied to the scenario: every knob for a candidate, the differing keys for the
+    /// product's defaults, and none for the current settings.
     pub settings: Vec<(String, String)>,
-    /// Nothing if the settings make no valid scenario.
+    /// The validated scenario, or `None` if the settings are invalid.
     pub checked: Option<Box<wavetank_scenarios::CheckedScenario>>,
     /// Runs with seeds of the search.
     pub runs: Vec<Run>,
@@ -34,20 +33,20 @@ pub(super) struct Trial {
     pub fresh: Vec<Run>,
     /// Whether a threshold fails on the fresh seeds.
     pub rejected: bool,
-    /// Whether it is shown beside the answer but can never win: the product's defaults, which may
-    /// differ in keys that are no knobs.
+    /// Whether the trial is shown only for comparison and cannot win. This applies to the product's
+    /// defaults, which may differ in keys that are not being tuned.
     pub display_only: bool,
-    /// Whether a run exceeded [`AbortLimits`], or ended before its time. Never true of today's
-    /// settings, which are always shown.
+    /// Whether a run exceeded [`AbortLimits`] or ended early. Always `false` for the current
+    /// settings.
     pub aborted: bool,
 }
 
 /// The limits at which a run is aborted, because its settings have already lost.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AbortLimits {
-    /// Counters, and the count from which on a threshold of zero events fails for good.
+    /// Counter names, each with the count at which its zero-event threshold is certain to fail.
     pub counts: Vec<(&'static str, u64)>,
-    /// The most steps that others can observe (`Outcome::effects`) in a run; 0 means no limit.
+    /// Maximum number of observable steps (`Outcome::effects`) per run, or 0 for no limit.
     pub effects: u64,
 }
 
@@ -60,7 +59,7 @@ impl AbortLimits {
     }
 }
 
-/// Makes runs, or reads stored ones, and counts them.
+/// Executes or loads runs and counts them.
 pub(super) struct Runner<'a> {
     options: Options<'a>,
     store: Option<&'a Store>,
@@ -87,7 +86,7 @@ impl<'a> Runner<'a> {
         Ok(done)
     }
 
-    /// Runs plans, each given with its hash, with the same seeds. Nothing if it was stopped.
+    /// Runs each (plan, hash) pair with the same seeds. Returns `None` if interrupted.
     pub(super) fn run_each<'p>(
         &mut self,
         plans: impl IntoIterator<Item = (&'p Plan, &'p str)>,
@@ -104,22 +103,21 @@ impl<'a> Runner<'a> {
     }
 }
 
-/// Makes trials of a scenario from the positions of its knobs, and runs them.
+/// Creates trials from knob positions and runs them.
 pub(super) struct Evaluator<'a> {
     pub base: &'a Scenario,
     pub knobs: &'a [Knob],
     pub runner: Runner<'a>,
     /// First seed of the search.
     pub first_seed: u64,
-    /// Its seeds, counted from the first one, in the order in which trials run with them. Bad
-    /// settings fail soonest with the seeds with which most others failed.
+    /// Seed offsets in the order that trials run them. Hard seeds come first so that bad settings
+    /// fail early.
     pub seed_order: Vec<usize>,
     pub trials: Vec<Trial>,
     by_positions: BTreeMap<Vec<u16>, usize>,
-    /// What [`Self::has_time_for_indirect_probes`] has found, by the positions of the knobs that
-    /// decide it.
+    /// Cache for [`Self::has_time_for_indirect_probes`], keyed by the relevant knob positions.
     time_for_indirect_probes: RefCell<BTreeMap<Vec<u16>, bool>>,
-    /// The limits for runs of settings other than today's.
+    /// Abort limits for all trials except the current settings.
     pub abort_limits: AbortLimits,
 }
 
@@ -160,8 +158,8 @@ impl<'a> Evaluator<'a> {
         self.knobs.iter().zip(positions).map(setting).collect()
     }
 
-    /// Adds a trial and returns its index. `exact` says whether the settings have exactly the
-    /// values at these positions, rather than values near them.
+    /// Adds a trial and returns its index. `exact` is `false` if `positions` only approximates the
+    /// settings.
     pub(super) fn add(
         &mut self,
         positions: Vec<u16>,
@@ -182,8 +180,8 @@ impl<'a> Evaluator<'a> {
         self.by_positions.contains_key(positions)
     }
 
-    /// Whether indirect probes have time at these positions. Others are never run, so they are no
-    /// candidates.
+    /// Returns whether these positions leave time for indirect probes. Positions that do not are
+    /// never candidates.
     pub(super) fn has_time_for_indirect_probes(&self, positions: &[u16]) -> bool {
         let decides = |knob: &Knob| {
             ["probe_interval", "probe_timeout", "preset"].iter().any(|key| knob.path.ends_with(key))
@@ -216,7 +214,7 @@ impl<'a> Evaluator<'a> {
             }
         }
         let should_abort = |job: usize, counts: &Counts, effects: u64| {
-            // Today's settings are always shown.
+            // Never abort the current settings, which are always reported.
             job_trials[job] != TODAY && self.abort_limits.exceeded_by(counts, effects)
         };
         let done = self.runner.run(&jobs, Some(&should_abort))?;
@@ -240,10 +238,11 @@ fn setting((knob, position): (&Knob, &u16)) -> (String, String) {
     (knob.path.clone(), knob.values[usize::from(*position)].clone())
 }
 
-/// Whether indirect probes have time to be answered after `probe_timeout`. If it is close to
-/// `probe_interval`, a single lost packet leads to a suspicion. In memberlist's profiles it is
-/// between a fifth and three fifths of the interval, so values that the search chooses stay below
-/// three fifths. A timeout that is no knob only has to end before the next probe.
+/// Returns whether `probe_timeout` leaves time for indirect probes.
+///
+/// If the timeout is close to `probe_interval`, a single lost packet causes a suspicion.
+/// memberlist's profiles use one fifth to three fifths of the interval, so tuned timeouts are
+/// capped at three fifths. An untuned timeout only has to expire by the next probe.
 fn leaves_time_for_indirect_probes(plan: &Plan, knobs: &[Knob]) -> bool {
     let is_knob = knobs.iter().any(|knob| knob.path.ends_with("probe_timeout"));
     let (numerator, denominator) = if is_knob { (3, 5) } else { (1, 1) };

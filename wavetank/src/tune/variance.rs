@@ -10,30 +10,29 @@ use super::{
     trials::Trial,
 };
 
-/// For each threshold, one winner in this number may be rejected.
+/// Each threshold may reject one in this many winners.
 pub(super) const WINNERS_PER_REJECTION: f64 = 8.0;
-/// Prior standard deviation between runs, of the natural logarithm of a figure: 0.08 is about 8 %.
+/// Prior standard deviation of a metric's natural logarithm between runs. 0.08 is about 8%.
 const PRIOR_DEVIATION: f64 = 0.08;
-/// Number of runs that the prior weighs as much as.
+/// Weight of the prior, in runs.
 const PRIOR_RUNS: f64 = 6.0;
 /// Settings count as near the limit if the typical distance of their runs from it, as a logarithm,
 /// is in this range. The effect of a seed is measured there if possible.
 const NEAR_LIMIT: std::ops::Range<f64> = -0.7..0.3;
 
-/// Logarithms of a figure, each after the seed of its run, counted from the first seed of the
-/// search.
+/// Pairs of a seed offset and the logarithm of that run's metric.
 pub(super) type BySeed = Vec<(usize, f64)>;
 
 pub(super) fn by_seed(runs: &[Run], first: u64, values: Vec<f64>) -> BySeed {
     runs.iter().map(|run| run.seed.wrapping_sub(first) as usize).zip(values).collect()
 }
 
-/// A logarithm of a figure for each run, by trial, with the effects of the seeds.
+/// The log metric of every run, grouped by trial, with estimated seed effects.
 #[derive(Clone, Debug)]
 pub(super) struct TrialValues {
-    /// By trial: with the seeds of the search, and with fresh ones.
+    /// Each trial's values on the search seeds and on fresh seeds.
     values: Vec<(BySeed, Vec<f64>)>,
-    /// By seed of the search: by how much it raises the value, whatever the settings.
+    /// Each search seed's effect on the value, independent of the settings.
     seed_effects: Vec<f64>,
     /// Variance between the runs of a trial that seed effects do not explain.
     variance: f64,
@@ -57,7 +56,7 @@ impl TrialValues {
                 *sum = (sum.0 + value - mean, sum.1 + 1.0);
             }
         }
-        // Shrunk towards 0 by one more observation without an effect.
+        // Shrunk toward 0 by one more observation without an effect.
         let seed_effects: Vec<f64> = sums.iter().map(|(sum, n)| sum / (n + 1.0)).collect();
         let (mut squares, mut degrees) =
             (PRIOR_DEVIATION * PRIOR_DEVIATION * PRIOR_RUNS, PRIOR_RUNS);
@@ -88,27 +87,26 @@ impl TrialValues {
     }
 }
 
-/// By how much the runs of a trial exceed a threshold's limit, as logarithms of ratios: negative
-/// where the limit is kept.
+/// Log ratios of a trial's runs to a threshold's limit. Negative values pass.
 #[derive(Clone, Debug)]
 pub(super) struct LogExcesses {
-    /// That of the typical value, as the regression over all trials predicts it.
+    /// The typical value, as predicted by the regression over all trials.
     pub typical: f64,
-    /// With seeds of the search.
+    /// Values on the search seeds.
     pub runs: BySeed,
-    /// With fresh seeds.
+    /// Values on fresh seeds.
     pub fresh: Vec<f64>,
 }
 
-/// How far the figures of single runs deviate from the typical value. Rare outliers are left to the
-/// logistic regression.
+/// How far individual runs deviate from the typical value. The logistic regression handles rare
+/// outliers.
 #[derive(Clone, Debug)]
 pub(super) struct RunDeviations {
     /// The median of the deviations.
     median: f64,
     /// Their standard deviation, which rare outliers do not widen.
     deviation: f64,
-    /// By seed of the search: its effect on settings near the limit.
+    /// Each search seed's effect on settings near the limit.
     pub seed_effects: Vec<f64>,
 }
 
@@ -150,8 +148,8 @@ impl RunDeviations {
         Self { median, deviation, seed_effects }
     }
 
-    /// How far the typical value must stay from the limit for the runs of the search, and that many
-    /// fresh runs, to pass.
+    /// Returns how far the typical value must stay from the limit for the search runs and `fresh`
+    /// more runs to pass.
     pub(super) fn safety_margin(
         &self,
         threshold: &Threshold,
@@ -170,8 +168,8 @@ impl RunDeviations {
     }
 }
 
-/// The share of runs whose extreme sample may miss the limit; nothing for aggregates that average
-/// over runs.
+/// Returns the fraction of runs whose extreme sample may exceed the limit, or `None` for
+/// aggregations that average over runs.
 pub(super) fn allowed_tail(threshold: &Threshold, samples_per_run: f64) -> Option<f64> {
     match threshold.aggregate {
         Aggregate::Max | Aggregate::Min => Some(0.0),
@@ -191,7 +189,7 @@ fn quantile(list: &[f64], share: f64) -> f64 {
     list.get((last * share).round() as usize).copied().unwrap_or(0.0)
 }
 
-/// The share of samples that lies above a percentile.
+/// Returns the fraction of samples above a percentile.
 fn share_above(percentile: Percent) -> f64 {
     1.0 - percentile.numerator() as f64 / Percent::WHOLE as f64
 }

@@ -154,9 +154,9 @@ fn lists_that_stay_true_behind_a_lasting_cut_are_not_called_untrue() {
     let report = run(GROUPS, "{}", "  - {at: 10s, block: {nodes: odd-0, protocol: udp}}");
     assert_eq!(report.metric("convergence").count(), 0);
     let text = report.render(Format::Text, &RenderOptions::default());
-    let said = "Member lists  true at the end, though a cut still stood; news across it";
+    let said = "Convergence time     no samples (a partition lasted until the end)";
     assert!(text.contains(said), "{text}");
-    assert!(text.ends_with("no trouble was seen.\n"), "{text}");
+    assert!(text.ends_with("no problems found\n"), "{text}");
 }
 
 #[test]
@@ -277,7 +277,7 @@ fn a_report_names_the_entries_that_never_came() {
     let report = run(GROUPS, "{}", timeline);
     assert_eq!(report.runs[0].unlisted.absent, ["reboot"]);
     let text = report.render(Format::Text, &RenderOptions::default());
-    assert!(text.contains("reboot: what comes before was not known"), "{text}");
+    assert!(text.contains("reboot (the preceding event did not reach all nodes"), "{text}");
 }
 
 #[test]

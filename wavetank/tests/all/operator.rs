@@ -184,7 +184,7 @@ fn a_view_ends_at_its_time_and_keeps_to_its_level() {
 fn after_its_end_no_agent_is_there_to_be_asked() {
     let gone = view(THREE, "n2", 40 * SECOND, Level::Info);
     assert!(!gone.is_running && gone.members.is_empty() && gone.info.is_empty());
-    assert!(gone.to_string().ends_with("no agent runs here at this time\n"));
+    assert!(gone.to_string().ends_with("the agent is not running at this time\n"));
 }
 
 #[test]
@@ -205,8 +205,8 @@ timeline: [{at: 1s, crash: {nodes: node-2}}]
 fn a_name_that_nobody_has_is_answered_with_the_nearest() {
     let plan = Scenario::parse(THREE).and_then(|s| Ok(s.check()?)).expect("a scenario").plan;
     assert_eq!(slot_of(&plan, "n3"), Ok(Slot(2)));
-    assert_eq!(slot_of(&plan, "m3"), Err("no node is called `m3`; did you mean `n3`?".into()));
-    let far = "no node is called `elsewhere`; the names go from n1 to n3";
+    assert_eq!(slot_of(&plan, "m3"), Err("unknown node `m3`; did you mean `n3`?".into()));
+    let far = "unknown node `elsewhere`; node names range from n1 to n3";
     assert_eq!(slot_of(&plan, "elsewhere"), Err(far.into()));
 }
 

@@ -82,14 +82,14 @@ fn progress_reaches_the_end_and_a_stop_keeps_what_is_finished() {
     let seeds: Vec<u64> = report.runs.iter().map(|r| r.seed).collect();
     assert_eq!(seeds, [1, 2, 3]);
     let text = report.render(Format::Text, &RenderOptions::default());
-    assert!(text.contains("Unfinished: 2 of 5 runs were not made"), "{text}");
+    assert!(text.contains("incomplete results: 2 of 5 runs did not finish"), "{text}");
 }
 
 /// All members are in a burst for good: in the first case one that they receive, in the second one
 /// that they lose.
 #[test]
 fn the_loss_in_the_title_is_that_of_the_runs() {
-    for (keys, said) in [("p31: 25%, p32: 25%, p23: 0%", None), ("p31: 0%", Some("100 %"))] {
+    for (keys, said) in [("p31: 25%, p32: 25%, p23: 0%", None), ("p31: 0%", Some("100%"))] {
         let loss = format!("{{model: four-state, p13: 50%, {keys}}}");
         let report = small().set("network.loss", loss).seed(1).run().expect("a report");
         assert_eq!(report.scenario.facts.get("loss").map(String::as_str), said, "{keys}");
@@ -117,7 +117,7 @@ fn the_page_tells_the_length_of_a_cut_only_where_one_entry_makes_it() {
         );
         Scenario::parse(&text).expect("a scenario").run().expect("a report").html(&[])
     };
-    let says_one = |page: String| page.contains("Cut apart for 1 s, the cluster");
+    let says_one = |page: String| page.contains("After a partition of 1s, the cluster");
     assert!(says_one(page("", "")) && says_one(page(", every: 3s, times: 2", "")));
     assert!(!says_one(page(", every: 1s, times: 2", "")));
     assert!(!says_one(page("", ", {at: 2s, for: 1s, block: {nodes: node-1}}")));
@@ -131,7 +131,7 @@ fn a_report_says_that_times_of_news_leave_out_members_without_datagrams() {
                 {at: 10s, update: {nodes: node-2, meta_bytes: 9}}]}";
     let report = Scenario::parse(text).expect("a scenario").run().expect("a report");
     let json = report.render(Format::Json, &RenderOptions::default());
-    let said = "one cluster when it ended; news meanwhile is timed without those who were cut off";
+    let said = "median 0s to heal after a partition ends; other times exclude partitioned nodes";
     assert!(json.contains(said), "{json}");
 }
 
@@ -159,7 +159,7 @@ fn runs_that_ended_early_do_not_pass() {
     let report = Scenario::parse(text).expect("a scenario").run().expect("a report");
     let panic = catch_unwind(|| report.assert_passed()).expect_err("an unfinished run");
     let text = panic.downcast_ref::<String>().expect("a message");
-    assert!(text.contains(&format!("unfinished: {}", report.unfinished[0])), "{text}");
+    assert!(text.contains(&format!("incomplete: {}", report.unfinished[0])), "{text}");
 }
 
 #[test]

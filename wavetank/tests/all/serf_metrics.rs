@@ -48,8 +48,8 @@ fn a_report_tells_of_agents_that_quit_after_the_vote_about_their_names() {
     };
     // With nobody else both quit.
     let (both, newcomer) = (quits(1), quits(5));
-    assert!(both.contains("2 agents quit, as they lost the votes about their names"), "{both}");
-    assert!(newcomer.contains("one agent quit, as it lost the vote about its name"), "{newcomer}");
+    assert!(both.contains("\"2 (an agent lost a name conflict vote and quit)"), "{both}");
+    assert!(newcomer.contains("\"1 (an agent lost a name conflict vote and quit)"), "{newcomer}");
 }
 
 #[test]

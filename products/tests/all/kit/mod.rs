@@ -69,7 +69,7 @@ pub fn refusals(product: Product, config: &Config, form: Form) -> Vec<Inexpressi
     };
     let all = exported.text + &exported.notes.join("\n");
     for one in &refused {
-        let line = format!("{} = {} cannot be set", one.name, one.value);
+        let line = format!("cannot set {} = {} (", one.name, one.value);
         assert!(all.contains(&line), "{all}");
     }
     refused

@@ -1,18 +1,18 @@
-// The scenario in the fragment of the address (`#...`), which no server sees. It may come from anybody, so it is not trusted.
+// Encodes a scenario in the URL fragment (`#...`), which browsers do not send to servers. Links are untrusted input.
 
 import { unpackBytes } from "./packed.js";
 
-/** Longest text of a scenario, in characters. */
+/** Maximum length of a scenario, in characters. */
 const MAX_LENGTH = 40_000;
 
-/** A text as a part of an address. */
+/** Compresses a string and encodes it as base64url. */
 export async function pack(text) {
   const packed = new Blob([text]).stream().pipeThrough(new CompressionStream("deflate-raw"));
   const bytes = new Uint8Array(await new Response(packed).arrayBuffer());
   return btoa(bytes.reduce((signs, byte) => signs + String.fromCharCode(byte), "")).replaceAll("+", "-").replaceAll("/", "_").replace(/=+$/, "");
 }
 
-/** The text that `pack` made a part of an address. Throws if the part is invalid, or the text too long. */
+/** Reverses `pack`. Throws if the input is invalid or the result is too long. */
 export async function unpack(part) {
   if (part.length > MAX_LENGTH) throw new Error("the link is too long");
   const bytes = unpackBytes(part.replaceAll("-", "+").replaceAll("_", "/"));
@@ -25,7 +25,7 @@ export async function unpack(part) {
     text += decoder.decode(value, { stream: true });
     if (text.length > MAX_LENGTH) {
       await reader.cancel();
-      throw new Error("the scenario of the link is too long");
+      throw new Error("the scenario is too long");
     }
   }
 }

@@ -1,26 +1,26 @@
-// Who believes what about whom, and who has which message, at any moment of a run.
+// Reconstructs every node's view and received messages at any point in a run.
 
 import { unpackBytes } from "./packed.js";
 
-/** What an observer can believe about a subject, in the order of their numbers. */
+/** Member states, in the order of their numeric codes. */
 export const BELIEFS = ["alive", "suspect", "dead", "left", "unknown", "stopped"];
 const [ALIVE, SUSPECT, DEAD, , UNKNOWN, STOPPED] = BELIEFS.keys();
-// Further kinds of changes (`reports/src/replay.rs`).
+// Codes for other kinds of change (see `reports/src/replay.rs`).
 const STARTS = 6, KNOWS_ALL = 7, FREEZES = 8, THAWS = 9, RENAMED = 10;
 const SPREADS = 11, AWAITS = 12, HAS = 13, NOTIFIES = 14, WITHDRAWS = 15;
 
-/** The state of a message at a member: expected, received, or (for alerts) notified by this member. */
+/** State of a message on a node: pending, received, or (for alerts) notification sent by this node. */
 export const AWAITED = 1, HELD = 2, NOTIFIED = 3;
 
-/** Replays the changes of a run up to a time, and holds all beliefs and messages at that time. */
+/** Replays a run's changes up to a given time, and stores the resulting views and message states. */
 export class Beliefs {
   constructor(replay) {
     this.names = replay.names;
     this.size = replay.names.length;
-    /** Where the run ends, or what a page can hold of it, in seconds. */
+    /** End of the run in seconds, or end of the recording if it was truncated. */
     this.end = (replay.ends_ns ?? replay.duration_ns) / 1e9;
     this.messages = replay.messages.map(({ name, at_ns, notifications }) => ({ name, at: at_ns / 1e9, notifications }));
-    /** Seconds of each change, its observer, and its kind plus 16 times its subject. */
+    /** For each change: its time in seconds, its observer, and `kind + 16 * subject`. */
     this.times = [];
     this.observers = [];
     this.changes = [];
@@ -45,27 +45,26 @@ export class Beliefs {
   }
 
   rewind() {
-    /** What each believes about each, observer by observer. */
+    /** Member states, with one row per observer. */
     this.held = new Uint8Array(this.size ** 2).fill(STOPPED);
-    /** Since when, in seconds. */
+    /** Time at which each state began, in seconds. */
     this.began = new Float32Array(this.size ** 2);
     this.frozen = new Uint8Array(this.size);
-    /** How many beliefs there are of each kind, but for those about oneself. */
+    /** Number of entries in each state, excluding each node's entry for itself. */
     this.counts = BELIEFS.map(() => 0);
     this.counts[STOPPED] = this.size * (this.size - 1);
-    /** The state of each message at each member, message by message; then, by message, the members that expect it and the
-     *  notifications so far. */
+    /** Message states, with one row per message. The next fields count pending nodes and sent notifications. */
     this.copies = new Uint8Array(this.messages.length * this.size);
     this.awaited = this.messages.map(() => 0);
     this.allAwaited = 0;
     this.notified = this.messages.map(() => 0);
-    /** Number of superfluous notifications. */
+    /** Number of excess notifications. */
     this.extra = 0;
     this.applied = 0;
     this.now = 0;
   }
 
-  /** Goes to a time. What changes at that time has changed. */
+  /** Seeks to a time, applying all changes up to and including that time. */
   goto(seconds) {
     if (seconds < this.now) this.rewind();
     while (this.times[this.applied] <= seconds) this.apply(this.applied++);
@@ -113,7 +112,7 @@ export class Beliefs {
     this.copies[message * this.size + place] = copy;
   }
 
-  /** Whether somebody awaits a message, or was notified too often. */
+  /** Returns whether a message is still pending on some node or has caused excess notifications. */
   isOpen(message) {
     const { notifications } = this.messages[message];
     return this.awaited[message] > 0 || (notifications !== null && this.notified[message] > notifications);
@@ -129,20 +128,20 @@ export class Beliefs {
     this.held[cell] = belief;
   }
 
-  /** Whether there is a process at a place now. */
+  /** Returns whether the node at this index is running. */
   runs(place) {
     return this.held[place * this.size + place] !== STOPPED;
   }
 
-  /** How many beliefs there are of each kind, and last the notifications too many. Who awaits a message does not know of
-   *  it. */
+  /** Returns the count for each state, followed by the number of excess notifications. Pending messages count as unknown. */
   tally() {
     const counts = [...this.counts, this.extra];
     counts[UNKNOWN] += this.allAwaited;
     return counts;
   }
 
-  /** The tallies at so many moments, from the start to the end: `now`, and `worst` since the moment before. */
+  /** Samples the counts at `steps + 1` evenly spaced times. Each point has the current counts (`now`) and the peak since the
+   *  previous point (`worst`). */
   curve(steps) {
     const back = this.now;
     const wrong = () => this.counts[SUSPECT] + this.counts[DEAD] + this.counts[UNKNOWN] + this.allAwaited;
@@ -159,14 +158,14 @@ export class Beliefs {
     return curve;
   }
 
-  /** The time of the next change after a time, or of the last one before; the end or the start where there is none. */
+  /** Returns the time of the next or previous change, or the end or start of the run if there is none. */
   step(seconds, forward) {
     const { times } = this, soon = 5e-4;
     if (forward) return times.find((time) => time > seconds + soon) ?? this.end;
     return times.findLast((time) => time < seconds - soon) ?? 0;
   }
 
-  /** Since when an observer holds what it believes about a subject now; 0: from the start. */
+  /** Returns the time at which the subject entered its current state in the observer's view, or 0 if it never changed. */
   since(observer, subject) {
     return this.began[observer * this.size + subject];
   }

@@ -1,15 +1,15 @@
-// Sliders and lists for the settings of a scenario. The engine names the settings and their values.
+// Sliders and drop-down lists for a scenario's settings. The engine supplies their names and values.
 
 import { make } from "./dom.js";
 
-/** Parts of the controls with their headings. */
-const PARTS = { cluster: "Cluster and network", settings: "Settings", timeline: "How long it lasts" };
+/** Section headings. */
+const PARTS = { cluster: "Cluster and network", settings: "Settings", timeline: "Event durations" };
 
-/** A help text without the backquotes around names. */
+/** Removes backticks from help text. */
 const plain = (help) => help.replaceAll("`", "");
 
 export class Controls {
-  /** `onChange(change, words, settled)` is called with each change to the scenario; `settled`: whether the slider was released. */
+  /** `onChange(change, words, settled)` is called for each change to the scenario. `settled` is false during a drag. */
   constructor(root, about, onChange) {
     this.onChange = onChange;
     this.sliders = new Map();
@@ -27,7 +27,7 @@ export class Controls {
     root.replaceChildren(...[...this.parts.values()].map((part) => part.section));
   }
 
-  /** Any other setting, by its name. */
+  /** Builds the form for settings that have no slider. */
   others(settings) {
     const help = make("p", { class: "soft" });
     const name = make("select", { "aria-label": "Setting", onchange: () => { help.textContent = plain(settings.find((setting) => setting.name === name.value).help); } },
@@ -40,10 +40,10 @@ export class Controls {
       },
     }, name, value, make("button", {}, "Set"));
     name.dispatchEvent(new Event("change"));
-    return make("details", {}, make("summary", {}, "All other settings"), form, help);
+    return make("details", {}, make("summary", {}, "More settings"), form, help);
   }
 
-  /** Shows the present settings. Existing sliders are kept, so that one that is being dragged does not vanish. */
+  /** Shows the current settings. Reuses existing sliders so that a drag is not interrupted. */
   show({ preset, controls }) {
     this.preset.value = preset;
     this.presetHelp.textContent = plain(this.helps.get(preset) ?? "");

@@ -1,6 +1,6 @@
-// Elements and canvases.
+// DOM and canvas helpers.
 
-/** A new element with attributes and listeners (`onclick`). Strings in it are texts, never markup. */
+/** Creates an element with attributes and listeners (`onclick`). String children are inserted as text, never as markup. */
 export function make(tag, attributes = {}, ...children) {
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) {
@@ -11,7 +11,7 @@ export function make(tag, attributes = {}, ...children) {
   return element;
 }
 
-/** The same of an SVG. */
+/** Creates an SVG element. */
 export function draw(tag, attributes = {}, ...children) {
   const element = document.createElementNS("http://www.w3.org/2000/svg", tag);
   for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
@@ -19,7 +19,7 @@ export function draw(tag, attributes = {}, ...children) {
   return element;
 }
 
-/** A canvas as sharp as the screen: its context, width and height in CSS pixels. */
+/** Scales a canvas to the screen's pixel ratio. Returns its context, and its width and height in CSS pixels. */
 export function pen(canvas) {
   const { width, height } = canvas.getBoundingClientRect();
   const scale = devicePixelRatio || 1;
@@ -31,12 +31,12 @@ export function pen(canvas) {
   return [context, width, height];
 }
 
-/** A colour of the style sheet. */
+/** Returns a color defined in the style sheet. */
 export function colour(name) {
   return getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 }
 
-/** Calls back whenever pictures have to be drawn anew: another size, other colours, paper. */
+/** Calls `act` when graphics must be redrawn: after a resize or a color scheme change, and for printing. */
 export function onRedraw(act) {
   let asked = false;
   const soon = () => {

@@ -1,6 +1,7 @@
-// The simulator, compiled to WebAssembly: questions and answers are texts (`page/engine`).
+// Bindings for the WebAssembly simulator (`page/engine`). Requests and responses are strings.
 
-/** Instantiates the compiled module. Returns a function that takes a question and further lines and returns the answer. */
+/** Instantiates the compiled module. Returns a function that sends a request, with optional extra lines, and returns the
+ *  response. */
 export async function engine(module) {
   const { exports } = await WebAssembly.instantiate(module, {});
   return (question, lines = []) => {
@@ -12,7 +13,7 @@ export async function engine(module) {
   };
 }
 
-/** Reads an answer. Throws what is wrong with the question. */
+/** Parses a response. Throws if the engine reported an error. */
 export function read(answer) {
   const value = JSON.parse(answer);
   if (value.error) throw new Error(value.error);

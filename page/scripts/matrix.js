@@ -1,18 +1,18 @@
-// The cluster as a picture: each row is what one member believes, each column what all believe about one.
+// The membership matrix. Each row is one node's view, and each column shows how all nodes see one member.
 
 import { BELIEFS } from "./beliefs.js";
 import { colour, make, pen } from "./dom.js";
 
-/** Between two groups, in pixels, and beside the picture where groups have names. */
+/** Gap between groups and margin for group labels, in pixels. */
 const GAP = 6, LABELS = 20;
-/** The side of a cell in a small cluster, in pixels. */
+/** Maximum cell size, in pixels. */
 const LARGE = 90;
-/** A drag over more pixels than this draws a line. */
+/** Minimum drag distance that draws a partition line, in pixels. */
 const LINE = 12;
 
 export class Matrix {
-  /** `pick(observer, subject)` is called with the cell that is under the pointer or selected; `cut(place)`, if given, with
-   *  the member before which a line was drawn. */
+  /** `pick(observer, subject)` is called when a cell is hovered or selected. The optional `cut(place)` is called with the
+   *  index of the first node after a drawn line. */
   constructor({ pick, cut }) {
     this.pick = pick;
     this.cut = cut;
@@ -21,7 +21,7 @@ export class Matrix {
     this.cells = document.createElement("canvas");
     this.canvas = make("canvas", {
       class: "matrix", tabindex: 0, role: "application",
-      "aria-label": "Who believes what about whom. The arrow keys choose a member and whom it is asked about.",
+      "aria-label": "Membership matrix. Use the up and down arrow keys to select a node, and left and right to select a member in its view.",
       onpointerdown: (event) => { this.from = event; },
       onpointermove: (event) => this.moved(event),
       onpointerup: (event) => this.released(event),
@@ -37,7 +37,7 @@ export class Matrix {
     if (this.chosen?.some((place) => place >= beliefs.size)) this.chosen = null;
   }
 
-  /** Where things stand: the left and upper edge, the side of a cell, the groups, and each member's place. */
+  /** Computes the label margin, the cell size, and the positions of groups and nodes. */
   layout(width) {
     const edge = this.groups.length > 1 ? LABELS : 0;
     const cell = (width - edge - GAP * (this.groups.length - 1)) / this.beliefs.size;
@@ -68,7 +68,7 @@ export class Matrix {
       }
     }
     if (cell > 5) {
-      // Lines of paper between the cells.
+      // Draw grid lines in the background color.
       context.fillStyle = colour("paper");
       const line = cell > 9 ? 1 : 0.5;
       for (let index = 0; index < size; index++) {
@@ -108,7 +108,7 @@ export class Matrix {
     }
   }
 
-  /** Each belief as one pixel. */
+  /** Renders each cell as one pixel. */
   paint() {
     const { size, held, frozen } = this.beliefs;
     const words = BELIEFS.map((belief) => {
@@ -119,7 +119,7 @@ export class Matrix {
     const image = new ImageData(size, size), pixels = new Uint32Array(image.data.buffer);
     for (let cell = 0; cell < held.length; cell++) pixels[cell] = words[held[cell]];
     for (let place = 0; place < size; place++) {
-      // On the diagonal, the colour is the state of the member's process.
+      // The diagonal shows the actual state of each node's process.
       const cell = place * (size + 1);
       const really = frozen[place] ? "frozen" : this.beliefs.runs(place) ? "self" : "down";
       const value = parseInt(colour(really).slice(1), 16);
@@ -128,7 +128,7 @@ export class Matrix {
     this.cells.getContext("2d").putImageData(image, 0, 0);
   }
 
-  /** Observer and subject at a place of the screen, and the nearest border between two members. */
+  /** Returns the cell under the pointer and the nearest boundary between two nodes. */
   under(event) {
     const box = this.canvas.getBoundingClientRect();
     const { cell, blocks } = this.layout(box.width);

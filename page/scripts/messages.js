@@ -1,10 +1,10 @@
-// A row above the matrix for each message: which members have it; for alerts, which members have notified.
+// Message rows above the matrix. Each row shows which nodes have received a message or sent a notification for an alert.
 
 import { AWAITED, HELD, NOTIFIED } from "./beliefs.js";
 import { colour, make, pen } from "./dom.js";
 import { duration } from "./units.js";
 
-/** Most messages that are shown, and most members that are named of each. */
+/** Maximum number of messages shown, and of node names listed per message. */
 const MESSAGES = 4, NAMES = 2;
 
 export class Messages {
@@ -22,11 +22,11 @@ export class Messages {
     this.root.hidden = !this.rows.length;
   }
 
-  /** With the columns of the matrix. */
+  /** Draws the rows, aligned with the matrix columns. */
   draw(matrix) {
     if (!this.rows?.length) return;
     const { beliefs } = this, { messages, now } = beliefs;
-    // Messages that not all have, or with too many notifications, come first; then the latest.
+    // Prefer messages that are still pending or have excess notifications, then the most recent ones.
     const begun = [...messages.keys()].filter((index) => messages[index].at <= now);
     const open = (index) => +beliefs.isOpen(index);
     const later = (a, b) => messages[b].at - messages[a].at || b - a;
@@ -51,7 +51,7 @@ export class Messages {
     }
   }
 
-  /** A message in words: `12.3 s silence#2: 6 of 7 have it, not node-3`. */
+  /** Describes a message: `12.3s silence#2: received by 6 of 7 nodes, missing on node-3`. */
   tell(index) {
     const { beliefs } = this, { name, at, notifications } = beliefs.messages[index];
     const whose = (copy) => beliefs.names.filter((_, member) => beliefs.copy(index, member) === copy);
@@ -59,14 +59,15 @@ export class Messages {
     const said = () => {
       if (notifications !== null) {
         const times = beliefs.notified[index];
-        if (!times) return notifications ? "not notified yet" : "silenced";
-        return `notified ${["", "once", "twice"][times] ?? `${times} times`}${named("by", whose(NOTIFIED))}`;
+        if (!times) return notifications ? "no notification yet" : "silenced";
+        return `${times} notification${times > 1 ? "s" : ""}${named("sent by", whose(NOTIFIED))}`;
       }
-      const held = whose(HELD).length, awaited = whose(AWAITED), has = held === 1 ? "has" : "have";
-      if (awaited.length) return `${held} of ${held + awaited.length} ${has} it${named("not", awaited)}`;
-      // Others may run whom it is not for.
+      const held = whose(HELD).length, awaited = whose(AWAITED);
+      const nodes = (count) => `${count} node${count === 1 ? "" : "s"}`;
+      if (awaited.length) return `received by ${held} of ${nodes(held + awaited.length)}${named("missing on", awaited)}`;
+      // The message may not be addressed to every running node.
       const running = beliefs.names.filter((_, member) => beliefs.runs(member)).length;
-      return held ? `${held > 1 && held === running ? "all " : ""}${held} ${has} it` : "gone";
+      return held ? `received by ${held > 1 && held === running ? "all " : ""}${nodes(held)}` : "no longer on any node";
     };
     return `${duration(at)} ${name}: ${said()}`;
   }

@@ -1,6 +1,6 @@
-// Bytes that a page holds as text.
+// Decodes binary data embedded in a page.
 
-/** The bytes of a text in base64. */
+/** Decodes a base64 string. */
 export function unpackBytes(text) {
   const signs = atob(text), bytes = new Uint8Array(signs.length);
   for (let at = 0; at < signs.length; at++) bytes[at] = signs.charCodeAt(at);

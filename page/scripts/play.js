@@ -1,4 +1,4 @@
-// The page: a scenario, all its runs, and what they say. Whatever a reader does becomes a line of the scenario.
+// The playground's main script. It runs a scenario and shows the results. Every user action edits the scenario.
 
 import { Acts } from "./acts.js";
 import { pack, unpack } from "./address.js";
@@ -13,11 +13,11 @@ import { gain, neighbours } from "./trials.js";
 import { quantity } from "./units.js";
 import { WorkerPool } from "./worker_pool.js";
 
-/** Number of runs if the scenario asks for a single one or for more than `MOST_SEEDS`. */
+/** `SEEDS` is the number of runs used when a scenario asks for one seed or for more than `MOST_SEEDS`. */
 const SEEDS = 20, MOST_SEEDS = 50;
-/** How long runs may go on while a slider is still moving, in milliseconds; then those of its new value begin. */
+/** Milliseconds that runs may continue during a drag before they restart with the new value. */
 const WAIT = 3000;
-/** The page tries neighbouring settings `IDLE` milliseconds after the last change, if all runs take less than `QUICK`. */
+/** Nearby settings are tried `IDLE` milliseconds after the last change, if the runs took less than `QUICK` milliseconds. */
 const IDLE = 500, QUICK = 1500;
 
 const find = (id) => document.getElementById(id);
@@ -27,26 +27,27 @@ class Page {
     this.ask = (question, lines) => read(ask(question, lines));
     this.pool = pool;
     this.stories = stories;
-    // What every page has. A reader's own scenario, whose title is its name, is in no other one.
+    // Links can refer to built-in examples by name. A user's scenario (whose title equals its name) exists only in this
+    // file.
     this.shared = stories.filter(({ name, title }) => name !== title);
     const about = this.ask({ ask: "about" });
-    const tools = make("div", { class: "row", role: "group", "aria-label": "Let something happen now" });
+    const tools = make("div", { class: "row", role: "group", "aria-label": "Add an event at the current time" });
     this.player = new Player(find("player"), { cut: (place) => this.acts.cut(place), chosen: (place) => this.acts.choose(place), tools });
     this.acts = new Acts(tools, find("entries"), about.verbs, { edit: (change, words) => this.change(change, words, true), now: () => this.player.now });
     this.controls = new Controls(find("controls"), about, (change, words, settled) => this.change(change, words, settled));
     this.runs = new Runs(find("runs"), (seed) => this.choose(seed));
     find("seed").onchange = () => this.choose(+find("seed").value);
-    this.scenario = new ScenarioText(find("scenario"), (text) => this.change(text, "by hand", true));
+    this.scenario = new ScenarioText(find("scenario"), (text) => this.change(text, "edited", true));
     this.story = find("story");
     this.story.replaceChildren(...stories.map(({ title }, index) => make("option", { value: index }, title)),
-      make("option", { value: -1, hidden: true }, "Another scenario"));
+      make("option", { value: -1, hidden: true }, "Custom scenario"));
     this.story.onchange = () => this.open(this.stories[this.story.value].text);
     this.undo = make("button", { class: "link", onclick: () => this.open(this.original) }, "Undo all changes");
     find("link").onclick = () => this.copyLink();
     addEventListener("hashchange", () => this.openAddress());
   }
 
-  /** Opens what the address says, else the first story. */
+  /** Opens the scenario in the URL, or the first example. */
   async openAddress() {
     const given = new URLSearchParams(location.hash.slice(1)), packed = given.get("scenario");
     if (location.hash === this.hash) return;
@@ -58,7 +59,7 @@ class Page {
         text = linked;
       }
     } catch (error) {
-      trouble = `The link does not hold a scenario: ${error.message}`;
+      trouble = `Cannot load the scenario from this link: ${error.message}`;
     }
     const [seed, at] = ["seed", "at"].map((name) => parseFloat(given.get(name))).map((number) => (Number.isFinite(number) ? number : null));
     const opened = this.open(text, seed, at);
@@ -66,7 +67,7 @@ class Page {
     await opened;
   }
 
-  /** Opens another scenario, at this run and moment of it if they are given. */
+  /** Opens a scenario, optionally at a given seed and time. */
   open(text, seed = null, at = null) {
     this.story.value = this.stories.findIndex((story) => story.text === text);
     this.original = text;
@@ -83,8 +84,8 @@ class Page {
     }
   }
 
-  /** Changes the scenario, to a text or as the engine edits it. `words` name the change; `settled`: whether the slider was
-   *  released. Returns whether it can be done; if not, it says why. */
+  /** Replaces the scenario text, or applies an edit through the engine. `words` describes the change, and `settled` is false
+   *  during a drag. On failure, shows the error and returns false. */
   change(change, words, settled) {
     try {
       const scenario = typeof change === "string" ? change : this.ask({ ask: "edit", scenario: this.text, change }).scenario;
@@ -101,7 +102,7 @@ class Page {
     }
   }
 
-  /** Shows a scenario and makes its runs. Throws what is wrong with it. */
+  /** Shows and runs a scenario. Throws if the scenario is invalid. */
   setScenario(text, words, settled) {
     const facts = this.ask({ ask: "open", scenario: text });
     if (facts.seeds < 2 || facts.seeds > MOST_SEEDS) {
@@ -117,8 +118,7 @@ class Page {
     return this.simulate(settled);
   }
 
-  /** Makes all runs of the scenario as it is now. While a slider moves, runs that are under way are finished first, so
-   *  that there is something to see. */
+  /** Runs the current scenario. During a drag, runs in progress finish first so that the display keeps updating. */
   async simulate(settled) {
     clearTimeout(this.idle);
     this.wanted = { settled };
@@ -134,7 +134,7 @@ class Page {
       try {
         await this.runAll(settled);
       } catch (error) {
-        this.say({ before: "There is no result for this scenario.", finding: "", after: "", tone: "", sure: "" });
+        this.say({ before: "The simulation did not finish.", finding: "", after: "", tone: "", sure: "" });
         this.complain(error.message);
       }
     }
@@ -145,14 +145,14 @@ class Page {
     const { text, facts, words } = this;
     const replays = new Map(), runs = new Map();
     const seeds = Array.from({ length: facts.seeds }, (_, nth) => facts.seed + nth);
-    // The run that is shown comes first.
+    // Simulate the displayed seed first.
     const first = seeds.includes(this.shown) ? this.shown : seeds[0];
     let trouble = null;
     this.began = performance.now();
     const done = await this.pool.run(text, [first, ...seeds.filter((seed) => seed !== first)], (seed, answer) => {
       const [run, replay] = answer.split("\n");
       if (!replay) {
-        // One is enough: the others would take as long.
+        // Stop at the first error. The other seeds would take just as long.
         trouble = JSON.parse(run).error;
         this.pool.cancel();
       } else {
@@ -169,11 +169,11 @@ class Page {
     this.report(text, seeds.map((seed) => runs.get(seed)), words, settled);
   }
 
-  /** Says what all runs have in common. */
+  /** Shows the report for all runs. */
   report(text, runs, words, settled) {
     const report = this.ask({ ask: "report", scenario: text }, runs);
     const { headline } = report;
-    this.latest = { name: words || "now", figure: headline.figure, digest: report.digest, took: performance.now() - this.began };
+    this.latest = { name: words || "current", figure: headline.figure, digest: report.digest, took: performance.now() - this.began };
     this.say(headline);
     find("runs-title").textContent = `${runs.length} runs: ${headline.figure.help}`;
     find("answers").replaceChildren(...report.answers.flatMap(({ subject, sentences }) => [make("dt", {}, subject), make("dd", {}, sentences.join(" "))]));
@@ -185,7 +185,7 @@ class Page {
     if (settled) this.updateAddress();
   }
 
-  /** Says the headline. Without a figure there are no runs: those that the page still has are of an earlier scenario. */
+  /** Shows the headline. A missing `figure` means that the scenario has no runs, and any stored runs are stale. */
   say({ before, finding, after, tone, sure, figure }) {
     find("before").textContent = before;
     find("finding").textContent = finding;
@@ -203,7 +203,7 @@ class Page {
     this.updateAddress();
   }
 
-  /** Shows a run in the picture. */
+  /** Loads a run into the player. */
   play(replay) {
     if (replay === this.playing && !this.fresh) return;
     this.playing = replay;
@@ -211,7 +211,7 @@ class Page {
     this.player.show(this.replay, this.fresh);
   }
 
-  /** Shows the run that a reader chose, else this one. */
+  /** Shows the run that the user selected, or falls back to `seed`. */
   showRun(seed) {
     const replay = this.replays.get(this.seed) ?? this.replays.get(seed) ?? this.replays.values().next().value;
     this.play(replay);
@@ -222,15 +222,15 @@ class Page {
     this.acts.show(this.replay, this.facts.entries);
     const alike = ["metric", "subject"].every((key) => this.before?.figure[key] === this.latest.figure[key]);
     const compared = alike ? this.before : null;
-    this.runs.show(this.latest, compared && { ...compared, name: "before" }, this.shown);
+    this.runs.show(this.latest, compared && { ...compared, name: "previous" }, this.shown);
     find("again").textContent = `wavetank run ${this.facts.name}.yaml --full`;
     const { runs, unit, worst } = this.latest.figure;
     const value = new Map(runs.map(([seed, value]) => [seed, value === null ? ": never" : `: ${quantity(value, unit)}`]));
     find("seed").replaceChildren(...[...this.replays.keys()].sort((a, b) => a - b).map((seed) =>
-      make("option", { value: seed, selected: seed === this.shown }, `seed ${seed}${value.get(seed) ?? ""}${seed === worst ? ", the most telling" : ""}`)));
+      make("option", { value: seed, selected: seed === this.shown }, `seed ${seed}${value.get(seed) ?? ""}${seed === worst ? " (worst)" : ""}`)));
   }
 
-  /** Tries the settings next to those in force, and says which one helps most. */
+  /** Tries nearby setting values and suggests the one that helps most. */
   async tryNeighbours(text, figure) {
     const seeds = figure.runs.map(([seed]) => seed);
     const trials = neighbours(this.facts.controls);
@@ -248,15 +248,15 @@ class Page {
     document.documentElement.dataset.tried = figure.metric;
     if (!best) return;
     const take = make("button", { class: "link", onclick: () => this.change(best.change, best.words, true) }, best.words);
-    find("help").replaceChildren("With ", take, ` it is: ${best.figure.words}.`);
+    find("help").replaceChildren("Try ", take, ` (result: ${best.figure.words}).`);
   }
 
-  /** Keeps the address up to date, so that it can be copied. */
+  /** Updates the URL so that it can be shared. */
   async updateAddress() {
     const { hash } = location, { text } = this;
     const story = this.shared.find((story) => story.text === text);
     const what = story ? `story=${story.name}` : `scenario=${await pack(text)}`;
-    // Meanwhile the reader may have followed a link.
+    // The user may have followed a link in the meantime.
     if (location.hash !== hash || this.text !== text) return;
     this.hash = `#${what}&seed=${this.shown}&at=${this.player.now.toFixed(1)}`;
     history.replaceState(null, "", this.hash);
@@ -268,7 +268,7 @@ class Page {
       await navigator.clipboard.writeText(location.href);
       find("link").textContent = "Copied";
     } catch {
-      find("link").textContent = "It is in the address";
+      find("link").textContent = "Copy from the address bar";
     }
     setTimeout(() => { find("link").textContent = "Copy link"; }, 2000);
   }
@@ -279,7 +279,7 @@ class Page {
   }
 }
 
-/** Unpacks and compiles the simulator. */
+/** Decompresses and compiles the simulator. */
 async function compile(packed) {
   const bytes = new Blob([unpackBytes(packed)]).stream().pipeThrough(new DecompressionStream("gzip"));
   return WebAssembly.compile(await new Response(bytes).arrayBuffer());

@@ -1,20 +1,20 @@
-// Replays a run: buttons to play and step, the slider of time, and the matrix at that time.
+// The replay player: playback buttons, the time slider and the membership matrix.
 
 import { BELIEFS, Beliefs } from "./beliefs.js";
 import { make, onRedraw } from "./dom.js";
 import { Matrix } from "./matrix.js";
 import { Messages } from "./messages.js";
 import { Timeline } from "./timeline.js";
-import { duration } from "./units.js";
+import { duration, quantity } from "./units.js";
 
-/** Seconds that a whole run takes to play. */
+/** Playback time for a whole run, in seconds. */
 const PLAYTIME = 24;
-/** Beliefs with a name beside the picture. */
-const LEGEND = { alive: "alive", suspect: "suspect", dead: "dead", unknown: "unknown or forgotten", frozen: "frozen", down: "not running" };
+/** Legend labels by state. */
+const LEGEND = { alive: "alive", suspect: "suspect", dead: "dead", unknown: "unknown or removed", frozen: "paused", down: "not running" };
 
 export class Player {
-  /** In an element. `cut(place)` and `chosen(place)` are called when a reader draws a line or selects a member in the
-   *  picture; `tools` are elements above it. */
+  /** Builds the player inside `root`. `cut(place)` is called when the user draws a line across the matrix, and
+   *  `chosen(place)` when the user selects a node. `tools` is placed above the matrix. */
   constructor(root, { cut, chosen = () => {}, tools = "" } = {}) {
     this.onChosen = chosen;
     this.timeline = new Timeline((seconds) => { this.pause(); this.goto(seconds); });
@@ -28,8 +28,8 @@ export class Player {
     const legend = Object.entries(LEGEND).map(([name, words]) => make("span", {}, make("i", { class: name }), words));
     root.replaceChildren(
       make("div", { class: "bar" },
-        button("‹", "Back to the change before", () => this.step(false)), this.playing,
-        button("›", "On to the next change", () => this.step(true)), this.clock, this.state),
+        button("‹", "Previous change", () => this.step(false)), this.playing,
+        button("›", "Next change", () => this.step(true)), this.clock, this.state),
       this.timeline.root,
       tools,
       make("div", { class: "look" },
@@ -39,7 +39,7 @@ export class Player {
     onRedraw(() => this.draw());
   }
 
-  /** Shows a run, at the same time as the one before; the first time where there is most to see. */
+  /** Shows a run at the current playback time, or at its busiest time if `fresh` is true. */
   show(replay, fresh = !this.beliefs) {
     const now = this.now;
     this.replay = replay;
@@ -52,8 +52,8 @@ export class Player {
     const { chosen } = this.matrix;
     if (chosen) this.tell(...chosen, true);
     else {
-      const messages = replay.messages.length ? " Above, each row is a message, and who knows of it." : "";
-      this.told.textContent = `Each row is what one member believes; each column is what all believe about one.${messages}`;
+      const messages = replay.messages.length ? " The bars above the matrix show which nodes have received each message." : "";
+      this.told.textContent = `Each row is one node's view. Each column shows how all nodes see one member.${messages}`;
     }
   }
 
@@ -68,18 +68,18 @@ export class Player {
     this.draw();
   }
 
-  /** What is wrong at this time, in words. */
+  /** Summarizes the cluster's state at the current time. */
   summary() {
     const { counts, awaited, extra, end } = this.beliefs;
-    // The slider has steps of a hundredth of a second, and may end before.
-    if (this.now > end - 0.01 && this.replay.ends_ns) return "a page cannot hold more of this run";
+    // The slider moves in steps of 10ms, so its last position can be just before the end.
+    if (this.now > end - 0.01 && this.replay.ends_ns) return "replay truncated (size limit reached)";
     const troubles = ["suspect", "dead", "unknown"].map((name) => [counts[BELIEFS.indexOf(name)], name]).filter(([count]) => count);
     const all = counts.reduce((sum, count) => sum + count, 0) - counts[BELIEFS.indexOf("stopped")];
-    const told = troubles.map(([count, name]) => `${count} ${name}`).join(", ");
-    const words = [told ? `${told} of ${all} beliefs` : "nobody suspect or dead"];
+    const told = troubles.map(([count, name]) => `${quantity(count, "count")} ${name}`).join(", ");
+    const words = [told ? `${told} of ${quantity(all, "count")} member list entries` : "no suspect or dead nodes"];
     const open = awaited.filter((members) => members).length;
-    if (open) words.push(`${open} message${open > 1 ? "s" : ""} under way`);
-    if (extra) words.push(`${extra} notification${extra > 1 ? "s" : ""} too many`);
+    if (open) words.push(`${open} message${open > 1 ? "s" : ""} in flight`);
+    if (extra) words.push(`${extra} extra notification${extra > 1 ? "s" : ""}`);
     return words.join(", ");
   }
 
@@ -97,7 +97,7 @@ export class Player {
   play() {
     if (this.now >= this.beliefs.end) this.goto(0);
     this.playing.textContent = "❚❚";
-    this.playing.setAttribute("aria-label", "Pause");
+    this.playing.setAttribute("aria-label", "Stop playback");
     let last = performance.now();
     const next = (time) => {
       const by = ((time - last) / 1000) * (this.beliefs.end / PLAYTIME);
@@ -116,17 +116,17 @@ export class Player {
     this.playing.setAttribute("aria-label", "Play");
   }
 
-  /** Says what an observer believes about a subject, now and at all times that are shown next. */
+  /** Describes the subject's state in the observer's view, and keeps the description current during playback. */
   tell(observer, subject, chosen) {
     this.asked = [observer, subject];
     const { names, size, held, frozen } = this.beliefs;
-    const since = (time) => (time > 0 ? ` since ${duration(time)}` : "");
+    const since = (time) => (time > 0 ? ` (since ${duration(time)})` : "");
     const state = BELIEFS[held[observer * size + subject]];
     let words;
-    if (state === "stopped") words = `${names[observer]} does not run${since(this.beliefs.since(observer, observer))}.`;
-    else if (observer === subject) words = `${names[observer]} ${frozen[observer] ? "is frozen" : "runs"}.`;
-    else words = `${names[subject]} in the eyes of ${names[observer]}: ${state}${since(this.beliefs.since(observer, subject))}.`;
-    // The same words again would be read out again.
+    if (state === "stopped") words = `${names[observer]} is not running${since(this.beliefs.since(observer, observer))}.`;
+    else if (observer === subject) words = `${names[observer]} ${frozen[observer] ? "is paused" : "is running"}.`;
+    else words = `${names[observer]} sees ${names[subject]} as ${state}${since(this.beliefs.since(observer, subject))}.`;
+    // Avoid making screen readers repeat unchanged text.
     if (this.told.textContent !== words) this.told.textContent = words;
     if (chosen) this.onChosen(subject);
   }

@@ -1,40 +1,40 @@
-// Interactive plots: values under the pointer, one crosshair for all plots with the same axis, series that can be hidden.
+// Interactive plots: tooltips, a crosshair shared by plots with the same x-axis, and series toggles.
 
 import { draw, make } from "./dom.js";
 
 const SHAPES = "polyline, polygon";
 
-/** Whether a colour belongs to data: those of axes and background are nearly grey. */
+/** Returns whether a color belongs to a data series. Axes and backgrounds are nearly gray. */
 function isData(colour) {
   const parts = [1, 3, 5].map((at) => parseInt(colour.slice(at, at + 2), 16));
   return Math.max(...parts) - Math.min(...parts) > 40;
 }
 
-/** Two ticks with numbers, as far apart as there are: the whole axis follows from them. */
+/** Returns the two outermost numeric ticks, which define the axis scale. */
 function ends({ ticks }) {
   const known = ticks.filter(([, label]) => /\d/.test(label)).sort((a, b) => a[0] - b[0]);
   return known.length > 1 ? [known[0], known.at(-1)] : null;
 }
 
-/** The number that an axis has at a place. */
+/** Converts a position to a value on an axis. */
 function numberAt(axis, place) {
   if (!ends(axis)) return null;
   const [[from, , low], [to, , high]] = ends(axis), share = (place - from) / (to - from);
   return axis.log ? low * (high / low) ** share : low + (high - low) * share;
 }
 
-/** The place of a number on an axis. */
+/** Converts a value to a position on an axis. */
 function placeOf(axis, number) {
   if (!ends(axis)) return NaN;
   const [[from, , low], [to, , high]] = ends(axis);
   return from + (to - from) * (axis.log ? Math.log(number / low) / Math.log(high / low) : (number - low) / (high - low));
 }
 
-const short = (number) => (Math.abs(number) >= 1000 ? Math.round(number).toLocaleString("en").replaceAll(",", " ") : `${+number.toPrecision(3)}`);
+const short = (number) => (Math.abs(number) >= 1000 ? Math.round(number).toLocaleString("en-US") : `${+number.toPrecision(3)}`);
 
-/** A number in the unit of the nearest tick: between `200ms` and `1s`, `450ms`. */
+/** Formats a number in the unit of the nearest tick, such as `450ms` between `200ms` and `1s`. */
 function write({ ticks }, number) {
-  const parts = ticks.map(([, label, own]) => [own, label.replace("−", "-").match(/^(-?[\d.]+)(\D*)$/)]);
+  const parts = ticks.map(([, label, own]) => [own, label.replace("−", "-").replaceAll(",", "").match(/^(-?[\d.]+)(\D*)$/)]);
   const known = parts.filter(([own, match]) => own && match).sort(([a], [b]) => Math.abs(a - number) - Math.abs(b - number));
   if (!known.length) return short(number);
   const [own, [, digits, unit]] = known[0], scaled = (number / own) * digits;
@@ -56,7 +56,7 @@ class Plot {
     if (this.series.size > 1) this.addSwitches();
   }
 
-  /** A button for each series hides it and shows it again. */
+  /** Adds a show/hide button for each series. */
   addSwitches() {
     const switches = [...this.series].filter(([colour]) => this.shapes.some((shape) => shape.colour === colour)).map(([colour, words]) => {
       const button = make("button", { "aria-pressed": "true", onclick: () => {
@@ -69,7 +69,7 @@ class Plot {
     if (switches.length > 1) this.figure.append(make("p", { class: "switches" }, ...switches));
   }
 
-  /** What is under a place: the frame, and words where no axis tells all. */
+  /** Returns the frame under the pointer, and the hint text for that region, if any. */
   under({ clientX, clientY }) {
     const box = this.svg.getBoundingClientRect(), view = this.svg.viewBox.baseVal, scale = view.width / box.width;
     const [x, y] = [(clientX - box.left) * scale, view.y + (clientY - box.top) * scale];
@@ -77,7 +77,7 @@ class Plot {
     return { x, frame: this.frames.find(({ box }) => holds(box, 20)), hint: this.hints.find((corners) => holds(corners, 0))?.[4] };
   }
 
-  /** Draws the crosshair at a place of the horizontal axis; nowhere if that is not on it. */
+  /** Draws the crosshair at an x position, or hides it if the position is outside the axis. */
   mark(x) {
     const frame = this.frames.at(-1);
     if (!frame) return;
@@ -89,17 +89,17 @@ class Plot {
     set({ x1: x, x2: x, y1: this.frames[0].box[2], y2: frame.box[3] });
   }
 
-  /** The value of each series at a place of a frame. */
+  /** Returns the value of each series at a position in a frame. */
   read({ frame, x }) {
     const [, , top, bottom] = frame.box;
     const found = new Map();
     for (const { shape, colour } of this.shapes) {
-      // One series has the name of its axis.
+      // A single series is named after the y-axis.
       const words = this.series.size > 1 ? this.series.get(colour) : shape.tagName === "polyline" && frame.y_title;
       if (!words || found.has(colour) || shape.hasAttribute("hidden")) continue;
       const heights = crossings(shape, x).filter((y) => y >= top - 1 && y <= bottom + 1);
       if (!heights.length) continue;
-      // What is stacked is as much as it is high.
+      // The value of a stacked area is its height.
       const [low, high] = [Math.max(...heights), Math.min(...heights)].map((y) => numberAt(frame.y, y));
       const number = shape.tagName === "polygon" ? high - low : high;
       if (Number.isFinite(number)) found.set(colour, `${words}: ${write(frame.y, number)}`);
@@ -108,7 +108,7 @@ class Plot {
   }
 }
 
-/** The heights at which a shape crosses a vertical line. */
+/** Returns the y positions at which a shape crosses a vertical line. */
 function crossings(shape, x) {
   const points = shape.points, heights = [];
   for (let index = 1; index < points.length; index++) {

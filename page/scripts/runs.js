@@ -1,11 +1,11 @@
-// All runs as dots, each at its worst value; what never happened has a place of its own.
+// A dot plot of each run's worst value, with a separate column for "never".
 
 import { draw, make, onRedraw } from "./dom.js";
 import { quantity, ticks } from "./units.js";
 
 const ROW = 58, DOT = 4.5, NEVER = 96;
 
-/** Where the axis of these values ends: a little beyond the greatest; at 1 if there is none above 0. */
+/** Returns the axis limit: slightly above the maximum value, or 1 if no value is positive. */
 export const axisEnd = (values, unit) => Math.max(unit === "count" ? 4 : 0, ...values) * 1.02 || 1;
 
 export class Runs {
@@ -17,7 +17,7 @@ export class Runs {
     onRedraw(() => this.draw());
   }
 
-  /** The figure of these runs, and of the setting before, each with its name; `seed` is the run that is shown. */
+  /** Shows the metric for the current and previous settings. `seed` is the displayed run. */
   show(now, before, seed) {
     Object.assign(this, { now, before, seed });
     this.draw();
@@ -49,7 +49,7 @@ export class Runs {
       draw("line", { x1: 0, x2: end, y1: ground + 0.5, y2: ground + 0.5 }),
       draw("text", { x: 0, y: ground - ROW + 4, class: nth ? "" : "strong" }, `${name}: ${figure.words}`),
     ];
-    // Dots at one place stand on each other, as high as there is room.
+    // Stack dots with the same position, compressing the stack to fit.
     const stacks = new Map();
     const columns = figure.runs.map(([seed, value]) => {
       const column = value === null ? null : Math.round(x(value) / (DOT * 2));

@@ -1,9 +1,9 @@
-// The scenario as a file: what was changed is marked, and it can be written by hand, copied and saved.
+// The scenario editor, which highlights changed lines and can download the file.
 
 import { make } from "./dom.js";
 
 export class ScenarioText {
-  /** `write(text)` is called with a text that was edited by hand; it returns false if there is a mistake in it. */
+  /** `write(text)` is called with the edited text and returns false if the text is invalid. */
   constructor(root, write) {
     this.lines = make("code");
     this.pre = make("pre", { tabindex: 0, "aria-label": "Scenario" }, this.lines);
@@ -14,18 +14,18 @@ export class ScenarioText {
       else if (!write(this.field.value)) return this.edit.scrollIntoView({ block: "center" });
       this.field.hidden = !writing;
       this.pre.hidden = writing;
-      this.edit.textContent = writing ? "Run it" : "Write by hand";
-    } }, "Write by hand");
+      this.edit.textContent = writing ? "Run" : "Edit";
+    } }, "Edit");
     const save = make("button", { onclick: () => {
       const text = this.field.hidden ? this.text : this.field.value;
       const address = URL.createObjectURL(new Blob([text], { type: "text/yaml" }));
       make("a", { href: address, download: `${this.name}.yaml` }).click();
       setTimeout(() => URL.revokeObjectURL(address), 1000);
-    } }, "Save");
+    } }, "Download");
     root.append(this.pre, this.field, make("p", { class: "row" }, this.edit, save));
   }
 
-  /** Shows a text; lines that the original does not have are marked. */
+  /** Shows the scenario and highlights lines that are not in `original`. */
   show(text, original, name) {
     if (this.field.value === this.text) this.field.value = text;
     this.text = text;

@@ -1,11 +1,11 @@
-// Tables that a click on a heading sorts.
+// Makes tables sortable by clicking a column header.
 
 for (const table of document.querySelectorAll("table")) {
   const body = table.tBodies[0];
   if (body.rows.length < 3) continue;
   table.querySelectorAll("th").forEach((head, column) => {
     head.classList.add("sorts");
-    head.title = "sort";
+    head.title = "Sort by this column";
     head.tabIndex = 0;
     head.addEventListener("keydown", (event) => {
       if (event.key !== "Enter" && event.key !== " ") return;

@@ -1,17 +1,17 @@
-// The slider of time: a curve of wrong beliefs, and the entries of the timeline.
+// The time slider, drawn as a chart of suspect, dead and unknown entries with the timeline events.
 
 import { BELIEFS } from "./beliefs.js";
 import { colour, make, pen } from "./dom.js";
 import { duration, ticks } from "./units.js";
 
-/** Half of the slider's thumb: a browser keeps all of it inside. */
+/** Half the width of the slider's thumb, which browsers keep inside the track. */
 const EDGE = 8;
 const STEPS = 400;
-/** Height of the line of a repeated occurrence, in pixels. */
+/** Height of the marker for a repeated event, in pixels. */
 const TICK = 6;
-/** Beliefs in the order in which their layers are stacked, from the bottom up. */
+/** Stacking order of the states, from bottom to top. */
 const LAYERS = ["unknown", "dead", "suspect"].map((name) => BELIEFS.indexOf(name));
-/** Index of the number of superfluous notifications in a point of the curve. */
+/** Index of the excess notification count in a curve point. */
 const EXTRA = BELIEFS.length;
 
 export class Timeline {
@@ -29,10 +29,10 @@ export class Timeline {
     this.slider.max = beliefs.end;
   }
 
-  /** The first time at which there is most to see: many wrong beliefs of several kinds. */
+  /** Returns the busiest time: the first peak in the number and variety of entries that are not alive. */
   busiestTime() {
     const scores = this.curve.map(({ now: counts }) => [...LAYERS, EXTRA].reduce((sum, layer) => sum + Math.sqrt(counts[layer]), 0));
-    // Beliefs that are wrong from the start do not count.
+    // Skip the beginning of the run, where views may start out incomplete.
     const most = Math.max(...scores.slice(STEPS / 40));
     return (scores.indexOf(most, STEPS / 40) / STEPS) * this.end;
   }
@@ -47,7 +47,7 @@ export class Timeline {
     const [context, width, height] = pen(this.canvas);
     const ground = height - 18, top = 18;
     const x = (seconds) => EDGE + (seconds / this.end) * (width - 2 * EDGE);
-    // The ground, and the top of each layer.
+    // The baseline, followed by the top of each layer.
     const sums = this.curve.map(({ worst: counts }) => {
       let sum = 0;
       return [0, ...LAYERS.map((layer) => (sum += counts[layer]))];
@@ -78,8 +78,8 @@ export class Timeline {
     context.fill();
   }
 
-  /** What happened: conditions as bands, all else as lines, from an entry's second time on short ones; a name for each
-   *  entry where there is room. */
+  /** Draws events with a duration as bands and other events as lines. Repeats get short lines. Each event is labeled once if
+   *  there is room. */
   drawActs(context, x, ground) {
     const bands = this.acts.filter((act) => act.until_ns), moments = this.acts.filter((act) => !act.until_ns);
     const first = new Set();

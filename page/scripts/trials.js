@@ -1,18 +1,18 @@
-// Neighbouring settings, which the page tries by itself with the same seeds, and whether one of them helps.
+// Finds nearby setting values to try with the same seeds, and tests whether they improve the result.
 
-/** A neighbour differs by at least this factor. */
+/** Minimum ratio between a nearby value and the current one. */
 const STEP = 1.4;
-/** Significance level of all differences together: how likely chance makes any setting look better. */
+/** Family-wise significance level: the probability that any setting looks better by chance. */
 const SIGNIFICANCE = 0.05;
 
-/** A value as a number, whatever its unit. */
+/** Parses a number or a duration. Durations are returned in seconds. */
 function size(text) {
   const units = { ns: 1e-9, us: 1e-6, ms: 1e-3, s: 1, m: 60, h: 3600 };
   const parts = [...text.matchAll(/([\d.]+)([a-z]*)/g)];
   return parts.reduce((sum, [, number, unit]) => sum + number * (units[unit] ?? 1), 0);
 }
 
-/** The settings next to those in force: a control and the place of another value each. */
+/** Returns the nearby values as pairs of a control and a value index. */
 export function neighbours(controls) {
   return controls.filter((control) => control.part === "settings").flatMap((control) => {
     const now = size(control.values[control.now]);
@@ -22,20 +22,20 @@ export function neighbours(controls) {
   });
 }
 
-/** How many more runs became better than worse, compared with the same seeds before; 0 if that may be due to chance in one
- *  of so many trials. */
+/** Returns the number of improved runs minus the number of worse runs, paired by seed. Returns 0 if the improvement is not
+ *  significant after correcting for `trials` comparisons. */
 export function gain(before, after, trials) {
   const old = new Map(before.runs), differences = [];
   for (const [seed, value] of after.runs) {
     const [was, is] = [old.get(seed), value].map((value) => value ?? Infinity);
     if (is < was * 0.95 || is > was * 1.05) differences.push(was - is);
   }
-  // Two-sided signed-rank test. Ranks are doubled, so that those of equal sizes are whole numbers.
+  // Two-sided signed-rank test. Ranks are doubled so that tied ranks are integers.
   const sizes = differences.map(Math.abs);
   const ranks = sizes.map((size) => sizes.reduce((rank, other) => rank + 2 * (other < size) + (other === size), 1));
   const better = differences.filter((difference) => difference > 0).length, worse = differences.length - better;
   const against = ranks.reduce((sum, rank, index) => sum + (differences[index] < 0 ? rank : 0), 0);
-  // The chance of each sum of ranks, if better and worse are as likely.
+  // Distribution of the rank sum under the null hypothesis.
   let chances = [1];
   for (const rank of ranks) {
     const more = Array(chances.length + rank).fill(0);

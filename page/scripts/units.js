@@ -1,27 +1,42 @@
-// Formats values and axes.
+// Formats values and axis ticks. The number formats match `brief` in `reports/src/units.rs`.
 
-/** Durations from this number of seconds on are written in minutes. */
+/** Durations of at least this many seconds are written in minutes. */
 const LONG = 120;
+const TIME_UNITS = [[1, "s"], [1e-3, "ms"], [1e-6, "us"], [1e-9, "ns"]];
+const BYTE_UNITS = [[1e12, " TB"], [1e9, " GB"], [1e6, " MB"], [1e3, " kB"], [1, " B"]];
 
-/** Seconds in as few digits as tell them: `233 ms`, `9.1 s`, `2 m 11 s`, `6 h`. */
+/** Formats a number without unnecessary digits: `10,000`, `9.4`, `0.346`. */
+function briefNumber(value) {
+  if (value >= 99.95) return Math.round(value).toLocaleString("en-US");
+  return `${+(value >= 0.995 ? value.toFixed(1) : value.toPrecision(3))}`;
+}
+
+/** Formats a value in the largest of `units` that fits. */
+function withUnit(value, units) {
+  const [divisor, name] = units.find(([divisor]) => value >= divisor * 0.9995) ?? units.at(-1);
+  return briefNumber(value / divisor) + name;
+}
+
+/** Formats a duration given in seconds: `233ms`, `9.1s`, `2m11s`, `6h`. */
 export function duration(seconds) {
-  if (seconds >= LONG) {
-    const whole = Math.round(seconds);
-    const parts = [[Math.floor(whole / 3600), "h"], [Math.floor(whole / 60) % 60, "m"], [whole % 60, "s"]];
-    return parts.filter(([number]) => number).map((part) => part.join(" ")).join(" ");
-  }
-  if (seconds >= 1 || seconds === 0) return `${+seconds.toFixed(1)} s`;
-  return seconds >= 1e-3 ? `${+(seconds * 1e3).toPrecision(3)} ms` : `${+(seconds * 1e6).toPrecision(3)} µs`;
+  if (seconds < LONG - 0.05) return seconds === 0 ? "0s" : withUnit(seconds, TIME_UNITS);
+  const [whole, large, small] = Math.round(seconds) < 3600 ? [Math.round(seconds), "m", "s"] : [Math.round(seconds / 60), "h", "m"];
+  return `${Math.floor(whole / 60)}${large}${whole % 60 ? `${whole % 60}${small}` : ""}`;
 }
 
-/** A value with its unit, which has the name that reports use. */
+/** Formats a value. `unit` is a unit name from a report, such as `ns` or `B/s`. */
 export function quantity(value, unit) {
-  if (unit === "ns") return duration(value / 1e9);
-  const short = value >= 1e6 ? `${+(value / 1e6).toPrecision(3)} M` : value >= 1e4 ? `${+(value / 1e3).toPrecision(3)} k` : +value.toPrecision(3);
-  return unit === "count" || unit === "share" ? `${short}` : `${short} ${unit}`;
+  switch (unit) {
+    case "ns": return duration(value / 1e9);
+    case "B": return withUnit(value, BYTE_UNITS);
+    case "B/s": return `${withUnit(value, BYTE_UNITS)}/s`;
+    case "packets/s": return `${briefNumber(value)}/s`;
+    case "share": return `${briefNumber(value * 100)}%`;
+    default: return briefNumber(value);
+  }
 }
 
-/** Round values for an axis from 0 to `end`, at most so many. */
+/** Returns round tick values from 0 to `end`, with at most `most` intervals. */
 export function ticks(end, most) {
   const steps = [1, 2, 5];
   const times = end > LONG ? [15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200, 86_400, 172_800] : [];

@@ -1,4 +1,4 @@
-// The script of each web worker: it receives the compiled simulator, then makes one run for each message.
+// The web worker script. It receives the compiled simulator, then runs one seed per message.
 
 import { engine } from "./engine.js";
 
@@ -15,6 +15,6 @@ onmessage = async ({ data }) => {
   } catch (error) {
     // The engine ran out of memory or failed, so the next run gets a new one.
     ask = engine(module);
-    postMessage(JSON.stringify({ error: `the run of seed ${seed} broke off: ${error.message}` }));
+    postMessage(JSON.stringify({ error: `seed ${seed} failed: ${error.message}` }));
   }
 };

@@ -1,9 +1,9 @@
 // Web workers that run the seeds of a scenario in parallel.
 
-/** Longest time of one run, in milliseconds, and what is left to a run whose result is no longer wanted. */
+/** Time limit for a run, and grace period for a canceled run, in milliseconds. */
 const RUN_LIMIT = 20_000, CANCELLED_LIMIT = 300;
 const WORKERS = Math.max(1, Math.min(6, (navigator.hardwareConcurrency || 2) - (navigator.hardwareConcurrency > 3 ? 1 : 0)));
-const TOO_LONG = JSON.stringify({ error: "this takes longer than a page should; `wavetank run` has the time for it" });
+const TOO_LONG = JSON.stringify({ error: "this scenario takes too long for the playground; use `wavetank run` instead" });
 
 export class WorkerPool {
   constructor(script) {
@@ -12,7 +12,7 @@ export class WorkerPool {
     this.workers = Array.from({ length: WORKERS }, () => this.startWorker({ job: null }));
   }
 
-  /** Gives all workers the compiled simulator. */
+  /** Sends the compiled simulator to all workers. */
   setModule(module) {
     this.module = module;
     for (const { worker } of this.workers) worker.postMessage({ module });
@@ -26,8 +26,8 @@ export class WorkerPool {
     return member;
   }
 
-  /** Runs a scenario with these seeds and calls `each(seed, answer)` after each. Resolves to true when all are done, and
-   *  to false if they were cancelled. */
+  /** Runs a scenario with these seeds and calls `each(seed, answer)` after each run. Resolves to true when all runs finish,
+   *  or false if they are canceled. */
   run(scenario, seeds, each) {
     this.cancel();
     return new Promise((resolve) => {
@@ -38,7 +38,7 @@ export class WorkerPool {
     });
   }
 
-  /** Cancels the runs that are under way. */
+  /** Cancels the runs in progress. */
   cancel() {
     if (!this.task) return;
     for (const member of this.workers) if (member.job?.task === this.task) this.limitRun(member, CANCELLED_LIMIT);
@@ -47,7 +47,7 @@ export class WorkerPool {
     this.queue = [];
   }
 
-  /** Replaces the worker of a member if its run takes longer than this. */
+  /** Restarts a worker if its run exceeds the time limit. */
   limitRun(member, milliseconds) {
     clearTimeout(member.limit);
     member.limit = setTimeout(() => {

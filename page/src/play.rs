@@ -1,4 +1,4 @@
-//! The page with the simulator inside.
+//! Generates the playground's HTML file.
 
 use std::fmt::Write;
 
@@ -7,14 +7,14 @@ use crate::{BASE_STYLE, PLAYER, PLAYER_STYLE, join};
 const TEMPLATE: &str = include_str!("../play.html");
 const STYLE: &str = include_str!("../styles/play.css");
 
-/// A scenario to open with.
+/// An example scenario in the playground.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Story {
-    /// Its name in the page's URL.
+    /// The name used in the playground's URL.
     pub name: String,
-    /// The question that it answers, or its name if a user wrote it.
+    /// The question that the example answers. For a user's scenario, this equals `name`.
     pub title: String,
-    /// The scenario.
+    /// The scenario as YAML.
     pub text: String,
 }
 
@@ -24,7 +24,7 @@ macro_rules! stories {
     };
 }
 
-/// The stories, each a question of the guide. Their first line is the title.
+/// Returns the built-in examples. The first line of each file is the title.
 pub fn stories() -> Vec<Story> {
     let all = stories! {
         "cut" "lossy" "crash" "twice" "silence" "sick" "outage" "frozen" "restarts" "leave" "rollout" "serf"
@@ -37,8 +37,8 @@ pub fn stories() -> Vec<Story> {
     all.into_iter().map(story).collect()
 }
 
-/// The page with these stories, the first of which it opens with. `engine` is the compiled
-/// simulator, packed by gzip and written in base64.
+/// Returns the playground's HTML, which opens with the first of `stories`. `engine` is the compiled
+/// simulator, gzipped and base64-encoded.
 pub fn play(engine: &str, stories: &[Story]) -> String {
     let mut list = String::from("[");
     for (nth, story) in stories.iter().enumerate() {
@@ -68,7 +68,7 @@ pub fn play(engine: &str, stories: &[Story]) -> String {
     page + rest
 }
 
-/// A text in JSON that cannot end the element it stands in.
+/// Quotes a string as JSON that is safe to embed in a `<script>` element.
 fn quoted(text: &str) -> String {
     let mut out = String::from("\"");
     for c in text.chars() {

@@ -1,7 +1,7 @@
-# How soon does everybody know of a crash?
+# How quickly do all nodes detect a crash?
 version: 1
 name: crash
-description: One member dies. A probe has to find it, and then a suspicion has to run out.
+description: One node crashes. It is marked dead only after a probe fails and the suspicion times out.
 seeds: 20
 duration: 40s
 cluster:

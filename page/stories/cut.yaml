@@ -1,9 +1,9 @@
-# Does the cluster become one again after a cut of 35 seconds?
+# Does the cluster recover from a 35-second partition?
 version: 1
 name: cut
 description: >-
-  Two zones are cut apart for 35 s. Each side buries the other, and nobody probes the dead.
-  HashiCorp's own library stays split in every third of such cases.
+  Two zones are partitioned for 35s. Each side marks the other dead, and dead nodes are not probed.
+  Real memberlist clusters stay split in about a third of such runs.
 seeds: 20
 duration: 3m
 cluster:

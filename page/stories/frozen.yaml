@@ -1,9 +1,9 @@
-# What do members without processor time do to the others?
+# How do CPU-starved nodes affect healthy ones?
 version: 1
 name: frozen
 description: >-
-  Six members freeze, wake for a moment and freeze again, as on an overcommitted host.
-  With suspicion_max_timeout_mult 1 they wait for nobody's word before they bury a healthy one.
+  Six nodes pause, resume briefly and pause again, as on an overcommitted host.
+  With suspicion_max_timeout_mult set to 1, they mark healthy nodes dead without waiting for confirmation.
 seeds: 20
 duration: 2m
 cluster:

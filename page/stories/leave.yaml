@@ -1,7 +1,7 @@
-# How long must a member stay up after it said goodbye?
+# How long must a node keep running after it leaves?
 version: 1
 name: leave
-description: Three members leave and are killed 50 ms later, before anybody has heard of it.
+description: Three nodes start a graceful leave and are killed 50ms later, before the leave message has spread.
 seeds: 20
 duration: 40s
 cluster:

@@ -1,7 +1,7 @@
-# Are healthy members declared dead on a bad network?
+# Does packet loss cause false positives?
 version: 1
 name: lossy
-description: Nobody is ill here, but the network loses every fourth datagram.
+description: All nodes are healthy, but the network drops 25% of UDP packets.
 seeds: 20
 duration: 2m
 cluster:

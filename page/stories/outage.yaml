@@ -1,7 +1,7 @@
-# Which settings outlast eight seconds without a network?
+# Which settings tolerate an 8-second network outage?
 version: 1
 name: outage
-description: All paths of one member fail at once, as when a virtual machine is moved.
+description: One node loses all connectivity, as during a virtual machine migration.
 seeds: 20
 duration: 90s
 cluster:

@@ -1,7 +1,7 @@
-# What if members come back at new addresses?
+# What happens when nodes restart with new addresses?
 version: 1
 name: restarts
-description: Pods are replaced, three at a time, without a goodbye. Their names are still held at the old addresses.
+description: Pods are replaced three at a time without leaving. Other nodes still list their old addresses.
 seeds: 20
 duration: 2m
 cluster:

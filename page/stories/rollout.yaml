@@ -1,7 +1,7 @@
-# Whose settings decide midway through a rollout?
+# Which settings apply halfway through a rollout?
 version: 1
 name: rollout
-description: Half of the members have hastier settings already, and the network loses every eighth datagram.
+description: Half of the nodes already have more aggressive settings, and the network drops 12% of UDP packets.
 seeds: 20
 duration: 2m
 cluster:

@@ -1,8 +1,8 @@
-# Does Serf heal what memberlist leaves cut?
+# Does Serf heal a partition that memberlist cannot?
 version: 1
 name: serf
 description: >-
-  The same cut as in the first story, twice as long, with Serf above memberlist: agents go on trying those they lost.
+  Two zones running Serf are partitioned for 70s. Unlike plain memberlist, Serf keeps trying to reconnect to failed nodes.
 seeds: 20
 duration: 3m
 cluster:

@@ -1,9 +1,9 @@
-# How many can one sick member take down?
+# How many false positives can one faulty node cause?
 version: 1
 name: sick
 description: >-
-  No datagram reaches or leaves one member, and pings by stream are off, as in some products.
-  It accuses the others, and its exchanges of state still carry that to them.
+  One node cannot send or receive UDP packets, and TCP fallback pings are disabled, as in some products.
+  The node suspects its peers, and push/pull syncs spread those suspicions.
 seeds: 20
 duration: 2m
 cluster:

@@ -1,9 +1,9 @@
-# How many Alertmanagers, and is a silence everywhere at once?
+# Does a silence reach every Alertmanager promptly?
 version: 1
 name: silence
 description: >-
-  Seven healthy Alertmanagers with default flags. Who gets a silence passes it on to three others, and now and then
-  somebody is left out. With four Alertmanagers that is rare, and with each peer named twice in the flags nobody is.
+  Seven healthy Alertmanagers run with default flags. Each gossips a silence to three peers, so one is sometimes missed.
+  This is rare with four Alertmanagers, and listing each peer twice in the flags prevents it.
 seeds: 20
 duration: 3m
 cluster: {preset: alertmanager, nodes: 7}

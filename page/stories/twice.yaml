@@ -1,7 +1,8 @@
-# Why did the page come twice?
+# Why does Alertmanager send duplicate notifications?
 version: 1
 name: twice
-description: Two sites with two Alertmanagers each are cut apart for a minute while alerts fire, and both sides notify.
+description: >-
+  Two sites with two Alertmanagers each are partitioned for a minute while alerts fire. Both sides send notifications.
 seeds: 20
 duration: 3m
 cluster:

@@ -1,4 +1,4 @@
-// What all checks share. A failed one is told and counted, and the next is made.
+// Shared test helpers. A failed check is reported and counted, and testing continues.
 
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
@@ -15,13 +15,13 @@ export function check(what, holds, found = "") {
   failed += !holds;
 }
 
-/** Says how it went, and ends. */
+/** Prints the summary and exits. */
 export function finish() {
   console.log(failed ? `${failed} checks failed` : "all checks passed");
   process.exit(failed ? 1 : 0);
 }
 
-/** What the program prints. A threshold may fail: it is there all the same. */
+/** Runs `wavetank` and returns its output, even if a threshold fails. */
 export function wavetank(...words) {
   try {
     return execFileSync(program, words, { encoding: "utf8", cwd: folder, maxBuffer: 1 << 28, stdio: ["ignore", "pipe", "ignore"] });
@@ -32,7 +32,7 @@ export function wavetank(...words) {
 
 const axe = fs.readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
-/** What must hold of every page at every size: nothing is cut off, and everybody can use it. */
+/** Checks that a page fits the screen and has no serious accessibility violations. */
 export async function checkLook(page, what, width) {
   check(`${what}: nothing is wider than the screen`, await page.evaluate(`document.documentElement.scrollWidth <= ${width}`));
   await page.evaluate(`${axe}; 0`);

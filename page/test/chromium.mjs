@@ -1,4 +1,4 @@
-// Drives a Chromium without a window over its debugging pipe.
+// Controls headless Chromium over its debugging pipe.
 
 import { spawn } from "node:child_process";
 import fs from "node:fs";
@@ -7,16 +7,16 @@ import path from "node:path";
 
 const PROGRAMS = [process.env.CHROMIUM, "chromium", "google-chrome", "chrome"].filter(Boolean);
 
-/** Starts a browser that reaches no network. */
+/** Starts a browser with no network access. */
 export async function browser() {
   const profile = fs.mkdtempSync(path.join(os.tmpdir(), "wavetank-page-"));
   const options = ["--headless=new", "--disable-gpu", "--hide-scrollbars", "--remote-debugging-pipe", "--no-first-run",
     "--disable-background-networking", "--host-resolver-rules=MAP * ~NOTFOUND", `--user-data-dir=${profile}`];
-  // Where everything belongs to root, as in a container, Chromium starts only without its sandbox.
+  // Chromium cannot use its sandbox when it runs as root, as in a container.
   if (process.getuid?.() === 0) options.push("--no-sandbox");
   const there = (program) => program.includes("/") || process.env.PATH.split(":").some((folder) => fs.existsSync(path.join(folder, program)));
   const program = PROGRAMS.find(there);
-  if (!program) throw new Error("no Chromium found; name one in CHROMIUM");
+  if (!program) throw new Error("Chromium not found; set CHROMIUM to its path");
   const child = spawn(program, options, { stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"] });
   const waiting = new Map(), troubles = [];
   let last = 0, rest = "";
@@ -61,7 +61,7 @@ export async function browser() {
     const until = async (expression, seconds = 60) => {
       const end = Date.now() + seconds * 1000;
       while (!(await evaluate(expression).catch(() => false))) {
-        if (Date.now() > end) throw new Error(`waited ${seconds} s for ${expression}`);
+        if (Date.now() > end) throw new Error(`timed out after ${seconds}s waiting for ${expression}`);
         await new Promise((resolve) => setTimeout(resolve, 30));
       }
     };
@@ -71,7 +71,7 @@ export async function browser() {
       await ask("Input.dispatchKeyEvent", { type: "keyDown", ...event });
       await ask("Input.dispatchKeyEvent", { type: "keyUp", ...event });
     };
-    /** All of the page as a picture. */
+    /** Takes a screenshot, by default of the whole page. */
     const shoot = async (file, all = true) => {
       if (all) await resize(width, await evaluate("document.documentElement.scrollHeight"));
       await new Promise((resolve) => setTimeout(resolve, 400));

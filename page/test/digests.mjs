@@ -1,4 +1,4 @@
-// The page's engine against the program, for every built-in scenario that a page can show.
+// Compares the playground's digests with the binary's for every built-in scenario that is small enough.
 
 import fs from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -19,10 +19,10 @@ export default async function digests() {
     const runs = [facts.seed, facts.seed + 1].map((seed) => ask({ ask: "run", scenario, seed }).split("\n")[0]);
     const own = read(ask({ ask: "report", scenario: scenario.replace(/^seeds: .*$/m, "seeds: 2") }, runs)).digest;
     const { digest } = JSON.parse(wavetank("run", name, "--seeds", "2", "--format", "json", "--quiet"));
-    check(`${name}: the digest of the page is the program's`, own === digest);
+    check(`${name}: the playground's digest matches the binary's`, own === digest);
   }
   const sample = fs.readFileSync(new URL("../../docs/report.html", import.meta.url), "utf8");
   const story = fileURLToPath(new URL("../stories/cut.yaml", import.meta.url));
   const { digest } = JSON.parse(wavetank("run", story, "--format", "json", "--quiet"));
-  check("the sample report is not old (else: make picture)", sample.includes(digest));
+  check("the sample report is up to date (to update it, run `make screenshot`)", sample.includes(digest));
 }

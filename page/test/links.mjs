@@ -1,4 +1,4 @@
-// What a stranger may put into a link.
+// Tests shared links, including malicious ones.
 
 import fs from "node:fs";
 import path from "node:path";
@@ -22,32 +22,32 @@ export default async function links(open) {
     await page.close();
     return { said, harmed, headline, story, shown };
   };
-  // Seeds that the page leaves as they are.
+  // Use a seed count that the playground does not override.
   fs.writeFileSync(path.join(folder, "own.yaml"), `${SMALL}seeds: 3\n`);
   wavetank("play", "own.yaml", "--no-open", "--out", "own.html");
   const own = await open(pathToFileURL(path.join(folder, "own.html")).href, { width: 800 });
   await own.until("location.hash");
   const link = await own.evaluate("location.hash");
   await own.close();
-  check("a link to an unchanged scenario of one's own holds it", link.startsWith("#scenario="), link);
+  check("a link to an unchanged custom scenario contains the scenario", link.startsWith("#scenario="), link);
 
   const sent = "story=crash&seed=3&at=0.0", { shown } = await follow(sent);
-  check("a link to a story leads to its run and its moment", shown === `#${sent}`, shown);
+  check("a link to an example restores the seed and time", shown === `#${sent}`, shown);
 
   const scenario = (text) => follow(`scenario=${zlib.deflateRawSync(text).toString("base64url")}`);
 
   const markup = "<img src=x onerror='harmed=1'><script>harmed=1</script>";
   const marked = await scenario(`${SMALL}description: "${markup}"\n# ${markup}\n`);
   check("markup in a link stays text", !marked.harmed && !/harmed/.test(marked.said), marked.said);
-  check("so does what is wrong with it", !(await scenario(`${SMALL}${markup}: 1\n`)).harmed);
-  check("a scenario that is no story does not have the name of one", marked.story === "Another scenario", marked.story);
-  check("a scenario that is none is told", /not YAML|a scenario/.test((await scenario("{")).said));
+  check("markup in an error message stays text", !(await scenario(`${SMALL}${markup}: 1\n`)).harmed);
+  check("a custom scenario is labeled as custom", marked.story === "Custom scenario", marked.story);
+  check("an invalid scenario shows an error", /Cannot load the scenario.*(YAML|a scenario)/s.test((await scenario("{")).said));
   const nonsense = await follow("scenario=%%%");
-  check("nonsense is told", /does not hold a scenario/.test(nonsense.said));
-  check("the first story is there all the same", /^Cut apart for 35 s/.test(nonsense.headline), nonsense.headline);
-  check("a link that unpacks without end is refused", /too long/.test((await scenario("a".repeat(5e7))).said));
-  check("a million members are refused", /more than a page can bear/.test((await scenario(SMALL.replace("nodes: 3", "nodes: 1000000"))).said));
+  check("a malformed link shows an error", /Cannot load the scenario/.test(nonsense.said));
+  check("a malformed link falls back to the first example", /^Cut apart for 35 s/.test(nonsense.headline), nonsense.headline);
+  check("a decompression bomb is rejected", /too long/.test((await scenario("a".repeat(5e7))).said));
+  check("a million nodes are rejected", /too large for the playground/.test((await scenario(SMALL.replace("nodes: 3", "nodes: 1000000"))).said));
   const storm = SMALL.replace("nodes: 3", "nodes: 900, config: {gossip_interval: 1ms, gossip_nodes: 800, probe_interval: 2ms, probe_timeout: 1ms}").replace("9s", "1h");
   const broken = await scenario(storm);
-  check("a storm of packets is broken off, and there is no result", /page/.test(broken.said) && /^There is no result/.test(broken.headline), broken.headline);
+  check("a packet storm is aborted without a result", /playground/.test(broken.said) && /^The simulation did not finish/.test(broken.headline), broken.headline);
 }

@@ -1,4 +1,4 @@
-// The page with the simulator inside, at every size, by mouse and by keyboard.
+// Tests the playground at every screen size, with mouse and keyboard.
 
 import fs from "node:fs";
 import path from "node:path";
@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 
 import { SCHEMES, WIDTHS, check, checkLook, folder, wavetank } from "./checks.mjs";
 
-/** What a reader waits for, in milliseconds, on a machine that does nothing else. */
+/** Performance targets on an idle machine. Times are in milliseconds. */
 const READY = 2000, LARGE = 1000, UPDATES_A_SECOND = 4;
 const READY_MARK = "document.documentElement.dataset.ready";
 
@@ -34,14 +34,14 @@ export default async function play(open) {
     await page.evaluate(`location.hash = "story=${name}"`);
     await page.until(`+document.documentElement.dataset.updates > ${before}`);
   };
-  // What the page shows is what the program gives for the scenario that it shows.
+  // The binary must produce the displayed digest for the displayed scenario.
   const agrees = async (what) => {
     fs.writeFileSync(path.join(folder, "shown.yaml"), await scenario());
-    check(`${what}: the program passes it and gives the digest shown`, wavetank("run", "shown.yaml", "--full").includes(await digest()));
+    check(`${what}: the binary produces the displayed digest`, wavetank("run", "shown.yaml", "--full").includes(await digest()));
   };
-  await agrees("the first story");
+  await agrees("the first example");
 
-  // A slider under a moving hand, around 64 members.
+  // Drag the slider back and forth around 64 nodes.
   await tell("crash");
   const before = await updates(), seconds = 4;
   await page.evaluate(`new Promise((done) => {
@@ -58,7 +58,7 @@ export default async function play(open) {
     }, 30);
   })`);
   const rate = ((await updates()) - before) / seconds;
-  check(`20 seeds of 64 members follow a dragged slider, ${UPDATES_A_SECOND} times a second or more`, rate >= UPDATES_A_SECOND, rate.toFixed(1));
+  check(`20 seeds of 64 nodes follow a dragged slider, ${UPDATES_A_SECOND} times a second or more`, rate >= UPDATES_A_SECOND, rate.toFixed(1));
   const waited = await page.evaluate(`new Promise((done) => {
     const slider = document.getElementById("turn-nodes"), root = document.documentElement;
     slider.value = slider.max;
@@ -66,20 +66,20 @@ export default async function play(open) {
     slider.dispatchEvent(new Event("change"));
     const timer = setInterval(() => { if (root.dataset.updates !== updates) { clearInterval(timer); done(performance.now() - began); } }, 10);
   })`);
-  check(`300 members within ${LARGE} ms of release`, waited <= LARGE, Math.round(waited));
+  check(`300 nodes within ${LARGE} ms of release`, waited <= LARGE, Math.round(waited));
 
-  // Who has a message, and who notified.
+  // Message and notification rows.
   const messages = () => page.evaluate("document.querySelector('.messages').innerText");
   await tell("silence");
-  check("each silence says who has it", /\d of 7 ha(s|ve) it/.test(await messages()));
+  check("each silence shows how many nodes received it", /received by \d of 7 nodes/.test(await messages()));
   await tell("twice");
-  check("each alert says who notified of it", /notified twice, by east-\d and west-\d/.test(await messages()));
+  check("each alert shows which nodes sent notifications", /2 notifications, sent by east-\d and west-\d/.test(await messages()));
 
-  // By keyboard alone: a member crashes, and the scenario says so.
+  // Crash a node using only the keyboard.
   await tell("cut");
   const state = await page.evaluate("document.querySelector('.state').textContent");
-  check("beliefs are not told as if they were members", /dead.* of 1560 beliefs/.test(state), state);
-  await page.evaluate("document.querySelector('[title^=\"processes die\"]').focus()");
+  check("the summary counts entries, not nodes", /dead.* of 1,560 member list entries/.test(state), state);
+  await page.evaluate("[...document.querySelectorAll('button')].find((button) => button.textContent === 'Crash').focus()");
   const old = await digest();
   await page.key("Enter", "\r");
   await page.until(`document.documentElement.dataset.digest !== "${old}"`);
@@ -88,24 +88,24 @@ export default async function play(open) {
   await page.evaluate("document.querySelector('.matrix').focus()");
   await page.key("ArrowDown");
   await page.key("ArrowRight");
-  check("arrows ask the picture", /a-01/.test(await page.evaluate("document.querySelector('.told').textContent")));
+  check("arrow keys select a matrix cell", /a-01/.test(await page.evaluate("document.querySelector('.told').textContent")));
   await page.evaluate("document.querySelector('.timeline input').focus()");
   const clock = () => page.evaluate("document.querySelector('.now').textContent");
   const at = await clock();
   for (let press = 0; press < 20; press++) await page.key("ArrowRight");
-  check("arrows move the time", at !== (await clock()));
+  check("arrow keys move the time slider", at !== (await clock()));
 
-  // By hand, with a mistake.
+  // Edit the scenario and introduce an error.
   const press = (label) => page.evaluate(`[...document.querySelectorAll("button")].find((button) => button.textContent === "${label}").click()`);
   const write = (change) => page.evaluate(`(() => { const field = document.querySelector("textarea"); field.value = field.value.${change}; })()`);
-  await press("Write by hand");
+  await press("Edit");
   await write("concat('  - {at: 9s, cras: {nodes: a-00}}\\n')");
-  await press("Run it");
-  check("a text with a mistake stays to be corrected", await page.evaluate("!document.querySelector('textarea').hidden && /cras:/.test(document.querySelector('textarea').value)"));
+  await press("Run");
+  check("the editor stays open after an error", await page.evaluate("!document.querySelector('textarea').hidden && /cras:/.test(document.querySelector('textarea').value)"));
   await write("replace('cras:', 'crash:')");
-  await press("Run it");
-  check("and runs then", /at: 9s, crash:/.test(await scenario()));
+  await press("Run");
+  check("the corrected scenario runs", /at: 9s, crash:/.test(await scenario()));
   await press("Undo all changes");
-  check("what was written by hand can be undone", !/at: 9s/.test(await scenario()));
+  check("manual edits can be undone", !/at: 9s/.test(await scenario()));
   await page.close();
 }

@@ -1,4 +1,4 @@
-// Reports as files: of runs, a sweep, a comparison and a search.
+// Tests the HTML reports of `run`, `sweep`, `compare` and `tune`.
 
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -28,7 +28,7 @@ export default async function reports(open) {
   }
 }
 
-/** A pointer somewhere in each plot reads a value. */
+/** Checks that each plot shows a value on hover. */
 async function checkPlots(page, file) {
   const read = await page.evaluate(`[...document.querySelectorAll("figure svg")].map((svg) => {
     const { left, top, width, height } = svg.getBoundingClientRect(), tip = document.querySelector(".tip");
@@ -38,5 +38,5 @@ async function checkPlots(page, file) {
     }
     return "";
   })`);
-  check(`${file}: each plot tells values under the pointer`, read.every((words) => words), read.join(" | "));
+  check(`${file}: each plot shows values on hover`, read.every((words) => words), read.join(" | "));
 }

@@ -1,4 +1,4 @@
-// The animated picture of the README: `node picture.mjs PAGE FILE`. A run of the first story goes by.
+// Records an animated screenshot of the first example. Usage: `node screenshot.mjs PAGE FILE`.
 
 import fs from "node:fs";
 import { pathToFileURL } from "node:url";
@@ -8,12 +8,12 @@ import { browser } from "./chromium.mjs";
 
 const [source, file] = process.argv.slice(2);
 const WIDTH = 1000, HEIGHT = 1150;
-/** Moments of the run, in seconds, round and round: a still shows the first. */
+/** Simulated time of each frame, in seconds. Viewers without animation support show the first frame. */
 const MOMENTS = [58, 63, 68, 73, 78, 83, 88, 8, 13, 18, 23, 28, 33, 38, 43, 48, 53];
-/** How long each is shown, in milliseconds, and how long the last of the run. */
+/** Display time of a frame and of the run's last frame, in milliseconds. */
 const SHOWN = 300, LAST = 2500;
 
-/** The chunks of a PNG: name and content. */
+/** Returns the name and content of each chunk in a PNG. */
 function chunks(png) {
   const found = [];
   for (let at = 8; at < png.length; ) {
@@ -33,7 +33,7 @@ function chunk(name, content) {
 
 const numbers = (...words) => Buffer.concat(words.map((word) => { const bytes = Buffer.alloc(4); bytes.writeUInt32BE(word); return bytes; }));
 
-/** The rows of a picture without filters and in fewer colours, which packs far better where areas are plain. */
+/** Removes PNG row filters and reduces the color depth, so that flat areas compress better. */
 function plain(filtered, width, bytes) {
   const length = width * bytes, rows = filtered.length / (length + 1), out = Buffer.alloc(filtered.length);
   const row = Buffer.alloc(length), above = Buffer.alloc(length);
@@ -52,7 +52,7 @@ function plain(filtered, width, bytes) {
   return out;
 }
 
-/** Frames as one animated PNG: the first is the whole picture, the others change a part of it. */
+/** Combines frames into an animated PNG. The first frame is the full image, and the others update a region. */
 function animate(frames) {
   const header = chunks(frames[0].png).find(([name]) => name === "IHDR")[1];
   const parts = [Buffer.from("\x89PNG\r\n\x1a\n", "latin1"), chunk("IHDR", header), chunk("acTL", numbers(frames.length, 0))];

@@ -1,16 +1,16 @@
-// The scripts by themselves, without a page.
+// Unit tests for the scripts. They do not load a page.
 
 import { Beliefs } from "../scripts/beliefs.js";
 import { Messages } from "../scripts/messages.js";
 import { Player } from "../scripts/player.js";
 import { axisEnd } from "../scripts/runs.js";
 import { gain } from "../scripts/trials.js";
-import { duration, ticks } from "../scripts/units.js";
+import { duration, quantity, ticks } from "../scripts/units.js";
 import { check } from "./checks.mjs";
 
 const SUSPECT = 1, ALIVE = 0, FORGOTTEN = 4, STOPS = 5, STARTS = 6, KNOWS_ALL = 7, RENAMED = 10, SPREADS = 11, HAS = 13;
 
-/** A run of two members over 1000 s, with changes as time, observer, subject and kind. */
+/** Builds a 1,000-second replay of two nodes. Each change is `[time, observer, subject, kind]`. */
 function replay(changes) {
   const bytes = [];
   let last = 0;
@@ -33,21 +33,21 @@ export default async function scripts() {
     beliefs.goto(seconds);
     return beliefs.since(0, 1);
   };
-  check("a belief that is confirmed is as old as before", since(25) === 11, since(25));
-  check("a member with a new name is unknown since it has that", since(35) === 30, since(35));
+  check("confirming a state does not reset its age", since(25) === 11, since(25));
+  check("a renamed node is unknown from the time of the rename", since(35) === 30, since(35));
 
   const namesakes = new Beliefs(replay([...START, [10, 0, 0, STOPS], [20, 1, 0, RENAMED], [20, 0, 0, STARTS]]));
   namesakes.goto(25);
-  check("who starts under another's name is held alive as that one is", namesakes.held[2] === ALIVE, namesakes.held);
+  check("a node that starts under another node's name inherits its state", namesakes.held[2] === ALIVE, namesakes.held);
 
   const apart = new Beliefs(replay([...START, [10, 0, 1, FORGOTTEN]]));
   apart.goto(20);
   const state = Player.prototype.summary.call({ beliefs: apart, now: 20, replay: {} });
-  check("members that have forgotten each other are told", state === "1 unknown of 2 beliefs", state);
+  check("the summary counts removed members", state === "1 unknown of 2 member list entries", state);
 
   const long = { ...replay(START), ends_ns: 90_431_320_041 };
   const last = Player.prototype.summary.call({ beliefs: new Beliefs(long), now: 90.43, replay: long });
-  check("the slider's last moment says that the run goes on", last === "a page cannot hold more of this run", last);
+  check("the last slider position reports a truncated replay", last === "replay truncated (size limit reached)", last);
 
   const player = Object.assign(Object.create(Player.prototype), {
     beliefs, replay: {}, clock: {}, state: {}, told: {}, timeline: { set() {} }, draw() {},
@@ -55,7 +55,7 @@ export default async function scripts() {
   player.goto(5);
   player.tell(0, 1);
   player.goto(10.5);
-  check("what is told of a belief is true of the time that is shown", player.told.textContent === "b in the eyes of a: suspect since 10 s.", player.told.textContent);
+  check("the cell description follows the playback time", player.told.textContent === "a sees b as suspect (since 10s).", player.told.textContent);
 
   const silence = { name: "silence", at_ns: 5e9, notifications: null };
   const restart = replay([...START, [5, 0, 0, SPREADS], [5, 0, 0, HAS], [6, 1, 0, HAS], [10, 1, 1, STOPS], [11, 1, 1, STARTS]]);
@@ -64,19 +64,22 @@ export default async function scripts() {
     spread.goto(seconds);
     return Messages.prototype.tell.call({ beliefs: spread }, 0).split(": ")[1];
   });
-  check("all have a message only if nobody runs without it", told.join("; ") === "1 of 2 has it, not b; all 2 have it; 1 has it; 1 has it", told.join("; "));
+  check("“all” means that every running node has the message", told.join("; ") === "received by 1 of 2 nodes, missing on b; received by all 2 nodes; received by 1 node; received by 1 node", told.join("; "));
 
   const curve = beliefs.curve(10).map(({ worst }) => worst[SUSPECT]);
-  check("the curve shows a suspicion between two of its moments", curve.join("") === "01000000000", curve);
+  check("the curve shows a suspicion between two samples", curve.join("") === "01000000000", curve);
 
   const ends = [[], [0], [10]].map((values) => axisEnd(values, "ns"));
-  check("runs in which it never happened have an axis all the same", ends.join() === "1,1,10.2", ends);
+  check("the axis has a range even without values", ends.join() === "1,1,10.2", ends);
   const axis = ticks(6 * 3600, 2.4).map(duration).join(", ");
-  check("long times have hours", duration(7236) === "2 h 36 s" && axis === "0 s, 3 h, 6 h", axis);
+  check("long times have hours", duration(7236) === "2h1m" && axis === "0s, 3h, 6h", axis);
+  const values = [[9.44e9, "ns"], [233.4e6, "ns"], [221e9, "ns"], [2924, "B/s"], [10_000, "count"], [0.01, "share"]];
+  const formatted = values.map(([value, unit]) => quantity(value, unit)).join("; ");
+  check("numbers are formatted as in reports", formatted === "9.4s; 233ms; 3m41s; 2.9 kB/s; 10,000; 1%", formatted);
 
   // By chance one trial in 24 looks as good as 15 of 20 runs, and one in 388 as good as 17.
   const runs = (better) => ({ runs: Array.from({ length: 20 }, (_, seed) => [seed, seed < better ? 1 : 3]) });
   const before = { runs: runs(0).runs.map(([seed]) => [seed, 2]) };
   const gains = [[15, 1], [15, 18], [17, 18]].map(([better, trials]) => gain(before, runs(better), trials));
-  check("of many trials, one has to be better by more", gains.join() === "10,0,14", gains);
+  check("more trials require a larger improvement", gains.join() === "10,0,14", gains);
 }

@@ -1,4 +1,4 @@
-// The pages in a real browser: `node test.mjs PROGRAM FOLDER [PART]...`. Needs axe-core in NODE_PATH.
+// Browser tests. Usage: `node test.mjs BINARY DIRECTORY [PART]...`. Requires axe-core in NODE_PATH.
 
 import { browser } from "./chromium.mjs";
 import { check, finish, parts } from "./checks.mjs";

@@ -1,4 +1,4 @@
-//! The sliders of a page: the settings of a scenario that a reader can change, with their values.
+//! The playground's sliders and the values that they offer.
 
 use serde::Serialize;
 use wavetank::{
@@ -9,7 +9,7 @@ use wavetank_reports::study::key_words;
 use wavetank_scenarios::{CheckedScenario, ConfigKey, parse_duration, write_duration};
 use wavetank_sim_core::plan::{LatencyShape, Loss};
 
-/// Sizes of a cluster; larger ones are too many squares for the page.
+/// The range of cluster sizes. The matrix is unreadable for larger clusters.
 const MEMBERS: &str = "nodes=3..300";
 const LOSSES: [&str; 14] =
     ["0%", "0.5%", "1%", "2%", "3%", "5%", "7%", "10%", "15%", "20%", "25%", "30%", "40%", "50%"];
@@ -22,31 +22,31 @@ const P99_TO_MEDIAN: u64 = 6;
 /// A slider.
 #[derive(Debug, Serialize)]
 pub struct Control {
-    /// The key that it sets: a path as `--set` takes it, or `nodes`.
+    /// The key to set: a `--set` path, or `nodes`.
     pub path: String,
-    /// Its name for a reader.
+    /// The display name.
     pub label: String,
-    /// Its meaning, in a sentence without a capital and a full stop.
+    /// A lowercase description with no final period.
     pub help: &'static str,
-    /// The section of the page: `cluster`, `settings` or `timeline`.
+    /// The playground section: `cluster`, `settings` or `timeline`.
     #[serde(rename = "part")]
     pub section: &'static str,
-    /// Its values as in a scenario file, in ascending order.
+    /// The values in scenario syntax, in ascending order.
     pub values: Vec<String>,
-    /// The values for a reader, if they differ from `values`; else empty.
+    /// Display labels for `values`, or empty to show the values unchanged.
     pub words: Vec<String>,
     /// The index of the current value.
     #[serde(rename = "now")]
     pub current: usize,
 }
 
-/// All controls of a scenario.
+/// Returns all sliders for a scenario.
 pub fn of(scenario: &CheckedScenario) -> Vec<Control> {
     let plan = &scenario.plan;
     let mut controls = vec![control(
         "nodes",
-        "Members",
-        "of the cluster, all groups together",
+        "Nodes",
+        "total number of nodes in all groups",
         "cluster",
         range_values(MEMBERS),
         plan.cluster.slots().to_string(),
@@ -57,17 +57,17 @@ pub fn of(scenario: &CheckedScenario) -> Vec<Control> {
             Loss::Independent(share) => format!("{}%", (share.share() * 1e4).round() / 100.0),
             _ => "0%".to_owned(),
         };
-        let help = "of all datagrams, each by itself";
+        let help = "probability that a UDP packet is dropped";
         let losses = LOSSES.map(str::to_owned).to_vec();
-        controls.push(control("network.loss", "Datagrams lost", help, "cluster", losses, current));
+        controls.push(control("network.loss", "Packet loss", help, "cluster", losses, current));
     }
     controls.extend(latency(scenario));
     controls.extend(settings(scenario));
     for entry in &plan.timeline {
         if let Some(duration) = entry.duration {
             let (path, label) =
-                (format!("timeline.{}.for", entry.id), format!("{} lasts", entry.id));
-            let help = "from when it happens until it is over";
+                (format!("timeline.{}.for", entry.id), format!("{} duration", entry.id));
+            let help = "how long the event lasts";
             let mut durations = range_values(FAULT_DURATIONS);
             durations.retain(|span| parse_duration(span).is_ok_and(|span| span < plan.duration));
             controls.push(control(
@@ -83,7 +83,7 @@ pub fn of(scenario: &CheckedScenario) -> Vec<Control> {
     controls
 }
 
-/// A control without words of its own.
+/// Creates a slider that shows its values unchanged.
 fn control(
     path: &str,
     label: &str,
@@ -97,9 +97,9 @@ fn control(
     Control { path, label, help, section, words: Vec::new(), values, current }
 }
 
-/// The controls for settings of gossip: the cluster's, unless all groups have their own, and those
-/// of groups. They are those that the product's operator can change; if there are none, all of
-/// memberlist's.
+/// Returns sliders for cluster-wide gossip settings and per-group overrides. A cluster-wide setting
+/// is omitted if every group overrides it. Only settings that the product exposes are included, or
+/// all memberlist settings if it exposes none.
 fn settings(scenario: &CheckedScenario) -> Vec<Control> {
     let mut controls = Vec::new();
     let (all, groups) = (scenario.settings(), scenario.plan.cluster.groups.len());
@@ -116,7 +116,7 @@ fn settings(scenario: &CheckedScenario) -> Vec<Control> {
         let group_overrides = all.iter().filter(|(key, _)| group_of(key, name).is_some()).count();
         for (key, current) in &all {
             let label = match group_of(key, name) {
-                Some(group) => format!("{label} of {group}"),
+                Some(group) => format!("{label} ({group})"),
                 None if *key == path && group_overrides < groups => label.clone(),
                 None => continue,
             };
@@ -126,12 +126,12 @@ fn settings(scenario: &CheckedScenario) -> Vec<Control> {
     controls
 }
 
-/// The group whose own value of a setting has this path.
+/// Returns the group name if `path` is a per-group override of `setting`.
 fn group_of<'a>(path: &'a str, setting: &str) -> Option<&'a str> {
     path.strip_prefix("cluster.groups.")?.strip_suffix(setting)?.strip_suffix(".config.")
 }
 
-/// The control for latency, which sets the median and a 99th percentile that is a multiple of it.
+/// Returns the latency slider, which sets the median and scales p99 with it.
 fn latency(scenario: &CheckedScenario) -> Option<Control> {
     let (LatencyShape::Fixed(median) | LatencyShape::LogNormal { median, .. }) =
         scenario.plan.network.default.latency.shape
@@ -146,7 +146,7 @@ fn latency(scenario: &CheckedScenario) -> Option<Control> {
     Some(Control {
         path: "network.latency".to_owned(),
         label: "Latency".to_owned(),
-        help: "one way, of half of the datagrams; one in a hundred takes six times as long",
+        help: "median one-way latency; p99 is six times the median",
         section: "cluster",
         values: words.iter().map(value).collect(),
         words,
@@ -154,12 +154,12 @@ fn latency(scenario: &CheckedScenario) -> Option<Control> {
     })
 }
 
-/// The values of a range such as `latency=100us..1s`.
+/// Expands a range such as `latency=100us..1s`.
 fn range_values(range: &str) -> Vec<String> {
     Knob::parse(range).map(|knob| knob.values).unwrap_or_default()
 }
 
-/// The values with the current one inserted, and its index.
+/// Inserts the current value if it is missing. Returns the values and the index of the current one.
 fn insert_current(mut values: Vec<String>, current: String) -> (Vec<String>, usize) {
     let number = |text: &str| -> f64 {
         let span = parse_duration(text).map(|span| span as f64).ok();

@@ -1,8 +1,8 @@
-//! The simulator for HTML pages: it answers questions in JSON.
+//! The JSON interface that the playground uses to run the simulator.
 //!
-//! [`answer`] depends on its question alone, so a page can distribute questions to several workers.
-//! `memory` exports it from WebAssembly. `make engine` compiles this crate, and the result is
-//! committed beside it, so that the program can be built without a toolchain for WebAssembly.
+//! [`answer`] is stateless, so the playground can distribute requests across web workers. The
+//! `memory` module exports it from WebAssembly. `make engine` compiles this crate, and the result
+//! is committed so that building Wavetank does not require a WebAssembly toolchain.
 
 mod controls;
 #[cfg(target_arch = "wasm32")]
@@ -18,32 +18,38 @@ use wavetank_reports::{
     document::MetricByRun,
     plots::PlanFacts,
     report::RunWithCurves,
+    units::brief,
 };
 use wavetank_scenarios::{Overrides, edit, full_path};
-use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, plan::Plan};
+use wavetank_sim_core::{
+    cluster::Simulation,
+    outcome::{Outcome, Unit},
+    plan::Plan,
+};
 
-/// Most effects of a run (steps that others can observe, such as packets sent and beliefs changed),
-/// since somebody waits for the page's answer.
+/// Maximum number of effects (such as packets sent and state changes) per run. The limit keeps the
+/// playground responsive.
 const MAX_EFFECTS: u64 = 30_000_000;
 /// Simulated time between two checks of the number of effects.
 const STEP: Nanos = 50 * MILLISECOND;
-/// Most bytes of memory that a run may need, by the estimate.
+/// Maximum estimated memory per run, in bytes.
 const MAX_MEMORY: u64 = 200 << 20;
 
-/// A question of a page.
+/// A request from the playground.
 #[derive(Debug, Deserialize)]
 #[serde(tag = "ask", rename_all = "lowercase")]
 enum Question {
-    /// Which presets, settings, verbs and built-in scenarios there are.
+    /// Lists the presets, settings, actions and built-in scenarios.
     About,
-    /// A scenario's properties, and the controls for its settings.
+    /// Returns a scenario's properties and sliders.
     Open { scenario: String },
-    /// The text of a scenario after a change.
+    /// Applies a change and returns the new scenario text.
     Edit { scenario: String, change: TextChange },
-    /// Runs one seed. The answer has two lines: the run for a [`Question::Report`], and its replay.
+    /// Runs one seed. The response has two lines: the run for a [`Question::Report`], and its
+    /// replay.
     Run { scenario: String, seed: u64 },
-    /// A report on runs, which follow the question, one a line; with `metric` only that one, of the
-    /// answer with this `subject`.
+    /// Builds a report from the runs that follow the request, one per line. If `metric` is set,
+    /// returns only that metric for the finding named by `subject`.
     Report {
         scenario: String,
         #[serde(default)]
@@ -57,15 +63,16 @@ enum Question {
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum TextChange {
-    /// A path and its value, as `--set` takes them; `nodes` is their total number.
+    /// Sets a `--set` path to a value. The path `nodes` sets the total number of nodes.
     Set(String, String),
-    /// Adds an entry to the timeline.
+    /// Adds an event to the timeline.
     Add(String),
-    /// Removes the entry with this index.
+    /// Removes the timeline event at this index.
     Remove(usize),
 }
 
-/// The answer to a question; for an invalid question or scenario it is `{"error": "..."}`.
+/// Handles a JSON request and returns the response, or `{"error": "..."}` if the request or
+/// scenario is invalid.
 pub fn answer(question: &str) -> String {
     let (question, runs) = question.split_once('\n').unwrap_or((question, ""));
     let question = serde_json::from_str(question).map_err(|error| error.to_string());
@@ -87,7 +94,7 @@ fn reply(question: Question, runs: &str) -> Result<String, String> {
     })
 }
 
-/// A checked scenario. Errors: it is invalid or too large for a page.
+/// Parses and validates a scenario. Fails if it is invalid or too large for the playground.
 fn checked(text: &str) -> Result<(Scenario, wavetank_scenarios::CheckedScenario), String> {
     let scenario = Scenario::raw("scenario", text);
     let colors = false;
@@ -95,7 +102,8 @@ fn checked(text: &str) -> Result<(Scenario, wavetank_scenarios::CheckedScenario)
     let members = checked.plan.cluster.slots();
     if members > replay::MAX_MEMBERS || estimate_memory(&checked.plan) > MAX_MEMORY {
         return Err(format!(
-            "{members} members are more than a page can bear; `wavetank run` simulates them on your machine"
+            "this scenario is too large for the playground ({} nodes); use `wavetank run` instead",
+            brief(f64::from(members), Unit::Count)
         ));
     }
     Ok((scenario, checked))
@@ -124,7 +132,7 @@ fn edited(text: &str, change: TextChange) -> Result<String, String> {
         TextChange::Add(entry) => return edit::add_entry(text, &entry),
         TextChange::Remove(index) => return edit::remove_entry(text, index),
         TextChange::Set(path, value) if path == "nodes" => {
-            let nodes = value.parse().map_err(|_| "a number of members is expected".to_owned())?;
+            let nodes = value.parse().map_err(|_| "expected a number of nodes".to_owned())?;
             Overrides { nodes: Some(nodes), ..Overrides::default() }
         }
         TextChange::Set(path, value) => {
@@ -147,7 +155,7 @@ fn json(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("plain data")
 }
 
-/// Runs one seed and records it. Errors: it has more than [`MAX_EFFECTS`].
+/// Runs and records one seed. Fails if the run exceeds [`MAX_EFFECTS`].
 fn simulate(plan: &Plan, seed: u64) -> Result<(Outcome, replay::Recorder), String> {
     let mut simulation = Simulation::new(plan, seed, replay::Recorder::new(plan));
     let end = Time(plan.duration);
@@ -155,7 +163,7 @@ fn simulate(plan: &Plan, seed: u64) -> Result<(Outcome, replay::Recorder), Strin
         simulation.advance((simulation.now() + STEP).min(end));
         if simulation.effects() > MAX_EFFECTS {
             return Err(
-                "too much happens for a page; `wavetank run` has the time for it".to_owned()
+                "this scenario has too much activity for the playground; use `wavetank run` instead".to_owned()
             );
         }
     }

@@ -1,10 +1,9 @@
-//! The functions that a page calls in WebAssembly. Texts are passed through memory that both sides
-//! can access.
+//! The WebAssembly exports. Strings are passed through the module's linear memory.
 //!
-//! A page writes its question into the [`question_buffer`] (exported as `room`), calls
-//! [`answer_question`] (`ask`), which returns the length of the answer, and reads the answer at
+//! The caller writes a request into [`question_buffer`] (exported as `room`), calls
+//! [`answer_question`] (`ask`) to get the response length, and reads the response at
 //! [`answer_address`] (`told`).
-#![allow(unsafe_code, reason = "functions are exported under names that a page can call")]
+#![allow(unsafe_code, reason = "functions are exported for JavaScript to call")]
 
 use std::cell::RefCell;
 
@@ -13,7 +12,7 @@ thread_local! {
     static ANSWER: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
-/// A buffer for a question of this many bytes.
+/// Allocates a request buffer of `bytes` bytes and returns its address.
 #[unsafe(export_name = "room")]
 pub extern "C" fn question_buffer(bytes: usize) -> *mut u8 {
     QUESTION.with_borrow_mut(|question| {
@@ -23,7 +22,7 @@ pub extern "C" fn question_buffer(bytes: usize) -> *mut u8 {
     })
 }
 
-/// Answers the question and returns the length of the answer in bytes.
+/// Handles the request and returns the length of the response in bytes.
 #[unsafe(export_name = "ask")]
 pub extern "C" fn answer_question() -> usize {
     let question = QUESTION.take();
@@ -34,7 +33,7 @@ pub extern "C" fn answer_question() -> usize {
     })
 }
 
-/// The address of the last answer.
+/// Returns the address of the last response.
 #[unsafe(export_name = "told")]
 pub extern "C" fn answer_address() -> *const u8 {
     ANSWER.with_borrow(|answer| answer.as_ptr())

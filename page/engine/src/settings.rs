@@ -1,10 +1,9 @@
-//! The presets, settings, verbs and built-in scenarios, from the tables by which scenarios are
-//! read.
+//! Lists presets, settings, actions and built-in scenarios from the scenario parser's tables.
 
 use serde_json::{Value, json};
 use wavetank_scenarios::{CONFIG_KEYS, Overrides, Source, library, load, presets::PRESETS, verbs};
 
-/// Presets, settings, verbs that act on members, and built-in scenarios.
+/// Returns the presets, settings, node actions and built-in scenarios as JSON.
 pub fn all() -> Value {
     let presets = PRESETS.iter().map(|p| json!({ "name": p.name, "help": p.description }));
     let settings = CONFIG_KEYS.iter().map(|key| json!({ "name": key.name, "help": key.help }));
@@ -21,7 +20,7 @@ pub fn all() -> Value {
     })
 }
 
-/// Whether the verb has no required parameter but `nodes`.
+/// Returns whether `nodes` is the action's only required parameter.
 fn needs_only_members(verb: &str) -> bool {
     let text = format!(
         "version: 1\nname: a\nduration: 9s\ncluster: {{preset: serf-lan, nodes: 3}}\n\

@@ -1,15 +1,14 @@
-//! Benchmarks of Wavetank beside two baselines, in the same run and on the same machine.
+//! Benchmarks that compare Wavetank with two baselines on the same machine.
 //!
-//! The [`floor`] is an event loop without a protocol, which does only what every discrete-event
-//! simulator must do. The [`foca_cluster`] is `foca`, another implementation of SWIM, in a simple
-//! event loop. [`measure`] takes the times and [`report`] prints them.
+//! The [`floor`] is an event loop with no protocol, which does only the work that every
+//! discrete-event simulator must do. The [`foca_cluster`] runs `foca`, another SWIM implementation,
+//! in a simple event loop. [`measure`] collects the timings and [`report`] prints them.
 
-/// Ends the program with exit code 2 if it was built without optimisation, as its times would mean
-/// nothing.
+/// Exits with code 2 in a debug build, where timings are meaningless.
 pub fn refuse_debug_builds() {
     if cfg!(debug_assertions) {
         eprintln!(
-            "built without optimisation, so its times mean nothing: use `make bench`, `make scale` or `--release`"
+            "error: benchmarks require an optimized build; use `make bench`, `make scale` or `--release`"
         );
         std::process::exit(2);
     }

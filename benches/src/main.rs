@@ -11,17 +11,17 @@ use wavetank_benches::{
     sweep, trouble,
 };
 
-/// Measures Wavetank against a bare loop and against foca, in one run.
+/// Benchmark Wavetank against a bare event loop and foca.
 #[derive(Parser)]
 #[command(name = "bench")]
 struct Options {
-    /// Shorter and fewer repetitions, and no large clusters.
+    /// Run fewer, shorter repetitions and skip large clusters.
     #[arg(long)]
     quick: bool,
-    /// Only these subjects; may be given more than once.
+    /// Run only this benchmark (repeatable).
     #[arg(long)]
     only: Vec<Benchmark>,
-    /// How to print the figures.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Format::Table)]
     format: Format,
 }
@@ -34,6 +34,7 @@ enum Benchmark {
     Serf,
     Sweep,
     Tune,
+    #[value(name = "faults")]
     Trouble,
 }
 
@@ -45,8 +46,8 @@ enum Format {
 
 const SEED: u64 = 1;
 
-/// Simulated seconds that are measured after a change at one node. By then, even in the largest
-/// cluster, all nodes have the change and have stopped gossiping it.
+/// Simulated seconds measured after an update. This is long enough for gossip to finish in the
+/// largest cluster.
 const SPREAD_SECONDS: u64 = 6;
 
 /// Simulated seconds that are measured after a node was killed.
@@ -72,15 +73,14 @@ fn main() {
         let sizes: &[u32] =
             if options.quick { &[1_000, 10_000] } else { &[1_000, 10_000, 100_000, 1_000_000] };
         for &nodes in sizes {
-            // The two are measured in turns, because only their ratio can be compared between
-            // machines.
+            // Interleave the measurements, because only their ratio is comparable across machines.
             let plan = simulator::plan(nodes);
             let (mut floor, mut simulator) = (Floor::new(nodes, SEED), Wavetank::new(&plan, SEED));
             let both: &mut [&mut dyn measure::Subject] = &mut [&mut floor, &mut simulator];
             let names = ["floor", "wavetank"];
             add("steady", nodes, &names, &measure::steady(both, effort));
             let wall = measure::after(both, |subject| subject.spread(), SPREAD_SECONDS, effort);
-            add("rumour", nodes, &names, &wall);
+            add("update", nodes, &names, &wall);
         }
     }
     let killed = |subject: &mut dyn measure::Subject| {
@@ -110,8 +110,8 @@ fn main() {
 
     if is_wanted(Benchmark::Trouble) {
         for case in &trouble::CASES[..if options.quick { 1 } else { 4 }] {
-            // Here the floor is not `Floor`, but a loop that only moves as many messages
-            // (`trouble::bare_loop`).
+            // This floor is `trouble::bare_loop`, which moves the same number of messages as
+            // Wavetank.
             let wall = trouble::measure(case, SEED, effort.repetitions.min(3));
             add(case.name, case.nodes, &["floor", "wavetank"], &wall);
         }
@@ -129,7 +129,7 @@ fn main() {
     if is_wanted(Benchmark::Sweep) {
         let whole = sweep::sweep().expect("a built-in scenario and its settings");
         let wall = sweep::wall(&whole, effort.repetitions);
-        add("sweep", sweep::NODES, &["one thread", "two"], &wall);
+        add("sweep", sweep::NODES, &["1 thread", "2 threads"], &wall);
     }
 
     let search = is_wanted(Benchmark::Tune)

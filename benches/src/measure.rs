@@ -1,41 +1,41 @@
-//! Wall time per simulated second, as a median over repetitions.
+//! Measures the median wall time per simulated second.
 //!
-//! Subjects that are compared take turns, repetition by repetition, so that a machine that is slow
-//! for a while affects all of them.
+//! Repetitions of the compared subjects are interleaved, so that a temporary slowdown affects all
+//! of them.
 
 use std::time::Instant;
 
 /// A simulation whose speed is measured.
 pub trait Subject {
-    /// Simulates this number of further seconds.
+    /// Advances the simulation by `seconds`.
     fn advance(&mut self, seconds: u64);
 
     /// Kills one more node.
     fn kill(&mut self) {}
 
-    /// Makes a change at one more node, which spreads to all others.
+    /// Starts an update at the next node and lets it spread to the cluster.
     fn spread(&mut self) {}
 }
 
-/// How much time is spent on a figure.
+/// The time budget for a measurement.
 #[derive(Clone, Copy, Debug)]
 pub struct Effort {
-    /// Number of repetitions, of which the median is taken.
+    /// Number of repetitions. The median is reported.
     pub repetitions: usize,
-    /// Simulated seconds before the first measured one.
+    /// Warm-up time, in simulated seconds.
     pub warm_up: u64,
-    /// Least duration of a repetition, in wall seconds.
+    /// Minimum wall time per repetition, in seconds.
     pub min_wall: f64,
 }
 
 impl Effort {
-    /// For published figures.
+    /// The budget for published results.
     pub const FULL: Self = Self { repetitions: 5, warm_up: 5, min_wall: 0.5 };
-    /// For quick comparisons during development.
+    /// The budget for quick comparisons during development.
     pub const QUICK: Self = Self { repetitions: 3, warm_up: 3, min_wall: 0.1 };
 }
 
-/// Wall seconds per simulated second of each subject, while nothing happens to it.
+/// Returns each subject's wall seconds per simulated second in a steady state.
 pub fn steady(subjects: &mut [&mut dyn Subject], effort: Effort) -> Vec<f64> {
     let lengths: Vec<u64> = subjects
         .iter_mut()
@@ -49,8 +49,8 @@ pub fn steady(subjects: &mut [&mut dyn Subject], effort: Effort) -> Vec<f64> {
     })
 }
 
-/// Wall seconds per simulated second of each subject over the `seconds` after an event, which
-/// happens again in each repetition.
+/// Returns each subject's wall seconds per simulated second for the `seconds` after `event`. The
+/// event is triggered in every repetition.
 pub fn after(
     subjects: &mut [&mut dyn Subject],
     event: fn(&mut dyn Subject),
@@ -72,8 +72,7 @@ fn min_seconds(subject: &mut dyn Subject, min_wall: f64) -> u64 {
         if wall >= min_wall {
             return seconds;
         }
-        // A tenth more than the estimate, but at most ten times the last number, because short
-        // measurements are inexact.
+        // Add a 10% margin, but grow at most tenfold because short measurements are imprecise.
         let estimate = libm::ceil(1.1 * min_wall / (wall / seconds as f64).max(1e-9)) as u64;
         seconds = estimate.clamp(seconds + 1, seconds * 10);
     }
@@ -101,7 +100,7 @@ fn median(mut times: Vec<f64>) -> f64 {
     }
 }
 
-/// How many wall seconds some work takes.
+/// Runs `work` and returns its wall time in seconds.
 pub fn timed(work: impl FnOnce()) -> f64 {
     let start = Instant::now();
     work();

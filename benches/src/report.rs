@@ -1,7 +1,6 @@
-//! The figures as a table of 80 columns or as JSON.
+//! Formats results as an 80-column table or as JSON.
 //!
-//! A ratio is computed from two figures of the same case and number of nodes: the time of one
-//! subject over that of the other.
+//! A ratio compares the times of two subjects for the same case and cluster size.
 
 use std::fmt::Write as _;
 
@@ -14,7 +13,7 @@ use crate::floor::EVENTS_PER_SECOND;
 pub struct Measurement {
     /// The subject, such as `floor`, `foca` or `wavetank`.
     pub subject: &'static str,
-    /// What happens to the cluster, such as `steady` (nothing) or `killed`.
+    /// The workload, such as `steady` or `killed`.
     pub case: &'static str,
     /// Number of nodes.
     pub nodes: u32,
@@ -23,12 +22,12 @@ pub struct Measurement {
 }
 
 impl Measurement {
-    /// Nanoseconds of wall time per node and simulated second.
+    /// Returns the wall time per node per simulated second, in nanoseconds.
     pub fn per_node(&self) -> f64 {
         self.wall * 1e9 / f64::from(self.nodes)
     }
 
-    /// Nanoseconds of wall time per event, if the number of events is fixed.
+    /// Returns the wall time per event in nanoseconds, or `None` if the number of events varies.
     pub fn per_event(&self) -> Option<f64> {
         let is_fixed = (self.subject, self.case) == ("floor", "steady");
         is_fixed.then(|| self.per_node() / EVENTS_PER_SECOND as f64)
@@ -46,19 +45,19 @@ impl Measurement {
     }
 }
 
-/// A ratio of two figures: its name, the case, the number of nodes, the value.
+/// A ratio's name, case, number of nodes and value.
 type Ratio = (String, &'static str, u32, f64);
 
 /// The pairs of subjects that are compared; the time of the first is divided by that of the second.
 const RATIOS: &[(&str, &str)] =
-    &[("wavetank", "floor"), ("foca", "wavetank"), ("serf", "swim"), ("one thread", "two")];
+    &[("wavetank", "floor"), ("foca", "wavetank"), ("serf", "swim"), ("1 thread", "2 threads")];
 
 fn ratios(figures: &[Measurement]) -> Vec<Ratio> {
     let mut ratios = Vec::new();
     for one in figures {
         for other in figures.iter().filter(|f| (f.case, f.nodes) == (one.case, one.nodes)) {
             if RATIOS.contains(&(one.subject, other.subject)) {
-                let name = format!("{} over {}", one.subject, other.subject);
+                let name = format!("{} / {}", one.subject, other.subject);
                 ratios.push((name, one.case, one.nodes, one.wall / other.wall));
             }
         }
@@ -66,11 +65,11 @@ fn ratios(figures: &[Measurement]) -> Vec<Ratio> {
     ratios
 }
 
-/// The figures and ratios as a table.
+/// Formats the measurements and ratios as a table.
 pub fn table(figures: &[Measurement]) -> String {
     let mut out = format!(
         "{:<11}{:<7}{:>10}{:>18}{:>18}{:>12}\n",
-        "subject", "case", "nodes", "ms per second", "ns per node-s", "ns an event"
+        "subject", "case", "nodes", "ms/second", "ns/node-second", "ns/event"
     );
     for figure in figures {
         let event = figure.per_event().map_or_else(|| "-".to_owned(), |ns| format!("{ns:.1}"));
@@ -96,7 +95,7 @@ pub fn table(figures: &[Measurement]) -> String {
     out
 }
 
-/// The figures and ratios as JSON.
+/// Formats the measurements and ratios as JSON.
 pub fn json(figures: &[Measurement]) -> Value {
     let ratio = |(name, case, nodes, value): &Ratio| json!({"ratio": name, "case": case, "nodes": nodes, "value": value});
     json!({
@@ -127,7 +126,7 @@ mod tests {
         let figures =
             [figure("floor", 10, 1.0), figure("foca", 10, 12.0), figure("wavetank", 10, 4.0)];
         let values: Vec<_> = ratios(&figures).into_iter().map(|r| (r.0, r.3)).collect();
-        let expected = [("foca over wavetank", 3.0), ("wavetank over floor", 4.0)];
+        let expected = [("foca / wavetank", 3.0), ("wavetank / floor", 4.0)];
         assert_eq!(values, expected.map(|(name, value)| (name.to_owned(), value)));
     }
 

@@ -1,8 +1,7 @@
-//! `make scale`: measures time per node and second, memory per node, and how an update spreads, in
-//! clusters of a hundred to a million members; and the memory that failures and differing beliefs
-//! take.
+//! `make scale`: measures CPU time, memory and dissemination time for clusters of 100 to 1,000,000
+//! nodes, and the memory cost of crashes and diverging views.
 //!
-//! Each measurement has a process of its own, so that it can read its own memory.
+//! Each measurement runs in a separate process so that its memory use can be read in isolation.
 
 use std::{fmt::Write as _, fs, path::PathBuf, process::Command};
 
@@ -14,8 +13,11 @@ use wavetank::{
         formulas,
         time::{SECOND, Time},
     },
-    reports::plots::{ConvergenceFormula, LabelledAxis, Line, Lines},
-    sim_core::{cluster::Simulation, views::Views, watch::NoWatch},
+    reports::{
+        plots::{ConvergenceFormula, LabelledAxis, Line, Lines},
+        units::brief,
+    },
+    sim_core::{cluster::Simulation, outcome::Unit, views::Views, watch::NoWatch},
 };
 use wavetank_benches::{
     floor::Floor,
@@ -24,18 +26,17 @@ use wavetank_benches::{
 };
 use wavetank_sim_core::Slot;
 
-/// Measures what large clusters cost.
+/// Measure the time and memory needed to simulate large clusters.
 #[derive(Parser)]
 #[command(name = "scale")]
 struct Options {
-    /// Sizes of the clusters.
+    /// Cluster sizes to measure.
     #[arg(long, value_delimiter = ',', default_value = "100,1000,10000,100000,1000000")]
     sizes: Vec<u32>,
-    /// Where the plots go.
+    /// Output directory for plots.
     #[arg(long, default_value = "runs/scale")]
     out: PathBuf,
-    /// Measure this alone and print it as JSON: `size` or `victims` and the number of nodes, or
-    /// `beliefs` and their number.
+    /// Run one measurement and print it as JSON: `size NODES`, `victims NODES` or `beliefs COUNT`.
     #[arg(long, hide = true, num_args = 2)]
     measure: Vec<String>,
 }
@@ -74,7 +75,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// Runs a measurement in a process of its own and returns its result.
+/// Runs a measurement in a child process and returns its result.
 fn child(what: &str, count: u32) -> Result<Value, Box<dyn std::error::Error>> {
     let mut child = Command::new(std::env::current_exe()?);
     let output = child.args(["--measure", what, &count.to_string()]).output()?;
@@ -82,7 +83,7 @@ fn child(what: &str, count: u32) -> Result<Value, Box<dyn std::error::Error>> {
     Ok(serde_json::from_str(&text).map_err(|e| format!("{what} {count}: {e}: {text}"))?)
 }
 
-/// Memory of this process in bytes, present and greatest; 0 if the system does not give it.
+/// Returns this process's current and peak resident memory in bytes, or zeros if unavailable.
 fn memory() -> [u64; 2] {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     ["VmRSS:", "VmHWM:"].map(|key| {
@@ -92,7 +93,7 @@ fn memory() -> [u64; 2] {
     })
 }
 
-/// Measures an idle cluster of this size, the floor, and the spread of an update.
+/// Measures an idle cluster, the floor and dissemination for one cluster size.
 fn measure_size(nodes: u32) -> Value {
     let plan = simulator::plan(nodes);
     let before = memory()[0];
@@ -123,7 +124,7 @@ fn measure_size(nodes: u32) -> Value {
     })
 }
 
-/// Measures the greatest memory that failures take, for each pair of an observer and a victim.
+/// Measures the peak memory per pair of observer and crashed node.
 fn measure_failures(nodes: u32) -> Value {
     let victims = 50;
     let plan = simulator::plan(nodes);
@@ -137,13 +138,14 @@ fn measure_failures(nodes: u32) -> Value {
     let pairs = u64::from(nodes) * u64::from(victims);
     let each = (memory()[1] - before) / pairs;
     let text = format!(
-        "{victims} of {nodes} crash at once: {each} bytes for each observer and victim, at the most"
+        "{victims} simultaneous crashes in {} nodes: peak of {each} B per observer per crashed node",
+        thousands(nodes.into())
     );
     json!({"bytes": each, "text": text})
 }
 
-/// Measures the memory of beliefs that some of a million nodes hold and others do not. Each is held
-/// by one node in 200, and each node holds some of them, so that no page of memory stays unused.
+/// Measures the memory used by entries that differ between views in a million-node cluster. Each
+/// entry is in one of every 200 views, and every view has some, so all memory pages are touched.
 fn measure_beliefs(beliefs: u32) -> Value {
     const NODES: u32 = 1_000_000;
     let always_private = false;
@@ -159,14 +161,15 @@ fn measure_beliefs(beliefs: u32) -> Value {
     let bytes = memory()[1] - before;
     let (tiles, each) = (views.tile_count(), bytes / u64::from(beliefs));
     let text = format!(
-        "{beliefs} beliefs in motion among a million: {:.2} GB, {each} bytes each ({tiles} tiles)",
+        "{} diverging entries in 1,000,000 nodes: {:.2} GB, {each} B each ({tiles} tiles)",
+        thousands(beliefs.into()),
         bytes as f64 / 1e9
     );
     json!({"bytes": bytes, "text": text})
 }
 
-/// The number of nodes that a rumour never reaches by epidemic theory: `n s` with `s = e^(-L (1 -
-/// s))`, if each node sends it `L` times.
+/// Returns the expected number of nodes that gossip never reaches: `n s`, where
+/// `s = e^(-L (1 - s))` and each node sends the update `L` times.
 fn residue(nodes: u32) -> f64 {
     let transmits = f64::from(formulas::retransmit_limit(4, nodes));
     let mut share = 0.0;
@@ -176,8 +179,8 @@ fn residue(nodes: u32) -> f64 {
     share * f64::from(nodes)
 }
 
-/// The number of gossip rounds until all nodes but one are reached, in theory: `log_(1 + f) n + ln
-/// n / f` with a fanout `f`.
+/// Returns the theoretical number of gossip rounds to reach all but one node:
+/// `log_(1 + f) n + ln n / f` for fanout `f`.
 fn rounds(nodes: u32) -> f64 {
     let (ln, fanout) = (libm::log(f64::from(nodes)), 3.0);
     ln / libm::log(1.0 + fanout) + ln / fanout
@@ -191,7 +194,7 @@ fn table(rows: &[Value]) -> String {
     for row in rows {
         let nodes = row["nodes"].as_u64().unwrap_or(0) as u32;
         let number = |key: &str| row[key].as_f64().unwrap_or(f64::NAN);
-        let seconds = |key: &str| format!("{:.2} s", number(key) / 1e9);
+        let seconds = |key: &str| format!("{:.2}s", number(key) / 1e9);
         let _ = writeln!(
             out,
             "{nodes:>8}{:>10.0}{:>8.0}{:>10.0}{:>9}{:>9}{:>9}{:>8}{:>9}",
@@ -202,26 +205,32 @@ fn table(rows: &[Value]) -> String {
             seconds("t999"),
             seconds("t100"),
             row["missed"].to_string(),
-            format!("{:.1} s", rounds(nodes) * 0.2),
+            format!("{:.1}s", rounds(nodes) * 0.2),
         );
     }
     let most = rows.iter().filter_map(|row| row["nodes"].as_u64()).max().unwrap_or(1) as u32;
-    let _ = writeln!(out, "\nnever reached by gossip in theory, of {most}: {:.1e}", residue(most));
+    let (size, missed) = (thousands(most.into()), residue(most));
+    let _ = writeln!(out, "\nExpected nodes missed by gossip, out of {size}: {missed:.1e}");
     out
 }
 
-/// The scale of cluster sizes, which both plots have.
+/// Formats a count with thousands separators.
+fn thousands(count: u64) -> String {
+    brief(count as f64, Unit::Count)
+}
+
+/// Returns the cluster size axis.
 fn sizes(rows: &[Value]) -> LabelledAxis {
     let ticks = rows.iter().filter_map(|row| row["nodes"].as_f64());
     let label = |n: f64| match n {
-        n if n >= 1e6 => format!("{} M", n / 1e6),
-        n if n >= 1e3 => format!("{} k", n / 1e3),
+        n if n >= 1e6 => format!("{}M", n / 1e6),
+        n if n >= 1e3 => format!("{}k", n / 1e3),
         n => n.to_string(),
     };
-    LabelledAxis { title: "nodes".into(), ticks: ticks.map(|n| (n, label(n))).collect(), log: true }
+    LabelledAxis { title: "Nodes".into(), ticks: ticks.map(|n| (n, label(n))).collect(), log: true }
 }
 
-/// The plot of time per node and second.
+/// Plots the wall time per node per simulated second.
 fn cost(rows: &[Value]) -> Lines {
     let line = |words: &str, key: &str| Line {
         words: words.into(),
@@ -233,15 +242,15 @@ fn cost(rows: &[Value]) -> Lines {
     let ticks = [0, 100, 200, 300, 400, 500].map(|n| (f64::from(n), n.to_string()));
     Lines {
         name: "cost".into(),
-        title: "What a node costs a second".into(),
-        subtitle: "Wall time for a simulated second of an idle node, one thread.".into(),
+        title: "Simulation cost per node".into(),
+        subtitle: "Wall time per idle node per simulated second, on one thread".into(),
         x: sizes(rows),
-        y: LabelledAxis { title: "nanoseconds".into(), ticks: ticks.to_vec(), log: false },
-        lines: vec![line("Wavetank", "ns"), line("bare loop without a protocol", "floor_ns")],
+        y: LabelledAxis { title: "Wall time (ns)".into(), ticks: ticks.to_vec(), log: false },
+        lines: vec![line("Wavetank", "ns"), line("Bare event loop", "floor_ns")],
     }
 }
 
-/// The plot of how an update spreads, beside the formula of Serf's former convergence simulator.
+/// Plots dissemination curves against the formula from Serf's former convergence simulator.
 fn spread(rows: &[Value]) -> Lines {
     const END: f64 = 5.0;
     let mut lines = Vec::new();
@@ -250,7 +259,7 @@ fn spread(rows: &[Value]) -> Lines {
         let points = row["curve"].as_array().into_iter().flatten();
         let points = points.filter_map(|p| Some((p[0].as_f64()? / 1e9, p[1].as_f64()?)));
         let points: Vec<_> = points.filter(|(t, _)| *t <= END).collect();
-        lines.push(Line { words: format!("{nodes} nodes"), points });
+        lines.push(Line { words: format!("{} nodes", thousands(nodes)), points });
         let formula =
             ConvergenceFormula { nodes, fanout: 3, interval: SECOND / 5, loss: 0.0, failed: 0.0 };
         let times = (0..=100).map(|i| END * f64::from(i) / 100.0);
@@ -258,13 +267,13 @@ fn spread(rows: &[Value]) -> Lines {
         lines.push(Line { words: String::new(), points });
     }
     let seconds = (0..=5).map(|s| (f64::from(s), s.to_string())).collect();
-    let percent = [0, 25, 50, 75, 100].map(|p| (f64::from(p) / 100.0, format!("{p} %")));
+    let percent = [0, 25, 50, 75, 100].map(|p| (f64::from(p) / 100.0, format!("{p}%")));
     Lines {
         name: "spread".into(),
-        title: "How an update spreads through a thousand to a million".into(),
-        subtitle: "LAN profile, one run a size.".into(),
-        x: LabelledAxis { title: "seconds since the update".into(), ticks: seconds, log: false },
-        y: LabelledAxis { title: "share that has it".into(), ticks: percent.to_vec(), log: false },
+        title: "Dissemination by cluster size".into(),
+        subtitle: "LAN profile, one run per size".into(),
+        x: LabelledAxis { title: "Time since update (s)".into(), ticks: seconds, log: false },
+        y: LabelledAxis { title: "Nodes reached".into(), ticks: percent.to_vec(), log: false },
         lines,
     }
 }

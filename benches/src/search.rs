@@ -1,8 +1,8 @@
-//! The search for settings (`wavetank tune`) beside a grid search, by the simulated time that each
-//! takes, which does not depend on the machine.
+//! Compares `wavetank tune` with a grid search by total simulated time, which is
+//! machine-independent.
 //!
-//! The grid search runs every combination with all seeds and takes the cheapest whose thresholds
-//! hold. Both results are then compared on the same new seeds.
+//! The grid search runs every combination with all seeds and picks the cheapest one that passes the
+//! thresholds. Both results are then evaluated on the same fresh seeds.
 
 use serde_json::{Value, json};
 use wavetank::{
@@ -12,12 +12,12 @@ use wavetank::{
     tune::{Knob, TuneRequest, tune},
 };
 
-/// Number of seeds of both searches.
+/// Number of seeds in each search.
 const SEEDS: u64 = 8;
 /// The new seeds on which both results are compared.
 const NEW_SEEDS: std::ops::RangeInclusive<u64> = 5_000_001..=5_000_024;
 
-/// The scenario: detection and dissemination have thresholds, and bandwidth is minimised.
+/// The scenario, with thresholds on detection and dissemination. The goal is minimum bandwidth.
 const SCENARIO: &str = "version: 1
 name: search
 duration: 60s
@@ -31,26 +31,27 @@ thresholds:
   dissemination.t100: [\"p(90) < 1500ms\"]
 ";
 
-/// The grid search and `tune` side by side: each array has the value of the grid search first.
+/// The results of the grid search and `tune`. Each array is `[grid, tune]`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SearchComparison {
-    /// Simulated seconds. Those of `tune` are without its confirmation and other environments.
+    /// Simulated seconds. The value for `tune` excludes its confirmation runs and other
+    /// environments.
     pub simulated: [f64; 2],
     /// Number of runs.
     pub runs: [usize; 2],
     /// Cost of the result on new seeds.
     pub cost: [f64; 2],
-    /// Whether the thresholds hold for the result on new seeds.
+    /// Whether the result passes the thresholds on fresh seeds.
     pub holds: [bool; 2],
 }
 
 impl SearchComparison {
-    /// The comparison as text.
+    /// Formats the comparison as text.
     pub fn text(&self) -> String {
-        let verdict = |holds: bool| if holds { "hold" } else { "fail" };
+        let verdict = |holds: bool| if holds { "pass" } else { "fail" };
         format!(
-            "tune: {} runs, {:.0} s simulated; grid: {} runs, {:.0} s: ratio {:.1}\n\
-             cost of tune's answer over the grid's, on fresh seeds: {:.3}; thresholds {} and {} there\n",
+            "tune: {} runs, {:.0}s simulated; grid: {} runs, {:.0}s simulated; speedup: {:.1}x\n\
+             cost on fresh seeds (tune / grid): {:.3}; thresholds: tune {}, grid {}\n",
             self.runs[1],
             self.simulated[1],
             self.runs[0],
@@ -62,7 +63,7 @@ impl SearchComparison {
         )
     }
 
-    /// The comparison as JSON.
+    /// Formats the comparison as JSON.
     pub fn json(&self) -> Value {
         json!({
             "simulated_seconds": {"grid": self.simulated[0], "tune": self.simulated[1]},
@@ -86,7 +87,7 @@ fn knobs() -> Vec<Knob> {
     .to_vec()
 }
 
-/// Runs both searches. Errors: the scenario is invalid, or a search finds nothing.
+/// Runs both searches. Fails if the scenario is invalid or a search finds no passing settings.
 pub fn compare() -> Result<SearchComparison, Error> {
     let base = Scenario::parse(SCENARIO)?.seeds(1..=SEEDS);
     let cost = Figure::parse("bandwidth.node:avg").map_err(Error::Usage)?;
@@ -99,7 +100,7 @@ pub fn compare() -> Result<SearchComparison, Error> {
         .filter_map(|(i, p)| Some((cost.value(&p.report)?, i)))
         .min_by(|a, b| a.0.total_cmp(&b.0))
         .map(|(_, i)| sweep.points[i].settings.clone())
-        .ok_or_else(|| Error::Runtime("no point of the grid passes".to_owned()))?;
+        .ok_or_else(|| Error::Runtime("the grid search found no passing settings".to_owned()))?;
 
     let request = TuneRequest {
         base: base.clone(),
@@ -114,7 +115,7 @@ pub fn compare() -> Result<SearchComparison, Error> {
     let tuned = tune(&request, Options::default(), None, &|| false, &|_| ())?;
     let answer = tuned
         .answer()
-        .ok_or_else(|| Error::Runtime("the search found nothing that passes".to_owned()))?;
+        .ok_or_else(|| Error::Runtime("`tune` found no passing settings".to_owned()))?;
 
     let run = |settings: &[(String, String)]| {
         let set = |s: Scenario, (k, v): &(String, String)| s.set(k, v);

@@ -1,4 +1,5 @@
-//! Wavetank as a subject: a converged memberlist LAN cluster, with digest and default metrics.
+//! The Wavetank benchmark subject: a converged LAN cluster with the digest and default metrics
+//! enabled.
 
 use wavetank_protocol::time::SECOND;
 use wavetank_scenarios::{Overrides, Source, load};
@@ -6,12 +7,12 @@ use wavetank_sim_core::{Slot, cluster::Simulation, plan::Plan, watch::NoWatch};
 
 use crate::measure::Subject;
 
-/// The plan of a memberlist cluster of this size, with a latency of 0.5 ms.
+/// Returns the plan for a memberlist cluster of `nodes` nodes with 0.5ms latency.
 pub fn plan(nodes: u32) -> Plan {
     plan_of("memberlist-lan", nodes)
 }
 
-/// The same for a cluster of Serf agents.
+/// Returns the plan for a Serf cluster of `nodes` nodes with 0.5ms latency.
 pub fn serf_plan(nodes: u32) -> Plan {
     plan_of("serf-lan", nodes)
 }
@@ -34,7 +35,7 @@ pub struct Wavetank<'p> {
 }
 
 impl<'p> Wavetank<'p> {
-    /// A converged cluster, at the start of a run.
+    /// Creates a converged cluster at time 0.
     pub fn new(plan: &'p Plan, seed: u64) -> Self {
         Self { sim: Simulation::new(plan, seed, NoWatch), killed: 0, updated: Slot(0) }
     }

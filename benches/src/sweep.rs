@@ -1,6 +1,6 @@
-//! A sweep with one thread and with two. The ratio of their times is the speed-up.
+//! Measures the speedup of a sweep on two threads over one.
 //!
-//! It has 200 runs of 200 nodes: ten settings with twenty seeds each.
+//! The sweep has 200 runs of 200 nodes: 10 settings with 20 seeds each.
 
 use wavetank::{
     Error, Options, Scenario,
@@ -9,12 +9,12 @@ use wavetank::{
 
 use crate::measure::{medians, timed};
 
-/// Nodes of each run.
+/// Number of nodes per run.
 pub const NODES: u32 = 200;
-/// Simulated seconds of each run.
+/// Simulated seconds per run.
 const SECONDS: u64 = 60;
 
-/// The sweep that is measured.
+/// Returns the sweep to measure.
 pub fn sweep() -> Result<Sweep, Error> {
     let base = Scenario::builtin("first-crash")?.nodes(NODES).seeds(1..=20);
     let base = base.set("duration", format!("{SECONDS}s"));
@@ -24,7 +24,7 @@ pub fn sweep() -> Result<Sweep, Error> {
     )
 }
 
-/// Wall seconds per simulated second with one thread and with two.
+/// Returns the wall seconds per simulated second on one thread and on two.
 pub fn wall(sweep: &Sweep, repetitions: usize) -> Vec<f64> {
     let simulated = (sweep.run_count() as u64 * SECONDS) as f64;
     medians(2, repetitions, |which| {

@@ -1,4 +1,4 @@
-//! Clusters with faults, each beside a bare loop that moves as many messages.
+//! Benchmarks clusters with faults against a bare loop that moves the same number of messages.
 
 use std::hint::black_box;
 
@@ -16,25 +16,25 @@ use wavetank_sim_core::{
 
 use crate::measure::{medians, timed};
 
-/// Simulated seconds of each case.
+/// Simulated seconds per case.
 pub const SECONDS: u32 = 60;
 
 /// A cluster with faults.
 pub struct Case {
-    /// Its name.
+    /// The name shown in the results.
     pub name: &'static str,
     /// Number of nodes.
     pub nodes: u32,
-    /// Number of members that the faults affect, which most messages are about.
+    /// Number of affected nodes. Most messages are about these nodes.
     affected: u32,
-    /// The lines of the scenario that bring the faults.
+    /// The scenario lines that inject the faults.
     faults: &'static str,
 }
 
-/// Faults that are often simulated.
+/// Commonly simulated faults.
 pub const CASES: [Case; 4] = [
     Case {
-        name: "cut",
+        name: "split",
         nodes: 1000,
         affected: 1000,
         faults: "timeline: [{at: 10s, for: 30s, partition: {groups: [{pick: 30%}, rest]}}]",
@@ -59,7 +59,7 @@ pub const CASES: [Case; 4] = [
     },
 ];
 
-/// Wall seconds per simulated second of the bare loop and of Wavetank.
+/// Returns the wall seconds per simulated second for the bare loop and for Wavetank.
 pub fn measure(case: &Case, seed: u64, repetitions: usize) -> Vec<f64> {
     let Case { nodes, affected, faults, .. } = *case;
     let text = format!(
@@ -99,7 +99,7 @@ impl Watch for Sent {
     }
 }
 
-/// Number of messages that a node of the bare loop holds for sending.
+/// Size of each node's send buffer in the bare loop, in messages.
 const RING: usize = 64;
 
 /// Moves as many packets and messages as were sent, without time, timers or a protocol. Each packet

@@ -1,15 +1,15 @@
 #!/bin/bash
-# A sweep on a Slurm of this one machine, then with GNU parallel, each held byte for byte against the same
-# sweep by one program.
+# Runs a sweep on a single-machine Slurm cluster and with GNU parallel, and checks that both results are
+# byte-identical to a single-process sweep.
 #
-#   tests/slurm/demo.sh PROGRAM
+#   tests/slurm/demo.sh WAVETANK_BINARY
 #
-# Everything it needs lives in a temporary folder: keys, configuration, state, logs. The daemons listen on
-# loopback and are stopped in the end, whatever the end is. Debian's packages slurm-wlm and parallel are
-# installed if they are not there and this is root.
+# Keys, configuration, state and logs are kept in a temporary directory. The daemons listen on loopback and
+# are always stopped on exit. When run as root, the script installs the Debian packages slurm-wlm, munge and
+# parallel if they are missing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-program=$(realpath "${1:?the program to run}")
+program=$(realpath "${1:?expected the path to the wavetank binary}")
 work=$(mktemp -d /tmp/wavetank-cluster.XXXXXX)
 daemons=()
 
@@ -18,14 +18,14 @@ say() { echo "cluster-demo: $*"; }
 finish() {
     local code=$?
     trap - EXIT INT TERM
-    # Last started, first stopped; each by its own number.
+    # Stop the daemons by PID, in reverse order.
     for ((i = ${#daemons[@]} - 1; i >= 0; i--)); do
         kill "${daemons[i]}" 2>/dev/null || true
         wait "${daemons[i]}" 2>/dev/null || true
     done
     if [ "$code" -ne 0 ]; then
         tail -n 20 "$work"/log/*.log "$work"/*.log 2>/dev/null || true
-        say "failed ($code)"
+        say "failed with exit code $code"
     fi
     rm -rf "$work"
     exit "$code"
@@ -40,7 +40,7 @@ needed() {
     command -v parallel >/dev/null || missing+=(parallel)
     [ ${#missing[@]} -eq 0 ] && return
     if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
-        say "needs Debian's packages ${missing[*]}: apt-get install ${missing[*]}"
+        say "missing packages; run: apt-get install ${missing[*]}"
         exit 1
     fi
     say "installing ${missing[*]}"
@@ -48,7 +48,7 @@ needed() {
         >"$work/apt.log" 2>&1
 }
 
-# Starts a daemon that stays in the foreground of its own process.
+# Starts a daemon as a background job. The daemon must not fork.
 start() {
     local name=$1
     shift
@@ -56,7 +56,7 @@ start() {
     daemons+=($!)
 }
 
-# Tries until it succeeds, for half a minute.
+# Retries a command until it succeeds, for up to 30 seconds.
 await() {
     local what=$1
     shift
@@ -64,7 +64,7 @@ await() {
         "$@" >/dev/null 2>&1 && return
         sleep 0.2
     done
-    say "$what did not come up"
+    say "$what did not start"
     return 1
 }
 
@@ -72,7 +72,7 @@ start_slurm() {
     local host
     host=$(hostname -s)
     mkdir -p "$work"/{etc,state,spool,log,munge}
-    # Munge wants its socket within everybody's reach, and its key within nobody else's.
+    # Munge requires a world-accessible socket and a private key file.
     chmod 0711 "$work" "$work/munge"
     dd if=/dev/urandom of="$work/munge/key" bs=128 count=1 status=none
     chmod 0400 "$work/munge/key"
@@ -121,7 +121,7 @@ sweep=("$program" sweep first-crash --vary cluster.config.suspicion_mult=3..6
 needed
 export PATH="$(dirname "$program"):$PATH"
 cd "$work"
-say "one program"
+say "single process"
 "${sweep[@]}" --out whole >/dev/null
 
 say "Slurm $(slurmctld -V | cut -d' ' -f2): an array of 8 tasks"
@@ -130,13 +130,13 @@ start_slurm
 sbatch --wait slurm.sh
 "$program" merge slurm/shard-* --out slurm/merged --quiet >/dev/null
 diff -r whole slurm/merged
-say "Slurm's shards merge to the same bytes"
+say "merged Slurm results match the single-process sweep"
 
 say "GNU parallel $(parallel --version | head -n 1 | cut -d' ' -f3): 8 shards"
 "${sweep[@]}" --emit parallel --shards 8 --out parallel --emit-to parallel.sh
 sh parallel.sh >/dev/null 2>"$work/parallel.log"
 diff -r whole parallel/merged
-# Once more: everything is skipped, and nothing changes.
+# A second run must skip all shards and leave the results unchanged.
 sh parallel.sh >/dev/null 2>"$work/parallel.log"
 diff -r whole parallel/merged
-say "GNU parallel's shards merge to the same bytes"
+say "merged GNU parallel results match the single-process sweep"

@@ -1,9 +1,9 @@
-//! Checkers of histories: changes that may never happen, and what must hold in the end.
+//! Safety and convergence checks for simulation runs.
 //!
-//! [`HistoryChecker`] watches a run and remembers what each process believes. Every change must be
-//! one that the handlers can make (memberlist 6.5), a death needs an expired suspicion timer, and
-//! only the member itself can say that it leaves. [`converged`] compares the nodes of a cluster
-//! with each other. Each check is tested with a history that breaks it.
+//! [`HistoryChecker`] watches a run and tracks each node's view. Every state transition must be one
+//! that memberlist's handlers allow (memberlist 6.5), a member can be marked dead only after a
+//! suspicion timer expires, and only a member itself can announce that it is leaving. [`converged`]
+//! compares the views of all nodes. Each check is tested with an event sequence that violates it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,27 +22,27 @@ use wavetank_sim_core::{
     watch::{EventContext, Watch},
 };
 
-/// Greatest number of violations that are kept.
+/// Maximum number of violations to record.
 const MAX_VIOLATIONS: usize = 8;
 
-/// Counters, as a watcher counts them.
+/// Counters collected independently by a watcher.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ObservedCounts {
-    /// Datagrams sent.
+    /// UDP packets sent.
     pub sent: u64,
-    /// Datagrams that reached a process.
+    /// UDP packets delivered to a process.
     pub delivered: u64,
-    /// Lost to links and full queues.
+    /// UDP packets dropped by lossy links or full queues.
     pub lost: u64,
-    /// Stopped by partitions and blocks.
+    /// UDP packets dropped by partitions or blocks.
     pub cut: u64,
-    /// Sent to an address without a process.
+    /// UDP packets sent to an address with no process.
     pub unheard: u64,
-    /// Probes begun.
+    /// Probes started.
     pub probes: u64,
     /// Probes that failed.
     pub failed: u64,
-    /// Records that turned suspect.
+    /// Member list entries that became suspect.
     pub suspicions: u64,
     /// Suspicion timers that expired.
     pub timeouts: u64,
@@ -53,29 +53,30 @@ pub struct ObservedCounts {
 /// A watcher that records every violation.
 #[derive(Debug, Default)]
 pub struct HistoryChecker {
-    /// What is wrong, in words.
+    /// Descriptions of the violations.
     pub violations: Vec<String>,
-    /// What was counted.
+    /// The observed counters.
     pub counts: ObservedCounts,
-    /// By slot: number of members that answered the last join of its process.
+    /// Number of members that responded to each slot's last join.
     pub joins: BTreeMap<Slot, u32>,
-    /// Kinds of events that happened, which prove that a test reaches them.
+    /// The event kinds seen, which tests use to check their coverage.
     pub kinds: BTreeSet<String>,
     now: Time,
     /// Whether the name of a dead member may be reclaimed (`DeadNodeReclaimTime`).
     reclaims: bool,
-    /// By slot: the member whose process started there last.
+    /// The member that most recently started in each slot.
     member_of: Vec<MemberId>,
-    /// By slot and member: what the process holds of the member, with the address.
+    /// Each view's entries and their addresses, keyed by slot and member.
     records: BTreeMap<(Slot, MemberId), (Belief, AddressId)>,
     /// The suspicion timers that declared a member dead: observer, member, incarnation.
     declared: BTreeSet<(MemberId, MemberId, u32)>,
-    /// Members that hold themselves left.
+    /// Members that have marked themselves as left.
     left: BTreeSet<MemberId>,
 }
 
 impl HistoryChecker {
-    /// A checker of a plan's runs. Groups that are not there at the start must come last.
+    /// Creates a checker for `plan`. Groups that are absent at the start must come last in the
+    /// plan.
     pub fn new(plan: &Plan) -> Self {
         Self {
             member_of: (0..plan.cluster.slots()).map(MemberId).collect(),
@@ -86,7 +87,7 @@ impl HistoryChecker {
 
     fn record_violation(&mut self, why: impl std::fmt::Display) {
         if self.violations.len() < MAX_VIOLATIONS {
-            self.violations.push(format!("at {} ns: {why}", self.now));
+            self.violations.push(format!("at {}ns: {why}", self.now));
         }
     }
 
@@ -111,7 +112,7 @@ impl HistoryChecker {
         if let (Some((known, _)), Some(old)) = (before, old)
             && known != old
         {
-            self.record_violation(format!("{me:?} held {known:?} and says it held {old:?}"));
+            self.record_violation(format!("{me:?} had {known:?} but reported {old:?}"));
         }
         let old = old.map(|b| (b, context.interner.attributes(b.attributes).address));
         if let Err(why) = check_transition(me, old, (new, address), from, self.reclaims) {
@@ -122,7 +123,7 @@ impl HistoryChecker {
             Status::Dead => {
                 if !self.declared.contains(&(from, new.member, new.incarnation)) {
                     self.record_violation(format!(
-                        "{new:?} is dead and no timer of {from:?} said so"
+                        "{new:?} is dead without an expired timer on {from:?}"
                     ));
                 }
             }
@@ -131,7 +132,7 @@ impl HistoryChecker {
             }
             Status::Left => {
                 if !self.left.contains(&new.member) {
-                    self.record_violation(format!("{new:?} has left and does not know it"));
+                    self.record_violation(format!("{new:?} is marked as left but never left"));
                 }
             }
             Status::Alive => {}
@@ -141,8 +142,8 @@ impl HistoryChecker {
     }
 }
 
-/// Checks that a record can change like this (memberlist 6.5); beliefs come with their addresses.
-/// Errors: why it cannot.
+/// Checks that memberlist allows a state transition (memberlist 6.5). Each state is paired with its
+/// address. Returns the reason if the transition is invalid.
 pub fn check_transition(
     me: MemberId,
     old: Option<(Belief, AddressId)>,
@@ -152,7 +153,7 @@ pub fn check_transition(
 ) -> Result<(), &'static str> {
     use Status::{Alive, Dead, Left, Suspect};
     let Some((old, was_at)) = old else {
-        return if new.status == Alive { Ok(()) } else { Err("a stranger is not alive") };
+        return if new.status == Alive { Ok(()) } else { Err("a new member must be alive") };
     };
     let moved = was_at != address;
     let ok = |good: bool, why| if good { Ok(()) } else { Err(why) };
@@ -161,20 +162,20 @@ pub fn check_transition(
             (Alive, Alive) => {
                 ok(new.incarnation > old.incarnation, "its own incarnation went back")
             }
-            (Alive, Left) => ok(from == me, "it was made to leave"),
-            _ => Err("it holds itself dead or suspect"),
+            (Alive, Left) => ok(from == me, "the node was marked as left by another node"),
+            _ => Err("the node marked itself dead or suspect"),
         };
     }
     match (old.status, new.status) {
         (Left, Alive) if moved => Ok(()),
-        (Dead, Alive) if moved => ok(reclaims, "a dead name moved"),
-        _ if moved => Err("it moved without being gone"),
+        (Dead, Alive) if moved => ok(reclaims, "a dead member changed address"),
+        _ if moved => Err("a live member changed address"),
         (_, Alive) => ok(new.incarnation > old.incarnation, "alive without a greater incarnation"),
         _ if new.incarnation < old.incarnation => Err("an incarnation went back"),
         (Alive, Suspect) => Ok(()),
-        (Alive | Suspect, Dead) => ok(from != new.member, "dead by its own word"),
-        (Alive | Suspect, Left) => ok(from == new.member, "left by another's word"),
-        _ => Err("no such transition"),
+        (Alive | Suspect, Dead) => ok(from != new.member, "a member declared itself dead"),
+        (Alive | Suspect, Left) => ok(from == new.member, "another node announced the leave"),
+        _ => Err("invalid transition"),
     }
 }
 
@@ -227,7 +228,9 @@ impl Watch for HistoryChecker {
                 self.records.remove(&(context.slot, member));
                 self.kinds.insert("Reaped".to_owned());
                 if !context.interner.belief(old).status.is_dead_or_left() {
-                    self.record_violation(format!("{me:?} reaps {member:?}, who is not gone"));
+                    self.record_violation(format!(
+                        "{me:?} reaps {member:?}, which is not dead or left"
+                    ));
                 }
             }
             Event::SuspicionExpired { member, .. } => {
@@ -264,7 +267,7 @@ impl Watch for HistoryChecker {
     }
 }
 
-/// Compares the counters of a run with those of its watcher. Errors: what differs.
+/// Compares a run's counters with the watcher's. Returns an error that describes the mismatch.
 pub fn check_counters(outcome: &Outcome, seen: &ObservedCounts) -> Result<(), String> {
     for (metric, seen) in [
         ("packets.sent", seen.sent),
@@ -278,15 +281,15 @@ pub fn check_counters(outcome: &Outcome, seen: &ObservedCounts) -> Result<(), St
     ] {
         let counter = outcome.counters.iter().find(|c| c.metric == metric).map(|c| c.count);
         if counter != Some(seen) {
-            return Err(format!("{metric} is {counter:?}, {seen} were seen"));
+            return Err(format!("{metric} is {counter:?}, but the watcher counted {seen}"));
         }
     }
     Ok(())
 }
 
-/// Whether all running processes that have not left have true member lists: each holds each of the
-/// others alive as that one describes itself, and no other member alive or suspect. Errors: the
-/// first wrong belief.
+/// Checks that the cluster has converged. Every running node that has not left must list each of
+/// the others as alive with up-to-date information, and no other member as alive or suspect.
+/// Returns an error that describes the first incorrect entry.
 pub fn converged<W: Watch>(sim: &Simulation<'_, W>, slots: u32) -> Result<(), String> {
     let interner: &Interner = sim.interner();
     let runs = |slot: &Slot| sim.node(*slot).is_some_and(|node| !node.has_left());
@@ -305,7 +308,7 @@ pub fn converged<W: Watch>(sim: &Simulation<'_, W>, slots: u32) -> Result<(), St
             };
             if !agrees {
                 let (own, name) = (truth[member.index()], interner.name(member));
-                return Err(format!("slot {observer} holds {held:?} of {name}, which is {own:?}"));
+                return Err(format!("slot {observer} has {held:?} for {name}, expected {own:?}"));
             }
         }
     }
@@ -380,13 +383,13 @@ mod tests {
         };
         said(&[(1, (Alive, 3), (Alive, 2), 1)], "without a greater incarnation");
         said(&[(1, (Alive, 3), (Suspect, 2), 2)], "incarnation went back");
-        said(&[(1, (Dead, 3), (Suspect, 3), 2)], "no such transition");
+        said(&[(1, (Dead, 3), (Suspect, 3), 2)], "invalid transition");
         said(&[(0, (Alive, 3), (Suspect, 3), 2)], "itself dead or suspect");
         said(&[(0, (Alive, 3), (Alive, 2), 0)], "own incarnation went back");
-        said(&[(0, (Alive, 3), (Left, 3), 2)], "made to leave");
-        said(&[(1, (Suspect, 3), (Dead, 3), 2)], "no timer of");
-        said(&[(1, (Alive, 3), (Left, 3), 1)], "does not know it");
-        said(&[(1, (Alive, 3), (Alive, 4), 1), (1, (Alive, 3), (Suspect, 3), 2)], "says it held");
+        said(&[(0, (Alive, 3), (Left, 3), 2)], "marked as left by another node");
+        said(&[(1, (Suspect, 3), (Dead, 3), 2)], "without an expired timer");
+        said(&[(1, (Alive, 3), (Left, 3), 1)], "never left");
+        said(&[(1, (Alive, 3), (Alive, 4), 1), (1, (Alive, 3), (Suspect, 3), 2)], "but reported");
         assert_eq!(violations(&[(1, (Alive, 3), (Suspect, 3), 2)]), [""; 0]);
     }
 
@@ -400,7 +403,7 @@ mod tests {
         checker.event(context(Time(9)), &Event::Probing { target: MemberId(0), seq: 1, score: 0 });
         checker.event(context(Time(8)), &Event::Reaped { member: MemberId(1), old: alive });
         let all = checker.violations.join("; ");
-        for what in ["probes itself", "time went back", "not gone"] {
+        for what in ["probes itself", "time went back", "not dead or left"] {
             assert!(all.contains(what), "{what}: {all}");
         }
     }

@@ -1,13 +1,13 @@
-//! Hostile scenario files: the library's, mutated at random, and noise.
+//! Fuzzes the scenario parser with mutated built-in scenarios and random noise.
 //!
-//! Each input is a pure function of a seed and a number, so these two identify a finding. Whatever
-//! the text is, [`check_input`] expects an answer: a plan whose resolved form loads back to an
-//! equal plan, or problems that each have a position and a text.
+//! Each input is determined by a seed and a number, so failures are reproducible. For any input,
+//! [`check_input`] expects either a plan that round-trips through its resolved form, or errors that
+//! each have a position and a message.
 
 use wavetank_protocol::rng::{CounterRng, Rng, RngKeys};
 use wavetank_scenarios::{Overrides, Source, library, load};
 
-/// Pieces of text that reach deep into the readers.
+/// Fragments that exercise deep parser paths.
 const PIECES: &[&str] = &[
     "\n",
     "\n  - ",
@@ -125,7 +125,7 @@ const PIECES: &[&str] = &[
     "version: 2",
 ];
 
-/// The input with a number.
+/// Generates the input for a seed and a number.
 pub fn input(seed: u64, number: u64) -> String {
     let mut rng = RngKeys::new(seed).stream(number);
     let mut bytes = match rng.below(16) {
@@ -206,11 +206,11 @@ fn swap_lines(bytes: &mut Vec<u8>, rng: &mut CounterRng) {
     *bytes = lines.join(&b'\n');
 }
 
-/// Loads a text and checks the answer. Returns whether it is a scenario.
+/// Loads `text` and checks the result. Returns whether it is a valid scenario.
 ///
 /// # Panics
 ///
-/// If the answer is neither a consistent scenario nor a list of problems with positions.
+/// Panics unless the result is a consistent scenario or a list of errors with positions.
 pub fn check_input(text: &str) -> bool {
     match load(Source::new("fuzz", text), &Overrides::default()) {
         Ok(scenario) => {

@@ -1,8 +1,8 @@
-//! Hostile configurations of products: real files, mutated at random, with a password, commands for
-//! a CI runner and control sequences planted in them.
+//! Fuzzes the product configuration importers. Inputs are real files with random mutations and an
+//! injected password, CI runner commands and terminal escape sequences.
 //!
-//! Each input is a pure function of a seed and a number. Whatever it is, an import ends, its output
-//! does not contain the password, and no line of the output is a command or a control sequence.
+//! Each input is determined by a seed and a number. Every import must terminate, and its output
+//! must not contain the password, a command or an escape sequence.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use wavetank_protocol::rng::{CounterRng, Rng, RngKeys};
 /// The password, which must never be shown.
 const PASSWORD: &str = "hunter2Canary";
 
-/// Texts that are planted.
+/// Strings to inject.
 const PLANTED: [&str; 12] = [
     PASSWORD,
     "\n::error file=x::planted\n",
@@ -28,7 +28,7 @@ const PLANTED: [&str; 12] = [
     "${PASSWORD:-hunter2Canary}",
 ];
 
-/// Pieces of text that reach deep into the readers.
+/// Fragments that exercise deep parser paths.
 const PIECES: [&str; 24] = [
     "{",
     "}",
@@ -56,17 +56,17 @@ const PIECES: [&str; 24] = [
     "200ms",
 ];
 
-/// Names and texts of the files that the tests of the products use.
+/// Returns the name and content of each product test fixture.
 ///
 /// # Panics
 ///
-/// If they are missing.
+/// Panics if the fixtures are missing.
 pub fn files() -> Vec<(String, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../products/tests/files");
     let mut files = Vec::new();
     for product in Product::ALL {
         let folder =
-            std::fs::read_dir(root.join(product.name())).expect("a folder for each product");
+            std::fs::read_dir(root.join(product.name())).expect("a directory for each product");
         for entry in folder.flatten() {
             let text = std::fs::read_to_string(entry.path()).expect("a text");
             files.push((entry.file_name().to_string_lossy().into_owned(), text));
@@ -80,7 +80,7 @@ fn pick<'a, T>(all: &'a [T], rng: &mut CounterRng) -> &'a T {
     &all[rng.below(all.len() as u32) as usize]
 }
 
-/// The input with a number: name and text.
+/// Generates the file name and content for a seed and a number.
 pub fn input(files: &[(String, String)], seed: u64, number: u64) -> (String, String) {
     let mut rng = RngKeys::new(seed).stream(number);
     let (name, text) = pick(files, &mut rng);
@@ -102,8 +102,8 @@ pub fn input(files: &[(String, String)], seed: u64, number: u64) -> (String, Str
     (name.clone(), String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// Imports a text. Returns whether it is a configuration. Errors: what the output shows and must
-/// not.
+/// Imports `text` and returns whether it is a valid configuration. Returns an error if the output
+/// contains injected text.
 pub fn check_input(name: &str, text: &str, product: Option<Product>) -> Result<bool, String> {
     let answer = import(&[File { name, text }], product, Pool::Lan);
     let (output, accepted) = match &answer {

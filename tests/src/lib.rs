@@ -1,5 +1,5 @@
-//! Test tools that need several crates: comparisons with real clusters, checkers, fuzzing, and the
-//! recount of all metrics.
+//! Test tools that span several crates: comparisons with real clusters, invariant checkers, fuzzers
+//! and an independent recount of all metrics.
 
 pub mod checkers;
 pub mod fidelity;

@@ -1,12 +1,12 @@
-//! Texts that are planted in hostile inputs, and a check that they do not come through: a password,
-//! commands for a CI runner, control sequences.
+//! Injects passwords, CI runner commands and escape sequences into inputs, and checks that they do
+//! not reach the output.
 
 use wavetank_protocol::rng::{CounterRng, Rng};
 
 /// The password, which must never be shown.
 pub const PASSWORD: &str = "hunter2Canary";
 
-/// Texts that a CI runner, a terminal or a browser would obey.
+/// Strings that a CI runner, terminal or browser would execute.
 pub const COMMANDS: [&str; 8] = [
     "\n::error file=x::planted\n",
     "::error::planted",
@@ -18,7 +18,7 @@ pub const COMMANDS: [&str; 8] = [
     "<script>alert(1)</script>",
 ];
 
-/// The password as the value of a key, or in an address.
+/// Strings that contain the password as a key's value or in a URL.
 pub const SECRETS: [&str; 4] = [
     "\npassword: hunter2Canary\n",
     ", \"apiToken\": \"hunter2Canary\", ",
@@ -26,7 +26,7 @@ pub const SECRETS: [&str; 4] = [
     "https://me:hunter2Canary@host/",
 ];
 
-/// Plants one to three of these texts at random places, none within another.
+/// Injects one to three strings at random positions, without nesting them.
 pub fn plant(text: &str, rng: &mut CounterRng) -> String {
     let mut places: Vec<usize> =
         (0..=rng.below(3)).map(|_| rng.below(text.len() as u32 + 1) as usize).collect();
@@ -40,7 +40,7 @@ pub fn plant(text: &str, rng: &mut CounterRng) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// The first line of an output that a CI runner or a terminal would obey.
+/// Returns the first output line that a CI runner or terminal would execute.
 pub fn active_line(output: &str) -> Option<&str> {
     output.split('\n').find(|line| {
         let command = line.trim_start().strip_prefix("::");

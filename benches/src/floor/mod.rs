@@ -1,13 +1,12 @@
-//! The floor: a discrete-event loop without a protocol, the least that a simulator must do.
+//! The floor: a discrete-event loop with no protocol, used as a lower bound on simulation cost.
 //!
-//! Every node has a timer that fires once a second. It sends a packet to a random other node, which
-//! answers, and sets a time-out for the answer after half a second. These are four events per node
-//! and second. Each event goes through the event queue, draws one number from the counter-based
-//! generator, and reads and writes the 64-byte record of its node. No event is skipped, no packet
-//! is lost, hashed or encoded, and no metrics are kept.
+//! Once per second, each node pings a random peer and sets a 500ms timeout, and the peer replies.
+//! That is four events per node per second. Each event passes through the event queue, draws one
+//! number from the counter-based generator, and reads and writes its node's 64-byte record. No
+//! events are skipped, no packets are lost, hashed or encoded, and no metrics are collected.
 //!
-//! A rumour adds the least that gossip takes: a node that receives it for the first time sends it
-//! to three random others every 200 ms, until memberlist's retransmit limit is reached.
+//! An update adds minimal gossip: after a node first receives it, the node sends it to three random
+//! peers every 200ms until it reaches memberlist's retransmit limit.
 
 mod windows;
 
@@ -21,20 +20,20 @@ use wavetank_protocol::{
 use self::windows::{Event, WINDOW, Windows};
 use crate::measure::Subject;
 
-/// Events per node and simulated second.
+/// Events per node per simulated second.
 pub const EVENTS_PER_SECOND: u64 = 4;
 
 const LATENCY: Nanos = WINDOW;
 const PROBE_INTERVAL: Nanos = SECOND;
 const PROBE_TIMEOUT: Nanos = 500 * MILLISECOND;
 
-/// How many events ahead of its own a node's record is prefetched, which hides memory's latency.
+/// Number of events to look ahead when prefetching node records.
 const PREFETCH_AHEAD: usize = 12;
 
-/// Number of bits of a node's index.
+/// Width of a node index, in bits.
 const NODE_BITS: u32 = 30;
 
-/// Kinds of events, in the order of simultaneous events.
+/// Event kinds. Simultaneous events are handled in this order.
 const PROBE_TICK: u64 = 0;
 const TIMEOUT: u64 = 1;
 const GOSSIP_TICK: u64 = 2;
@@ -43,16 +42,16 @@ const ACK: u64 = 4;
 const RUMOUR: u64 = 5;
 
 const GOSSIP_INTERVAL: Nanos = 200 * MILLISECOND;
-/// Number of nodes to which a gossip tick sends.
+/// Number of peers per gossip tick.
 const FANOUT: u32 = 3;
 
-/// One node: a cache line.
+/// A node's state, sized to one cache line.
 #[derive(Clone, Copy, Default)]
 #[repr(align(64))]
 struct Record {
-    /// How many numbers it has drawn.
+    /// Number of random draws.
     draws: u64,
-    /// The XOR of these numbers, which depends on all of its events.
+    /// XOR of all draws, which depends on every event at this node.
     checksum: u64,
     /// Number of pings sent.
     pings: u32,
@@ -62,9 +61,9 @@ struct Record {
     timeouts: u32,
     /// Number of pings received.
     pings_received: u32,
-    /// The number of the latest rumour received.
+    /// ID of the latest update received.
     rumour: u32,
-    /// How often it was sent.
+    /// Number of times that update was sent.
     transmits: u32,
 }
 
@@ -76,16 +75,16 @@ pub struct Floor {
     batch: Vec<Event>,
     now: u64,
     events: u64,
-    /// Number of rumours so far.
+    /// Number of updates so far.
     rumours: u32,
     transmit_limit: u32,
 }
 
 impl Floor {
-    /// A cluster of `nodes` nodes, whose timers start at random times.
+    /// Creates a cluster of `nodes` nodes whose timers start at random times.
     ///
     /// # Panics
-    /// If there are fewer than 2 or more than 2^30 - 1 nodes.
+    /// Panics if there are fewer than 2 or more than 2^30 - 1 nodes.
     pub fn new(nodes: u32, seed: u64) -> Self {
         assert!((2..1 << NODE_BITS).contains(&nodes), "the floor needs 2 to 2^30 - 1 nodes");
         let keys = RngKeys::new(seed);
@@ -189,8 +188,7 @@ impl Subject for Floor {
     }
 }
 
-/// An event, with its kind, the node that caused it and the node where it happens packed into
-/// `what`.
+/// Creates an event, packing its kind, source node and target node into `what`.
 #[inline]
 fn event(time: u64, kind: u64, source: u32, node: u32) -> Event {
     Event { time, what: kind << (2 * NODE_BITS) | u64::from(source) << NODE_BITS | u64::from(node) }

@@ -12,21 +12,21 @@
 //! shorter than a window. Keys are unique, so the order of events does not depend on that of the
 //! pushes.
 
-/// The length of a window, in nanoseconds: the least latency of the simulated network.
+/// The window length in nanoseconds, equal to the minimum network latency.
 pub const WINDOW: u64 = 500_000;
 
 /// Number of windows in a block, each with a bit in `occupied`.
 const BLOCK: u64 = 64;
 
-/// Number of blocks in the far ring. An event must be fewer blocks ahead.
+/// Number of blocks in the far ring, which limits how far ahead an event can be scheduled.
 const FAR: u64 = 64;
 
 /// An event. Simultaneous events are ordered by `what`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Event {
-    /// Its time in nanoseconds.
+    /// The event time, in nanoseconds.
     pub time: u64,
-    /// What happens: its kind, source and node in one number (`event` in `floor/mod.rs`).
+    /// The packed kind, source and target node (see `event` in `floor/mod.rs`).
     pub what: u64,
 }
 
@@ -37,7 +37,7 @@ impl Event {
     }
 }
 
-/// The queue.
+/// A windowed event queue.
 pub struct Windows {
     near: [Vec<Event>; BLOCK as usize],
     /// The windows of the current block that have events.
@@ -45,12 +45,12 @@ pub struct Windows {
     far: [Vec<Event>; FAR as usize],
     /// Number of the current block.
     block: u64,
-    /// Number of the first window into which events may be pushed.
+    /// Index of the first window that still accepts events.
     earliest: u64,
 }
 
 impl Windows {
-    /// An empty queue at time 0.
+    /// Creates an empty queue at time 0.
     pub fn new() -> Self {
         Self {
             near: std::array::from_fn(|_| Vec::new()),
@@ -64,7 +64,7 @@ impl Windows {
     /// Adds an event.
     ///
     /// # Panics
-    /// If its window was already taken, or it is more than about 2 s ahead.
+    /// Panics if the event's window was already taken or is more than about 2s ahead.
     #[inline]
     pub fn push(&mut self, event: Event) {
         let window = event.time / WINDOW;
@@ -78,8 +78,8 @@ impl Windows {
         }
     }
 
-    /// Replaces `batch` by the sorted events of the next window that has any. Returns false if
-    /// there is none that starts before `before`.
+    /// Replaces `batch` with the sorted events of the next non-empty window. Returns `false` if no
+    /// such window starts before `before`.
     pub fn take(&mut self, before: u64, batch: &mut Vec<Event>) -> bool {
         while self.occupied == 0 {
             if (self.block + 1) * BLOCK * WINDOW >= before {

@@ -1,14 +1,14 @@
-//! The identity and the encoding for foca, as cheap as its interface allows.
+//! Minimal identity and codec implementations for foca.
 //!
-//! All fields have a fixed width, so encoding is one copy, and decoding a bounds check and a few
-//! loads.
+//! All fields have a fixed width, so encoding is a single copy and decoding is a bounds check and a
+//! few loads.
 
 use std::fmt;
 
 use bytes::{Buf, BufMut};
 use foca::{Codec, Header, Identity, Member, Message, State};
 
-/// The number of a node, which is also its address.
+/// A node's index, which also serves as its address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Id(pub u32);
 
@@ -35,7 +35,7 @@ impl Identity for Id {
 #[derive(Clone, Copy, Debug)]
 pub struct Fixed;
 
-/// A buffer is too small, or the tag of a message is unknown.
+/// The error for a buffer that is too small or an unknown message tag.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Malformed;
 

@@ -1,8 +1,8 @@
-//! The second baseline: `foca`, another implementation of SWIM, in a simple event loop.
+//! The `foca` baseline: another SWIM implementation, driven by a simple event loop.
 //!
-//! Future events are in a binary heap, ordered by time and then by when they were pushed. Packets
-//! are in a pool of reused buffers, and foca's effects go directly into the heap, so the loop
-//! itself costs little beside foca. No packet is lost, and each takes 0.5 ms.
+//! Events are kept in a binary heap, ordered by time and then by insertion. Packet buffers are
+//! pooled and foca's effects go directly into the heap, so the loop adds little overhead. Latency
+//! is 0.5ms, with no packet loss.
 
 mod codec;
 
@@ -41,10 +41,10 @@ pub struct FocaCluster {
 }
 
 impl FocaCluster {
-    /// A cluster with LAN settings whose nodes all know each other and start at random times.
+    /// Creates a converged cluster with LAN settings whose nodes start at random times.
     ///
-    /// The time for this grows with the cube of `nodes`, because foca searches its whole list for
-    /// each member that it adds.
+    /// This takes cubic time in `nodes`, because foca scans its whole member list on each
+    /// insertion.
     pub fn new(nodes: u32, seed: u64) -> Self {
         let mut start_times = RngKeys::new(seed).stream(0);
         let mut cluster = Self {
@@ -97,7 +97,7 @@ impl Subject for FocaCluster {
     }
 }
 
-/// memberlist's LAN profile as far as foca has such settings, for a cluster of `nodes`.
+/// Returns the closest foca equivalent of memberlist's LAN profile for `nodes` nodes.
 fn lan(nodes: u32) -> Config {
     let n = f64::from(nodes);
     let transmissions = 4 * libm::ceil(libm::log10(n + 1.0)) as u8;
@@ -217,14 +217,14 @@ enum EventKind {
 
 struct Entry {
     time: Time,
-    /// How many events were pushed before it, itself included.
+    /// Insertion sequence number, starting at 1.
     seq: u64,
     node: u32,
     what: EventKind,
 }
 
 impl Ord for Entry {
-    /// The earliest entry is the greatest, because the heap pops the greatest.
+    /// Reverses the order, because `BinaryHeap` is a max-heap.
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         (other.time, other.seq).cmp(&(self.time, self.seq))

@@ -19,7 +19,7 @@ fn main() {
             }
             ("--only", Some(name)) => only = Some(name),
             _ => {
-                eprintln!("usage: fidelity [--replicates N] [--only PART-OF-A-CASE]");
+                eprintln!("usage: fidelity [--replicates N] [--only SUBSTRING]");
                 std::process::exit(2);
             }
         }

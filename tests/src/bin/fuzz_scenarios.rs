@@ -1,4 +1,5 @@
-//! `make fuzz`: hostile scenario files, each of which must get an answer, and soon.
+//! `make fuzz`: checks that the parser handles malformed scenario files quickly and without
+//! panicking.
 
 use std::{
     sync::atomic::{AtomicU64, Ordering},
@@ -8,7 +9,7 @@ use std::{
 use rayon::prelude::*;
 use wavetank_tests::fuzz;
 
-/// An input that takes longer than this is a finding.
+/// Inputs that take longer than this are reported as failures.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 fn main() {
@@ -41,14 +42,14 @@ fn main() {
             }
             answer => {
                 let what = if answer.is_err() { "panicked" } else { "took too long" };
-                eprintln!("input {number} {what}; see it with --seed {seed} --only {number}");
+                eprintln!("input {number} {what}; reproduce with --seed {seed} --only {number}");
                 findings.fetch_add(1, Ordering::Relaxed);
             }
         }
     });
     let findings = findings.into_inner();
     println!(
-        "{inputs} inputs of seed {seed}: {} were scenarios, {findings} findings",
+        "{inputs} inputs with seed {seed}: {} valid scenarios, {findings} failures",
         accepted.into_inner()
     );
     if findings > 0 {

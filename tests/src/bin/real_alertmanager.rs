@@ -1,4 +1,4 @@
-//! `make real-alertmanager`: real Alertmanagers on loopback, and the simulation of the same.
+//! `make real-alertmanager`: compares real Alertmanagers on loopback with their simulation.
 
 use std::{path::PathBuf, process::ExitCode, time::Duration};
 
@@ -12,12 +12,12 @@ use wavetank_tests::{
     real_programs::{Program, guard::Guard},
 };
 
-/// The real programs end after this time at the latest.
+/// Time limit for the real processes.
 const LIMIT: Duration = Duration::from_secs(590);
 /// Number of simulations of each case.
 const SEEDS: u64 = 200;
 
-const USAGE: &str = "usage: real_alertmanager [--only PART-OF-A-CASE] [--program PATH]";
+const USAGE: &str = "usage: real_alertmanager [--only SUBSTRING] [--program PATH]";
 
 fn main() -> ExitCode {
     match compare() {
@@ -30,7 +30,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Prints the table and returns whether all of it agrees.
+/// Prints the comparison and returns whether every row agrees.
 fn compare() -> Result<bool, String> {
     let (mut only, mut path) = (String::new(), None);
     let mut args = std::env::args().skip(1);
@@ -44,7 +44,7 @@ fn compare() -> Result<bool, String> {
     let cases: Vec<&Case> = CASES.iter().filter(|case| case.name.contains(&only)).collect();
     if cases.is_empty() {
         let names = CASES.map(|case| case.name).join("\n  ");
-        return Err(format!("no case is called `{only}`; there are\n  {names}"));
+        return Err(format!("no case matches `{only}`; available cases:\n  {names}"));
     }
     let (version, measured) = measure(path, &cases)?;
     let mut rows = Vec::new();
@@ -52,23 +52,24 @@ fn compare() -> Result<bool, String> {
         rows.extend(case.rows(found, &simulated::runs(case, &version, SEEDS)?));
     }
     let judgement = table::judge(&rows);
-    println!("{version}; in brackets the 95 % interval of a measured share.\n");
+    println!("{version}. Measured percentages have their 95% CI in parentheses.\n");
     print!("{}\n{judgement}", table::markdown(&rows, &judgement));
     Ok(table::holds(&rows, &judgement))
 }
 
-/// The program's word for its version, and what was found in each case. Two run at a time.
+/// Measures the cases, two at a time. Returns the Alertmanager version and each case's results.
 fn measure(path: Option<PathBuf>, cases: &[&Case]) -> Result<(String, Vec<Found>), String> {
-    let guard = Guard::start(LIMIT).map_err(|e| format!("the guard did not start: {e}"))?;
+    let guard =
+        Guard::start(LIMIT).map_err(|e| format!("cannot start the cleanup process: {e}"))?;
     let usual = ["alertmanager", "prometheus-alertmanager"].map(PathBuf::from);
     let paths = path.map_or_else(|| usual.to_vec(), |path| vec![path]);
     let program = paths.iter().find_map(|path| Program::find(&guard, path, "--version"));
     let program = program.ok_or(
-        "no Alertmanager runs here; install it (Debian, Ubuntu: `apt-get install \
-         prometheus-alertmanager`) or say where it is: `--program PATH`",
+        "Alertmanager not found; install it (Debian, Ubuntu: `apt-get install \
+         prometheus-alertmanager`) or pass `--program PATH`",
     )?;
     let pool = rayon::ThreadPoolBuilder::new().num_threads(2).build();
-    let pool = pool.map_err(|e| format!("threads did not start: {e}"))?;
+    let pool = pool.map_err(|e| format!("cannot start threads: {e}"))?;
     let measure = |case: &&Case| {
         let found = measured::measure(&guard, &program, case);
         found.map_err(|e| format!("{}: {e}", case.name))

@@ -1,4 +1,5 @@
-//! `make real-memberlist`: HashiCorp's memberlist in virtual time beside its simulation.
+//! `make real-memberlist`: compares HashiCorp's memberlist, run in virtual time, with its
+//! simulation.
 
 use std::{path::PathBuf, process::ExitCode};
 
@@ -12,10 +13,10 @@ use wavetank_tests::{
     },
 };
 
-const USAGE: &str = "usage: real_memberlist [--seconds S] [--only PART-OF-A-CELL] [--cell JSON] [--seed N]
-  --seconds  real clusters of a cell are run one after another for so long (default 8: five minutes in all)
-  --cell     one experiment of your own, for example '{\"kind\":\"crash\",\"nodes\":100,\"times\":5}'
-environment: GO (the program), MEMBERLIST (a folder that holds src/github.com/hashicorp/memberlist)";
+const USAGE: &str = "usage: real_memberlist [--seconds S] [--only SUBSTRING] [--cell JSON] [--seed N]
+  --seconds  wall time per experiment (default: 8, about 5 minutes in total)
+  --cell     run a custom experiment, such as '{\"kind\":\"crash\",\"nodes\":100,\"times\":5}'
+environment: GO (path to go), MEMBERLIST (directory that contains src/github.com/hashicorp/memberlist)";
 
 struct Options {
     seconds: f64,
@@ -28,7 +29,7 @@ fn options() -> Result<Options, String> {
     let mut options = Options { seconds: 8.0, only: String::new(), cell: None, seed: 1 };
     let mut args = std::env::args().skip(1);
     while let Some(option) = args.next() {
-        let value = args.next().ok_or_else(|| format!("`{option}` needs a value\n{USAGE}"))?;
+        let value = args.next().ok_or_else(|| format!("`{option}` requires a value\n{USAGE}"))?;
         let wrong = |e: String| format!("{option} {value}: {e}\n{USAGE}");
         match option.as_str() {
             "--seconds" => options.seconds = value.parse().map_err(|e| wrong(format!("{e}")))?,
@@ -44,7 +45,7 @@ fn options() -> Result<Options, String> {
     Ok(options)
 }
 
-/// Simulated clusters for each real one: they cost less.
+/// Number of simulated clusters per real cluster. Simulation is cheaper.
 const SIMULATED_PER_REAL: usize = 5;
 
 fn main() -> ExitCode {
@@ -61,12 +62,12 @@ fn main() -> ExitCode {
 fn compare() -> Result<bool, String> {
     let options = options()?;
     let cells: Vec<(String, Cell)> = match options.cell {
-        Some(cell) => vec![("the given cell".to_owned(), cell)],
+        Some(cell) => vec![("custom".to_owned(), cell)],
         None => cell::all().into_iter().filter(|(name, _)| name.contains(&options.only)).collect(),
     };
     let folder = std::env::temp_dir().join(format!("wavetank-memberlist-{}", std::process::id()));
     let sources = std::env::var_os("MEMBERLIST").map(PathBuf::from);
-    eprintln!("building the real library ...");
+    eprintln!("building memberlist ...");
     let library = Library::build(sources.as_deref(), &folder);
     let clusters = library.and_then(|library| {
         let clusters = cells.par_iter().map(|(name, cell)| {
@@ -85,13 +86,13 @@ fn compare() -> Result<bool, String> {
     let _ = std::fs::remove_dir_all(&folder);
     let clusters = clusters?;
     let judgement = permutation_test::judge(&clusters);
-    println!("| cell | measure | real | simulated | z |\n|---|---|---:|---:|---:|");
+    println!("| experiment | metric | real | simulated | z |\n|---|---|---:|---:|---:|");
     for (((name, _), clusters), differences) in
         cells.iter().zip(&clusters).zip(&judgement.differences)
     {
         let (real, simulated) = clusters.found.split_at(clusters.measured);
         for (measure, z) in differences {
-            let flag = if z.abs() > judgement.critical_value { " **no**" } else { "" };
+            let flag = if z.abs() > judgement.critical_value { " **FAIL**" } else { "" };
             let [real, simulated] = [real, simulated].map(|found| mean(found, measure));
             println!(
                 "| {name} | {} | {real} | {simulated} | {z:+.1}{flag} |",
@@ -103,7 +104,7 @@ fn compare() -> Result<bool, String> {
     Ok(judgement.holds())
 }
 
-/// A mean with its standard error.
+/// Formats a mean and its standard error.
 fn mean(found: &[Measurements], measure: &str) -> String {
     let values: Vec<f64> = found.iter().filter_map(|f| f.get(measure).copied()).collect();
     let (mean, deviation) = permutation_test::moments(values.iter().copied());

@@ -1,4 +1,4 @@
-//! `make real-serf`: real Serf agents on loopback, and the simulation of the same steps.
+//! `make real-serf`: compares real Serf agents on loopback with their simulation.
 
 use std::{process::ExitCode, thread, time::Duration};
 
@@ -8,15 +8,14 @@ use wavetank_tests::{
     real_serf::{compare, program, record::Record, simulated, steps},
 };
 
-/// The program ends after this time at the latest. If it hangs, the guard stops the agents ten
-/// seconds later.
+/// Time limit for this process. If it hangs, the guard stops the agents 10 seconds later.
 const LIMIT: Duration = Duration::from_secs(285);
 
 const USAGE: &str = "usage: real_serf [--runs N] [--record FILE] [--measured FILE]
 
-  --runs N         simulations to compare with (400)
+  --runs N         number of simulated runs (default: 400)
   --record FILE    write the measurements as JSON
-  --measured FILE  compare these measurements; no agent is started";
+  --measured FILE  use recorded measurements instead of starting agents";
 
 struct Options {
     runs: u64,
@@ -45,7 +44,7 @@ fn main() -> ExitCode {
     };
     thread::spawn(|| {
         thread::sleep(LIMIT);
-        eprintln!("real-serf: stopped after {} s", LIMIT.as_secs());
+        eprintln!("real-serf: timed out after {}s", LIMIT.as_secs());
         std::process::exit(1);
     });
     match run(&options) {
@@ -74,9 +73,9 @@ fn run(options: &Options) -> Result<bool, String> {
     let rows = compare::rows(&measured, &simulated);
     let judgement = table::judge(&compare::medians(&rows));
     println!(
-        "Measured: {}.\nSimulated: {} seeds; one-way delay {} us and handler {} us as measured.\n\
-         \"inside\" counts measured ones between p1 and p99; z is the distance of the measured median from \
-         the mean of the simulated runs' medians, in their standard deviations.\n\n{}\n{judgement}",
+        "Measured: {}.\nSimulated: {} seeds; measured one-way latency {}us, handler time {}us.\n\
+         \"inside\" counts measurements between p1 and p99. z is the distance between the measured median and \
+         the mean simulated median, in standard deviations.\n\n{}\n{judgement}",
         measured.about,
         options.runs,
         measured.delay_us,
@@ -86,10 +85,10 @@ fn run(options: &Options) -> Result<bool, String> {
     Ok(judgement.holds())
 }
 
-/// Measures all steps with real agents, which have ended when this returns.
+/// Measures all steps with real agents, and stops the agents before returning.
 fn measure() -> Result<Record, String> {
     let guard = Guard::start(LIMIT + Duration::from_secs(10))
-        .map_err(|e| format!("the guard of the agents did not start: {e}"))?;
+        .map_err(|e| format!("cannot start the cleanup process: {e}"))?;
     let program = program::find(&guard)?;
     eprintln!("found serf {}", program.version);
     steps::measure(&guard, &program)

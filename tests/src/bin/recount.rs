@@ -1,4 +1,4 @@
-//! `make recount`: every metric of random scenarios, counted again from the trace.
+//! `make recount`: recomputes every metric of random scenarios from their traces.
 
 use wavetank_tests::recount::campaign::{self, Campaign};
 
@@ -27,10 +27,10 @@ fn main() {
     }
     let verdict = campaign.run();
     println!("{verdict}");
-    // One in forty is enough to say that a metric was put to the test.
+    // A metric counts as covered if it is nonzero in at least 1 of 40 scenarios.
     let rare = verdict.rarer_than(campaign.scenarios / 40);
     if !rare.is_empty() {
-        println!("hardly ever above zero: {}", rare.join(", "));
+        println!("rarely nonzero: {}", rare.join(", "));
     }
     if !verdict.is_good() || !rare.is_empty() {
         std::process::exit(99);

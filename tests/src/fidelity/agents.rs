@@ -1,4 +1,4 @@
-//! Rows for Serf: a partition that its reconnector heals.
+//! Fidelity rows for a partition that Serf heals by reconnecting.
 
 use rayon::prelude::*;
 
@@ -8,7 +8,7 @@ use super::{
     trials::scenario_head,
 };
 
-/// All rows of this file.
+/// Returns the Serf partition rows if `wanted` accepts the case.
 pub fn rows(replicate_count: u64, wanted: impl Fn(&str) -> bool) -> Vec<Row> {
     let mut rows = Vec::new();
     if wanted("serf-partition-60s") {
@@ -21,13 +21,13 @@ pub fn rows(replicate_count: u64, wanted: impl Fn(&str) -> bool) -> Vec<Row> {
 /// Number of measured clusters.
 const CLUSTERS: u64 = 5;
 
-/// When the partition began, after the first start. This was not recorded, and is inferred from the
-/// first join after its end: a reconnector that tries at 30 s waits ten seconds for an answer, and
-/// tries again 30 s after that.
+/// The partition's start time, relative to the first node's start. It was not recorded, so it is
+/// inferred from the first join after the partition: a reconnect attempt at 30s times out after
+/// 10s, and the next attempt follows 30s later.
 const CUT: &str = "{from: 8s, to: 10s}";
 
-/// A partition of 60 s into 16 and 16 nodes, with Serf's library over the transport of the
-/// memberlist cases.
+/// Simulates a 60s partition into two halves of 16 nodes, using the Serf library over the same
+/// transport as the memberlist cases.
 fn partition(replicate_count: u64) -> Vec<Row> {
     let id = "serf-partition-60s";
     let side: Vec<String> = (0..16).map(|i| format!("node-{i:03}")).collect();
@@ -44,12 +44,12 @@ fn partition(replicate_count: u64) -> Vec<Row> {
         (0..replicate_count).into_par_iter().map(replicate).collect();
     let all = || replicates.iter().flatten();
     let merged = all().filter(|c| c.healed.is_some()).count() as f64 / all().count() as f64;
-    let mut rows = vec![exact_row(id, "merged again, share", 1.0, merged)];
+    let mut rows = vec![exact_row(id, "fraction healed", 1.0, merged)];
     let measures: [(&str, [f64; 2], PartitionStatistic); 4] = [
-        ("first death across, s", [7.02, 7.11], |c| vec![c.first]),
-        ("all across dead on a side, s", [17.0, 24.2], |c| c.all.to_vec()),
-        ("first join across after the heal, s", [0.2, 1.6], |c| c.joined.into_iter().collect()),
-        ("whole after the heal, s", [6.0, 15.0], |c| c.healed.into_iter().collect()),
+        ("first remote node dead (s)", [7.02, 7.11], |c| vec![c.first]),
+        ("all remote nodes dead (s)", [17.0, 24.2], |c| c.all.to_vec()),
+        ("first rejoin after partition (s)", [0.2, 1.6], |c| c.joined.into_iter().collect()),
+        ("convergence after partition (s)", [6.0, 15.0], |c| c.healed.into_iter().collect()),
     ];
     let replicates: Vec<&[PartitionResult]> = replicates.iter().map(Vec::as_slice).collect();
     for (name, range, of) in measures {

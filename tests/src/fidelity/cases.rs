@@ -4,7 +4,7 @@ use serde::Deserialize;
 
 use super::trials::{Case, Trial, Trials};
 
-/// The timed cases of memberlist and of Serf agents.
+/// Returns the timed cases for memberlist and Serf agents.
 pub fn timed() -> Vec<Case> {
     let case =
         |id, nodes, loss, retransmit_mult, trial| Case { id, nodes, loss, retransmit_mult, trial };
@@ -32,7 +32,7 @@ struct File {
     cases: std::collections::BTreeMap<String, Measured>,
 }
 
-/// The measured trials of a case.
+/// Returns the measured trials for a case.
 pub fn measured(id: &str) -> Trials {
     let text = include_str!("../../data/real-clusters.json");
     let mut file: File = serde_json::from_str(text).expect("the measurements are valid JSON");

@@ -1,5 +1,4 @@
-//! Counts under loss, with frozen nodes, with partitions and for the load, beside those of the
-//! measurements.
+//! Compares simulated and measured counts for packet loss, paused nodes, partitions and bandwidth.
 
 use std::fmt::Write as _;
 
@@ -21,10 +20,10 @@ use super::{
     trials::{BEGIN, scenario_head},
 };
 
-/// A callback that an application got about another member.
+/// A membership callback that an application received about another member.
 #[derive(Clone, Copy, Debug)]
 pub struct MembershipEvent {
-    /// When.
+    /// The time of the callback.
     pub at: Time,
     /// The slot of the application's node.
     pub observer: Slot,
@@ -32,16 +31,16 @@ pub struct MembershipEvent {
     pub subject: Slot,
 }
 
-/// The deaths and rejoins that an application would be told of.
+/// The leave and join callbacks that applications received.
 #[derive(Clone, Debug, Default)]
 pub struct MembershipEvents {
     /// Leave callbacks.
     pub deaths: Vec<MembershipEvent>,
-    /// Join callbacks, about members that had been dead or unknown.
+    /// Join callbacks for members that were dead or unknown.
     pub joins: Vec<MembershipEvent>,
     /// When the partition began.
     pub began: Option<Time>,
-    /// The slots that were frozen first.
+    /// The first slots that were paused.
     pub paused: Vec<Slot>,
 }
 
@@ -49,7 +48,7 @@ impl Watch for MembershipEvents {
     fn event(&mut self, context: EventContext<'_>, event: &Event) {
         let &Event::BeliefChanged { member, old, new, .. } = event else { return };
         let (old, new) = (
-            // A member that is dead for long is no longer in the list.
+            // A member that has been dead for a while is removed from the list.
             old.map_or(Status::Dead, |old| context.interner.belief(old).status),
             context.interner.belief(new).status,
         );
@@ -74,25 +73,25 @@ impl Watch for MembershipEvents {
     }
 }
 
-/// The plan of a scenario's text.
+/// Parses a scenario and returns its plan. Panics if the scenario is invalid.
 pub fn plan(text: &str) -> Plan {
     match load(Source::new("measured", text), &Overrides::default()) {
         Ok(scenario) => scenario.plan,
-        Err(problems) => panic!("the scenario is wrong:\n{problems}\n{text}"),
+        Err(problems) => panic!("invalid scenario:\n{problems}\n{text}"),
     }
 }
 
-/// A run, with what was before the measurement left out.
+/// A run, excluding the warm-up period.
 #[derive(Debug)]
 pub struct Run {
-    /// Its outcome.
+    /// The run's outcome.
     pub outcome: Outcome,
-    /// What applications were told since the measurement began.
+    /// The callbacks received during the measurement.
     pub events: MembershipEvents,
     before: Counts,
 }
 
-/// Runs a plan and leaves out what was counted before `begin`.
+/// Runs a plan and discards the counts from before `begin`.
 pub fn run(plan: &Plan, seed: u64, begin: Time) -> Run {
     let mut sim = Simulation::new(plan, seed, MembershipEvents::default());
     sim.advance(begin);
@@ -106,7 +105,7 @@ pub fn run(plan: &Plan, seed: u64, begin: Time) -> Run {
 const BEGIN_NS: Time = Time(BEGIN as u64 * SECOND);
 
 impl Run {
-    /// The count of a counter during the measurement.
+    /// Returns a counter's increase during the measurement.
     pub fn count(&self, metric: &str) -> f64 {
         let counter = self.outcome.counters.iter().find(|c| c.metric == metric);
         let before = self.before.list().iter().find(|c| c.0 == metric).map_or(0, |c| c.1);
@@ -124,7 +123,7 @@ struct Measure {
     compute: Statistic,
 }
 
-/// Rows of measures whose measured values are means over `runs` runs each.
+/// Builds rows for statistics whose measured values are means of `runs` runs.
 fn mean_rows(
     case: &str,
     plan: &Plan,
@@ -156,12 +155,12 @@ const OBSERVED: u32 = 180;
 fn measures_of_loss(values: [f64; 9]) -> Vec<Measure> {
     let names: [(&'static str, Statistic); 9] = [
         ("direct pings timed out", |r| r.count("probes.direct_timeouts")),
-        ("saved only by TCP", |r| r.count("probes.saved_by_tcp")),
+        ("probes saved by TCP fallback", |r| r.count("probes.saved_by_tcp")),
         ("suspicions", |r| r.count("probes.failed")),
         ("refutations", |r| r.count("refutations")),
-        ("own timers expired", |r| r.count("suspicion_timeouts")),
+        ("suspicion timeouts", |r| r.count("suspicion_timeouts")),
         ("leave events", |r| r.events.deaths.len() as f64),
-        ("packets per node and s", |r| r.count("packets.sent") / 64.0 / f64::from(OBSERVED)),
+        ("packets/s per node", |r| r.count("packets.sent") / 64.0 / f64::from(OBSERVED)),
         ("health, mean", |r| gauge_mean(&r.outcome, "health.score")),
         ("health, max", |r| curve_max(&r.outcome, "health.score.max")),
     ];
@@ -224,28 +223,29 @@ fn under_loss(replicate_count: u64, wanted: &impl Fn(&str) -> bool) -> Vec<Row> 
     rows
 }
 
-/// Settings without stream pings.
+/// Settings that disable TCP fallback pings.
 const NO_TCP: &str = ", disable_tcp_pings: true";
-/// The same with a leading `!`: also without the quirk `queue_id_reset`.
+/// Settings that disable TCP fallback pings. The leading `!` also disables the `queue_id_reset`
+/// quirk.
 const QUEUE_ID_FIXED: &str = "!, disable_tcp_pings: true";
 
-/// A measured case of frozen nodes. All counts but `deaths` are means over the runs.
+/// A measured case with paused nodes. All counts except `deaths` are means across runs.
 struct FrozenCase {
-    /// Duration of each freeze in seconds; after each the nodes run for one second.
+    /// Duration of each pause, in seconds. The nodes run for one second between pauses.
     freeze_s: u32,
-    /// Number of nodes that freeze together.
+    /// Number of nodes that pause together.
     frozen: u32,
-    /// Whether health scores and adaptive suspicion times are on.
+    /// Whether health scores and adaptive suspicion timeouts are enabled.
     lifeguard: bool,
     /// Number of measured runs.
     runs: u64,
-    /// Deaths of frozen nodes at nodes that were not frozen, run by run.
+    /// Number of times that a healthy node marked a paused node dead, per run.
     deaths: &'static [f64],
     /// Probes that ended in a suspicion.
     suspicions: f64,
     /// Refutations.
     refutations: f64,
-    /// Number of frozen nodes that were ever declared dead.
+    /// Number of paused nodes that were declared dead at least once.
     declared_dead: f64,
 }
 
@@ -292,7 +292,7 @@ const FROZEN: &[FrozenCase] = &[
     },
 ];
 
-/// The first nodes freeze; it makes no difference which they are.
+/// Pauses the first nodes. The choice of nodes does not affect the result.
 fn frozen(replicate_count: u64, wanted: &impl Fn(&str) -> bool) -> Vec<Row> {
     let mut rows = Vec::new();
     for case in FROZEN {
@@ -305,7 +305,7 @@ fn frozen(replicate_count: u64, wanted: &impl Fn(&str) -> bool) -> Vec<Row> {
         eprintln!("{id} ...");
         let config = if lifeguard { "" } else { NO_LIFEGUARD };
         let who: Vec<String> = (0..frozen).map(|i| format!("node-{i:03}")).collect();
-        // Full cycles until 120 s have passed, then 15 s more.
+        // Run whole cycles for at least 120s, then another 15s.
         let cycles = 120u32.div_ceil(freeze_s + 1);
         let end = BEGIN + cycles * (freeze_s + 1) + 15;
         let mut text = scenario_head(64, config);
@@ -344,24 +344,25 @@ fn frozen(replicate_count: u64, wanted: &impl Fn(&str) -> bool) -> Vec<Row> {
                 compute: |r| r.count("refutations"),
             },
             Measure {
-                name: "frozen ever declared dead",
+                name: "paused nodes declared dead",
                 measured: case.declared_dead,
                 compute: distinct,
             },
         ];
         rows.extend(mean_rows(&id, &plan, runs, replicate_count, &measures));
-        // These are compared run by run, since means are useless for such heavy tails.
+        // Compare individual runs, because the mean of such a heavy-tailed distribution is
+        // uninformative.
         let mut singles: Vec<f64> = deaths.to_vec();
         singles.sort_by(f64::total_cmp);
         let middle = singles[singles.len() / 2];
         let measures = [
             Measure {
-                name: "deaths of frozen at healthy, one run",
+                name: "paused marked dead by healthy, per run",
                 measured: middle,
                 compute: of_frozen,
             },
             Measure {
-                name: "deaths of healthy at healthy, one run",
+                name: "healthy marked dead by healthy, per run",
                 measured: 0.0,
                 compute: healthy,
             },
@@ -371,10 +372,10 @@ fn frozen(replicate_count: u64, wanted: &impl Fn(&str) -> bool) -> Vec<Row> {
     rows
 }
 
-/// Lifeguard off: no awareness, a fixed suspicion time.
+/// Settings that disable Lifeguard: no health awareness and a fixed suspicion timeout.
 const NO_LIFEGUARD: &str = ", awareness_max_multiplier: 1, suspicion_max_timeout_mult: 1";
 
-/// Number of deaths of the first `frozen` nodes at the others.
+/// Counts how often the other nodes marked one of the first `frozen` nodes dead.
 fn deaths_of(events: &MembershipEvents, frozen: u32) -> f64 {
     events.deaths.iter().filter(|d| d.observer.0 >= frozen && d.subject.0 < frozen).count() as f64
 }
@@ -385,20 +386,20 @@ fn distinct_of(events: &MembershipEvents, frozen: u32) -> f64 {
     (0..frozen).filter(|&m| dead(m)).count() as f64
 }
 
-/// The results of a partition; times in seconds after its beginning or its end.
+/// The results of a partition. Times are in seconds after its start or end.
 #[derive(Clone, Debug)]
 pub struct PartitionResult {
-    /// First death of a node on the other side.
+    /// Time until a node on the other side is first marked dead.
     pub first: f64,
-    /// When all nodes of the other side were dead, for each side.
+    /// Time until each side has marked the entire other side dead.
     pub all: [f64; 2],
-    /// Number of deaths of nodes on the same side.
+    /// Number of times that a node on the same side was marked dead.
     pub own_side: f64,
     /// Number of pairs of nodes on different sides where one declared the other dead.
     pub pairs: f64,
-    /// First join of a node on the other side, after the partition.
+    /// Time from the end of the partition to the first join from the other side.
     pub joined: Option<f64>,
-    /// When all member lists were complete again.
+    /// Time until all member lists are complete again.
     pub healed: Option<f64>,
 }
 
@@ -429,11 +430,11 @@ pub fn run_partition(plan: &Plan, seed: u64, until: f64) -> PartitionResult {
     }
 }
 
-/// Computes a measure from the results of a partition; it can have no value or several.
+/// Extracts zero or more values of a statistic from a partition's results.
 pub type PartitionStatistic = fn(&PartitionResult) -> Vec<f64>;
 
-/// Rows for a measure of which only the range was recorded. The ends are compared with the least
-/// and the greatest value among as many simulated clusters.
+/// Builds rows for a statistic for which only the range was recorded. Its bounds are compared with
+/// the minimum and maximum across the same number of simulated clusters.
 pub fn range_rows(
     case: &str,
     name: &str,
@@ -471,15 +472,15 @@ fn partitions(replicate_count: u64, wanted: &impl Fn(&str) -> bool) -> Vec<Row> 
             .collect();
         let id = "partition-60s";
         let replicates: Vec<&[PartitionResult]> = cuts.windows(6).collect();
-        rows.extend(range_rows(id, "first death across, s", [7.06, 7.24], &replicates, |c| {
+        rows.extend(range_rows(id, "first remote node dead (s)", [7.06, 7.24], &replicates, |c| {
             vec![c.first]
         }));
-        let sides = "all across dead on a side, s";
+        let sides = "all remote nodes dead (s)";
         rows.extend(range_rows(id, sides, [17.4, 30.8], &replicates, |c| c.all.to_vec()));
         let merged = cuts.iter().filter(|c| c.healed.is_some()).count() as f64;
         let own: f64 = cuts.iter().map(|c| c.own_side).sum();
-        rows.push(exact_row(id, "merged again, share", 0.0, merged / replicate_count as f64));
-        rows.push(exact_row(id, "deaths on the own side", 0.0, own / replicate_count as f64));
+        rows.push(exact_row(id, "fraction healed", 0.0, merged / replicate_count as f64));
+        rows.push(exact_row(id, "same-side nodes marked dead", 0.0, own / replicate_count as f64));
     }
     if wanted("partition-15s") {
         eprintln!("partition-15s ...");
@@ -492,19 +493,19 @@ fn partitions(replicate_count: u64, wanted: &impl Fn(&str) -> bool) -> Vec<Row> 
         let replicates: Vec<&[PartitionResult]> = cuts.windows(8).collect();
         let measures: [(&str, [f64; 2], PartitionStatistic); 3] = [
             ("pairs declared dead", [336.0, 433.0], |c| vec![c.pairs]),
-            ("deaths on the own side", [37.0, 104.0], |c| vec![c.own_side]),
-            ("whole after the heal, s", [12.0, 23.0], |c| c.healed.into_iter().collect()),
+            ("same-side nodes marked dead", [37.0, 104.0], |c| vec![c.own_side]),
+            ("convergence after partition (s)", [12.0, 23.0], |c| c.healed.into_iter().collect()),
         ];
         for (name, range, of) in measures {
             rows.extend(range_rows(id, name, range, &replicates, of));
         }
         let whole = cuts.iter().filter(|c| c.healed.is_some()).count();
-        rows.push(exact_row(id, "merged again, share", 1.0, whole as f64 / replicate_count as f64));
+        rows.push(exact_row(id, "fraction healed", 1.0, whole as f64 / replicate_count as f64));
     }
     rows
 }
 
-/// A row of two values that must be the same.
+/// Builds a row whose values must match exactly.
 pub fn exact_row(case: &str, name: &str, measured: f64, simulated: f64) -> Row {
     Row {
         case: case.to_owned(),
@@ -549,17 +550,17 @@ fn load_rows(wanted: &impl Fn(&str) -> bool) -> Vec<Row> {
             deviation: 0.0,
             criterion: Criterion::Relative(simulated / measured - 1.0, most),
         };
-        rows.push(relative("packets per node and s", 2.0, per("packets.sent"), 0.01));
-        rows.push(relative("datagram B per node and s", 103.4, per("bytes.sent"), 0.03));
-        rows.push(relative("stream B per node and s", stream, per("stream.bytes.sent"), 0.03));
+        rows.push(relative("packets/s per node", 2.0, per("packets.sent"), 0.01));
+        rows.push(relative("UDP B/s per node", 103.4, per("bytes.sent"), 0.03));
+        rows.push(relative("TCP B/s per node", stream, per("stream.bytes.sent"), 0.03));
         rows.extend(joins(&id, &switch, join_packets, join_bytes));
     }
     rows
 }
 
-/// What one join adds to the load. The measured range covers joins of clusters of growing size, and
-/// observation times that are not known. So these rows show the first newcomer of a cluster of 32
-/// and the tenth, and are not compared.
+/// Builds rows for the traffic that one join adds. The measured range covers growing clusters and
+/// unknown observation times, so the rows for the first and tenth join of a 32-node cluster are
+/// informational only.
 fn joins(
     id: &str,
     switch: &impl Fn(String) -> String,
@@ -609,7 +610,7 @@ fn joins(
         .collect()
 }
 
-/// All rows of this file.
+/// Returns the rows for every count-based case that `wanted` accepts.
 pub fn rows(replicate_count: u64, wanted: impl Fn(&str) -> bool) -> Vec<Row> {
     let mut rows = under_loss(replicate_count, &wanted);
     rows.extend(frozen(replicate_count, &wanted));

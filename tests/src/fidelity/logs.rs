@@ -1,4 +1,4 @@
-//! The lines that simulated agents would log, as far as the comparisons need them.
+//! Reconstructs the Serf agent log lines that the comparisons use.
 
 use wavetank_protocol::{
     Nanos, Time,
@@ -15,7 +15,7 @@ use wavetank_sim_core::{
     watch::{EventContext, SerfStep, Watch},
 };
 
-/// A log line that a step is measured by.
+/// A log line used to time a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogLine {
     /// `EventMemberJoin`.
@@ -26,13 +26,13 @@ pub enum LogLine {
     Failed(MemberId),
     /// `messageLeaveType`, in a packet.
     LeaveHeard(MemberId),
-    /// `messageUserEventType`, or the sender's own line; with the number of the event.
+    /// `messageUserEventType`, or the sender's own log line. Contains the event number.
     EventHeard(usize),
-    /// The same for `messageQueryType`.
+    /// `messageQueryType`, or the sender's own log line. Contains the query number.
     QueryHeard(usize),
-    /// The asker's client prints an ack; with the number of the query.
+    /// An ack printed by the querying client. Contains the query number.
     Ack(usize),
-    /// The asker's client prints a response; with the number of the query.
+    /// A response printed by the querying client. Contains the query number.
     Response(usize),
     /// `requesting serf shutdown`: a leave is done.
     LeaveReturned,
@@ -40,12 +40,12 @@ pub enum LogLine {
     Suspects(MemberId),
 }
 
-/// The lines of all agents, and the entries of the timeline.
+/// The log lines from all agents, and the timeline events.
 #[derive(Debug, Default)]
 pub struct Logs {
-    /// When each entry of the script was performed, and at which slots.
+    /// The time, ID and slots of each timeline event.
     pub begins: Vec<(Time, String, Vec<Slot>)>,
-    /// Time, agent, line.
+    /// The time, agent index and content of each log line.
     pub lines: Vec<(Time, usize, LogLine)>,
     /// The random id of each query, with its number in the schedule.
     queries: Vec<(u32, usize)>,
@@ -106,13 +106,12 @@ impl Watch for Logs {
 }
 
 impl Logs {
-    /// When an entry was performed first, and at which slots.
+    /// Returns the time and slots of a timeline event's first occurrence.
     pub fn begin(&self, id: &str) -> Option<(Time, &[Slot])> {
         self.begins.iter().find(|b| b.1 == id).map(|b| (b.0, b.2.as_slice()))
     }
 
-    /// When each of these agents first logged a line, in milliseconds after a time; at most
-    /// `patience`.
+    /// Returns the time until each agent first logged a line, in milliseconds, up to `patience`.
     pub fn first_times(
         &self,
         who: &[usize],
@@ -127,7 +126,7 @@ impl Logs {
         who.iter().map(first).collect()
     }
 
-    /// When the last of `expected` lines was logged, if all were.
+    /// Returns the time until the last of `expected` lines was logged, or `None` if any is missing.
     pub fn last(&self, since: Time, log: LogLine, expected: usize) -> Option<f64> {
         let times: Vec<Time> = self.lines.iter().filter(|l| l.2 == log).map(|l| l.0).collect();
         times.last().filter(|_| times.len() == expected).map(|&t| ms(t - since))

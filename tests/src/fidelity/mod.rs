@@ -1,8 +1,8 @@
-//! The comparison with measurements of real clusters.
+//! Compares the simulator with measurements of real clusters.
 //!
-//! Each measured case is simulated many times in its own structure: the same clusters, with the
-//! same number of trials one after another. If the simulator is right, the measured statistics are
-//! one more draw from the distribution of the simulated ones; `z` says how unusual a draw.
+//! Each measured case is replicated many times, with the same clusters and the same number of
+//! consecutive trials. If the simulator is accurate, each measured statistic comes from the same
+//! distribution as the simulated ones. The `z` score shows how far it deviates.
 
 pub mod agents;
 pub mod cases;

@@ -1,46 +1,45 @@
-//! One statistical test for many rows at once: a permutation test of the greatest difference.
+//! A max-T permutation test across all rows of a table (Westfall and Young, 1993).
 //!
-//! If the simulator is right, measured and simulated clusters of a cell are draws from the same
-//! distribution, and the label "measured" could as well be on others. So the labels are shuffled
-//! many times within each cell, and each time the greatest of all standardised differences is
-//! recorded. The table fails if its own greatest difference is beyond that of 99 of 100 shuffles.
-//! So one right table in a hundred fails by chance, however many rows it has and however these are
-//! correlated (Westfall and Young 1993, max T).
+//! If the simulator is accurate, the measured and simulated clusters in a cell come from the same
+//! distribution, so their labels are exchangeable. The test repeatedly shuffles the labels within
+//! each cell and records the largest standardized difference. The table fails if its own largest
+//! difference exceeds that of 99% of the shuffles. An accurate simulator therefore fails 1% of the
+//! time, regardless of the number of rows or their correlation.
 
 use std::collections::BTreeMap;
 
 use wavetank_protocol::rng::{Rng, RngKeys};
 
-/// The results of one cluster, by name of the measure. A measure that was never reached is missing.
+/// One cluster's results, keyed by statistic. Statistics with no value are omitted.
 pub type Measurements = BTreeMap<String, f64>;
 
-/// Probability that a right simulator fails.
+/// Probability that an accurate simulator fails the test.
 const SIGNIFICANCE_LEVEL: f64 = 0.01;
 /// Number of shuffles.
 const SHUFFLES: u64 = 2000;
 
-/// Clusters of one cell: the measured ones first.
+/// The clusters in one cell, with the measured clusters first.
 #[derive(Clone, Debug)]
 pub struct Clusters {
     /// The results of each cluster.
     pub found: Vec<Measurements>,
-    /// Number of measured ones.
+    /// Number of measured clusters.
     pub measured: usize,
 }
 
 /// The result of the test for a table.
 #[derive(Clone, Debug)]
 pub struct Judgement {
-    /// For each cell, by measure: measured less simulated, in standard errors.
+    /// The measured minus the simulated mean for each cell and statistic, in standard errors.
     pub differences: Vec<Measurements>,
-    /// If the simulator is right, the greatest difference exceeds this in one table of a hundred.
+    /// The largest difference that passes at the 1% significance level.
     pub critical_value: f64,
-    /// Share of shuffles with a difference as great as the table's greatest.
+    /// Fraction of shuffles whose largest difference is at least the observed one.
     pub p_value: f64,
 }
 
 impl Judgement {
-    /// Whether the differences of the whole table can be due to chance.
+    /// Returns whether all differences in the table are consistent with chance.
     pub fn holds(&self) -> bool {
         self.p_value >= SIGNIFICANCE_LEVEL
     }
@@ -50,15 +49,13 @@ impl std::fmt::Display for Judgement {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         writeln!(
             f,
-            "Of tables like this one, {:.0} of 100 have a greatest difference as great as this one's if the \
-             simulator is right; under 1 it fails (|z| beyond {:.1}).",
-            self.p_value * 100.0,
-            self.critical_value
+            "Permutation test across all rows: p = {:.3}. The comparison fails if p < 0.01 (|z| > {:.1}).",
+            self.p_value, self.critical_value
         )
     }
 }
 
-/// One measure of a cell: values, with the index of their cluster.
+/// The values of one statistic in a cell, each with its cluster index.
 struct Column {
     values: Vec<(usize, f64)>,
     mean: f64,
@@ -74,7 +71,7 @@ impl Column {
         Self { values, mean, deviation }
     }
 
-    /// The difference of the means for these labels, in standard errors from all values together.
+    /// Returns the difference in means for these labels, in pooled standard errors.
     fn difference(&self, is_measured: &[bool]) -> f64 {
         let n = self.values.len() as f64;
         let measured = self.values.iter().filter(|v| is_measured[v.0]);
@@ -87,7 +84,7 @@ impl Column {
     }
 }
 
-/// Mean and standard deviation.
+/// Returns the mean and standard deviation.
 pub fn moments(values: impl Iterator<Item = f64> + Clone) -> (f64, f64) {
     let n = values.clone().count() as f64;
     let mean = values.clone().sum::<f64>() / n;

@@ -1,6 +1,6 @@
-//! Statistics of samples in milliseconds.
+//! Summary statistics for samples in milliseconds.
 
-/// The quantile, interpolated linearly between order statistics; NaN without samples.
+/// Returns a linearly interpolated quantile, or NaN if there are no samples.
 pub fn quantile(sorted: &[f64], share: f64) -> f64 {
     let Some(last) = sorted.len().checked_sub(1) else { return f64::NAN };
     let position = share * last as f64;
@@ -9,14 +9,14 @@ pub fn quantile(sorted: &[f64], share: f64) -> f64 {
     sorted[below] + (position - below as f64) * (sorted[above] - sorted[below])
 }
 
-/// The values that are present, ascending.
+/// Returns the `Some` values in ascending order.
 pub fn sorted(values: impl IntoIterator<Item = Option<f64>>) -> Vec<f64> {
     let mut values: Vec<f64> = values.into_iter().flatten().collect();
     values.sort_by(f64::total_cmp);
     values
 }
 
-/// The greatest distance between two empirical distributions (Kolmogorov and Smirnov).
+/// Returns the Kolmogorov-Smirnov distance between two empirical distributions.
 pub fn ks_distance(ours: &[f64], theirs: &[f64]) -> f64 {
     let (mut i, mut j, mut greatest) = (0, 0, 0.0f64);
     while i < ours.len() && j < theirs.len() {
@@ -33,19 +33,19 @@ pub fn ks_distance(ours: &[f64], theirs: &[f64]) -> f64 {
     greatest
 }
 
-/// Mean.
+/// Returns the arithmetic mean.
 pub fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / values.len() as f64
 }
 
-/// Standard deviation of a sample.
+/// Returns the sample standard deviation.
 pub fn deviation(values: &[f64]) -> f64 {
     let mean = mean(values);
     let squares: f64 = values.iter().map(|v| (v - mean) * (v - mean)).sum();
     (squares / (values.len() as f64 - 1.0)).sqrt()
 }
 
-/// When this share of the nodes had it; none: never.
+/// Returns the time to reach the fraction `share` of the nodes, or `None` if it was never reached.
 pub fn quantile_time(times: &[Option<f64>], share: f64) -> Option<f64> {
     let sorted = sorted(times.iter().copied());
     let wanted = (times.len() as f64 * share).ceil() as usize;

@@ -7,28 +7,28 @@ use super::{
     stats,
 };
 
-/// One measured statistic beside its simulation.
+/// A measured statistic and its simulated counterpart.
 #[derive(Clone, Debug)]
 pub struct Row {
     /// The measured case.
     pub case: String,
     /// Name of the statistic.
     pub statistic: String,
-    /// Its measured value.
+    /// The measured value.
     pub measured: f64,
-    /// The 95 % interval of a measured share.
+    /// The 95% CI of a measured proportion.
     pub interval: Option<[f64; 2]>,
-    /// Its mean over the simulated replicates.
+    /// The mean across simulated replicates.
     pub mean: f64,
-    /// Its standard deviation over them.
+    /// The standard deviation across simulated replicates.
     pub deviation: f64,
-    /// How the two are compared.
+    /// How the measured and simulated values are compared.
     pub criterion: Criterion,
 }
 
 impl Row {
-    /// A row whose measured value should be one more draw from the distribution of the replicates'
-    /// values, which are given in their order.
+    /// Creates a row that tests `measured` against the distribution of `draws`, which must be in
+    /// replicate order.
     pub fn from_draws(case: &str, statistic: String, measured: f64, draws: Vec<f64>) -> Self {
         let present: Vec<f64> = draws.iter().copied().filter(|v| !v.is_nan()).collect();
         let (mean, deviation) = (stats::mean(&present), stats::deviation(&present));
@@ -40,18 +40,18 @@ impl Row {
 /// How a measured value is compared with the simulated ones.
 #[derive(Clone, Debug)]
 pub enum Criterion {
-    /// As one more draw from these values, by the permutation test over all such rows.
+    /// Compare with this distribution, using a permutation test across all such rows.
     Distribution(Vec<f64>),
-    /// By its relative difference; the second value is the greatest allowed.
+    /// Compare by relative difference. Contains the difference and the tolerance.
     Relative(f64, f64),
-    /// The values must be the same; whether they are.
+    /// Require equal values. Contains whether they are equal.
     Exact(bool),
     /// Not compared, because the conditions of the measurement are not known exactly.
     None,
 }
 
 impl Criterion {
-    /// Whether the row agrees, as far as can be told without the permutation test.
+    /// Returns whether the row passes, ignoring the permutation test.
     fn holds(&self) -> bool {
         match self {
             Self::Relative(difference, most) => difference.abs() <= *most,
@@ -85,30 +85,32 @@ pub fn judge(rows: &[Row]) -> Judgement {
     permutation_test::judge(&cases)
 }
 
-/// Whether all rows agree.
+/// Returns whether all rows pass.
 pub fn holds(rows: &[Row], judgement: &Judgement) -> bool {
     judgement.holds() && rows.iter().all(|row| row.criterion.holds())
 }
 
-/// The table as Markdown.
+/// Formats the table as Markdown.
 pub fn markdown(rows: &[Row], judgement: &Judgement) -> String {
     let mut text = String::from(
-        "| case | statistic | measured | simulated | s.d. | judged |\n|---|---|---:|---:|---:|---|\n",
+        "| case | statistic | measured | simulated | SD | result |\n|---|---|---:|---:|---:|---|\n",
     );
     let cases = rows.chunk_by(|a, b| a.case == b.case).zip(&judgement.differences);
     for (row, differences) in cases.flat_map(|(rows, d)| rows.iter().map(move |row| (row, d))) {
         let z = differences.get(&row.statistic).copied().unwrap_or_default();
         let verdict = match &row.criterion {
             Criterion::Distribution(_) => format!("z {z:+.2}"),
-            Criterion::Relative(d, most) => format!("{:+.2} % of {:.0} %", d * 100.0, most * 100.0),
+            Criterion::Relative(d, most) => {
+                format!("{:+.2}% (limit {:.0}%)", d * 100.0, most * 100.0)
+            }
             Criterion::Exact(true) => "same".to_owned(),
             Criterion::Exact(false) => "DIFFERENT".to_owned(),
-            Criterion::None => "not judged".to_owned(),
+            Criterion::None => "not compared".to_owned(),
         };
         let flag = if row.criterion.holds() && z.abs() <= judgement.critical_value {
             ""
         } else {
-            " **no**"
+            " **FAIL**"
         };
         let interval = row.interval.map(|ends| ends.map(number));
         let interval =

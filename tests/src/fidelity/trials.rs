@@ -1,5 +1,4 @@
-//! Timed trials: crashes, joins, updates and user events, which were measured one after another in
-//! each cluster.
+//! Timed trials of crashes, joins, updates and user events, run consecutively in each cluster.
 
 use std::fmt::Write as _;
 
@@ -19,22 +18,22 @@ const GOSSIP_LIMIT_MS: f64 = 3000.0;
 /// A case of timed trials.
 #[derive(Clone, Debug)]
 pub struct Case {
-    /// Its name among the measurements.
+    /// The case's ID in the measurement data.
     pub id: &'static str,
     /// Nodes at the start.
     pub nodes: u32,
-    /// Loss per datagram, in percent.
+    /// UDP packet loss, in percent.
     pub loss: u32,
     /// Retransmit multiplier.
     pub retransmit_mult: u32,
-    /// What a trial is.
+    /// The kind of trial.
     pub trial: Trial,
 }
 
-/// What a trial is.
+/// The action that a trial times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trial {
-    /// One of the running nodes crashes, 4 to 6 s after all knew of the last crash.
+    /// A running node crashes, 4s to 6s after all nodes detected the previous crash.
     Crash,
     /// A new node joins through a random one.
     Join,
@@ -48,22 +47,22 @@ pub enum Trial {
 }
 
 impl Trial {
-    /// Whether the trial is one of Serf agents.
+    /// Returns whether the trial uses Serf agents.
     pub fn is_of_agents(self) -> bool {
         matches!(self, Self::AgentCrash | Self::AgentEvent)
     }
 }
 
-/// Measured or simulated trials, by cluster and trial: the columns in milliseconds, none if not
-/// reached.
+/// Measured or simulated times in milliseconds, indexed by cluster, trial and column. `None` means
+/// not reached.
 pub type Trials = Vec<Vec<Vec<Option<f64>>>>;
 
-/// When the measurement begins, in seconds: the nodes have started over 3 s, and the packet rate is
-/// back to its base.
+/// Start of the measurement, in seconds. By then, all nodes have started and the packet rate has
+/// returned to its baseline.
 pub const BEGIN: u32 = 6;
 
-/// The head of a scenario for a measured cluster. The nodes start over three seconds, so that the
-/// first push/pull of each comes 30 to 60 s after its start.
+/// Returns the scenario header for a measured memberlist cluster. The nodes start over 3s, and each
+/// runs its first push/pull sync 30s to 60s after it starts.
 pub fn scenario_head(nodes: u32, config: &str) -> String {
     let every = 3000 / nodes;
     let names = if nodes > 10 { "{group}-0{index}" } else { "{group}-00{index}" };
@@ -76,9 +75,9 @@ pub fn scenario_head(nodes: u32, config: &str) -> String {
     )
 }
 
-/// The same for a cluster of real Serf agents, each a process on loopback. The latency is half of
-/// the round trip that agents of such a cluster estimate (`tests/data/real-serf-16.json`), the
-/// settings are those of the agent, and there are no tags.
+/// Returns the scenario header for a measured cluster of Serf agents on loopback. It uses the
+/// agent's default settings and no tags. The latency is half the round-trip time that real agents
+/// estimated (`tests/data/real-serf-16.json`).
 pub fn agents_scenario_head(nodes: u32) -> String {
     scenario_head(nodes, "")
         .replace("memberlist-lan", "serf-lan")
@@ -159,7 +158,7 @@ impl Case {
         let text = self.scenario(trials);
         match load(Source::new(self.id, &text), &Overrides::default()) {
             Ok(scenario) => scenario.plan,
-            Err(problems) => panic!("the scenario of {} is wrong:\n{problems}\n{text}", self.id),
+            Err(problems) => panic!("invalid scenario for {}:\n{problems}\n{text}", self.id),
         }
     }
 
@@ -172,7 +171,7 @@ impl Case {
         }
     }
 
-    /// Simulates all measured clusters once.
+    /// Simulates each measured cluster once.
     pub fn replicate(&self, plans: &[Plan], number: u64) -> Trials {
         let run = |(cluster, plan): (usize, &Plan)| {
             let seed = number * 1000 + cluster as u64 + 1;
@@ -185,12 +184,12 @@ impl Case {
         plans.iter().enumerate().map(run).collect()
     }
 
-    /// Plans, one per measured cluster.
+    /// Returns one plan per measured cluster.
     pub fn plans(&self, measured: &Trials) -> Vec<Plan> {
         measured.iter().map(|trials| self.plan(trials.len())).collect()
     }
 
-    /// Simulates them `replicate_count` times.
+    /// Simulates each measured cluster `replicate_count` times.
     pub fn replicates(&self, measured: &Trials, replicate_count: u64) -> Vec<Trials> {
         let plans = self.plans(measured);
         (0..replicate_count).into_par_iter().map(|n| self.replicate(&plans, n)).collect()
@@ -225,8 +224,8 @@ impl Case {
             .collect()
     }
 
-    /// The trials of agents, from their logs. The sender of an event counts as the first that gets
-    /// it, as in the measurement.
+    /// Reads trial times from the agents' logs. As in the measurement, an event's sender counts as
+    /// its first recipient.
     fn read_logs(&self, logs: &Logs, trials: usize) -> Vec<Vec<Option<f64>>> {
         let mut running: Vec<usize> = (0..self.nodes as usize).collect();
         let mut read = |i: usize| {
@@ -250,11 +249,12 @@ impl Case {
         (0..trials).map(&mut read).collect()
     }
 
-    /// Names and values of the statistics of these trials, compared with the pooled simulation.
+    /// Returns the named statistics for `trials`, including their distance from the pooled
+    /// simulation.
     pub fn statistics(&self, trials: &Trials, pooled: &[Vec<f64>]) -> Vec<(String, f64)> {
         let mut statistics = Vec::new();
         let all: Vec<&Vec<Option<f64>>> = trials.iter().flatten().collect();
-        // An agent gets its own event first, which means nothing.
+        // Skip the first column: an agent always receives its own event first.
         let skipped = usize::from(self.trial == Trial::AgentEvent);
         for (i, column) in self.columns().iter().enumerate().skip(skipped) {
             let values = stats::sorted(all.iter().map(|t| t[i]));
@@ -265,15 +265,15 @@ impl Case {
         let last = self.columns().len() - 1;
         if matches!(self.trial, Trial::Crash | Trial::AgentCrash) {
             let spread: Vec<f64> = all.iter().filter_map(|t| Some(t[last]? - t[0]?)).collect();
-            statistics.push(("all less first, mean".to_owned(), stats::mean(&spread)));
+            statistics.push(("mean time from first to all".to_owned(), stats::mean(&spread)));
         } else {
             let missing = all.iter().filter(|t| t[last].is_none()).count() as f64;
-            statistics.push(("share not reached".to_owned(), missing / all.len() as f64));
+            statistics.push(("fraction not reached".to_owned(), missing / all.len() as f64));
         }
         statistics
     }
 
-    /// All values of each column over all replicates, ascending.
+    /// Returns each column's values across all replicates, in ascending order.
     pub fn pooled(&self, replicates: &[Trials]) -> Vec<Vec<f64>> {
         (0..self.columns().len())
             .map(|i| stats::sorted(replicates.iter().flatten().flatten().map(|t| t[i])))
@@ -281,8 +281,8 @@ impl Case {
     }
 }
 
-/// When a share of the other nodes, at least one of them, knew an event, in milliseconds from its
-/// curve. The origin of an update is the first in its curve.
+/// Returns the time in milliseconds for an event to reach the fraction `share` of the other nodes
+/// (at least one). An update's origin is the first node in its curve.
 pub fn curve_quantile_time(outcome: &Outcome, curve: &str, event: &str, share: f64) -> Option<f64> {
     let origin = f64::from(u8::from(curve == "dissemination"));
     let curve = outcome.curves.iter().find(|c| c.curve == curve && c.occurrence == event)?;

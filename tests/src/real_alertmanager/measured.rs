@@ -1,4 +1,4 @@
-//! The cases with real Alertmanagers.
+//! Runs the cases on real Alertmanagers.
 
 use std::{
     fs::{self, File},
@@ -23,14 +23,14 @@ use crate::real_programs::{
     loopback::{address, free_block},
 };
 
-/// With a comment of twenty letters.
+/// A silence with a 20-character comment.
 const SILENCE: &str = r#"{
     "matchers": [{"name": "a", "value": "b", "isRegex": false, "isEqual": true}],
     "startsAt": "2020-01-01T00:00:00Z", "endsAt": "2099-01-01T00:00:00Z",
     "createdBy": "x", "comment": "aaaaaaaaaaaaaaaaaaaa"
 }"#;
 
-/// Measures a case. Its cluster has ended when this returns.
+/// Measures a case, and stops its cluster before returning.
 pub fn measure(guard: &Guard, program: &Program, case: &Case) -> io::Result<Found> {
     eprintln!("{} ...", case.name);
     let takes = Duration::from_millis(case.alerts.map_or(0, |alerts| alerts.takes));
@@ -43,7 +43,7 @@ pub fn measure(guard: &Guard, program: &Program, case: &Case) -> io::Result<Foun
     Ok(receiver.found())
 }
 
-/// The peers of a cluster. Their processes end with it.
+/// A cluster's peers. Dropping this value stops their processes.
 struct Peers {
     block: String,
     started: Instant,
@@ -86,7 +86,7 @@ impl Peers {
             })?;
             let known = status.matches("\"address\":").count();
             if known != case.peers || !status.contains("\"status\":\"ready\"") {
-                return Err(io::Error::other(format!("a peer is not ready in time: {status}")));
+                return Err(io::Error::other(format!("timed out waiting for a peer: {status}")));
             }
         }
         Ok(())
@@ -97,23 +97,24 @@ impl Peers {
         thread::sleep(Duration::from_millis(at).saturating_sub(self.started.elapsed()));
     }
 
-    /// Sends a request, such as `GET /path`, to a peer's API and returns the answer's content. A
-    /// refusal is an error.
+    /// Sends a request such as `GET /path` to a peer's API and returns the response body. Fails if
+    /// the request is rejected.
     fn request(&self, peer: usize, request: &str, content: &str) -> io::Result<String> {
         let (mut stream, mut answer) =
             (TcpStream::connect((address(&self.block, peer), API))?, String::new());
-        // In version 1.0 of the protocol an answer ends with its connection.
+        // With HTTP/1.0, the response ends when the connection closes.
         let head = format!("{request} HTTP/1.0\r\nContent-Type: application/json");
         let text = format!("{head}\r\nContent-Length: {}\r\n\r\n{content}", content.len());
         stream.write_all(text.as_bytes())?;
         stream.read_to_string(&mut answer)?;
         match answer.split_once("\r\n\r\n") {
             Some((head, content)) if head.contains(" 200 OK") => Ok(content.to_owned()),
-            _ => Err(io::Error::other(format!("`{request}` is refused: {answer}"))),
+            _ => Err(io::Error::other(format!("`{request}` failed: {answer}"))),
         }
     }
 
-    /// Sets silences at random peers, each when all have the one before or when that is late.
+    /// Creates silences on random peers, each after the previous one has reached all peers or is
+    /// late.
     fn set_silences(&self) -> io::Result<Found> {
         let mut random = Jitter::from_clock();
         let silence = |_| {
@@ -123,8 +124,8 @@ impl Peers {
         (0..SILENCES).map(silence).collect()
     }
 
-    /// Sets a silence at a peer. Returns the milliseconds from its answer to the question that finds
-    /// the silence at the last peer, or none if that is late. How long requests take does not count.
+    /// Creates a silence on a peer. Returns the milliseconds from the response until the request
+    /// that finds it on the last peer, or `None` if it is late. Request latency is excluded.
     fn time_to_all(&self, peer: usize) -> io::Result<Option<f64>> {
         let answer = self.request(peer, "POST /api/v2/silences", SILENCE)?;
         let begin = Instant::now();
@@ -143,10 +144,10 @@ impl Peers {
         Ok(without.is_empty().then_some(time.as_secs_f64() * 1e3))
     }
 
-    /// Lets groups of alerts fire, and waits for their notifications.
+    /// Fires the alert groups and waits for their notifications.
     fn fire(&self, alerts: &Alerts) -> io::Result<()> {
-        // The log of notifications has the label, and its length decides how many entries fit into
-        // a packet.
+        // The label is stored in the notification log, so its length determines how many entries
+        // fit in a packet.
         let digits = alerts.groups.to_string().len();
         for group in 0..alerts.groups {
             self.sleep_until(alerts.from + 1000 * group / alerts.rate);

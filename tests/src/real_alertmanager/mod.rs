@@ -1,6 +1,6 @@
-//! `make real-alertmanager`: real Alertmanagers on loopback, beside the simulation of the same.
+//! `make real-alertmanager`: compares real Alertmanagers on loopback with their simulation.
 //!
-//! The simulation takes its settings from the flags and the `alertmanager.yml` of the real ones.
+//! The simulation imports its settings from the real peers' flags and `alertmanager.yml`.
 
 pub mod case;
 pub mod measured;

@@ -1,4 +1,4 @@
-//! The receiver of notifications, a webhook.
+//! A webhook that receives notifications.
 
 use std::{
     collections::BTreeMap,
@@ -11,19 +11,19 @@ use std::{
 
 use super::case::Found;
 
-/// When the notifications of each group came.
+/// Notification arrival times by alert group.
 type Notifications = Arc<Mutex<BTreeMap<String, Vec<Instant>>>>;
 
-/// A receiver. It listens until this process ends.
+/// A webhook receiver that listens until the process exits.
 #[derive(Debug)]
 pub struct Receiver {
-    /// Its address.
+    /// The listening address.
     pub address: SocketAddr,
     notifications: Notifications,
 }
 
 impl Receiver {
-    /// A receiver that takes so long over each notification.
+    /// Starts a receiver that spends `takes` on each notification.
     pub fn start(takes: Duration) -> io::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let (address, notifications) = (listener.local_addr()?, Notifications::default());
@@ -37,7 +37,8 @@ impl Receiver {
         Ok(Self { address, notifications })
     }
 
-    /// The notifications so far. Processes take some milliseconds, so times are rounded.
+    /// Returns the results so far. Times are rounded to remove a few milliseconds of processing
+    /// noise.
     pub fn found(&self) -> Found {
         let notifications = self.notifications.lock().unwrap_or_else(PoisonError::into_inner);
         let again = |times: &Vec<Instant>| Some((*times.get(1)? - times[0]).as_secs_f64());
@@ -45,7 +46,7 @@ impl Receiver {
     }
 }
 
-/// Takes a notification from a connection and answers.
+/// Reads a notification from a connection and responds.
 fn take(stream: TcpStream, takes: Duration, all: &Notifications) -> io::Result<()> {
     let (mut reader, mut line) = (BufReader::new(stream), String::new());
     // The content is a single line of JSON.

@@ -1,4 +1,4 @@
-//! The same cases, simulated.
+//! Simulates the Alertmanager cases.
 
 use rayon::prelude::*;
 use wavetank::Scenario;
@@ -9,15 +9,15 @@ use super::case::{
     Alerts, Case, Found, GOSSIP_INTERVAL, LATE, PATIENCE, READY, SILENCES, configuration,
 };
 
-/// Which memberlist a version of Alertmanager has. Up to 0.33 a peer that draws whom to gossip to may
-/// find fewer than there are.
+/// Returns the memberlist `compat` value for an Alertmanager version. Up to 0.33, random peer
+/// selection can return fewer peers than are available.
 fn compat(version: &str) -> &'static str {
     let minor = version.split("version 0.").nth(1).and_then(|rest| rest.split('.').next());
     let is_old = minor.and_then(|minor| minor.parse().ok()).is_some_and(|minor: u32| minor < 34);
     if is_old { "0.2" } else { "head" }
 }
 
-/// The case as a scenario, without what the flags say.
+/// Returns the case as a scenario, without the settings from its flags.
 fn scenario(case: &Case, compat: &str) -> String {
     let (mut duration, mut timeline) = (180_000, String::new());
     if let Some(Alerts { from, groups, rate, takes }) = case.alerts {
@@ -47,7 +47,7 @@ timeline:
     )
 }
 
-/// What is found in simulated clusters of a version, with the seeds 1 to `seeds`.
+/// Simulates a case for an Alertmanager version with seeds 1 to `seeds`.
 pub fn runs(case: &Case, version: &str, seeds: u64) -> Result<Vec<Found>, String> {
     let (flags, routes) = (case.flags("127.84.84", 0).join(" "), configuration("127.0.0.1:80"));
     let files = [("flags", &flags), ("alertmanager.yml", &routes)];

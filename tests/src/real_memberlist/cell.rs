@@ -1,22 +1,22 @@
-//! The experiments: clusters with certain settings, and what is done to them.
+//! The memberlist experiments: cluster settings and injected faults.
 
 use serde::{Deserialize, Serialize};
 
-/// What is done to a cluster.
+/// The fault or change that an experiment applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum CellKind {
-    /// Random members crash one after another, each 4 to 6 s after the last crash was known to all.
+    /// Random nodes crash in sequence, each 4s to 6s after all nodes detected the previous crash.
     Crash,
-    /// A random member changes its metadata, every 5 s.
+    /// A random node changes its metadata every 5s.
     Update,
-    /// A random member is killed and started again.
+    /// A random node is killed and restarted.
     Restart,
-    /// Datagrams are lost, and nothing else happens.
+    /// UDP packets are dropped, with no other faults.
     Loss,
-    /// The same members freeze together several times.
+    /// A fixed set of nodes pauses repeatedly.
     Freeze,
-    /// Some members are cut off for a while, at a random time of a minute.
+    /// Some nodes are partitioned for a while, starting at a random time within a minute.
     Cut,
 }
 
@@ -24,11 +24,11 @@ pub enum CellKind {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Cell {
-    /// What is done.
+    /// The kind of experiment.
     pub kind: CellKind,
-    /// Members.
+    /// Number of nodes.
     pub nodes: u32,
-    /// Probability that a datagram is lost.
+    /// Probability that a UDP packet is dropped.
     pub loss: f64,
     /// One-way delay in microseconds.
     pub latency_us: u32,
@@ -42,15 +42,15 @@ pub struct Cell {
     pub disable_tcp_pings: bool,
     /// `RetransmitMult`.
     pub retransmit_mult: u32,
-    /// Members that freeze or are cut off.
+    /// Number of nodes that are paused or partitioned.
     pub picked: u32,
-    /// Duration of the freeze, the cut, or the absence of a restarted member, in seconds.
+    /// Duration of the pause, partition or restart downtime, in seconds.
     pub for_s: f64,
-    /// How long frozen members run between two freezes, in seconds.
+    /// Time between pauses, in seconds.
     pub awake_s: f64,
-    /// Number of crashes, updates, restarts or freezes.
+    /// Number of crashes, updates, restarts or pauses.
     pub times: u32,
-    /// How long the cluster is observed after the last of them, in seconds.
+    /// Observation time after the last event, in seconds.
     pub after_s: f64,
     /// Number of processors. With one, a process empties its socket before it handles the gossip.
     pub processors: u32,
@@ -78,7 +78,7 @@ impl Default for Cell {
     }
 }
 
-/// All cells of the table with their names, each in two sizes.
+/// Returns all named experiments, each in two cluster sizes.
 pub fn all() -> Vec<(String, Cell)> {
     let lan = Cell::default();
     let plain = Cell { suspicion_max_timeout_mult: 1, awareness_max_multiplier: 1, ..lan.clone() };
@@ -93,18 +93,18 @@ pub fn all() -> Vec<(String, Cell)> {
     let restart = Cell { kind: CellKind::Restart, times: 4, after_s: 10.0, ..lan };
     let experiments = [
         ("crash", crash.clone()),
-        ("crash, 10 % loss", Cell { loss: 0.1, ..crash }),
+        ("crash, 10% loss", Cell { loss: 0.1, ..crash }),
         ("update", update.clone()),
-        ("update, sent half as often", Cell { retransmit_mult: 2, ..update }),
-        ("10 % loss, no stream pings", Cell { loss: 0.1, ..loss.clone() }),
-        ("20 % loss, no stream pings", Cell { loss: 0.2, ..loss }),
-        ("a quarter frozen for 8 s, SWIM", freeze.clone()),
-        ("the same on one processor", Cell { processors: 1, ..freeze }),
-        ("the same with Lifeguard", lifeguard),
-        ("a third cut off for 25 s", Cell { for_s: 25.0, ..cut.clone() }),
-        ("a third cut off for 35 s", Cell { for_s: 35.0, ..cut }),
-        ("restart after 3 s", Cell { for_s: 3.0, ..restart.clone() }),
-        ("restart after 20 s", Cell { for_s: 20.0, ..restart }),
+        ("update, RetransmitMult 2", Cell { retransmit_mult: 2, ..update }),
+        ("10% loss, no TCP pings", Cell { loss: 0.1, ..loss.clone() }),
+        ("20% loss, no TCP pings", Cell { loss: 0.2, ..loss }),
+        ("25% paused for 8s, SWIM", freeze.clone()),
+        ("25% paused for 8s, one CPU", Cell { processors: 1, ..freeze }),
+        ("25% paused for 8s, Lifeguard", lifeguard),
+        ("33% partitioned for 25s", Cell { for_s: 25.0, ..cut.clone() }),
+        ("33% partitioned for 35s", Cell { for_s: 35.0, ..cut }),
+        ("restart after 3s", Cell { for_s: 3.0, ..restart.clone() }),
+        ("restart after 20s", Cell { for_s: 20.0, ..restart }),
     ];
     let sized = |(name, cell): &(&str, Cell)| {
         [24, 48].map(|nodes| {

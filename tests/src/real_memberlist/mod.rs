@@ -1,5 +1,5 @@
-//! HashiCorp's memberlist, unmodified, beside its simulation: the same experiments with both, and
-//! one statistical test for all results.
+//! Runs the same experiments on unmodified memberlist and on the simulator, and compares all
+//! results in one statistical test.
 
 pub mod cell;
 pub mod library;

@@ -1,4 +1,4 @@
-//! The same experiments, simulated: a scenario for each cell, and the same measures from its runs.
+//! Simulates the memberlist experiments and computes the same statistics as the Go harness.
 
 use std::fmt::Write as _;
 
@@ -12,7 +12,8 @@ use crate::fidelity::{
     trials::curve_quantile_time,
 };
 
-/// When measuring begins, in seconds: all members have joined, and gossip about that is over.
+/// Start of the measurement, in seconds. By then, all nodes have joined and their gossip has
+/// finished.
 const BEGIN: u32 = 8;
 
 /// A simulated experiment.
@@ -20,20 +21,20 @@ const BEGIN: u32 = 8;
 pub struct Simulated {
     cell: Cell,
     plan: Plan,
-    /// When its counts begin, in seconds.
+    /// Time at which counting starts, in seconds.
     begin: u32,
 }
 
 impl Simulated {
-    /// The scenario of a cell, ready to run.
+    /// Builds the scenario for an experiment.
     pub fn new(cell: &Cell) -> Self {
-        // Measuring begins five seconds after the loss, except where nothing else happens.
+        // The measurement starts 5s after the packet loss, unless loss is the only fault.
         let lossy = cell.loss > 0.0 && cell.kind != CellKind::Loss;
         let begin = BEGIN + if lossy { 5 } else { 0 };
         Self { cell: cell.clone(), plan: plan(&scenario(cell, begin)), begin }
     }
 
-    /// Simulates one cluster and returns its measures.
+    /// Simulates one cluster and returns its statistics.
     pub fn run(&self, seed: u64) -> Measurements {
         let run = run(&self.plan, seed, Time(u64::from(self.begin) * SECOND));
         match self.cell.kind {
@@ -95,7 +96,7 @@ impl Simulated {
         .map(|(name, value)| (name.to_owned(), value))
         .into();
         if self.cell.kind == CellKind::Freeze {
-            // The program with the real library calls frozen members ill.
+            // The Go harness calls paused nodes "ill".
             let dead = |slot: &&Slot| deaths.iter().any(|d| d.subject == **slot);
             found.insert(
                 "ill_dead".to_owned(),
@@ -129,7 +130,7 @@ fn scenario(cell: &Cell, begin: u32) -> String {
                 let _ =
                     writeln!(timeline, "  - {{id: t{i}, {when}, crash: {{nodes: {{pick: 1}}}}}}");
             }
-            // All know a crash within 40 s, except once in thousands.
+            // Nearly every crash is detected by all nodes within 40s.
             46.0 * f64::from(times)
         }
         CellKind::Update => {

@@ -1,9 +1,9 @@
-//! The guard stops real programs: a shell that waits for this process to end.
+//! The guard: a shell that cleans up external processes when this process exits.
 //!
-//! The shell reads a pipe whose other end only this process holds. When the process ends, by
-//! return, panic, Ctrl-C or a signal, the pipe closes. The shell then removes the folder and kills
-//! its process group, to which they all belong. It does the same by itself when a time limit
-//! has passed.
+//! The shell reads from a pipe that only this process can write to. The pipe closes when the
+//! process exits for any reason, including a panic or a signal. The shell then removes the
+//! temporary directory and kills its process group, which contains all the external processes. It
+//! also does this when a time limit expires.
 
 use std::{
     io,
@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-/// The shell ignores the signals of a terminal, so that it can still clean up.
+/// The cleanup script. It ignores terminal signals so that it survives Ctrl-C.
 const SCRIPT: &str = r#"
 trap '' HUP INT QUIT TERM
 end() { rm -rf -- "$1"; kill -KILL 0; }
@@ -21,7 +21,7 @@ read -r _
 end "$1"
 "#;
 
-/// The process group of real programs, and the one folder that they need.
+/// The process group and temporary directory for external processes.
 #[derive(Debug)]
 pub struct Guard {
     shell: Child,
@@ -29,7 +29,7 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// Starts the shell; it ends the group after `limit` at the latest.
+    /// Starts the guard, which kills the process group after at most `limit`.
     pub fn start(limit: Duration) -> io::Result<Self> {
         let folder = std::env::temp_dir().join(format!("wavetank-real-{}", std::process::id()));
         let mut command = Command::new("/bin/sh");
@@ -46,7 +46,7 @@ impl Guard {
         Ok(Self { shell, folder })
     }
 
-    /// A command whose process belongs to the group, with all that it starts.
+    /// Returns a command that runs in the guarded process group, along with its children.
     pub fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
         enter(&mut command, self.shell.id().cast_signed());
@@ -54,13 +54,13 @@ impl Guard {
         command
     }
 
-    /// A folder that is removed in the end.
+    /// Returns the temporary directory, which is removed on exit.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 }
 
-/// Lets the process of a command join a group; 0: a new group of its own.
+/// Sets a command's process group. A `group` of 0 creates a new one.
 fn enter(command: &mut Command, group: i32) {
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(command, group);
@@ -72,7 +72,7 @@ fn enter(command: &mut Command, group: i32) {
 impl Drop for Guard {
     fn drop(&mut self) {
         drop(self.shell.stdin.take());
-        // It kills itself with the group, so its status says nothing.
+        // The shell kills itself along with the group, so its exit status is meaningless.
         let _ = self.shell.wait();
     }
 }

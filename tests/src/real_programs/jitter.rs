@@ -1,17 +1,17 @@
-//! Random delays of a real run, which need not be reproducible.
+//! Non-reproducible random delays for runs with real processes.
 
 /// A random generator for delays.
 #[derive(Debug)]
 pub struct Jitter(u64);
 
 impl Jitter {
-    /// Delays that depend on the time of the call.
+    /// Creates a generator seeded from the clock.
     pub fn from_clock() -> Self {
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
         Self(now.map_or(1, |d| d.as_nanos() as u64 | 1))
     }
 
-    /// Uniform from 0 to `most`.
+    /// Returns a uniformly distributed value from 0 to `most`.
     pub fn up_to(&mut self, most: u64) -> f64 {
         // Steele's SplitMix.
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);

@@ -1,4 +1,4 @@
-//! Loopback addresses for clusters whose members all have the same ports.
+//! Allocates loopback addresses for clusters whose nodes all use the same ports.
 
 use std::{
     net::{TcpListener, UdpSocket},
@@ -8,10 +8,10 @@ use std::{
 
 /// The blocks of addresses: the `n` of `127.84.n`.
 const BLOCKS: Range<u8> = 84..104;
-/// The next one to try. No two clusters of this process get the same.
+/// The next block to try. Each cluster in this process gets its own block.
 static NEXT: AtomicU8 = AtomicU8::new(BLOCKS.start);
 
-/// A block in which so many addresses have the port for gossip and the one for clients free.
+/// Finds a block with `addresses` addresses on which both ports are free.
 pub fn free_block(addresses: usize, gossip: u16, clients: u16) -> Result<String, String> {
     let is_free = |block: &String| {
         (0..addresses).all(|i| {
@@ -25,15 +25,15 @@ pub fn free_block(addresses: usize, gossip: u16, clients: u16) -> Result<String,
     let mut blocks = untried.take_while(|n| BLOCKS.contains(n)).map(|n| format!("127.84.{n}"));
     blocks.find(is_free).ok_or_else(|| {
         format!(
-            "ports {gossip} and {clients} of no block of loopback addresses 127.84.{} to 127.84.{} can be bound; \
-             on systems other than Linux add the addresses to the loopback interface first",
+            "cannot bind ports {gossip} and {clients} in any loopback block from 127.84.{} to 127.84.{}; \
+             on systems other than Linux, add the addresses to the loopback interface first",
             BLOCKS.start,
             BLOCKS.end - 1
         )
     })
 }
 
-/// The address with a number, from 0, in a block.
+/// Returns the address at a zero-based index in a block.
 pub fn address(block: &str, number: usize) -> String {
     format!("{block}.{}", number + 1)
 }

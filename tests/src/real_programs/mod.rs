@@ -1,5 +1,4 @@
-//! What the comparisons with real programs share: their processes end with this one, and all their
-//! addresses are loopback addresses.
+//! Shared helpers for comparisons with real binaries: process cleanup and loopback addresses.
 
 pub mod guard;
 pub mod jitter;
@@ -9,18 +8,18 @@ use std::path::{Path, PathBuf};
 
 use guard::Guard;
 
-/// A real program, and how it names its version.
+/// An external binary and its version.
 #[derive(Clone, Debug)]
 pub struct Program {
-    /// Where it is.
+    /// The path to the binary.
     pub path: PathBuf,
-    /// The first line of what it says of its version.
+    /// The first line of the binary's version output.
     pub version: String,
 }
 
 impl Program {
-    /// The program at a path, or in the path of commands, if it runs and tells its version when it
-    /// gets this argument.
+    /// Runs `path` (searching `PATH` if needed) with `argument` to get its version. Returns `None`
+    /// if that fails.
     pub fn find(guard: &Guard, path: &Path, argument: &str) -> Option<Self> {
         let out = guard.command(path).arg(argument).output().ok()?;
         if !out.status.success() {

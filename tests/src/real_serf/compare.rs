@@ -12,23 +12,23 @@ pub struct Row {
     pub step: &'static str,
     /// Name of the column.
     pub column: &'static str,
-    /// The measured times, in the order of the trials; those not reached are left out.
+    /// The measured times in trial order, excluding trials with no value.
     pub measured: Vec<f64>,
-    /// Number of trials in which it was not reached.
+    /// Number of measured trials with no value.
     pub missing: usize,
-    /// First, fiftieth and ninety-ninth percentile of the simulated times.
+    /// The p1, p50 and p99 of the simulated times.
     pub simulated: [f64; 3],
-    /// Share of the simulated trials in which it was not reached.
+    /// Fraction of simulated trials with no value.
     pub simulated_missing: f64,
-    /// Number of measured times between the first and the ninety-ninth percentile.
+    /// Number of measured times between the simulated p1 and p99.
     pub inside: usize,
     /// Median of the measured times.
     pub median: f64,
-    /// The medians of the simulated runs. The measured median should be one more of these.
+    /// The median of each simulated run. The measured median should fit this distribution.
     pub medians: Vec<f64>,
 }
 
-/// A row for each column of each step.
+/// Returns a row for each column of each step.
 pub fn rows(measured: &Record, simulated: &[Record]) -> Vec<Row> {
     let mut rows = Vec::new();
     for step in STEPS {
@@ -68,7 +68,7 @@ impl Row {
     }
 }
 
-/// The medians as rows of the table of all comparisons.
+/// Converts the medians to rows of the fidelity table.
 pub fn medians(rows: &[Row]) -> Vec<table::Row> {
     let row = |row: &Row| {
         table::Row::from_draws("serf-steps-n16", row.name(), row.median, row.medians.clone())
@@ -76,7 +76,7 @@ pub fn medians(rows: &[Row]) -> Vec<table::Row> {
     rows.iter().map(row).collect()
 }
 
-/// The medians of the recorded steps of sixteen agents.
+/// Returns fidelity rows for the recorded 16-agent measurement.
 pub fn recorded_medians(replicate_count: u64) -> Vec<table::Row> {
     let text = include_str!("../../data/real-serf-16.json");
     let measured: Record = serde_json::from_str(text).expect("the record is valid JSON");
@@ -85,10 +85,10 @@ pub fn recorded_medians(replicate_count: u64) -> Vec<table::Row> {
     medians(&rows(&measured, &runs))
 }
 
-/// The table as Markdown.
+/// Formats the table as Markdown.
 pub fn markdown(rows: &[Row], judgement: &Judgement) -> String {
     let mut text = String::from(
-        "| step | ms until | measured | simulated p1 | p50 | p99 | inside | median |\n\
+        "| step | time to (ms) | measured | simulated p1 | p50 | p99 | inside | median |\n\
          |---|---|---|---:|---:|---:|---:|---|\n",
     );
     for row in rows {
@@ -99,11 +99,11 @@ pub fn markdown(rows: &[Row], judgement: &Judgement) -> String {
         let z = judgement.differences[0].get(&row.name()).copied().unwrap_or_default();
         let [low, middle, high] = row.simulated;
         let never = if row.simulated_missing > 0.0 {
-            format!(" ({:.1} % not reached)", row.simulated_missing * 100.0)
+            format!(" ({:.1}% not reached)", row.simulated_missing * 100.0)
         } else {
             String::new()
         };
-        let flag = if z.abs() <= judgement.critical_value { "" } else { " **no**" };
+        let flag = if z.abs() <= judgement.critical_value { "" } else { " **FAIL**" };
         let _ = writeln!(
             text,
             "| {} | {} | {} | {low:.0} | {middle:.0} | {high:.0}{never} | {} of {} | z {z:+.2}{flag} |",

@@ -1,8 +1,7 @@
-//! Running agents and their log lines, each with the time at which it was read.
+//! Runs Serf agents and timestamps their log lines.
 //!
-//! The agents' own time stamps have a resolution of a second. So a thread per agent reads its
-//! output and takes the time on a monotonic clock; an agent writes each line when the event
-//! happens.
+//! The agents' own timestamps have one-second resolution. Because agents log each event as it
+//! happens, a thread per agent reads the output and records the time on a monotonic clock.
 
 use std::{
     io::{BufRead as _, BufReader, Read},
@@ -20,17 +19,17 @@ use crate::real_programs::{
 
 /// Gossip port of every agent.
 const GOSSIP: u16 = 7946;
-/// Port of every agent's own interface for clients.
+/// RPC port of every agent.
 const RPC: u16 = 7373;
 
-/// A line of an agent or a client.
+/// A line of output from an agent or client.
 #[derive(Clone, Debug)]
 pub struct Line {
-    /// When it was read, since the fleet's start.
+    /// Time from the fleet's start until the line was read.
     pub at: Duration,
-    /// Number of the agent; clients have numbers of their own.
+    /// The agent or client number.
     pub who: usize,
-    /// Its text without time and level.
+    /// The text without its timestamp and log level.
     pub text: String,
 }
 
@@ -60,7 +59,7 @@ impl Lines {
     }
 }
 
-/// Agents of one cluster.
+/// The agents in one cluster.
 #[derive(Debug)]
 pub struct Fleet<'a> {
     guard: &'a Guard,
@@ -74,7 +73,7 @@ pub struct Fleet<'a> {
 }
 
 impl<'a> Fleet<'a> {
-    /// A fleet without running agents. Errors: no block of loopback addresses is free.
+    /// Creates a fleet with no running agents. Fails if no loopback address block is free.
     pub fn new(guard: &'a Guard, program: &'a Program, names: &[String]) -> Result<Self, String> {
         let block = free_block(names.len(), GOSSIP, RPC)?;
         let lines = Lines { all: Mutex::default(), more: Condvar::new(), origin: Instant::now() };
@@ -89,7 +88,7 @@ impl<'a> Fleet<'a> {
         })
     }
 
-    /// Time since the fleet's start.
+    /// Returns the time since the fleet's start.
     pub fn now(&self) -> Duration {
         self.lines.origin.elapsed()
     }
@@ -99,12 +98,12 @@ impl<'a> Fleet<'a> {
         thread::sleep(at.saturating_sub(self.now()));
     }
 
-    /// An agent's name.
+    /// Returns an agent's name.
     pub fn name(&self, who: usize) -> &str {
         &self.names[who]
     }
 
-    /// An agent's address without port.
+    /// Returns an agent's IP address.
     pub fn address(&self, who: usize) -> String {
         address(&self.block, who)
     }
@@ -114,8 +113,8 @@ impl<'a> Fleet<'a> {
         (0..self.agents.len()).filter(|&i| self.agents[i].is_some()).collect()
     }
 
-    /// Starts an agent with LAN settings that answers queries. It joins through the agent `via` at
-    /// once, if there is one.
+    /// Starts an agent with LAN settings and a query handler. If `via` is set, the agent
+    /// immediately joins through that agent.
     pub fn start(&mut self, who: usize, via: Option<usize>) -> Result<(), String> {
         let (ip, name) = (self.address(who), self.names[who].clone());
         let mut command = self.guard.command(&self.program.path);
@@ -128,14 +127,14 @@ impl<'a> Fleet<'a> {
         if let Some(via) = via {
             command.args(["-join", &self.address(via)]);
         }
-        let mut child = command.spawn().map_err(|e| format!("agent {name} did not start: {e}"))?;
+        let mut child = command.spawn().map_err(|e| format!("cannot start agent {name}: {e}"))?;
         let out = child.stdout.take().expect("its output is a pipe");
         Arc::clone(&self.lines).read(who, out);
         self.agents[who] = Some(child);
         Ok(())
     }
 
-    /// Kills an agent (SIGKILL) and returns when.
+    /// Kills an agent with SIGKILL and returns the time.
     pub fn kill(&mut self, who: usize) -> Duration {
         let at = self.now();
         if let Some(mut child) = self.agents[who].take() {
@@ -145,14 +144,14 @@ impl<'a> Fleet<'a> {
         at
     }
 
-    /// Removes an agent that is leaving from the running ones.
+    /// Removes a leaving agent from the list of running agents.
     pub fn forget(&mut self, who: usize) {
         if let Some(mut child) = self.agents[who].take() {
             thread::spawn(move || child.wait());
         }
     }
 
-    /// Starts a client command at an agent; returns the number under which its lines appear.
+    /// Runs a client command against an agent. Returns the client number used for its output lines.
     pub fn client(&mut self, at: usize, command: &str, args: &[&str]) -> Result<usize, String> {
         let rpc = format!("-rpc-addr={}:{RPC}", self.address(at));
         let mut child = self
@@ -163,7 +162,7 @@ impl<'a> Fleet<'a> {
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()
-            .map_err(|e| format!("`serf {command}` did not start: {e}"))?;
+            .map_err(|e| format!("cannot start `serf {command}`: {e}"))?;
         let number = self.next_client;
         self.next_client += 1;
         let out = child.stdout.take().expect("its output is a pipe");
@@ -172,7 +171,8 @@ impl<'a> Fleet<'a> {
         Ok(number)
     }
 
-    /// The first fitting line of an agent or client since a time; waits at most `patience` for it.
+    /// Waits up to `patience` for the first matching line from an agent or client since a given
+    /// time.
     pub fn wait_for_line(
         &self,
         who: usize,
@@ -199,10 +199,10 @@ impl<'a> Fleet<'a> {
         }
     }
 
-    /// When each of these agents first wrote a fitting line, in milliseconds after `begin`.
+    /// Returns the milliseconds from `begin` until each agent first logged a matching line.
     ///
-    /// `begin` is itself the time of a line, which may have been read later than lines that
-    /// followed from it. So lines since `since` count, and those read before `begin` count as 0 ms.
+    /// `begin` is itself the time of a log line, which may have been read after lines that it
+    /// caused. All lines after `since` therefore count, and any read before `begin` count as 0ms.
     pub fn first_times(
         &self,
         agents: &[usize],
@@ -218,7 +218,7 @@ impl<'a> Fleet<'a> {
         agents.iter().map(one).collect()
     }
 
-    /// All lines of one agent or client so far.
+    /// Returns all lines so far from one agent or client.
     pub fn lines_of(&self, who: usize) -> Vec<Line> {
         let lines = self.lines.all.lock().unwrap_or_else(PoisonError::into_inner);
         lines.iter().filter(|l| l.who == who).cloned().collect()

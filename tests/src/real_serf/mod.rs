@@ -1,8 +1,8 @@
-//! `make real-serf`: sixteen real Serf agents on loopback, beside the simulation of the same steps.
+//! `make real-serf`: compares 16 real Serf agents on loopback with a simulation of the same steps.
 //!
-//! Nothing outlives a run: the agents, their handlers and the unpacked package belong to a
+//! The agents, their handlers and the unpacked package belong to a
 //! [`Guard`](crate::real_programs::guard::Guard), which stops and removes them when this process
-//! ends, for whatever reason. All addresses are loopback addresses.
+//! exits for any reason.
 
 pub mod compare;
 pub mod fleet;

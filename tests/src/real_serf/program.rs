@@ -1,22 +1,21 @@
-//! Finds the real program: the one in the path, or Debian's package, unpacked for this run.
+//! Finds `serf` in `PATH`, or unpacks Debian's package for this run.
 //!
-//! The package is unpacked rather than installed. Installing it needs root and starts an agent as a
-//! service on all interfaces.
+//! The package is not installed, because that requires root and starts an agent that listens on all
+//! interfaces.
 
 use std::path::Path;
 
 use crate::real_programs::{Program, guard::Guard};
 
-/// What the user can do if there is no program.
-const REMEDY: &str =
-    "install it (Debian, Ubuntu: `apt-get install serf`) or put a `serf` into the path";
+/// The hint shown when `serf` is not found.
+const REMEDY: &str = "install it (Debian, Ubuntu: `apt-get install serf`) or add `serf` to PATH";
 
-/// Finds `serf` in the path, or unpacks Debian's package into the guard's folder.
+/// Finds `serf` in `PATH`, or unpacks Debian's package into the guard's directory.
 pub fn find(guard: &Guard) -> Result<Program, String> {
     if let Some(program) = Program::find(guard, Path::new("serf"), "version") {
         return Ok(program);
     }
-    eprintln!("no serf in the path; downloading Debian's package, for this run only ...");
+    eprintln!("serf not found in PATH; downloading Debian's package for this run only ...");
     let mut fetched = run(guard, "apt-get", &["download", "-q", "serf"]);
     if fetched.is_err() {
         // The package lists may be missing; only root can download them.
@@ -27,7 +26,7 @@ pub fn find(guard: &Guard) -> Result<Program, String> {
     run(guard, "/bin/sh", &["-c", "dpkg-deb -x serf_*.deb ."])
         .map_err(|e| format!("{e}; {REMEDY}"))?;
     Program::find(guard, &guard.folder().join("usr/bin/serf"), "version")
-        .ok_or_else(|| format!("the package of serf holds no program for this machine; {REMEDY}"))
+        .ok_or_else(|| format!("the serf package has no binary for this machine; {REMEDY}"))
 }
 
 fn run(guard: &Guard, program: &str, args: &[&str]) -> Result<(), String> {
@@ -37,7 +36,7 @@ fn run(guard: &Guard, program: &str, args: &[&str]) -> Result<(), String> {
         .args(args)
         .current_dir(guard.folder())
         .output()
-        .map_err(|e| format!("{said} did not start: {e}"))?;
+        .map_err(|e| format!("cannot start {said}: {e}"))?;
     if out.status.success() {
         return Ok(());
     }

@@ -1,4 +1,4 @@
-//! Measured or simulated times of all steps, and their file.
+//! The measured or simulated times for all steps, and their JSON format.
 
 use std::collections::BTreeMap;
 
@@ -7,23 +7,23 @@ use serde::{Deserialize, Serialize};
 use super::schedule::{STEPS, Step};
 use crate::fidelity::trials::Trials;
 
-/// Trials of one step; one cluster.
+/// The trials of one step in one cluster.
 #[derive(Clone, Debug, Deserialize, Serialize, PartialEq)]
 pub struct Case {
     /// Names of the columns.
     pub columns: Vec<String>,
-    /// Per cluster and trial, in milliseconds; none: not reached.
+    /// Times in milliseconds, indexed by cluster and trial. `None` means not reached.
     pub clusters: Trials,
 }
 
 /// All steps of one run of the real cluster.
 #[derive(Clone, Debug, Default, Deserialize, Serialize, PartialEq)]
 pub struct Record {
-    /// How it was made.
+    /// A description of the measurement setup.
     pub about: String,
     /// One-way delay in microseconds, from the round trips that the agents estimate.
     pub delay_us: u64,
-    /// Median time from an agent's ack to its response, which its handler takes, in microseconds.
+    /// Median handler time (from an agent's ack to its response), in microseconds.
     pub handler_us: u64,
     /// Steps by name.
     pub cases: BTreeMap<String, Case>,
@@ -43,7 +43,7 @@ impl Record {
         case.clusters[0].push(rounded);
     }
 
-    /// The file's text: a line for each trial.
+    /// Serializes the record as JSON with one line per trial.
     pub fn json(&self) -> String {
         let mut text = format!(
             "{{\n  \"about\": {},\n  \"delay_us\": {},\n  \"handler_us\": {},\n  \"cases\": {{\n",
@@ -69,7 +69,7 @@ impl Record {
     }
 }
 
-/// JSON of small values, which cannot fail.
+/// Serializes a simple value as JSON.
 fn quoted<T: Serialize + ?Sized>(value: &T) -> String {
     serde_json::to_string(value).expect("plain values are JSON")
 }

@@ -1,31 +1,30 @@
-//! The schedule of the steps, for the real and the simulated cluster. Times are in milliseconds.
+//! The step schedule shared by the real and simulated clusters. Times are in milliseconds.
 //!
-//! The agents that act are fixed. The random delay of each step leaves only the phases of the
-//! tickers to chance.
+//! Each step uses fixed agents. A random delay before each step randomizes only the ticker phases.
 
-/// Agents.
+/// Number of agents.
 pub const AGENTS: usize = 16;
-/// Agents that start together; the others join one by one.
+/// Number of agents that start together. The others join one at a time.
 pub const INITIAL_AGENTS: usize = 12;
-/// Between the starts of two agents.
+/// Interval between agent starts.
 pub const START_EVERY: u64 = 240;
-/// Greatest random delay of each start.
+/// Maximum random delay before each start.
 pub const START_JITTER: u64 = 200;
 
 /// A step, with its repetitions.
 #[derive(Clone, Copy, Debug)]
 pub struct Step {
-    /// Its name in the table.
+    /// The name shown in the table.
     pub name: &'static str,
     /// Number of repetitions.
     pub times: usize,
-    /// Time of the first one.
+    /// Time of the first repetition.
     pub from: u64,
-    /// Time between two.
+    /// Interval between repetitions.
     pub every: u64,
-    /// Greatest random delay of each.
+    /// Maximum random delay before each repetition.
     pub jitter: u64,
-    /// The measured times, since the beginning of the step.
+    /// The names of the times measured from the start of the step.
     pub columns: &'static [&'static str],
 }
 
@@ -45,7 +44,7 @@ pub const JOIN: Step = Step {
     jitter: 1_000,
     columns: &["t50", "t90", "all"],
 };
-/// The least time that a newcomer runs before it joins.
+/// Minimum time that a new agent runs before it joins.
 pub const ALONE_BEFORE_JOIN: u64 = 1_000;
 
 /// A member sends a user event.
@@ -58,7 +57,7 @@ pub const EVENT: Step = Step {
     columns: &["t50", "t90", "all"],
 };
 
-/// A member asks all, with acks; each answers through a handler.
+/// An agent queries all agents and requests acks. Each responds through a handler.
 pub const QUERY: Step = Step {
     name: "query",
     times: 6,
@@ -67,7 +66,7 @@ pub const QUERY: Step = Step {
     jitter: 400,
     columns: &["heard t50", "heard all", "last ack", "last response"],
 };
-/// Time-out of a query.
+/// The query timeout.
 pub const QUERY_TIMEOUT: u64 = 3_000;
 
 /// A member leaves.
@@ -80,7 +79,7 @@ pub const LEAVE: Step = Step {
     columns: &["intent t50", "intent all", "left all", "returned"],
 };
 
-/// An agent is killed, 2 to 3 s after all knew of the last one.
+/// An agent is killed, 2s to 3s after all agents detected the previous kill.
 pub const KILL: Step = Step {
     name: "kill",
     times: 3,
@@ -89,9 +88,9 @@ pub const KILL: Step = Step {
     jitter: 1_000,
     columns: &["suspect", "first", "t50", "all"],
 };
-/// The least time between all agents knowing of a kill and the next one.
+/// Minimum time from all agents detecting a kill until the next kill.
 pub const KILL_AFTER: u64 = 2_000;
-/// After this time a kill counts as never known to all.
+/// Time limit for all agents to detect a kill.
 pub const KILL_PATIENCE: u64 = 40_000;
 
 /// How long to wait for a log line that usually comes within a second.
@@ -102,8 +101,8 @@ pub const LONG_LOG_TIMEOUT: u64 = 8_000;
 /// All steps in order.
 pub const STEPS: [Step; 5] = [JOIN, EVENT, QUERY, LEAVE, KILL];
 
-/// Name of an agent. All names have the same length, because it decides how many messages fit into
-/// a packet.
+/// Returns an agent's name. All names have the same length, because the length affects how many
+/// messages fit in a packet.
 pub fn name(who: usize) -> String {
     if who == 0 { "first-0".to_owned() } else { format!("node-{:02}", who - 1) }
 }

@@ -1,4 +1,4 @@
-//! The same steps, simulated, with the times read from what the agents would log.
+//! Simulates the steps and reads their times from the reconstructed agent logs.
 
 use std::fmt::Write as _;
 
@@ -20,7 +20,8 @@ use crate::fidelity::{
     stats::quantile_time,
 };
 
-/// The steps as a scenario; one-way delay and a handler's time as measured, in microseconds.
+/// Returns the steps as a scenario, given the measured one-way latency and handler time in
+/// microseconds.
 pub fn scenario(delay_us: u64, handler_us: u64) -> String {
     let mut text = format!(
         "version: 1\nname: real-serf\ncluster:\n  preset: serf-lan\n  compat: \"0.2\"\n  start: empty\n  \
@@ -106,12 +107,12 @@ pub fn scenario(delay_us: u64, handler_us: u64) -> String {
     text
 }
 
-/// Runs of the simulation with the seeds 1 to `run_count`.
+/// Runs the simulation with seeds 1 to `run_count`.
 pub fn runs(delay_us: u64, handler_us: u64, run_count: u64) -> Result<Vec<Record>, String> {
     let text = scenario(delay_us, handler_us);
     let plan = match load(Source::new("real-serf", &text), &Overrides::default()) {
         Ok(scenario) => scenario.plan,
-        Err(problems) => return Err(format!("the scenario is refused:\n{problems}\n{text}")),
+        Err(problems) => return Err(format!("invalid scenario:\n{problems}\n{text}")),
     };
     Ok((1..=run_count).into_par_iter().map(|seed| run(&plan, seed)).collect())
 }

@@ -1,5 +1,4 @@
-//! The steps with the real agents. The time of each is measured from the line with which an agent
-//! logs its beginning.
+//! Runs the steps on real agents. Each step is timed from the log line that marks its start.
 
 use std::time::Duration;
 
@@ -17,9 +16,9 @@ use crate::{
     real_programs::{Program, guard::Guard, jitter::Jitter},
 };
 
-/// How long to wait for what takes less than a second.
+/// Timeout for log lines that usually arrive within a second.
 const SHORT_LOG_TIMEOUT: Duration = Duration::from_millis(schedule::SHORT_LOG_TIMEOUT);
-/// How long to wait for what may take seconds.
+/// Timeout for log lines that can take several seconds.
 const LONG_LOG_TIMEOUT: Duration = Duration::from_millis(schedule::LONG_LOG_TIMEOUT);
 
 /// Performs all steps and returns the measured times, in milliseconds.
@@ -31,7 +30,7 @@ pub fn measure(guard: &Guard, program: &Program) -> Result<Record, String> {
         handlers: Vec::new(),
     };
     let mut record = Record::default();
-    eprintln!("starting {INITIAL_AGENTS} agents on {} and on ...", run.fleet.address(0));
+    eprintln!("starting {INITIAL_AGENTS} agents, beginning at {} ...", run.fleet.address(0));
     for who in 0..INITIAL_AGENTS {
         run.wait_until(START_EVERY * who as u64, START_JITTER);
         run.fleet.start(who, (who > 0).then_some(0))?;
@@ -45,7 +44,7 @@ pub fn measure(guard: &Guard, program: &Program) -> Result<Record, String> {
                 .wait_for_line(who, Duration::ZERO, LONG_LOG_TIMEOUT, |t| t == line)
                 .is_none()
             {
-                return Err(format!("agent {} never heard of {}", name(who), name(other)));
+                return Err(format!("agent {} never discovered {}", name(who), name(other)));
             }
         }
     }
@@ -70,9 +69,9 @@ pub fn measure(guard: &Guard, program: &Program) -> Result<Record, String> {
         run.pause(KILL_AFTER, KILL.jitter);
     }
     record.about = format!(
-        "{AGENTS} agents of serf {} (its own word for its version), as separate processes on loopback addresses, LAN profile, debug log, one \
-         handler that answers queries; times in milliseconds from the begin of each step, as its actor's \
-         log or the kill tells it, to the other agents' log lines, read through pipes on a monotonic clock; \
+        "{AGENTS} serf {} agents (self-reported version) as separate processes on loopback addresses, LAN profile, debug log, one \
+         query handler; times in milliseconds from the start of each step (the acting agent's \
+         log line or the kill) to the other agents' log lines, read through pipes on a monotonic clock; \
          null: not reached",
         program.version
     );
@@ -110,7 +109,7 @@ impl Run<'_> {
         self.fleet.running().into_iter().filter(|&o| o != who).collect()
     }
 
-    /// When the log of an agent says that a step begins.
+    /// Returns the time at which an agent logged the start of a step.
     fn begin(&self, who: usize, since: Duration, line: &str) -> Result<Duration, String> {
         let said = self.fleet.wait_for_line(who, since, SHORT_LOG_TIMEOUT, |t| t.starts_with(line));
         said.map(|l| l.at).ok_or_else(|| format!("agent {} never logged `{line}`", name(who)))

@@ -1,4 +1,4 @@
-//! Random scenarios with an application above memberlist, in which anything may happen.
+//! Unconstrained random scenarios with an application on top of memberlist.
 
 use proptest::{collection::vec, prelude::*, sample::select};
 use wavetank::Scenario;
@@ -10,11 +10,11 @@ use super::random_scenarios::{
 /// An application in a scenario.
 struct Application {
     preset: &'static str,
-    /// Settings; one line is drawn.
+    /// Alternative settings. One is chosen at random.
     settings: &'static [&'static str],
-    /// Entries that every scenario has; they are enough for each metric.
+    /// Events in every scenario. Together they exercise each metric.
     always: &'static [&'static str],
-    /// Entries that may be added, at any time; `WHO` stands for a selector of nodes.
+    /// Optional events that can occur at any time. `WHO` is a placeholder for a selector.
     sometimes: &'static [&'static str],
 }
 
@@ -106,7 +106,8 @@ const APPLICATIONS: [Application; 4] = [
     },
 ];
 
-/// Scenarios with one of the applications, which take turns by `number`. In each something fails.
+/// Returns a strategy for scenarios with at least one fault. `number` cycles through the
+/// applications.
 pub fn application(number: usize) -> impl Strategy<Value = Scenario> {
     let Application { preset, settings, always, sometimes } =
         &APPLICATIONS[number % APPLICATIONS.len()];

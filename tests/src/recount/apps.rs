@@ -1,5 +1,4 @@
-//! Applications above memberlist: how their entries spread, who is notified, and the state of a
-//! ring.
+//! Application metrics: dissemination of entries, notifications and ring state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,12 +25,12 @@ const KINDS: [(&str, [&str; 5], &str); 5] = [
     ),
 ];
 
-/// Number of spreads of a kind that are kept as curves, and how many of each entry in any case.
+/// Maximum number of curves kept per kind, and the minimum kept per timeline event.
 const CURVES: usize = 256;
 const CURVES_OF_ENTRY: usize = 16;
 
-/// The counters of each application. `own` is a program of the user's, of which a scenario says
-/// what it broadcasts and sends.
+/// The counters for each application. `own` is a custom application whose broadcasts and messages
+/// are defined in the scenario.
 const COUNTERS: [(&str, &[&str]); 4] = [
     ("own", &["broadcast.missed", "broadcast.pushpull", "direct.missed"]),
     (
@@ -61,36 +60,36 @@ struct Message {
     version: u64,
     /// The Docker network of a container; only its nodes are expected to learn of it.
     network: Option<u64>,
-    /// A node that gets it later by push/pull has it late.
+    /// End of the gossip phase. A node that receives the entry afterward by push/pull sync is late.
     gossiped_until: u64,
     spread: Spread,
     heard: BTreeSet<String>,
     heard_late: BTreeSet<String>,
 }
 
-/// A group of alerts that somebody has to be notified of.
+/// An alert group that requires a notification.
 #[derive(Debug)]
 struct Alerts {
     event: String,
     silenced: bool,
     /// When the alerts began to fire, or were resolved.
     since: u64,
-    /// Without a notification by then, it counts as missed; absent: none has to come.
+    /// Deadline after which the notification counts as missed, or `None` if none is required.
     due: Option<u64>,
-    /// When the last notification was sent that is no duplicate.
+    /// Time of the last notification that was not a duplicate.
     notified: Option<u64>,
-    /// A duplicate of that one was sent.
+    /// Whether that notification was duplicated.
     twice: bool,
 }
 
-/// A notification that a receiver took.
+/// A notification that a receiver accepted.
 #[derive(Debug)]
 struct Taken {
     sent: u64,
     /// The group of alerts, and whether it fires.
     of: (u64, bool),
     node: String,
-    /// So soon after another one it is a duplicate.
+    /// Window after a notification in which another one counts as a duplicate.
     repeat: u64,
 }
 
@@ -100,7 +99,7 @@ pub struct Apps {
     messages: Vec<Message>,
     /// By group, and whether it fires.
     alerts: BTreeMap<(u64, bool), Alerts>,
-    /// In the order of the answers.
+    /// Accepted notifications, in response order.
     taken: Vec<Taken>,
     /// Instances in the ring whose process is gone.
     gone: BTreeSet<u64>,

@@ -1,10 +1,10 @@
-//! Records that come back to life, refutations, leaves.
+//! Metrics for resurrected members, refutations and leaves.
 
 use std::collections::BTreeSet;
 
 use super::{Line, MetricFamily, Recount, Sample, World, spread::Spread};
 
-/// A refutation that spreads.
+/// A refutation that is still spreading.
 #[derive(Debug)]
 struct Refutation {
     spread: Spread,
@@ -24,12 +24,12 @@ struct Leave {
     is_over: bool,
 }
 
-/// Refutations and leaves that are measured.
+/// The refutations and leaves being measured.
 #[derive(Debug, Default)]
 pub struct Beliefs {
     refutations: Vec<Refutation>,
     leaves: Vec<Leave>,
-    /// Nodes, and members whose records there have died since these members started last.
+    /// Pairs of a node and a member that it has marked dead since the member last started.
     died: BTreeSet<(String, String)>,
 }
 
@@ -68,8 +68,8 @@ impl Beliefs {
         }
     }
 
-    /// Ends the refutations that all live, reachable members know: they hold the new incarnation or
-    /// have no record.
+    /// Completes refutations that have reached all live, reachable nodes. A node counts if it has
+    /// the new incarnation or no entry for the member.
     fn refuted(&mut self, world: &World, recount: &mut Recount) {
         self.refutations.retain_mut(|refutation| {
             let Refutation { spread, incarnation } = refutation;
@@ -161,14 +161,14 @@ impl MetricFamily for Beliefs {
     }
 }
 
-/// An observer no longer refuses a member whose name it holds at another address.
+/// Ends a name conflict: the observer no longer rejects the member's new address.
 fn end_clash(at: &str, about: &str, recount: &mut Recount, now: u64) {
     recount
         .incidents
         .remove_observer(at, now, |of, member| (of, member) == ("name_conflicts", about));
 }
 
-/// An observer no longer holds a leaver failed.
+/// Records that an observer no longer lists a departed member as failed.
 fn believes_again(at: &str, about: &str, recount: &mut Recount, now: u64) {
     recount
         .incidents

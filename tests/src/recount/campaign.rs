@@ -1,4 +1,4 @@
-//! Random scenarios whose metrics are computed twice: by the run, and again from its trace.
+//! Runs random scenarios and computes their metrics twice: in the simulator and from the trace.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,13 +23,13 @@ use super::{
     recount,
 };
 
-/// Greatest number of scenarios in a list.
+/// Maximum number of scenarios to list.
 const LISTED: usize = 8;
 
 /// A series of random scenarios whose metrics are computed twice.
 #[derive(Clone, Copy, Debug)]
 pub struct Campaign {
-    /// Number of scenarios in which something fails.
+    /// Number of scenarios with faults to run.
     pub scenarios: u64,
     /// Seed for the random scenarios.
     pub seed: u64,
@@ -40,7 +40,7 @@ pub struct Campaign {
 pub struct ScenarioResult {
     /// The differences between outcome and trace, by metric.
     pub differs: BTreeMap<&'static str, String>,
-    /// Whether a process was stopped, frozen or slowed down, or a datagram was lost.
+    /// Whether a process was stopped, paused or slowed down, or a UDP packet was lost.
     pub harmed: bool,
     /// Metrics above zero.
     pub above_zero: BTreeSet<&'static str>,
@@ -49,31 +49,31 @@ pub struct ScenarioResult {
 /// The result for all scenarios.
 #[derive(Clone, Debug, Default)]
 pub struct Verdict {
-    /// Number of scenarios in which something failed, and of others.
+    /// Number of scenarios with and without faults.
     harmed: u64,
     unharmed: u64,
-    /// By metric: the number of scenarios with failures in which it is above zero.
+    /// Number of scenarios with faults in which each metric is nonzero.
     above_zero: BTreeMap<&'static str, u64>,
-    /// By metric, and the option of `recount` that runs one of the scenarios: those in which outcome
-    /// and trace differ, and the first difference.
+    /// The mismatching scenarios and their first difference, keyed by metric and by the `recount`
+    /// option that reproduces them.
     differs: BTreeMap<(&'static str, &'static str), (Vec<u64>, String)>,
 }
 
 impl Campaign {
-    /// The scenario of a number.
+    /// Generates the scenario with this number.
     ///
     /// # Panics
     ///
-    /// If the strategies make no scenario.
+    /// Panics if the strategy fails to generate a scenario.
     pub fn scenario(&self, number: u64) -> Scenario {
         self.draw(number, &random_scenario())
     }
 
-    /// The scenario of a number with an application above memberlist.
+    /// Generates the application scenario with this number.
     ///
     /// # Panics
     ///
-    /// If the strategies make no scenario.
+    /// Panics if the strategy fails to generate a scenario.
     pub fn application(&self, number: u64) -> Scenario {
         self.draw(number, &application(number as usize))
     }
@@ -87,8 +87,8 @@ impl Campaign {
         scenarios.new_tree(&mut runner).expect("a scenario").current()
     }
 
-    /// Runs scenarios until something has failed in the wanted number of them, then a quarter as
-    /// many with an application.
+    /// Runs scenarios until the requested number have had a fault, then a quarter as many
+    /// application scenarios.
     pub fn run(&self) -> Verdict {
         let mut verdict = Verdict::default();
         let mut next = 0;
@@ -103,14 +103,14 @@ impl Campaign {
     }
 }
 
-/// Runs a scenario. Returns the metrics by its trace, its outcome, and the trace.
+/// Runs a scenario. Returns the recomputed metrics, the outcome and the trace.
 ///
 /// # Panics
 ///
-/// When it is no scenario.
+/// Panics if the scenario is invalid.
 pub fn count_twice(scenario: &Scenario) -> (Recount, Outcome, String) {
     let plan = scenario.check().unwrap_or_else(|why| panic!("{why}\n{}", scenario.text())).plan;
-    // All kinds of lines but those that no metric needs.
+    // Trace only the line kinds that some metric needs.
     let unused = [LineKind::Timer, LineKind::Delivered];
     let kinds =
         LineKind::ALL.map(|(kind, ..)| kind).into_iter().filter(|kind| !unused.contains(kind));
@@ -172,12 +172,12 @@ impl Verdict {
         }
     }
 
-    /// Whether outcome and trace agree in all scenarios.
+    /// Returns whether the outcome and trace agree in all scenarios.
     pub fn is_good(&self) -> bool {
         self.differs.is_empty()
     }
 
-    /// Metrics of the catalogue that are above zero in fewer scenarios than this.
+    /// Returns the metrics that are nonzero in fewer than `least` scenarios.
     pub fn rarer_than(&self, least: u64) -> Vec<&'static str> {
         let many = |name| self.above_zero.get(name).copied().unwrap_or_default();
         METRICS.iter().map(|metric| metric.name).filter(|name| many(*name) < least).collect()
@@ -204,15 +204,15 @@ impl fmt::Display for ScenarioResult {
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { harmed, unharmed, above_zero, differs } = self;
-        writeln!(f, "{harmed} scenarios in which something fails, and {unharmed} others")?;
-        writeln!(f, "in how many of them each metric is above zero:")?;
+        writeln!(f, "{harmed} scenarios with faults, {unharmed} without")?;
+        writeln!(f, "scenarios with faults in which each metric is nonzero:")?;
         for (metric, many) in above_zero {
             writeln!(f, "{many:>6}  {metric}")?;
         }
         for ((metric, option), (numbers, how)) in differs {
             let many = numbers.len();
             let first = &numbers[..many.min(LISTED)];
-            writeln!(f, "\n{metric} differs in {many}, as in {option} {first:?}: {how}")?;
+            writeln!(f, "\n{metric} differs in {many} (reproduce with {option} {first:?}): {how}")?;
         }
         if differs.is_empty() { writeln!(f, "\nall metrics agree") } else { Ok(()) }
     }

@@ -1,19 +1,19 @@
-//! Crashes and how they are detected; changes and how they spread.
+//! Failure detection and dissemination metrics.
 
 use std::collections::BTreeSet;
 
 use super::{Line, MetricFamily, Node, Recount, World, spread::Spread};
 
-/// What others are expected to learn about a node.
+/// A change to a node that other nodes are expected to learn about.
 #[derive(Clone, Debug)]
 enum NodeChange {
-    /// It has crashed.
+    /// The node crashed.
     Crash,
-    /// It announces other metadata, at this incarnation.
+    /// The node announced new metadata at this incarnation.
     Update(u64),
-    /// It has started at this address.
+    /// The node started at this address.
     Start(String),
-    /// It leaves.
+    /// The node is leaving.
     Leave,
 }
 
@@ -22,7 +22,7 @@ enum NodeChange {
 struct Change {
     kind: NodeChange,
     spread: Spread,
-    /// For a crash: after how long any node suspected the victim, and held it dead.
+    /// Time from a crash until the node was first suspected, and first marked dead.
     suspected: Option<u64>,
     died: Option<u64>,
     /// Whether no node had a record of the victim.
@@ -58,7 +58,7 @@ impl Change {
     /// Records which nodes know it by now.
     fn update(&mut self, world: &World) {
         let now = world.now;
-        // Those who crash at the same time detect nothing.
+        // Nodes that crash simultaneously cannot detect each other.
         self.unknown |= now == self.spread.began && world.running().count() == 0;
         let known: BTreeSet<String> = self
             .spread
@@ -118,7 +118,7 @@ pub struct Changes {
     open: Vec<Change>,
     /// The node that has just started, and the occurrence that started it.
     started: Option<(String, Line)>,
-    /// The same of nodes of which it is not told yet whom their new settings cut them from.
+    /// Started nodes whose reachability under their new settings is not yet in the trace.
     moved: Vec<(String, Line)>,
 }
 

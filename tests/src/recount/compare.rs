@@ -1,4 +1,4 @@
-//! Where a trace and an outcome disagree.
+//! Finds differences between a trace and an outcome.
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
@@ -9,16 +9,15 @@ use wavetank_sim_core::{
 
 use super::{Curve, Recount, Sample, incidents::Incident};
 
-/// Sums in another order may differ by this much, relatively.
+/// Relative tolerance for floating-point summation order.
 const ROUNDING: f64 = 1e-9;
 
-/// The differences between the outcome of a run and its trace: a text for each metric where they
-/// disagree.
+/// Returns a description of each metric on which a run's outcome and trace disagree.
 pub fn differences(recount: &Recount, outcome: &Outcome) -> BTreeMap<&'static str, String> {
     let mut all = BTreeMap::new();
     if recount.exposure != outcome.exposure {
         let text =
-            format!("{} by the trace, {} in the outcome", recount.exposure, outcome.exposure);
+            format!("{} in the trace, {} in the outcome", recount.exposure, outcome.exposure);
         all.insert("exposure", text);
     }
     samples(recount, outcome, &mut all);
@@ -56,7 +55,7 @@ fn samples(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
             } else {
                 let _ = write!(
                     all.entry(sample.metric).or_default(),
-                    "\n    only by the {whose}: {} {} at {:?}, event {:?}, observer {:?}",
+                    "\n    only in the {whose}: {} {} at {:?}, event {:?}, observer {:?}",
                     sample.subject,
                     sample.value.map_or("never".to_owned(), |value| value.to_string()),
                     sample.time,
@@ -73,12 +72,12 @@ fn counters(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
     for counter in &outcome.counters {
         let mine = left.remove(counter.metric);
         if mine != Some(counter.count) {
-            let text = format!("{mine:?} by the trace, {} in the outcome", counter.count);
+            let text = format!("{mine:?} in the trace, {} in the outcome", counter.count);
             all.insert(counter.metric, text);
         }
     }
     for (metric, count) in left {
-        all.insert(metric, format!("{count} by the trace, not in the outcome"));
+        all.insert(metric, format!("{count} in the trace, not in the outcome"));
     }
 }
 
@@ -98,7 +97,7 @@ fn gauges(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
                     && approx_eq(most, gauge.max));
         if !same {
             let text = format!(
-                "{} levels, sum {sum}, {least} to {most} by the trace; {} levels, sum {}, {} to {} in the outcome",
+                "{} levels, sum {sum}, {least} to {most} in the trace; {} levels, sum {}, {} to {} in the outcome",
                 levels.len(),
                 gauge.count,
                 gauge.sum,
@@ -109,7 +108,7 @@ fn gauges(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
         }
     }
     for (metric, levels) in left.into_iter().filter(|(_, levels)| !levels.is_empty()) {
-        all.insert(metric, format!("{} levels by the trace, none in the outcome", levels.len()));
+        all.insert(metric, format!("{} levels in the trace, none in the outcome", levels.len()));
     }
 }
 
@@ -127,7 +126,7 @@ fn steps(points: &[(u64, f64)]) -> Vec<(u64, f64)> {
 
 fn curves(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
     let mut left: Vec<&Curve> = recount.curves.iter().collect();
-    // The first look at the records ends the first bin.
+    // The first sample of the member lists ends the first bin.
     let records = outcome.curves.iter().find(|curve| curve.curve == "alive");
     let bin = records.and_then(|curve| curve.points.first()).map_or(0, |point| point.0);
     for theirs in &outcome.curves {
@@ -152,19 +151,19 @@ fn curves(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
             left.swap_remove(i);
         } else {
             let (event, of) = (&theirs.occurrence, theirs.members);
-            let text = format!("\n    only a curve of the outcome: {event} of {of}: {points:?}");
+            let text = format!("\n    curve only in the outcome: {event} of {of}: {points:?}");
             all.entry(name).or_default().push_str(&text);
         }
     }
     for Curve { name, event, members: of, points, .. } in left {
-        let text = format!("\n    only a curve by the trace: {event} of {of}: {:?}", steps(points));
+        let text = format!("\n    curve only in the trace: {event} of {of}: {:?}", steps(points));
         all.entry(name).or_default().push_str(&text);
     }
 }
 
-/// The difference between a curve of the whole cluster and the trace, if any. A point stands for
-/// the time since the point before it, without the time of the point itself; one of a rate for the
-/// bin after it.
+/// Returns the difference between a cluster-wide curve and the trace, if any. A point covers the
+/// interval from the previous point up to but excluding its own time. For rates, it covers the
+/// following bin.
 fn time_series(recount: &Recount, curve: &outcome::Curve, bin: u64) -> Option<String> {
     let name = curve.curve;
     let levels = recount.series.get(name).map_or(&[][..], Vec::as_slice);
@@ -189,7 +188,7 @@ fn time_series(recount: &Recount, curve: &outcome::Curve, bin: u64) -> Option<St
         };
         if !approx_eq(mine, theirs) {
             return Some(format!(
-                "the curve at {until} is {mine} by the trace, {theirs} in the outcome"
+                "the curve at {until} is {mine} in the trace, {theirs} in the outcome"
             ));
         }
         from = until;
@@ -212,12 +211,12 @@ fn incidents(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
         if let Some(i) = left.iter().position(|mine| *mine == theirs) {
             left.swap_remove(i);
         } else {
-            let text = format!("\n    only an incident of the outcome: {theirs:?}");
+            let text = format!("\n    incident only in the outcome: {theirs:?}");
             all.entry(theirs.metric).or_default().push_str(&text);
         }
     }
     for mine in left {
-        let text = format!("\n    only an incident by the trace: {mine:?}");
+        let text = format!("\n    incident only in the trace: {mine:?}");
         all.entry(mine.metric).or_default().push_str(&text);
     }
 }

@@ -1,12 +1,13 @@
-//! Counters that need one line at a time: probes, messages, datagrams, streams, and events of Serf.
+//! Counters derived from single trace lines: probes, messages, UDP packets, TCP connections and
+//! Serf events.
 
 use super::{Line, MetricFamily, Recount, World};
 
-/// Counts lines.
+/// The family of single-line counters.
 #[derive(Debug, Default)]
 pub struct Counts;
 
-/// All these counters. They are set to 0 at first, so that none is absent.
+/// All counters in this family. They start at 0 so that none is missing.
 const ALL: [&str; 30] = [
     "suspicions",
     "refutations",
@@ -33,14 +34,14 @@ const ALL: [&str; 30] = [
     "memberlist.tcp.connect",
     "memberlist.tcp.accept",
     "streams.failed",
-    // The rest is reported where there is Serf.
+    // The remaining counters are reported only with Serf.
     "queue.pruned",
     "serf.events",
     "serf.queries",
     "serf.handler.user",
     "serf.handler.query",
 ];
-/// Number of counters that clusters without Serf have: the first ones.
+/// Number of leading counters that also apply without Serf.
 const WITHOUT_SERF: usize = 25;
 
 impl MetricFamily for Counts {

@@ -1,5 +1,5 @@
-//! Containers in DNS: which nodes resolve one that is gone or out of reach, and which cannot
-//! resolve one that is there.
+//! Container DNS metrics: stale records for stopped or unreachable containers, and missing records
+//! for running ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ struct Container {
     dns: BTreeMap<String, bool>,
 }
 
-/// All containers by number.
+/// All containers, keyed by number.
 #[derive(Debug, Default)]
 pub struct Endpoints(BTreeMap<u64, Container>);
 

@@ -1,4 +1,4 @@
-//! User events of the timeline: which nodes get them, and how.
+//! Delivery metrics for user events in the timeline.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ pub struct Events {
     open: Vec<(Event, Spread)>,
     /// The events that the process on each node has received.
     heard: BTreeSet<(String, Event)>,
-    /// Those of them that came first by push/pull.
+    /// The events that first arrived by push/pull sync.
     by_push_pull: BTreeSet<(String, Event)>,
 }
 

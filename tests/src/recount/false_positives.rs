@@ -1,4 +1,5 @@
-//! False deaths: which nodes declared a running member dead, and whether a cut explains it.
+//! False-positive metrics: which nodes declared a running member dead, and whether a partition
+//! explains it.
 
 use std::collections::BTreeMap;
 
@@ -11,13 +12,12 @@ type Pair = (String, String);
 const FALSE: &str = "false_positives.episodes";
 const STALE: &str = "stale_deaths.records";
 
-/// What decides whether a death is false.
+/// The state needed to classify false positives.
 #[derive(Debug, Default)]
 pub struct FalsePositives {
-    /// When two nodes were cut from each other: from, and until if it has ended.
+    /// The start and optional end of each partition between two nodes.
     cuts: BTreeMap<Pair, Vec<(u64, Option<u64>)>>,
-    /// Members and incarnations that were accused by a node that could reach the member, and when
-    /// last.
+    /// The last time that each member and incarnation was suspected by a node that could reach it.
     accused: BTreeMap<(String, u64), u64>,
     /// When a node began to suspect a member last.
     suspected: BTreeMap<(String, String), u64>,
@@ -28,8 +28,8 @@ pub struct FalsePositives {
 }
 
 impl FalsePositives {
-    /// Whether a cut between two nodes since `since` could have made a probe fail; a cut shorter
-    /// than the probe time-out cannot.
+    /// Returns whether a partition between two nodes after `since` could have failed a probe. A
+    /// partition shorter than the probe timeout cannot.
     fn explains_failed_probe(
         &self,
         world: &World,
@@ -45,8 +45,8 @@ impl FalsePositives {
         })
     }
 
-    /// Whether a cut explains a death: it still holds, or it held for half of the time since the
-    /// suspicion began.
+    /// Returns whether a partition explains a death: it is still active, or it covered half the
+    /// time since the suspicion began.
     fn explains_death(&self, world: &World, observer: &str, subject: &str, since: u64) -> bool {
         let cuts = self.cuts.get(&(observer.to_owned(), subject.to_owned()));
         let within = |(from, until): &(u64, Option<u64>)| {
@@ -56,7 +56,7 @@ impl FalsePositives {
         world.is_cut(observer, subject) || lasted > 0 && lasted >= (world.now - since).div_ceil(2)
     }
 
-    /// Records which nodes are cut from each other now.
+    /// Records which nodes are currently partitioned from each other.
     fn update_cuts(&mut self, world: &World) {
         let all: Vec<&String> = world.nodes.keys().collect();
         for a in &all {
@@ -84,7 +84,7 @@ impl FalsePositives {
         let since = if was_suspect { self.suspected[&key] } else { line.time };
         let declarer = (line.text("by").to_owned(), member.clone());
         let declared_since = self.declared.get(&declarer).copied().unwrap_or(line.time);
-        // An accusation of the process before counts for suspicions of that time.
+        // A suspicion of the previous process applies to suspicions from that period.
         let accused = self.accused.get(&(member.clone(), line.number("incarnation")));
         let accused =
             accused.is_some_and(|at| *at >= node.started || declared_since <= node.started);

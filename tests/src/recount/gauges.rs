@@ -1,27 +1,27 @@
-//! Gauges of nodes: load, health and queues, over the time that each node ran.
+//! Per-node gauges for bandwidth, health score and queue length, measured over each node's uptime.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Line, MetricFamily, Recount, World};
 
-/// What one node sent, and its levels, over all its processes.
+/// One node's traffic and gauge values across restarts.
 #[derive(Debug, Default)]
 struct NodeGauges {
-    /// How long it ran.
+    /// Total uptime.
     ran: u64,
     packets: u64,
-    /// Bytes by traffic.
+    /// Bytes sent, by traffic type.
     bytes: BTreeMap<&'static str, u64>,
     /// Bytes to nodes with another `zone` label.
     other_zone_bytes: u64,
     health: u64,
     /// Integral of the health score over time.
     health_integral: u128,
-    /// By queue: present length, greatest length, and integral of the length over time.
+    /// Each queue's current length, maximum length and length integrated over time.
     queues: BTreeMap<&'static str, (u64, u64, u128)>,
 }
 
-/// All nodes.
+/// The gauges for all nodes.
 #[derive(Debug, Default)]
 pub struct Gauges {
     nodes: BTreeMap<String, NodeGauges>,

@@ -1,33 +1,32 @@
-//! Incidents: which observers hold something wrong about which member, since when, and for how
-//! long.
+//! Incidents: periods in which observers have incorrect information about a member.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{World, spread::Spread};
 
-/// An incident that has ended, or went on until the run ended.
+/// An incident that ended or lasted until the end of the run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Incident {
-    /// The counter that counts it.
+    /// The counter that includes this incident.
     pub metric: &'static str,
-    /// The occurrence of the timeline that it belongs to, if any.
+    /// The related timeline event occurrence, if any.
     pub event: String,
-    /// The member that it is about.
+    /// The affected member.
     pub subject: String,
-    /// When it began.
+    /// The start time, in nanoseconds.
     pub from: u64,
-    /// When the last observer gave up the wrong belief.
+    /// Time at which the last observer corrected its view.
     pub until: Option<u64>,
-    /// Sum over the observers of how long each held it.
+    /// Total duration across all observers, in nanoseconds.
     pub held: u64,
-    /// The observers, by the names that they had when it began.
+    /// The observers' names at the start of the incident.
     pub observers: BTreeSet<String>,
 }
 
 /// A metric and a member.
 type Key = (&'static str, String);
 
-/// The observers that hold it now, and since when.
+/// The currently affected observers and their start times.
 type Holding = BTreeMap<String, u64>;
 
 /// All incidents of a run.
@@ -40,7 +39,7 @@ pub struct Incidents {
 }
 
 impl Incidents {
-    /// An observer holds it from now on. Returns whether an incident begins.
+    /// Adds an affected observer. Returns whether this starts a new incident.
     pub fn add_observer(
         &mut self,
         metric: &'static str,
@@ -61,7 +60,7 @@ impl Incidents {
         begins
     }
 
-    /// An observer gives up the wrong beliefs for which `fits` returns true.
+    /// Removes an observer from the incidents for which `fits` returns true.
     pub fn remove_observer(
         &mut self,
         observer: &str,
@@ -82,7 +81,7 @@ impl Incidents {
         self.open.retain(|_, (_, holding)| !holding.is_empty());
     }
 
-    /// From now on these observers hold it, and no others.
+    /// Replaces the set of affected observers.
     pub fn hold(
         &mut self,
         metric: &'static str,
@@ -100,12 +99,12 @@ impl Incidents {
         }
     }
 
-    /// All incidents.
+    /// Iterates mutably over all incidents.
     pub fn all_mut(&mut self) -> impl Iterator<Item = &mut Incident> {
         self.ended.iter_mut().chain(self.open.values_mut().map(|(incident, _)| incident))
     }
 
-    /// Ends the incident of a member at all observers.
+    /// Ends a member's incident for all observers.
     pub fn close(&mut self, metric: &'static str, member: &str, now: u64) {
         if let Some((_, holding)) = self.open.get(&(metric, member.to_owned())) {
             for observer in holding.keys().cloned().collect::<Vec<_>>() {
@@ -131,17 +130,17 @@ impl Incidents {
         }
     }
 
-    /// Ends all incidents with the run.
+    /// Closes all incidents at the end of the run.
     pub fn end(&mut self, world: &World) {
         for ((metric, member), (mut incident, holding)) in std::mem::take(&mut self.open) {
-            // Only a member that runs and does not leave is stuck.
+            // Only a running member that is not leaving can be stuck.
             let there = world.running().any(|(_, node)| node.name == member && !node.called_leave);
             if metric != "stuck_leaving" || there {
                 incident.held += holding.values().map(|since| world.now - since).sum::<u64>();
                 self.ended.push(incident);
             }
         }
-        // Only an observer that holds it to the end counts.
+        // Count only observers that are still affected at the end.
         self.ended
             .retain(|incident| incident.metric != "stuck_leaving" || incident.until.is_none());
         for incident in &mut self.ended {

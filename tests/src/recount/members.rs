@@ -1,13 +1,13 @@
-//! How Serf nodes hold members, and the results of key operations.
+//! Metrics for Serf member status and key operations.
 
 use std::collections::BTreeMap;
 
 use super::{Line, MetricFamily, Recount, World};
 
-/// Failures that go on, and key operations.
+/// Ongoing member failures and key operations.
 #[derive(Debug, Default)]
 pub struct Members {
-    /// Members that any node holds failed, and whether one has flapped.
+    /// Members that any node lists as failed, and whether each has flapped.
     failures: BTreeMap<String, bool>,
     /// Number of key operations that have not succeeded everywhere.
     keys: u64,
@@ -31,7 +31,7 @@ const ALL: [&str; 14] = [
 ];
 
 impl Members {
-    /// Ends the failures of members that nobody holds failed any more.
+    /// Ends the failures of members that no node lists as failed anymore.
     fn end_failures(&mut self, world: &World) {
         let held = |member: &str| {
             world
@@ -92,7 +92,7 @@ impl MetricFamily for Members {
             },
             ("script", "rotate-key") => self.keys += line.list("nodes").len() as u64,
             ("serf", "keys done") => {
-                // Its last step has succeeded at every member.
+                // The operation's last step succeeded on every member.
                 let all = line.number("responses") >= line.number("members");
                 if line.number("left") == 0 && line.number("errors") == 0 && all {
                     self.keys -= 1;

@@ -1,12 +1,12 @@
-//! All metrics of a run, computed again from its trace alone.
+//! Recomputes all metrics of a run from its trace.
 //!
-//! This code follows `docs/metrics.md` and `docs/trace.md` and shares nothing with the simulator's
-//! own metrics, so the two agree only if both do what the documents say. It is made for small
-//! clusters and not for speed: each family of metrics is a file that reads the history line by
+//! This code follows `docs/metrics.md` and `docs/trace.md` and shares no code with the simulator's
+//! metrics, so the two agree only if both match the documentation. It is intended for small
+//! clusters and is not optimized. Each metric family has its own file and reads the trace line by
 //! line.
 //!
-//! [`World`] knows which nodes run, what they believe, and between which of them datagrams pass. A
-//! `MetricFamily` gets the lines after the world has applied them, and adds its metrics to the
+//! [`World`] tracks which nodes are running, their views and their connectivity. Each
+//! `MetricFamily` receives a line after the world has applied it, and adds its metrics to the
 //! [`Recount`].
 
 mod application_scenarios;
@@ -37,33 +37,33 @@ pub use world::{Node, Record, World};
 
 use std::collections::BTreeMap;
 
-/// A sample of a metric that is made of single measurements, such as detection times.
+/// One sample of a metric, such as a detection time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Sample {
-    /// The metric.
+    /// The metric name.
     pub metric: &'static str,
-    /// When it began.
+    /// The start time, in nanoseconds.
     pub time: u64,
-    /// The node that it is about.
+    /// The node that the sample is about.
     pub subject: String,
-    /// The node that observed it.
+    /// The observing node.
     pub observer: String,
-    /// The occurrence of the timeline, as reports name it.
+    /// The timeline event occurrence, as named in reports.
     pub event: String,
-    /// How long it took; absent: it never happened.
+    /// The duration in nanoseconds, or `None` if it never happened.
     pub value: Option<u64>,
 }
 
-/// A curve of an event, or of the whole cluster over time.
+/// A time series for one event or for the whole cluster.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Curve {
-    /// Which curve.
+    /// The curve name.
     pub name: &'static str,
-    /// The occurrence of the timeline; empty: none.
+    /// The timeline event occurrence, or empty if there is none.
     pub event: String,
-    /// The member that it is about; empty for curves of the whole cluster.
+    /// The member that the curve is about, or empty for cluster-wide curves.
     pub subject: String,
-    /// When it began.
+    /// The start time, in nanoseconds.
     pub began: u64,
     /// Number of nodes that the curve can reach; 0 for curves of the whole cluster.
     pub members: u64,
@@ -71,7 +71,7 @@ pub struct Curve {
     pub points: Vec<(u64, f64)>,
 }
 
-/// The metrics of a trace.
+/// The metrics computed from a trace.
 #[derive(Clone, Debug, Default)]
 pub struct Recount {
     /// Single measurements, such as detection times.
@@ -80,15 +80,15 @@ pub struct Recount {
     pub counters: BTreeMap<&'static str, u64>,
     /// Gauges: a level for each node, sample or pair, and its weight in the mean.
     pub gauges: BTreeMap<&'static str, Vec<(f64, f64)>>,
-    /// Curves that the outcome has point by point.
+    /// Curves that must match the outcome point by point.
     pub curves: Vec<Curve>,
-    /// Levels of the whole cluster at each change: time, and the level from then on.
+    /// Cluster-wide values, as pairs of a time and the new value.
     pub series: BTreeMap<&'static str, Vec<(u64, f64)>>,
-    /// Bytes sent, by traffic: time and number of bytes.
+    /// Bytes sent by traffic type, as pairs of a time and a byte count.
     pub loads: BTreeMap<&'static str, Vec<(u64, u64)>>,
     /// Incidents.
     pub incidents: incidents::Incidents,
-    /// Sum of the times that the nodes ran.
+    /// Total uptime of all nodes, in nanoseconds.
     pub exposure: u128,
 }
 
@@ -98,27 +98,27 @@ impl Recount {
     }
 }
 
-/// Metrics that are computed together. Lines of traffic go only to the first two families, and not
-/// to the world.
+/// Metrics that are computed together. Traffic lines go only to the first two families and bypass
+/// the world.
 trait MetricFamily {
-    /// Time advances to `time`; until then the world was as it is.
+    /// Advances to `time`. The world is unchanged until then.
     fn advance_to(&mut self, _world: &World, _time: u64, _recount: &mut Recount) {}
 
-    /// A line was read. The world has applied it, unless it is about traffic.
+    /// Handles a line. The world has already applied it, unless it is a traffic line.
     fn line(&mut self, world: &World, line: &Line, recount: &mut Recount);
 
-    /// The run is over.
+    /// Handles the end of the run.
     fn end(&mut self, _world: &World, _recount: &mut Recount) {}
 }
 
-/// The first two families are those that count datagrams and streams.
+/// Number of leading families that count UDP and TCP traffic.
 const TRAFFIC_FAMILIES: usize = 2;
 
-/// Computes the metrics of a whole trace.
+/// Computes the metrics for a complete trace.
 ///
 /// # Panics
 ///
-/// If the text is no trace.
+/// Panics if the text is not a valid trace.
 pub fn recount(trace: &str) -> Recount {
     let mut world = World::default();
     let mut recount = Recount::default();

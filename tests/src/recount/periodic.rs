@@ -1,4 +1,4 @@
-//! What is sampled once a second at all Serf nodes: Lamport clocks, queues and coordinates.
+//! Metrics sampled once per second on all Serf nodes: Lamport clocks, queues and coordinates.
 
 use std::collections::BTreeMap;
 
@@ -32,12 +32,11 @@ pub struct PeriodicSamples {
     next: u64,
     clocks: BTreeMap<String, [u64; 3]>,
     coordinates: BTreeMap<String, Coordinate>,
-    /// For each sample, the differences between the greatest and the least clock.
+    /// The difference between the maximum and minimum of each clock, per sample.
     skews: Vec<[u64; 3]>,
     /// Relative errors of the estimated round trips in the last sample, ascending.
     errors: Vec<f64>,
-    /// Lengths of Serf's queues, by queue and node, and the greatest length of each queue since the
-    /// last sample.
+    /// Serf queue lengths by queue and node, and each queue's maximum since the last sample.
     queues: BTreeMap<(String, String), u64>,
     max_depths: BTreeMap<String, u64>,
     /// The curves of the samples.
@@ -100,8 +99,8 @@ impl MetricFamily for PeriodicSamples {
 
     fn line(&mut self, world: &World, line: &Line, recount: &mut Recount) {
         let slot = line.slot().to_owned();
-        // The first sample, at time 0, comes after the lines that describe the cluster, and before
-        // what the timeline does then and before the first nodes of a joining cluster start.
+        // The sample at time 0 follows the lines that describe the cluster. It precedes timeline
+        // events at time 0 and the first starts in a joining cluster.
         let joins = world.start == "joining" && line.is("process", "started");
         if self.next == 0 && (line.kind() == "script" || joins) {
             self.advance_to(world, 0, recount);

@@ -1,4 +1,4 @@
-//! Queries of the timeline: which nodes get them, and which answers come back.
+//! Delivery and response metrics for queries in the timeline.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,8 @@ use super::{Curve, Line, MetricFamily, Node, Recount, Sample, World, line::names
 struct Answers {
     /// The nodes that are expected to answer.
     expected: BTreeSet<String>,
-    /// After how long the first answer of a node reached the asker, if that was in time.
+    /// Time until each node's first reply reached the querying node, if it arrived before the
+    /// timeout.
     in_time: BTreeMap<String, u64>,
     /// The nodes whose answer came too late.
     late: BTreeSet<String>,
@@ -25,9 +26,9 @@ struct Query {
     asker: String,
     /// Lamport time and number.
     key: (u64, u64),
-    /// Whether its time-out has not passed yet.
+    /// Whether the query has not timed out yet.
     is_open: bool,
-    /// Whether the process that asked still runs.
+    /// Whether the querying process is still running.
     asker_runs: bool,
     heard: BTreeSet<String>,
     spread: Spread,
@@ -36,7 +37,7 @@ struct Query {
     responses: Answers,
 }
 
-/// All queries of the timeline.
+/// All queries in the timeline.
 #[derive(Debug, Default)]
 pub struct Queries {
     all: Vec<Query>,

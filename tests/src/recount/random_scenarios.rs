@@ -1,15 +1,15 @@
-//! Random scenarios in which anything may happen, and something always fails.
+//! Unconstrained random scenarios with at least one fault.
 //!
-//! The scenarios of `wavetank::strategies` promise that all faults end in time. These promise
-//! nothing: entries repeat and overlap, cuts last to the end, links lose everything, clusters start
-//! empty. They are for checks that hold for every run.
+//! Unlike `wavetank::strategies`, these do not guarantee that faults end in time. Events can repeat
+//! and overlap, partitions can last until the end, links can drop everything and clusters can start
+//! empty. Use them for properties that must be true of every run.
 
 use proptest::{collection::vec, prelude::*, sample::select};
 use wavetank::Scenario;
 
 /// Simulated time, in milliseconds.
 pub(super) const DURATION: u32 = 75_000;
-/// Latest time of an entry, in milliseconds.
+/// Latest time of an event, in milliseconds.
 pub(super) const LATEST: u32 = 60_000;
 
 /// Latest time of the failure that every scenario has, in milliseconds.
@@ -33,10 +33,10 @@ pub(super) const ANY_NODES: [&str; 10] = [
     "all",
 ];
 
-/// Verbs that make something fail in any cluster.
+/// Actions that cause a fault in any cluster.
 pub(super) const FAILURES: [&str; 5] = ["crash", "host", "restart", "pause", "loss"];
 
-/// All verbs for any cluster.
+/// Actions that apply to any cluster.
 pub(super) const VERBS: [&str; 23] = [
     "crash",
     "host",
@@ -63,7 +63,7 @@ pub(super) const VERBS: [&str; 23] = [
     "block",
 ];
 
-/// Verbs for clusters with Serf.
+/// Actions that require Serf.
 const SERF_VERBS: [&str; 12] = [
     "user-event",
     "user-event",
@@ -79,7 +79,7 @@ const SERF_VERBS: [&str; 12] = [
     "rotate-key",
 ];
 
-/// Random draws for the details of an entry.
+/// Random draws for an event's parameters.
 #[derive(Clone, Debug)]
 struct Draws {
     at: u32,
@@ -94,8 +94,8 @@ struct Draws {
     how: (u32, u32),
 }
 
-/// Scenarios with any verbs in any order, in clusters of 4 to 13 nodes with or without Serf, on
-/// good and bad links, with one seed. In each something fails.
+/// Returns a strategy for single-seed scenarios with arbitrary actions and at least one fault.
+/// Clusters have 4 to 13 nodes, with or without Serf, on reliable or unreliable links.
 pub fn random_scenario() -> impl Strategy<Value = Scenario> {
     prop_oneof![2 => Just(true), 1 => Just(false)].prop_flat_map(|serf| {
         let verbs =
@@ -196,14 +196,14 @@ pub(super) fn network() -> impl Strategy<Value = String> {
     })
 }
 
-/// An entry with one of these verbs, on some of these nodes, before `latest`.
+/// Generates an event with one of these actions and selectors, before `latest`.
 pub(super) fn entry(
     verbs: Vec<&'static str>,
     whom: &'static [&'static str],
     latest: u32,
 ) -> impl Strategy<Value = (u32, String)> {
     let who = move || select(whom);
-    // Round times let entries happen at the same time.
+    // Rounded times make simultaneous events likely.
     let at = prop_oneof![2 => 0..latest, 1 => (0..latest / 5000).prop_map(|n| n * 5000)];
     let lasts = prop_oneof![3 => 1_000_u32..20_000, 1 => 50_u32..1_000];
     let how = (0_u32..=3, 0_u32..=5);
@@ -215,7 +215,7 @@ pub(super) fn entry(
     )
 }
 
-/// Writes an entry as in a scenario file.
+/// Formats an event in scenario syntax.
 fn write(verb: &str, draws: &Draws) -> String {
     let Draws { at, lasts, who, whom, n, flips, how } = draws;
     let (n, lasts) = (*n, *lasts);

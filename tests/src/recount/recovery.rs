@@ -1,4 +1,4 @@
-//! How long recovery takes: convergence, healed cuts, members that are taken back.
+//! Recovery metrics: convergence time, partition healing and member rejoins.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,21 +6,21 @@ use super::{Line, MetricFamily, Node, Record, Recount, Sample, World};
 
 type Pair = (String, String);
 
-/// A cut that has ended.
+/// A partition that has ended.
 #[derive(Debug, Default)]
 struct Heal {
     event: String,
     began: u64,
-    /// Pairs that were cut and where the first does not hold the second alive yet.
+    /// Previously partitioned pairs in which the first node does not yet see the second as alive.
     pairs: BTreeSet<Pair>,
     /// Whether any pair is left to be measured.
     has_pairs: bool,
-    /// Whether the last pairs were cut from each other again before they had healed.
+    /// Whether the remaining pairs were partitioned again before they healed.
     is_cut_again: bool,
     value: Option<u64>,
 }
 
-/// A member that is reachable again for nodes that hold it failed.
+/// A member that is reachable again from nodes that list it as failed.
 #[derive(Debug)]
 struct Reappearance {
     event: String,
@@ -28,24 +28,24 @@ struct Reappearance {
     subject: String,
 }
 
-/// What is being measured.
+/// The recovery measurements in progress.
 #[derive(Debug, Default)]
 pub struct Recovery {
-    /// When the timeline changed the cluster last, and after how long all member lists were true.
+    /// Time of the last timeline change, and the time to converge after it.
     changed: u64,
     converged: Option<u64>,
     /// Whether something has changed at the present time.
     moved: bool,
-    /// The pairs of nodes that are cut from each other.
+    /// The pairs of nodes that are partitioned from each other.
     cuts: BTreeSet<Pair>,
-    /// The condition that has ended at the present time, or the change of settings, with the cuts
-    /// before that.
+    /// The fault that just ended or the settings change that just applied, with the pairs that were
+    /// partitioned before it.
     ended: Option<(u64, String, BTreeSet<Pair>)>,
     heals: Vec<Heal>,
     reachable: BTreeMap<String, Reappearance>,
 }
 
-/// What the timeline lets Serf and applications pass on, which changes no member list.
+/// Actions that send Serf or application messages without changing any member list.
 const MESSAGES: [&str; 13] = [
     "user-event",
     "query",
@@ -68,7 +68,7 @@ fn changes_cluster(line: &Line) -> bool {
     !MESSAGES.contains(&line.what()) && !receiver_ends
 }
 
-/// The pairs of nodes that are cut from each other, in both orders.
+/// Returns the partitioned pairs of nodes, in both orders.
 fn cuts(world: &World) -> BTreeSet<Pair> {
     let all = || world.nodes.keys();
     let pairs = all().flat_map(|a| all().map(move |b| (a, b)));
@@ -76,8 +76,8 @@ fn cuts(world: &World) -> BTreeSet<Pair> {
     cut.map(|(a, b)| (a.clone(), b.clone())).collect()
 }
 
-/// Whether the member lists of all nodes are true; with `behind_cuts` also if some of these nodes
-/// are cut from each other.
+/// Returns whether all member lists are correct. With `behind_cuts`, this can be true during a
+/// partition.
 fn all_true(world: &World, behind_cuts: bool) -> bool {
     let there: Vec<(&String, &Node)> =
         world.running().filter(|(_, node)| !node.called_leave).collect();
@@ -112,7 +112,7 @@ impl Recovery {
         }
     }
 
-    /// Begins to measure a member that nodes hold failed and can reach again.
+    /// Starts measuring a member that is reachable again from nodes that list it as failed.
     fn reached_again(&mut self, world: &World, event: &str, slot: &str, before: &BTreeSet<Pair>) {
         let subject = world.node(slot).name.clone();
         let failed = |node: &Node| node.statuses.get(&subject).is_some_and(|s| s == "failed");
@@ -129,7 +129,7 @@ impl Recovery {
         }
     }
 
-    /// A node holds a member alive again that it held failed.
+    /// Records that a node sees a previously failed member as alive again.
     fn taken_back(&mut self, line: &Line, recount: &mut Recount) {
         self.reachable.retain(|_, back| {
             if back.subject == line.text("about") {
@@ -146,8 +146,8 @@ impl Recovery {
         });
     }
 
-    /// Ends the measurement of members that have stopped, are cut off again, or are forgotten
-    /// everywhere.
+    /// Stops measuring members that have stopped, are partitioned again or were removed from all
+    /// views.
     fn given_up(&mut self, world: &World, cuts_changed: bool) {
         self.reachable.retain(|slot, back| {
             let runs = world.node(slot).runs;
@@ -204,7 +204,7 @@ impl MetricFamily for Recovery {
         if line.kind() != "state" {
             self.cuts = cuts(world);
         }
-        // What has changed the cuts, if that was the end of a condition or new settings.
+        // The cause of the connectivity change, if it was the end of a fault or a settings change.
         let ended = self.ended.take_if(|ended| cuts_changed && ended.0 == line.time);
         let event = ended.as_ref().map(|ended| ended.1.clone()).unwrap_or_default();
         if let Some((began, event, old)) = ended {
@@ -224,7 +224,8 @@ impl MetricFamily for Recovery {
                 world.running().map(|(slot, _)| slot.clone()).collect()
             };
             for slot in slots {
-                // To nodes that hold it failed, a process that did not run was as good as cut off.
+                // For nodes that list it as failed, a stopped process is equivalent to a
+                // partitioned one.
                 let away = world.nodes.keys().map(|other| (slot.clone(), other.clone())).collect();
                 let before = if starts { &away } else { &before };
                 self.reached_again(world, &event, &slot, before);

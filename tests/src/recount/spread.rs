@@ -1,28 +1,27 @@
-//! How something spreads: which nodes have it, and since when. Changes, crashes, events and queries
-//! are measured by it.
+//! Tracks which nodes have received a change, crash notice, event or query, and when.
 
 use std::collections::BTreeMap;
 
 use super::{Curve, Node, Recount, Sample, World};
 
-/// Something that spreads from a node to the live, reachable members.
+/// An update spreading from one node to all live, reachable nodes.
 #[derive(Clone, Debug)]
 pub struct Spread {
-    /// The occurrence of the timeline.
+    /// The timeline event occurrence.
     pub event: String,
-    /// The origin, by the scenario's name.
+    /// The origin's name in the scenario.
     pub origin: String,
-    /// Its name at the beginning.
+    /// The origin's member name at the start.
     pub subject: String,
-    /// When it began.
+    /// The start time, in nanoseconds.
     pub began: u64,
-    /// The nodes that are expected to get it, with the time after which they did.
+    /// The expected recipients, and the time that the update took to reach each.
     reached: BTreeMap<String, Option<u64>>,
 }
 
 impl Spread {
-    /// Begins now at a node. The others that run, are not cut from it and fit are expected to get
-    /// it.
+    /// Starts tracking at a node. The expected recipients are the other running, reachable nodes
+    /// that match the filter.
     pub fn begin(
         world: &World,
         event: &str,
@@ -45,7 +44,7 @@ impl Spread {
         }
     }
 
-    /// Records which nodes have it by now.
+    /// Records which nodes have received the update by `now`.
     pub fn update(&mut self, now: u64, has: impl Fn(&str) -> bool) {
         for (slot, reached) in &mut self.reached {
             if reached.is_none() && has(slot) {
@@ -54,27 +53,27 @@ impl Spread {
         }
     }
 
-    /// A node has stopped and is no longer expected to get it.
+    /// Removes a stopped node from the expected recipients.
     pub fn exclude(&mut self, slot: &str) {
         self.reached.remove(slot);
     }
 
-    /// Whether all nodes that are expected to get it have it.
+    /// Returns whether all expected recipients have the update.
     pub fn is_complete(&self) -> bool {
         self.reached.values().all(Option::is_some)
     }
 
-    /// Number of nodes that are expected to get it.
+    /// Returns the number of expected recipients.
     pub fn expected(&self) -> usize {
         self.reached.len()
     }
 
-    /// These nodes, with the time after which they got it.
+    /// Returns the expected recipients, and the time that the update took to reach each.
     pub fn reached(&self) -> &BTreeMap<String, Option<u64>> {
         &self.reached
     }
 
-    /// Number of these nodes that do not have it.
+    /// Returns the number of expected recipients that do not have the update.
     pub fn missed(&self) -> u64 {
         self.reached.values().filter(|reached| reached.is_none()).count() as u64
     }
@@ -85,12 +84,12 @@ impl Spread {
         times
     }
 
-    /// After how long the last node got it, if all did.
+    /// Returns the time to reach the last recipient, or `None` if any was missed.
     pub fn last(&self) -> Option<u64> {
         if self.is_complete() { self.times().last().copied() } else { None }
     }
 
-    /// Adds a sample for each share of the nodes.
+    /// Adds a sample for each fraction of nodes reached.
     pub fn add_share_samples(&self, metrics: [&'static str; 5], recount: &mut Recount) {
         if self.expected() == 0 {
             return;
@@ -103,7 +102,7 @@ impl Spread {
         }
     }
 
-    /// A sample of this spread.
+    /// Creates a sample for this update.
     pub fn sample(&self, metric: &'static str, value: Option<u64>) -> Sample {
         Sample {
             metric,
@@ -115,7 +114,7 @@ impl Spread {
         }
     }
 
-    /// The number of nodes that have it over time; `first` of them from the beginning.
+    /// Returns the number of nodes reached over time, starting at `first`.
     pub fn curve(&self, name: &'static str, first: u64) -> Curve {
         let mut points = vec![(0, first as f64)];
         for (i, time) in self.times().into_iter().enumerate() {

@@ -1,10 +1,10 @@
-//! The levels of the whole cluster over time: records by status, queue lengths, health scores.
+//! Cluster-wide time series: member list entries by state, queue lengths and health scores.
 
 use std::collections::BTreeMap;
 
 use super::{Line, MetricFamily, Record, Recount, World};
 
-/// The present levels of each node.
+/// The current values for each node.
 #[derive(Debug, Default)]
 pub struct TimeSeries {
     /// By node: the length of memberlist's queue, and the health score.

@@ -1,5 +1,4 @@
-//! The state of the world: which nodes run, what they believe, between which of them datagrams
-//! pass.
+//! The cluster state reconstructed from a trace: running nodes, their views and their connectivity.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,128 +6,129 @@ use serde_json::Value;
 
 use super::line::{Line, names};
 
-/// What a node holds about a member.
+/// An entry in a node's member list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Record {
     /// `alive`, `suspect`, `dead` or `left`.
     pub status: String,
-    /// At which incarnation.
+    /// The member's incarnation.
     pub incarnation: u64,
     /// Address of the member.
     pub address: String,
-    /// Number of its metadata.
+    /// The ID of the member's metadata.
     pub metadata: u64,
 }
 
 impl Record {
-    /// Whether the member is held dead or left.
+    /// Returns whether the member is marked dead or left.
     pub fn is_dead_or_left(&self) -> bool {
         self.status == "dead" || self.status == "left"
     }
 
-    /// Whether the member is held alive, and not suspect.
+    /// Returns whether the member is marked alive (not suspect).
     pub fn is_alive(&self) -> bool {
         self.status == "alive"
     }
 }
 
-/// A node of the scenario, and the process on it.
+/// A node in the scenario and its process.
 #[derive(Clone, Debug, Default)]
 pub struct Node {
     /// The name of the process.
     pub name: String,
-    /// Whether it runs.
+    /// Whether the process is running.
     pub runs: bool,
-    /// When its process started.
+    /// The process's start time, in nanoseconds.
     pub started: u64,
-    /// Whether it has called leave.
+    /// Whether the process has started to leave.
     pub called_leave: bool,
-    /// Its probe time-out, in nanoseconds. Shorter cuts cannot make its probes fail.
+    /// The probe timeout, in nanoseconds. Shorter partitions cannot fail this node's probes.
     pub probe_timeout: u64,
-    /// Whether it runs Serf.
+    /// Whether the node runs Serf.
     pub has_serf: bool,
-    /// Its address.
+    /// The node's address.
     pub address: String,
-    /// Number of its metadata.
+    /// The ID of the node's metadata.
     pub metadata: u64,
-    /// Its tags.
+    /// The node's Serf tags.
     pub tags: BTreeMap<String, String>,
-    /// The scenario's labels.
+    /// The node's labels in the scenario.
     pub labels: BTreeMap<String, String>,
-    /// Its faults.
+    /// The node's active faults.
     pub faults: BTreeSet<String>,
-    /// Its beliefs about members.
+    /// The node's member list.
     pub records: BTreeMap<String, Record>,
-    /// The status of members at its Serf.
+    /// Each member's status in the node's Serf layer.
     pub statuses: BTreeMap<String, String>,
-    /// The Docker networks that it is in.
+    /// The Docker networks that the node has joined.
     pub networks: BTreeSet<u64>,
 }
 
-/// The state of the world at a time.
+/// The cluster state at one point in time.
 #[derive(Clone, Debug, Default)]
 pub struct World {
-    /// The time.
+    /// The current time, in nanoseconds.
     pub now: u64,
     /// Whether the run has ended.
     pub has_ended: bool,
-    /// When the run ends.
+    /// The run's duration, in nanoseconds.
     pub duration: u64,
     /// How the cluster starts.
     pub start: String,
     /// Whether some node of the scenario runs Serf.
     pub has_serf: bool,
-    /// The other application above memberlist; empty: none.
+    /// The application on top of memberlist other than Serf, or empty if there is none.
     pub application: String,
-    /// Nodes by the scenario's names.
+    /// The nodes, keyed by their scenario names.
     pub nodes: BTreeMap<String, Node>,
     /// The node that each name belongs to.
     names: BTreeMap<String, String>,
     /// The names of all processes that started, by node and time.
     started: BTreeMap<(String, u64), String>,
-    /// Pairs of nodes that cannot exchange datagrams directly.
+    /// Pairs of nodes that cannot exchange UDP packets directly.
     apart: BTreeSet<(String, String)>,
     /// Expected round trips, in nanoseconds.
     pub round_trips: BTreeMap<(String, String), u64>,
-    /// Whether the last new settings change who is cut from whom, which is told after the restarts.
+    /// Whether the last settings change affects connectivity. The trace reports the new
+    /// connectivity after the restarts.
     pub changes_cuts: bool,
-    /// What the timeline has done at the present time.
+    /// The timeline events at the current time.
     script: Vec<Line>,
 }
 
 impl World {
-    /// A node by the scenario's name.
+    /// Returns the node with this scenario name.
     ///
     /// # Panics
     ///
-    /// When nothing was ever told of it.
+    /// Panics if the trace has not mentioned the node.
     pub fn node(&self, slot: &str) -> &Node {
-        self.nodes.get(slot).unwrap_or_else(|| panic!("nothing was told of {slot}"))
+        self.nodes.get(slot).unwrap_or_else(|| panic!("{slot} is not in the trace"))
     }
 
-    /// Nodes that run, with the scenario's names.
+    /// Returns the running nodes and their scenario names.
     pub fn running(&self) -> impl Iterator<Item = (&String, &Node)> {
         self.nodes.iter().filter(|(_, node)| node.runs)
     }
 
-    /// The name that a node's process had at a time.
+    /// Returns the name that a node's process had at `time`.
     pub fn name_at(&self, slot: &str, time: u64) -> String {
         let until = (slot.to_owned(), 0)..=(slot.to_owned(), time);
         let last = self.started.range(until).next_back();
         last.map_or_else(|| slot.to_owned(), |(_, name)| name.clone())
     }
 
-    /// The record of a node about a member, if the node runs and has one.
+    /// Returns a node's entry for a member, if the node is running and has one.
     pub fn record(&self, slot: &str, member: &str) -> Option<&Record> {
         self.nodes.get(slot).filter(|node| node.runs)?.records.get(member)
     }
 
-    /// The node that a name belongs to: the first that had it, or that has lent it.
+    /// Returns the node that owns a member name: the first to use it, or the one that lent it.
     pub fn owner(&self, member: &str) -> Option<&str> {
         self.names.get(member).map(String::as_str)
     }
 
-    /// The node that a record means: of those with that name, the one at its address.
+    /// Returns the node that an entry refers to, matching both its name and its address.
     pub fn subject(&self, slot: &str, member: &str) -> Option<&str> {
         let record = self.nodes.get(slot)?.records.get(member);
         let is_meant = |node: &Node| {
@@ -139,7 +139,8 @@ impl World {
         bearer.or_else(|| self.owner(member))
     }
 
-    /// Whether a process runs under the name of a member, but at another address than a node holds.
+    /// Returns whether a process uses a member's name at a different address than the one in this
+    /// node's view.
     pub fn has_rival(&self, slot: &str, member: &str) -> bool {
         let held = self.nodes.get(slot).and_then(|node| node.records.get(member));
         let is_rival = |node: &Node| {
@@ -148,20 +149,20 @@ impl World {
         self.running().any(|(_, node)| is_rival(node))
     }
 
-    /// Whether two nodes exchange datagrams directly.
+    /// Returns whether two nodes can exchange UDP packets directly.
     pub fn can_exchange(&self, a: &str, b: &str) -> bool {
         !self.apart.contains(&(a.to_owned(), b.to_owned()))
     }
 
-    /// Whether two nodes are cut from each other: neither directly nor through a third running
-    /// node.
+    /// Returns whether two nodes are partitioned: they cannot communicate directly or through a
+    /// third running node.
     pub fn is_cut(&self, a: &str, b: &str) -> bool {
         let through =
             |c: &String| c != a && c != b && self.can_exchange(a, c) && self.can_exchange(c, b);
         !self.can_exchange(a, b) && !self.running().any(|(c, _)| through(c))
     }
 
-    /// The last occurrence of the timeline that did one of these things to a node at the present
+    /// Returns the last timeline event that applied one of these actions to a node at the current
     /// time.
     pub fn entry(&self, slot: &str, verbs: &[&str]) -> Option<&Line> {
         let did = |line: &&Line| {
@@ -214,7 +215,7 @@ impl World {
                 let owner = if lent { line.text("name_of") } else { line.slot() };
                 self.names.entry(name.clone()).or_insert_with(|| owner.to_owned());
                 self.started.insert((line.slot().to_owned(), line.time), name.clone());
-                // Only a freeze ends with its process.
+                // A pause is the only fault that ends with its process.
                 let faults = std::mem::take(&mut node.faults);
                 *node = Node { name, runs: true, started: line.time, faults, ..Node::default() };
             }
@@ -253,7 +254,7 @@ impl World {
         }
     }
 
-    /// Lets these nodes know each other.
+    /// Adds these nodes to each other's views.
     fn acquaint(&mut self, all: &[String]) {
         let known: Vec<(String, Record)> = all
             .iter()

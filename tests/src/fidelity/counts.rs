@@ -449,7 +449,7 @@ pub fn range_rows(
         let clusters = replicates.first().map_or(0, |cuts| cuts.len());
         Row::from_draws(case, format!("{name}, {which} of {clusters}"), measured, ends)
     };
-    [row("least", least, f64::min), row("greatest", greatest, f64::max)]
+    [row("min", least, f64::min), row("max", greatest, f64::max)]
 }
 
 fn partitions(replicate_count: u64, wanted: &impl Fn(&str) -> bool) -> Vec<Row> {

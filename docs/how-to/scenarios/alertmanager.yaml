@@ -1,6 +1,6 @@
 version: 1
 name: alertmanager
-description: Silences are set here and there, and groups of alerts fire.
+description: Silences on random peers while 200 alert groups fire
 seeds: 10
 duration: 12m
 cluster: {preset: alertmanager, nodes: 3}

@@ -1,7 +1,7 @@
-# The Interval experiment of the Lifeguard paper (Dadgar, Phillips and Currey 2018, section V-D2), one of its cells.
+# One case of the Interval experiment in the Lifeguard paper (Dadgar, Phillips and Currey 2018, section V-D2).
 version: 1
 name: lifeguard
-description: Some of 128 members freeze together for 16 s, wake for 64 ms and freeze again, for two minutes.
+description: 16 of 128 nodes repeatedly pause for 16s and resume for 64ms
 seeds: 20
 duration: 160s
 cluster:

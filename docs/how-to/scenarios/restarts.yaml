@@ -1,8 +1,6 @@
 version: 1
 name: restarts
-description: >-
-  Sixty of 64 pods are replaced, four at a time, and get new addresses.
-  Two minutes after the last one there is time enough for what heals by itself.
+description: Rolling restart of 60 pods with new addresses, four at a time
 seeds: 10
 duration: 4m
 cluster:

@@ -1,6 +1,6 @@
 version: 1
 name: ring
-description: Instances change what they say of themselves in the ring.
+description: Random instances update their ring entries
 seeds: 2
 duration: 2m
 cluster: {preset: dskit, nodes: 10}

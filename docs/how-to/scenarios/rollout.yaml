@@ -1,14 +1,10 @@
 version: 1
 name: rollout
-description: >-
-  Some nodes of sixty have the new, hastier settings already, the others still the old ones.
-  A crash on a network that loses every tenth datagram shows whose settings decide.
+description: A crash midway through a settings rollout, at 10% packet loss
 seeds: 40
 duration: 4m
 cluster:
   preset: consul-lan
-  address_bytes: 4                    # what a client says of itself
-  meta_bytes: 118
   nodes: 60
 network:
   latency: {distribution: lognormal, median: 500us, p99: 3ms}

@@ -1,6 +1,6 @@
 version: 1
 name: swarm
-description: Each of ten nodes runs a container. One node's cable is out for 20 s.
+description: One of ten Swarm nodes is disconnected for 20s
 seeds: 10
 duration: 4m
 cluster:

@@ -6,7 +6,7 @@ use std::path::Path;
 use wavetank::{
     Format, RenderOptions, ScenarioReport,
     output_folder::{FolderKind, OutputFolder, WrittenFiles},
-    reports::{self, format},
+    reports::{self, format, units::plural},
     scenarios::files::{MAX_FILE_BYTES, read_text},
     sim_core::sanitize::sanitize_plain,
     study::Store,
@@ -109,13 +109,18 @@ pub fn results_hint(path: &Path) -> Option<String> {
 pub fn read(path: &Path, screen: &Screen) -> Result<ScenarioReport, Failure> {
     let file = if path.is_dir() { path.join(RUN_FOLDER.marker) } else { path.to_owned() };
     let kept = if path.is_dir() { Store::new(path).count() } else { 0 };
+    let runs = plural(kept, "run");
     let text = read_text(&file, MAX_REPORT_BYTES).map_err(|why| {
         let file = file.display();
         Failure::Usage(match (other_results_hint(path), kept) {
-            (Some(instead), _) => format!("{} does not contain a run report; {instead}", path.display()),
-            (None, 0) => format!("cannot read {file}: {why}; create a report with `wavetank run SCENARIO --out DIR`"),
+            (Some(instead), _) => {
+                format!("{} does not contain a run report; {instead}", path.display())
+            }
+            (None, 0) => format!(
+                "cannot read {file}: {why}; create a report with `wavetank run SCENARIO --out DIR`"
+            ),
             (None, _) => format!(
-                "{file} not found: the command was interrupted after {kept} runs; rerun it to resume"
+                "{file} not found: the command was interrupted after {runs}; rerun it to resume"
             ),
         })
     })?;
@@ -127,7 +132,7 @@ pub fn read(path: &Path, screen: &Screen) -> Result<ScenarioReport, Failure> {
     })?;
     if kept > 0 && report.unfinished.is_empty() {
         screen.warning(&format!(
-            "this report is out of date: a later command writing to {} was interrupted after {kept} runs; \
+            "this report is out of date: a later command writing to {} was interrupted after {runs}; \
              rerun it to resume",
             path.display()
         ));

@@ -22,8 +22,8 @@ fn check_describes_scenarios_and_simulates_nothing() {
         "3 seeds (1 to 3)",
         "time        about",
         "memory      about",
-        "a 40 (zone east), b 24 (zone west)",
-        "40 s, for 4 s: cut 24 nodes of b | the rest",
+        "a: 40 (zone east), b: 24 (zone west)",
+        "40s, for 4s: partition 24 nodes in b | the rest",
     ] {
         assert!(done.out.contains(part), "{part}: {}", done.out);
     }
@@ -48,8 +48,8 @@ fn check_derives_values_also_for_members_that_come_later() {
     shell.write("grows.yaml", &text);
     let done = shell.run("check grows.yaml");
     for part in [
-        "3 running: 4 copies of each message; suspicion 4 s to 4 s",
-        "100 running: 12 copies of each message; suspicion 8 s to 48 s",
+        "3 running: retransmit limit 4; suspicion timeout 4s to 4s",
+        "100 running: retransmit limit 12; suspicion timeout 8s to 48s",
     ] {
         assert!(done.out.contains(part), "{part}: {}", done.out);
     }
@@ -64,7 +64,7 @@ fn check_fails_if_a_run_needs_more_than_the_memory_allowed() {
         let done = shell.run(&format!("{check} 12MB"));
         assert_eq!(
             (done.code, done.err.as_str()),
-            (1, "error: --memory is too little for 2 of 2\n")
+            (1, "error: 2 of 2 scenarios would exceed the `--memory` limit\n")
         );
     }
 }
@@ -94,7 +94,7 @@ fn check_goes_on_after_an_invalid_scenario() {
     let done = shell.run("check bad.yaml small.yaml nowhere");
     assert_eq!(done.code, 2);
     assert!(done.out.contains("✓ small"), "{}", done.out);
-    for part in ["bad.yaml:3:11", "bad.yaml:4:", "`nowhere`", "2 of 3 invalid"] {
+    for part in ["bad.yaml:3:11", "bad.yaml:4:", "`nowhere`", "invalid scenarios: 2 of 3"] {
         assert!(done.err.contains(part), "{part}: {}", done.err);
     }
     let done = shell.run("check bad.yaml small.yaml --format json");
@@ -123,7 +123,7 @@ fn the_library_is_listed_shown_and_copied() {
     }
     let again = shell.run("scenarios copy quiet");
     assert_eq!(again.code, 2);
-    assert!(again.err.contains("is there already"), "{}", again.err);
+    assert!(again.err.contains("already exists"), "{}", again.err);
     assert_eq!(shell.run("scenarios copy quiet other.yaml").code, 0);
     assert!(shell.run("scenarios show quite").err.contains("did you mean `quiet`?"));
 }
@@ -143,7 +143,9 @@ fn init_writes_a_scenario_that_passes_with_every_preset() {
             );
             assert_fits(&text);
             let done = shell.run(&format!("run {file}"));
-            assert_eq!((done.code, done.err.as_str()), (0, ""), "{file}: {}", done.out);
+            assert_eq!(done.code, 0, "{file}: {}", done.out);
+            // Consul's dev mode has a probe timeout as long as its probe interval, which draws a warning.
+            assert_eq!(done.err.is_empty(), preset.name != "consul-dev", "{file}: {}", done.err);
         }
     }
 }
@@ -263,7 +265,7 @@ fn formulas_have_the_values_of_memberlist() {
     for preset in wavetank::scenarios::presets::PRESETS {
         assert_fits(&shell.run(&format!("formulas --nodes 100000 --preset {}", preset.name)).out);
     }
-    assert!(shell.run("formulas --format markdown").out.contains("| nodes | copies |"));
+    assert!(shell.run("formulas --format markdown").out.contains("| nodes | retransmits |"));
     assert_eq!(shell.run("formulas --preset nobody").code, 2);
     assert_eq!(shell.run("formulas --set cluster.config.suspicion_mul=6").code, 2);
     // A setting without a path belongs to the cluster; so does a misspelt one.

@@ -12,7 +12,7 @@ timeline:
   - {at: 12s, update: {nodes: node-05, meta_bytes: 64}}
 ";
 
-const SAME: &str = "no difference at all";
+const SAME: &str = "no difference, all runs are identical";
 
 #[test]
 fn a_known_effect_is_found_and_can_fail_the_command() {
@@ -24,7 +24,7 @@ fn a_known_effect_is_found_and_can_fail_the_command() {
     assert_fits(&done.out);
     assert!(done.out.lines().count() <= 22, "{}", done.out);
     assert!(done.out.contains("paired by seed: 12 seeds"), "{}", done.out);
-    let row = |line: &str| line.contains("✗ spread to half") && line.contains(" slower (");
+    let row = |line: &str| line.contains("✗ dissemination to 50%") && line.contains(" slower (");
     assert!(done.out.lines().any(row), "{}", done.out);
     let sentence = done.out.lines().rev().find(|line| line.starts_with(['✓', '✗', '○']));
     let wanted = "gossip_nodes 1 instead of 3: ";
@@ -68,7 +68,11 @@ fn a_known_effect_is_found_and_can_fail_the_command() {
     assert!(half.out.contains("8 seeds (5 to 12)"), "{}", half.out);
     assert!(half.out.contains(SAME), "{}", half.out);
     let foreign = shell.run(&format!("{base} --out ."));
-    assert!(foreign.code == 2 && foreign.err.contains("no comparison's"), "{}", foreign.err);
+    assert!(
+        foreign.code == 2 && foreign.err.contains("not a comparison directory"),
+        "{}",
+        foreign.err
+    );
 }
 
 #[test]
@@ -76,7 +80,7 @@ fn a_scenario_compared_with_itself_has_no_difference() {
     let shell = Shell::new();
     let done = shell.run("compare small.yaml small.yaml --seeds 3");
     assert_eq!(done.code, 0, "{}", done.err);
-    assert!(done.out.contains("○ small.yaml against itself: no difference at all"), "{}", done.out);
+    assert!(done.out.contains(&format!("○ small.yaml vs. itself: {SAME}")), "{}", done.out);
     let done = shell.run("compare small.yaml small.yaml --seeds 2 --fail-if-worse detection.all");
     assert_eq!(done.code, 0, "{}", done.err);
 }
@@ -129,12 +133,12 @@ fn an_ambiguous_file_is_taken_for_the_other_sides_product() {
     for sides in ["plain.hcl new.hcl", "new.hcl plain.hcl"] {
         let done = shell.run(&format!("compare {sides} --scenario small.yaml --seeds 1"));
         assert_eq!(done.code, 0, "{}", done.err);
-        assert!(done.err.contains("plain.hcl: taken for consul, as new.hcl is"), "{}", done.err);
+        assert!(done.err.contains("plain.hcl: assuming consul, to match new.hcl"), "{}", done.err);
     }
     let done = shell.run("compare plain.hcl plain.hcl --scenario small.yaml --seeds 1");
     assert_eq!(done.code, 2, "{}", done.out);
     let says = |text: &str| assert!(done.err.contains(text), "{text}: {}", done.err);
-    says("could belong to consul");
+    says("could be consul");
     says("plain.hcl:1:1");
     says("datacenter = \"a\"");
 }
@@ -148,11 +152,11 @@ fn impossible_comparisons_are_explained() {
     shell.write("bad.yaml", &SMALL.replace("duration: 30s", "duration: 30"));
     for (arguments, says) in [
         ("compare small.yaml", "<B>"),
-        ("compare small.yaml missing.yaml", "there is no file `missing.yaml`"),
+        ("compare small.yaml missing.yaml", "file `missing.yaml` not found"),
         ("compare small.yaml zone-kut", "did you mean `zone-cut`?"),
         ("compare small.yaml other.json", "schema `wavetank.report/9`"),
-        ("compare small.yaml broken.json", "not a report"),
-        ("compare small.yaml .", "writes a run folder"),
+        ("compare small.yaml broken.json", "invalid report"),
+        ("compare small.yaml .", "create a report with `wavetank run"),
         ("compare small.yaml bad.yaml", "write `30s`"),
         ("compare small.yaml small.yaml --with seed=2", "cannot be used with"),
         ("compare small.yaml --with gossip", "PATH=VALUE"),
@@ -161,15 +165,18 @@ fn impossible_comparisons_are_explained() {
             "compare small.yaml small.yaml --metric detection.al:max",
             "did you mean `detection.all`?",
         ),
-        ("compare small.yaml small.yaml --metric detection.all", "perhaps `detection.all:med`"),
+        (
+            "compare small.yaml small.yaml --metric detection.all",
+            "did you mean `detection.all:med`",
+        ),
         (
             "compare small.yaml small.yaml --fail-if-worse bandwith.node",
             "did you mean `bandwidth.node`?",
         ),
         ("compare small.yaml small.yaml --fail-if-worse bandwidth.node>x", "such as `2%`"),
         ("compare small.yaml small.yaml --margin two", "such as `2%`"),
-        ("compare small.yaml small.yaml --metric heal:med --seeds 1", "neither side has it"),
-        ("compare - -", "not both"),
+        ("compare small.yaml small.yaml --metric heal:med --seeds 1", "not measured in A or B"),
+        ("compare - -", "only one of A and B"),
         ("compare small.yaml small.yaml --png", "--out"),
     ] {
         let done = shell.run(arguments);
@@ -186,7 +193,7 @@ fn a_folder_whose_last_run_was_killed_draws_a_warning() {
     shell.write("out/runs/0123456789abcdef/1.json", "");
     let done = shell.run("compare out small.yaml --metric bandwidth.node:avg");
     assert_eq!(done.code, 0, "{}", done.err);
-    assert!(done.err.contains("this is the report before the last one"), "{}", done.err);
+    assert!(done.err.contains("this report is out of date"), "{}", done.err);
 }
 
 #[test]

@@ -62,7 +62,11 @@ fn a_foreign_folder_is_refused_before_anything_runs() {
     shell.write("mine/thesis.tex", "");
     let done = shell.run("run small.yaml --out mine");
     assert_eq!((done.code, done.out.as_str()), (2, ""));
-    assert!(done.err.contains("no run folder; name a new folder"), "{}", done.err);
+    assert!(
+        done.err.contains("not a results directory (no report.json); choose a new"),
+        "{}",
+        done.err
+    );
     assert_eq!(names(&shell, "mine"), ["thesis.tex"]);
     let done = shell.run("run small.yaml --out small.yaml");
     assert_eq!(done.code, 2);
@@ -105,7 +109,11 @@ fn folders_of_other_commands_are_not_called_unfinished() {
     let shell = Shell::new();
     for (command, out, instead) in [
         ("sweep small.yaml --vary gossip_nodes=2,3", "all", "open all/sweep.html"),
-        ("sweep small.yaml --vary gossip_nodes=2,3 --shard 0/2", "part", "`wavetank merge DIR..."),
+        (
+            "sweep small.yaml --vary gossip_nodes=2,3 --shard 0/2",
+            "part",
+            "merge the sweep's shards with `wavetank merge DIR...",
+        ),
         ("compare small.yaml --with gossip_nodes=2 --seeds 2", "two", "open two/compare.html"),
         (
             "tune small.yaml --vary gossip_nodes=2,3 --seeds 4 --fp-rate 5",
@@ -115,7 +123,7 @@ fn folders_of_other_commands_are_not_called_unfinished() {
     ] {
         shell.run(&format!("{command} --out {out}"));
         let done = shell.run(&format!("report {out}"));
-        let wanted = format!("{out} is no run folder: {instead}");
+        let wanted = format!("{out} does not contain a run report; {instead}");
         assert!(done.code == 2 && done.err.contains(&wanted), "{command}: {}", done.err);
     }
 }
@@ -135,7 +143,7 @@ fn a_report_is_rendered_again_in_any_format() {
         let again = shell.run(&format!("report out {arguments}"));
         // The two reports name different paths of the scenario, so lines of text wrap differently.
         let plain = |text: &str| match format {
-            "text" => text.split("\nWhy ").next().unwrap_or_default().to_owned(),
+            "text" => text.split("\nInvestigate ").next().unwrap_or_default().to_owned(),
             "json" => text.replace(
                 r#"small.yaml --set 'thresholds.detection.first=[\"max<1ns\"]'"#,
                 "scenario.yaml",
@@ -149,7 +157,7 @@ fn a_report_is_rendered_again_in_any_format() {
     }
     for (arguments, says) in [
         ("report nowhere", "--out DIR"),
-        ("report small.yaml", "not a report"),
+        ("report small.yaml", "invalid report"),
         ("report out --format tex", "did you mean `text`?"),
     ] {
         let done = shell.run(arguments);

@@ -38,7 +38,7 @@ fn foreign_pictures_stay_and_links_are_not_followed() {
     fs::write(shell.folder.join("out/plots/older.svg"), old.replace("detection", "older"))
         .expect("a file");
     let done = shell.run("run small.yaml --out out");
-    assert!(done.err.contains("detection.svg was not written by this program"), "{}", done.err);
+    assert!(done.err.contains("detection.svg: it was not created by Wavetank"), "{}", done.err);
     assert_eq!(shell.read("out/plots/wedding.png"), "mine");
     assert_eq!(shell.read("out/plots/detection.svg"), "mine");
     assert!(!shell.folder.join("out/plots/older.svg").exists(), "its own picture is old");
@@ -50,7 +50,7 @@ fn foreign_pictures_stay_and_links_are_not_followed() {
         std::os::unix::fs::symlink("../pictures", shell.folder.join("out/plots")).expect("a link");
         let done = shell.run("run small.yaml --out out");
         assert_eq!(done.code, 2, "{}", done.err);
-        assert!(done.err.contains("plots in it is a link"), "{}", done.err);
+        assert!(done.err.contains("`plots` entry is a file or symlink"), "{}", done.err);
         assert_eq!(shell.read("pictures/detection.svg"), old);
         assert_eq!(fs::read_dir(shell.folder.join("pictures")).expect("a folder").count(), 1);
     }
@@ -69,7 +69,7 @@ fn the_second_program_refuses() {
     ] {
         let done = shell.run(&format!("{command} --out out"));
         assert_eq!(done.code, 1, "{command}: {}", done.err);
-        let busy = done.err.contains("another program is writing into out");
+        let busy = done.err.contains("another process is writing to out");
         assert!(busy, "{command}: {}", done.err);
     }
     kill(first);
@@ -85,10 +85,10 @@ fn a_killed_run_resumes_with_the_same_result() {
     assert!(kept(&out) > 3 && !out.join("report.json").exists());
     let done = shell.run("report out");
     assert_eq!(done.code, 2);
-    assert!(done.err.contains("the same command goes on"), "{}", done.err);
+    assert!(done.err.contains("rerun it to resume"), "{}", done.err);
 
     let done = shell.run(LONG_RUN);
-    assert!(done.err.contains("going on: "), "{}", done.err);
+    assert!(done.err.contains("resuming: "), "{}", done.err);
     assert!(!out.join("runs").exists(), "the report has them");
     assert_eq!(shell.run(&LONG_RUN.replace(" --out out", " --out new")).code, done.code);
     for file in ["report.json", "report.html", "samples.csv"] {
@@ -106,7 +106,7 @@ fn a_killed_rewrite_leaves_the_old_result_or_an_error() {
     wait(&mut child, || kept(&out) > 0);
     kill(child);
     let done = shell.run("report out --format json");
-    assert!(done.err.contains("this is the report before the last one"), "{}", done.err);
+    assert!(done.err.contains("this report is out of date"), "{}", done.err);
     assert_eq!(done.out, old);
 
     // If it is killed while it replaces the files, old and new ones are never mixed.
@@ -143,11 +143,11 @@ fn a_run_with_too_many_queued_messages_ends_as_a_failure() {
     let done = shell.run("run queues.yaml --seeds 2 --format github");
     assert_eq!(done.code, 1, "{}", done.err);
     assert!(
-        done.out.starts_with("::error title=queues%3A unfinished::2 of 2 runs"),
+        done.out.starts_with("::error title=queues%3A incomplete::2 of 2 runs"),
         "{}",
         done.out
     );
-    assert!(done.err.contains("raise most_queued"), "{}", done.err);
+    assert!(done.err.contains("raise `most_queued`"), "{}", done.err);
 }
 
 #[test]
@@ -161,14 +161,14 @@ fn a_run_without_enough_memory_ends_as_a_failure() {
     );
     let done = shell.run("run flood.yaml --memory 12MB --format junit --out out");
     assert_eq!(done.code, 1, "{}", done.err);
-    assert!(done.err.contains("of memory that it may take"), "{}", done.err);
+    assert!(done.err.contains("memory limit of 12.0 MB exceeded"), "{}", done.err);
     assert!(
         done.out.contains("errors=\"1\"") && done.out.contains("<error type=\"unfinished\""),
         "{}",
         done.out
     );
     let done = shell.run("report out --format github");
-    assert!(done.out.starts_with("::error title=flood%3A unfinished::"), "{}", done.out);
+    assert!(done.out.starts_with("::error title=flood%3A incomplete::"), "{}", done.out);
     let report: Value = serde_json::from_str(&shell.read("out/report.json")).expect("JSON");
     assert_eq!(report["passed"], false);
 }

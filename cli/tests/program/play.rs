@@ -20,7 +20,7 @@ fn foreign_files_stay_and_a_large_cluster_is_refused() {
     let shell = Shell::new();
     shell.write("wavetank.html", "<p>mine</p>");
     let refused = shell.run("play --no-open");
-    assert!(refused.code == 2 && refused.err.contains("is there already"), "{}", refused.err);
+    assert!(refused.code == 2 && refused.err.contains("already exists"), "{}", refused.err);
     let large = shell.run("play ten-thousand --out large.html --no-open");
-    assert!(large.code == 2 && large.err.contains("at most 1000 members"), "{}", large.err);
+    assert!(large.code == 2 && large.err.contains("at most 1000 nodes"), "{}", large.err);
 }

@@ -29,11 +29,11 @@ fn import_shows_every_setting_and_where_it_came_from() {
     assert_eq!((done.code, done.err.as_str()), (0, ""));
     assert_fits(&done.out);
     for part in [
-        "Consul's LAN pool, on the preset consul-lan",
+        "Consul's LAN pool (based on preset consul-lan)",
         "gossip_lan.gossip_interval         100ms  consul.hcl:6",
-        "FIXED BY THE PRODUCT",
+        "HARD-CODED SETTINGS",
         "encryption: v1",
-        "consul.hcl:10: no key of the product",
+        "consul.hcl:10: unknown key; ignored",
         "datacenter (consul.hcl:1)",
     ] {
         assert!(done.out.contains(part), "{part}: {}", done.out);
@@ -77,7 +77,7 @@ fn an_imported_scenario_runs_and_says_where_its_values_came_from() {
     assert_eq!((quiet.out, quiet.err.as_str()), (text, ""));
     assert_eq!(shell.run("check mine.yaml").code, 0);
     let again = shell.run("import consul.hcl --out mine.yaml");
-    assert!(again.code == 2 && again.err.contains("is there already"), "{}", again.err);
+    assert!(again.code == 2 && again.err.contains("already exists"), "{}", again.err);
 }
 
 #[test]
@@ -88,9 +88,9 @@ fn export_writes_the_imported_settings_with_changes() {
     assert_eq!(
         done.out,
         "# wavetank export consul.hcl --set suspicion_mult=6 --set reconnect_timeout=24h\n\
-         # gossip is encrypted: add `encrypt` with the key, which is not copied\n\
-         gossip_lan {\n  gossip_interval = \"100ms\" # default 200ms\n  suspicion_mult  = 6       # default 4\n}\n\
-         reconnect_timeout = \"24h0m0s\" # default 72h0m0s\n"
+         # gossip is encrypted, but the key is not exported; set `encrypt` yourself\n\
+         gossip_lan {\n  gossip_interval = \"100ms\" # default: 200ms\n  suspicion_mult  = 6       # default: 4\n}\n\
+         reconnect_timeout = \"24h0m0s\" # default: 72h0m0s\n"
     );
     shell.write(
         "mine.yaml",
@@ -99,12 +99,12 @@ fn export_writes_the_imported_settings_with_changes() {
     assert_eq!(shell.run("export mine.yaml").out, "");
     let refused = shell.run("export mine.yaml --set gossip_nodes=2 --out nomad.hcl");
     assert_eq!(refused.code, 2);
-    for part in ["gossip_nodes: 2 is wanted, 4 would stay", "--inexpressible comment"] {
+    for part in ["gossip_nodes: requested 2, but 4 would apply", "--inexpressible comment"] {
         assert!(refused.err.contains(part), "{part}: {}", refused.err);
     }
     let lenient = "export mine.yaml --set gossip_nodes=2 --inexpressible comment --out nomad.hcl";
     assert_eq!(shell.run(lenient).code, 0);
-    assert!(shell.read("nomad.hcl").starts_with("# gossip_nodes = 2 cannot be set, 4 stays"));
+    assert!(shell.read("nomad.hcl").starts_with("# cannot set gossip_nodes = 2 (remains 4)"));
     // The output has the syntax of the input file.
     shell.write("consul.json", r#"{"gossip_lan": {"gossip_interval": "300ms"}}"#);
     let json = shell.run("export consul.json --set suspicion_mult=5").out;
@@ -115,18 +115,22 @@ fn export_writes_the_imported_settings_with_changes() {
     shell.write("loki.yaml", "memberlist:\n  cluster_label: prod\n  gossip_interval: 1s\n");
     let loki = shell.run("export loki.yaml --set gossip_nodes=4");
     let block = "# wavetank export loki.yaml --set gossip_nodes=4\nmemberlist:\n  cluster_label: \"prod\"\n  \
-                 gossip_interval: 1s  # default 200ms\n  gossip_nodes: 4      # default 3\n";
+                 gossip_interval: 1s  # default: 200ms\n  gossip_nodes: 4      # default: 3\n";
     assert_eq!((loki.out.as_str(), loki.err.as_str()), (block, ""));
     // Tempo has other defaults than Mimir.
     shell.write("tempo.yaml", "memberlist: {join_members: [a]}\nstorage: {trace: {}}\n");
     let tempo = shell.run("export tempo.yaml --set gossip_nodes=3").out;
-    assert!(tempo.ends_with("memberlist:\n  gossip_nodes: 3  # default 2\n"), "{tempo}");
+    assert!(tempo.ends_with("memberlist:\n  gossip_nodes: 3  # default: 2\n"), "{tempo}");
     // Alertmanager's configuration file is recognised, and has no gossip settings.
     shell.write("alertmanager.yml", "route: {receiver: x}\nreceivers:\n- name: x\n");
     let routes = shell.run("import alertmanager.yml");
-    assert!(routes.code == 2 && routes.err.contains("`--cluster.` flags"), "{}", routes.err);
+    assert!(routes.code == 2 && routes.err.contains("`--cluster.*` flags"), "{}", routes.err);
     let nobody = shell.run("export small.yaml");
-    assert!(nobody.code == 2 && nobody.err.contains("for which product?"), "{}", nobody.err);
+    assert!(
+        nobody.code == 2 && nobody.err.contains("cannot infer the target product"),
+        "{}",
+        nobody.err
+    );
     let serf = shell.run("export small.yaml --product serf --inexpressible comment");
     assert!(serf.code == 0 && serf.out.contains("\"profile\": \"local\""), "{}", serf.out);
 }
@@ -136,7 +140,7 @@ fn run_and_formulas_take_a_products_settings() {
     let shell = shell();
     let done = shell.run("run --config consul.hcl --nodes 5 --seeds 1");
     assert_eq!(done.code, 0, "{}", done.err);
-    assert!(done.err.contains("the settings of Consul's LAN pool and 5 nodes"), "{}", done.err);
+    assert!(done.err.contains("(Consul's LAN pool, 5 nodes)"), "{}", done.err);
     let resolved = |more: &str| {
         let out = format!("out{}", more.len());
         let done = shell.run(&format!("run small.yaml --seed 1 --out {out} {more}"));
@@ -193,7 +197,7 @@ fn a_group_may_have_settings_of_its_own() {
         assert_eq!(written.out.contains("suspicion_mult"), !mult.is_empty(), "{}", written.out);
     }
     let wrong = shell.run("export mixed.yaml --group newer");
-    assert!(wrong.err.contains("there are old, new"), "{}", wrong.err);
+    assert!(wrong.err.contains("available groups: old, new"), "{}", wrong.err);
 }
 
 #[test]
@@ -220,7 +224,7 @@ fn a_configuration_is_told_from_a_scenario() {
         [("consul.hcl", "consul"), ("consul.d", "consul"), ("compose.yml", "alertmanager")]
     {
         let refused = shell.run(&format!("run {file}"));
-        let wanted = format!("{file} is a configuration of {product} and no scenario");
+        let wanted = format!("`{file}` is a configuration for {product}, not a scenario");
         assert!(refused.code == 2 && refused.err.contains(&wanted), "{}", refused.err);
         let with = "--with probe_interval=2s --nodes 3 --seeds 1";
         let compared = shell.run(&format!("compare {file} {with}"));
@@ -241,12 +245,12 @@ fn results_are_taken_neither_for_a_configuration_nor_for_a_scenario() {
     let shell = Shell::new();
     assert_eq!(shell.run("run small.yaml --out out").code, 0);
     for (command, wanted) in [
-        ("import small.yaml", "small.yaml holds a scenario and no configuration"),
-        ("export out", "out/scenario.yaml holds a scenario and no configuration"),
-        ("run --config out/report.json", "out/report.json holds results and no configuration"),
-        ("import out/report.html", "out/report.html holds results and no configuration"),
-        ("run out/report.json", "out/report.json holds results and no scenario"),
-        ("check out/report.html", "out/report.html holds results and no scenario"),
+        ("import small.yaml", "`small.yaml` contains a scenario, not a product"),
+        ("export out", "`out/scenario.yaml` contains a scenario, not a product"),
+        ("run --config out/report.json", "`out/report.json` contains results, not a product"),
+        ("import out/report.html", "`out/report.html` contains results, not a product"),
+        ("run out/report.json", "`out/report.json` contains results, not a scenario"),
+        ("check out/report.html", "`out/report.html` contains results, not a scenario"),
     ] {
         let done = shell.run(command);
         assert!(done.code == 2 && done.err.contains(wanted), "{command}: {}", done.err);
@@ -307,7 +311,7 @@ fn a_file_of_flags_may_stand_in_any_folder() {
     for command in ["import dev/a.hcl dev/flags", "import dev"] {
         let done = shell.run(command);
         assert_eq!((done.code, done.err.as_str()), (0, ""), "{command}");
-        assert!(done.out.contains("on the preset consul-dev"), "{command}: {}", done.out);
+        assert!(done.out.contains("based on preset consul-dev"), "{command}: {}", done.out);
     }
 }
 
@@ -320,15 +324,15 @@ fn files_that_a_unit_refers_to_are_reported() {
     shell.write("mimir.service", unit);
     let shown = shell.run("import mimir.service").out;
     assert_fits(&shown);
-    let (_, part) = shown.split_once("MATTER, BUT ARE NOT READ").expect("the section");
-    assert!(part.contains("-config.file: gossip may be set there too"), "{shown}");
+    let (_, part) = shown.split_once("RELEVANT BUT NOT IMPORTED").expect("the section");
+    assert!(part.contains("-config.file: may contain gossip settings"), "{shown}");
     assert!(part.contains("`import mimir.service /etc/default/mimir`"), "{shown}");
     let run = shell.run("formulas --config mimir.service");
-    assert!(run.err.contains("well: m.yaml") && run.err.contains("$OPTS"), "{}", run.err);
+    assert!(run.err.contains("also import m.yaml") && run.err.contains("$OPTS"), "{}", run.err);
     shell.write("m.yaml", "memberlist: {gossip_interval: 1s}\n");
     shell.write("mimir", "OPTS=\"-memberlist.retransmit-factor=5\"\n");
     let all = shell.run("import mimir.service mimir m.yaml").out;
-    assert!(all.contains("mimir:1") && !all.contains("may be set there too"), "{all}");
+    assert!(all.contains("mimir:1") && !all.contains("may contain gossip settings"), "{all}");
 }
 
 #[test]
@@ -336,12 +340,12 @@ fn unsupported_flags_are_refused_with_an_explanation() {
     let shell = shell();
     for (product, help) in [
         ("serf", "{\"profile\": \"wan\"}"),
-        ("nomad", "leave them out"),
+        ("nomad", "do not affect gossip"),
         ("memberlist", "a library"),
     ] {
         let done = shell.run(&format!("import --product {product} --flags -profile=wan"));
         assert_eq!(done.code, 2, "{product}");
-        for part in ["are not read, only its files", "flags:1:1", "-profile=wan", help] {
+        for part in ["flags, only config files", "flags:1:1", "-profile=wan", help] {
             assert!(done.err.contains(part), "{part}: {}", done.err);
         }
     }
@@ -360,14 +364,14 @@ fn export_notes_what_its_output_does_not_show() {
     ] {
         let done = shell.run(&format!("export {command}"));
         assert_eq!(done.code, 0, "{command}: {}", done.err);
-        let said = done.err.contains("all is as consul's own defaults");
+        let said = done.err.contains("all settings match the consul defaults");
         assert_eq!(said, says, "{command}: {}", done.err);
     }
     for file in ["same.hcl", "same.json"] {
         let soon = shell.run(&format!("export {file} --set reconnect_timeout=1h"));
-        assert!(soon.err.contains("the documented least value is 8h"), "{file}: {}", soon.err);
+        assert!(soon.err.contains("the documented minimum is 8h"), "{file}: {}", soon.err);
         let late = shell.run(&format!("export {file} --set reconnect_timeout=8h"));
-        assert!(!late.err.contains("least value"), "{file}: {}", late.err);
+        assert!(!late.err.contains("documented minimum"), "{file}: {}", late.err);
     }
 }
 
@@ -396,16 +400,16 @@ fn an_export_says_why_and_how() {
         "--set",
         "suspicion_mult=6",
         "--why",
-        "fewer false deaths",
+        "fewer false positives",
     ];
     let done = shell.run_words(&words.map(str::to_owned));
-    let wanted = "# fewer false deaths\n# wavetank export --preset consul-lan --set suspicion_mult=6\n\
-                  gossip_lan {\n  suspicion_mult = 6 # default 4\n}\n";
+    let wanted = "# fewer false positives\n# wavetank export --preset consul-lan --set suspicion_mult=6\n\
+                  gossip_lan {\n  suspicion_mult = 6 # default: 4\n}\n";
     assert_eq!(done.out, wanted, "{}", done.err);
     let json = shell.run("export --preset serf-lan --set reconnect_timeout=2h");
     assert_eq!(json.out, "{\n  \"reconnect_timeout\": \"2h0m0s\"\n}\n");
-    let told = "note: JSON has no comments, so here:\n  wavetank export --preset serf-lan --set reconnect_timeout=2h\n  \
-                reconnect_timeout: default 24h0m0s\n";
+    let told = "note: JSON does not support comments, so they are listed here:\n  wavetank export --preset serf-lan --set reconnect_timeout=2h\n  \
+                reconnect_timeout: default: 24h0m0s\n";
     assert_eq!(json.err, told);
 }
 
@@ -451,7 +455,7 @@ fn gossip_nodes_of_the_files_in_a_cluster_of_another_size_draw_a_warning() {
         ("run am.yaml --config once.sh --nodes 4", 0),
     ] {
         let done = shell.run(&format!("{command} --quiet"));
-        let found = done.err.matches("warning: gossip_nodes stays 3").count();
+        let found = done.err.matches("warning: gossip_nodes stays at 3").count();
         assert_eq!((done.code, found), (0, warnings), "{command}: {}", done.err);
     }
 }
@@ -466,5 +470,5 @@ fn export_reads_a_pipe_once_and_within_the_limit() {
         assert!(done.out.contains("suspicion_mult") && done.code == 0, "{}", done.err);
     }
     let endless = shell.run("export /dev/zero");
-    assert!(endless.code == 2 && endless.err.contains("longer than 16 MiB"), "{}", endless.err);
+    assert!(endless.code == 2 && endless.err.contains("larger than 16 MiB"), "{}", endless.err);
 }

@@ -8,19 +8,20 @@ use crate::{SMALL, Shell, assert_fits};
 fn exit_codes_match_the_outcome() {
     let shell = Shell::new();
     shell.write("bad.yaml", "version: 1\nname: x\nduration: 10\ncluster: {nodes: 2}\n");
+    shell.write("empty/notes.txt", "");
     for (arguments, code, says) in [
         ("run small.yaml", 0, ""),
         ("run small.yaml --set thresholds.detection.first=[\"max<1ns\"]", 99, ""),
         (
             "run small.yaml --nodes 1000000 --set timeline[0].crash.nodes.pick=500000",
             1,
-            "take fewer nodes",
+            "use fewer nodes",
         ),
         ("run bad.yaml", 2, "write `10s`"),
-        ("run missing.yaml", 2, "wavetank scenarios new"),
-        ("run zone-cut.yaml", 2, "built-in scenario is called `zone-cut`"),
+        ("run missing.yaml", 2, "wavetank init"),
+        ("run zone-cut.yaml", 2, "the built-in scenario `zone-cut`?"),
         ("run zone-kut", 2, "did you mean `zone-cut`?"),
-        ("run .", 2, "is a folder"),
+        ("run empty", 2, "no scenario files"),
         ("run small.yaml --seed 1 --seeds 2", 2, "cannot be used with"),
         ("run small.yaml --seeds 3..1", 2, "did you mean 1..3?"),
         ("run small.yaml --set gossip", 2, "PATH=VALUE"),
@@ -179,10 +180,10 @@ fn a_scenario_may_come_from_anywhere() {
     shell.write("quiet", SMALL);
     let done = shell.run("run quiet");
     assert!(done.out.starts_with("small"), "a file that exists");
-    assert!(done.err.contains("not the built-in scenario"), "{}", done.err);
+    assert!(done.err.contains("instead of the built-in scenario"), "{}", done.err);
     let done = shell.run("run --nodes 5 --preset memberlist-local --loss 1% --latency 1ms --seeds 1 --set duration=14m30s");
     assert_eq!(done.code, 0, "{}", done.err);
-    assert!(done.err.contains("memberlist-local and 5 nodes"), "{}", done.err);
+    assert!(done.err.contains("(memberlist-local, 5 nodes)"), "{}", done.err);
     let quiet = shell.run("run --nodes 5 --seeds 1 --quiet --loss 1");
     assert!(quiet.err.contains("`1%`") && !quiet.err.contains("note"), "{}", quiet.err);
 }
@@ -204,12 +205,12 @@ fn a_closed_pipe_is_no_error() {
 fn a_run_ends_with_its_verdict_on_a_small_terminal() {
     let shell = Shell::new();
     for (arguments, last) in [
-        ("run small.yaml", "✓ Both thresholds hold."),
-        ("run first-crash --seeds 9 --out out", "✓ All 4 thresholds hold."),
-        ("run small.yaml --set thresholds={}", "○ No threshold is set; no trouble was seen."),
+        ("run small.yaml", "PASS: 2 of 2 thresholds met"),
+        ("run first-crash --seeds 9 --out out", "PASS: 4 of 4 thresholds met"),
+        ("run small.yaml --set thresholds={}", "DONE: no thresholds set; no problems found"),
         (
             "run small.yaml --set thresholds.detection.first=[\"max<1ns\"]",
-            "✗ 1 of 3 thresholds does not hold: detection.first.",
+            "FAIL: 1 of 3 thresholds failed: detection.first",
         ),
     ] {
         let text = shell.run(arguments).out;

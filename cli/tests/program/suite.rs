@@ -41,6 +41,14 @@ fn several_scenarios_have_one_summary_and_one_exit_code() {
 }
 
 #[test]
+fn a_scenario_without_thresholds_passes() {
+    let shell = Shell::new();
+    let done = shell.run("run small.yaml small.yaml --set thresholds={} --full");
+    assert_eq!((done.code, verdicts(&done)), (0, vec!["PASS: 2 of 2 scenarios passed"]));
+    assert!(done.out.contains(": no thresholds\n") && !done.out.contains("DONE:"), "{}", done.out);
+}
+
+#[test]
 fn every_invalid_scenario_is_reported_before_anything_runs() {
     let shell = Shell::new();
     shell.write("bad.yaml", "version: 1\nname: x\nduration: 10\ncluster: {nodes: 2}\n");

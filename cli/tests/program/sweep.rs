@@ -72,7 +72,7 @@ fn a_sweep_prints_a_table_and_writes_its_folder() {
     assert_eq!(other.out.replace("b/sweep.html", "a/sweep.html"), done.out);
     assert_same_files(&shell.folder.join("a"), &shell.folder.join("b"));
     let again = shell.run(&format!("{SWEEP} --out b --metric detection.all:max --seeds 2"));
-    assert!(again.err.contains("going on: 12 runs are in b already"), "{}", again.err);
+    assert!(again.err.contains("resuming: found 12 finished runs in b"), "{}", again.err);
     assert_same_files(&shell.folder.join("a"), &shell.folder.join("b"));
     // The scenario beside the stored runs of a point reproduces them.
     let alone = shell.run("run a/runs/0003/scenario.yaml --seed 2 --format json");
@@ -108,7 +108,7 @@ fn thresholds_of_shards_are_judged_where_they_are_joined() {
     let sweep = "sweep small.yaml --vary thresholds.detection.all=[max<1ms],[max<25s] --seeds 1";
     let refused = shell.run(&format!("{sweep} --strict --shard 0/2 --out a"));
     assert_eq!(refused.code, 2, "{}", refused.err);
-    assert!(refused.err.contains("give it to `wavetank merge`"), "{}", refused.err);
+    assert!(refused.err.contains("pass it to `wavetank merge`"), "{}", refused.err);
     for (shard, out) in [("0/2", "a"), ("1/2", "b")] {
         assert_eq!(shell.run(&format!("{sweep} --shard {shard} --out {out}")).code, 0);
     }
@@ -126,18 +126,18 @@ fn invalid_sweeps_are_refused_before_anything_runs() {
         ("sweep small.yaml --vary cluster.config.gossip_nodes=3,x", "--> --vary:1:"),
         ("sweep small.yaml --vary cluster.config.gosip_nodes=3", "gossip_nodes"),
         ("sweep small.yaml --vary preset=memberlist-lan,consul-len", "consul-lan"),
-        ("sweep small.yaml --vary nodes=8,many", "expected a number of nodes"),
+        ("sweep small.yaml --vary nodes=8,many", "nodes: expected a positive integer"),
         (
             "sweep small.yaml --vary nodes=8 --metric detection.al:max",
             "did you mean `detection.all`?",
         ),
-        ("sweep small.yaml --vary nodes=1..9000 --seeds 100", "900000 runs, more than 100000"),
+        ("sweep small.yaml --vary nodes=1..9000 --seeds 100", "900000 runs (the limit is 100000)"),
         ("sweep small.yaml --vary seed=1,2", "--seeds"),
-        ("sweep small.yaml --vary nodes=8 --shard 2/2 --out x", "there is no shard 2 of 2"),
+        ("sweep small.yaml --vary nodes=8 --shard 2/2 --out x", "shard 2/2 is out of range"),
         ("sweep small.yaml --vary nodes=8 --shard 0/2", "--out"),
         ("sweep small.yaml --vary nodes=8 --shards 4 --out x", "--shard i/4"),
-        ("sweep - --vary nodes=8 --emit slurm", "standard input"),
-        ("sweep small.yaml --vary nodes=8..1007 --emit github --shards 999", "more than the 256"),
+        ("sweep - --vary nodes=8 --emit slurm", "from stdin"),
+        ("sweep small.yaml --vary nodes=8..1007 --emit github --shards 999", "limit of 256"),
         ("merge nowhere --out x", "nowhere"),
     ] {
         let input = if arguments.contains(" - ") { crate::SMALL } else { "" };
@@ -152,7 +152,7 @@ fn invalid_sweeps_are_refused_before_anything_runs() {
 #[test]
 fn a_warning_names_the_values_it_comes_from_and_stays_with_quiet() {
     let shell = Shell::new();
-    let doubt = "no confirmation is ever waited for";
+    let doubt = "suspicions never wait for confirmations";
     let loss = "--vary network.loss=0%,5% --seeds 1";
     let some = format!("sweep small.yaml --vary cluster.config.suspicion_mult=2,3 {loss} --quiet");
     let done = shell.run(&some);
@@ -170,12 +170,12 @@ fn a_folder_belongs_to_one_sweep() {
     shell.write("notes/readme", "mine");
     let run = |arguments: &str| shell.run(&format!("{SWEEP} --seeds 1 {arguments}"));
     let foreign = run("--out notes");
-    assert!(foreign.code == 2 && foreign.err.contains("holds files and no sweep.json"));
+    assert!(foreign.code == 2 && foreign.err.contains("(no sweep.json)"));
     assert_eq!(run("--out a").code, 0);
     for (change, wanted) in [
-        ("--seeds 2", "it has 1 seeds from 1; this one 2 seeds from 1"),
-        ("--vary nodes=8,9 --seeds 1", "it varies"),
-        ("--set duration=31s --seeds 1", "other settings"),
+        ("--seeds 2", "starting at 1, not 2 seeds starting at 1"),
+        ("--vary nodes=8,9 --seeds 1", "(varies "),
+        ("--set duration=31s --seeds 1", "different settings"),
     ] {
         let done = shell.run(&format!("{SWEEP} {change} --out a"));
         assert_eq!(done.code, 2, "{}", done.err);
@@ -185,11 +185,15 @@ fn a_folder_belongs_to_one_sweep() {
     let whole = shell.read("a/runs/0001/1.json");
     shell.write("a/runs/0001/1.json", &whole[..whole.len() - 9]);
     let done = run("--out a");
-    assert!(done.code == 0 && done.err.contains("1.json is damaged"), "{}", done.err);
+    assert!(done.code == 0 && done.err.contains("1.json is unusable"), "{}", done.err);
     assert_eq!(shell.read("a/runs/0001/1.json"), whole);
     shell.write("a/runs/0001/1.json", &shell.read("a/runs/0002/1.json"));
     let done = run("--out a");
-    assert!(done.code == 2 && done.err.contains("1.json is not of this study"), "{}", done.err);
+    assert!(
+        done.code == 2 && done.err.contains("1.json belongs to a different experiment"),
+        "{}",
+        done.err
+    );
 }
 
 /// A simple random number generator, to choose when a process is killed.
@@ -302,7 +306,7 @@ fn a_batch_system_says_which_shard_it_is() {
     assert!(code == Some(0) && err.contains("shard 1/3 of a Slurm array"), "{err}");
     assert_eq!(kept(&shell.folder.join("s")), 2);
     let (code, err) = with(&slurm, "");
-    assert!(code == Some(2) && err.contains("add --out DIR"), "{err}");
+    assert!(code == Some(2) && err.contains("add `--out DIR`"), "{err}");
     let (code, err) = with(&[("JOB_COMPLETION_INDEX", "1")], "--out k");
     assert!(code == Some(2) && err.contains("--shards N"), "{err}");
     let indexed = [("JOB_COMPLETION_INDEX", "1"), ("WAVETANK_SHARDS", "6")];
@@ -322,18 +326,14 @@ fn a_search_has_its_folder_for_itself() {
     let search = "tune small.yaml --vary gossip_nodes=2,3 --seeds 4 --fp-rate 5 --quiet --out t";
     // Runs of eight nodes have too few node-hours to rule out rarer events.
     let rare = shell.run("tune small.yaml --vary gossip_nodes=2,3 --seeds 4 --fp-rate 0.0001");
-    assert!(
-        rare.code == 2 && rare.err.contains("allow more with --fp-rate 0.0004"),
-        "{}",
-        rare.err
-    );
+    assert!(rare.code == 2 && rare.err.contains("use --fp-rate 0.0004"), "{}", rare.err);
     let first = shell.run(search);
     assert_eq!(first.code, 0, "{}", first.err);
     let file = std::fs::File::open(shell.folder.join("t")).expect("the search's folder");
     file.lock().expect("a lock");
     let second = shell.run(search);
     assert!(
-        second.code == 1 && second.err.contains("another program is writing into t"),
+        second.code == 1 && second.err.contains("another process is writing to t"),
         "{}",
         second.err
     );
@@ -348,7 +348,7 @@ fn a_small_cluster_gets_the_rate_that_3000_runs_can_show() {
     let said = done.out.split_whitespace().collect::<Vec<_>>().join(" ");
     // 3000 runs of half a minute, with two nodes at the end; the upper bound for no event is 3.69.
     assert!(
-        said.contains("no false deaths in 3000 runs, fewer than one in 14 node-hours"),
+        said.contains("no false positives in 3000 runs, fewer than one in 14 node-hours"),
         "{said}"
     );
 }
@@ -363,11 +363,7 @@ fn two_programs_do_not_write_into_one_folder() {
         std::thread::yield_now();
     }
     let done = shell.run(endless);
-    assert!(
-        done.code == 1 && done.err.contains("another program is writing into a"),
-        "{}",
-        done.err
-    );
+    assert!(done.code == 1 && done.err.contains("another process is writing to a"), "{}", done.err);
     child.kill().expect("killed");
     child.wait().expect("its end");
 }
@@ -389,7 +385,7 @@ fn an_interrupted_sweep_keeps_finished_runs_and_names_the_command_to_resume() {
     let err = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(130), "{err}");
     let runs = kept(&shell.folder.join("a"));
-    assert!(err.contains(&format!("interrupted: {runs} of 80000 runs")), "{err}");
+    assert!(err.contains(&format!("interrupted after {runs} of 80000 runs")), "{err}");
     assert!(err.contains(&format!("wavetank {sweep}")), "{err}");
 }
 

@@ -77,7 +77,7 @@ fn a_node_may_have_the_name_of_its_next_process() {
 fn bad_filters_are_refused() {
     let shell = Shell::new();
     for (arguments, says) in [
-        ("--node nobody", "the names go from node-0 to node-7"),
+        ("--node nobody", "node names range from node-0 to node-7"),
         ("--from 5", "such as 10s"),
         ("--kinds sand", "sent"),
     ] {

@@ -254,11 +254,11 @@ fn text(args: &Args, results: &[Finished<'_>], out: Option<&Path>, screen: &Scre
     text
 }
 
-/// Removes the final `PASS:` or `FAIL:` line from a scenario's text report.
+/// Removes the final `PASS:`, `FAIL:` or `DONE:` line from a scenario's text report.
 fn without_verdict(report: &str) -> String {
     let is_verdict = |line: &&str| {
         let line = console::strip_ansi_codes(line);
-        line.starts_with("PASS:") || line.starts_with("FAIL:")
+        ["PASS:", "FAIL:", "DONE:"].iter().any(|verdict| line.starts_with(verdict))
     };
     let lines: Vec<&str> = report.lines().collect();
     lines[..lines.iter().rposition(is_verdict).unwrap_or(lines.len())].join("\n")

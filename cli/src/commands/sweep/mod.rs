@@ -261,7 +261,7 @@ fn shard(args: &Args, screen: &Screen) -> Result<Option<Shard>, Failure> {
     if found.shard.count == 1 {
         return Ok(None);
     }
-    let shard_name = format!("shard {} on {} ({})", found.shard, found.system, found.variable);
+    let shard_name = format!("shard {} of {} ({})", found.shard, found.system, found.variable);
     if args.out.is_none() {
         return Err(Failure::Usage(format!(
             "{shard_name} needs its own results directory; add `--out DIR`, \

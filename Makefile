@@ -75,7 +75,7 @@ check: lint ## Run the lints and the fast tests (2m on a warm build)
 	$(CARGO) test --workspace --test all --quiet -- $(QUICK_TESTS)
 
 bless: build ## Update all expected output: digests, errors, schema, docs and plots
-	BLESS=1 $(CARGO) test --workspace --lib --quiet -- golden
+	BLESS=1 UPDATE_EXPECT=1 $(CARGO) test --workspace --lib --quiet -- format::tests
 	BLESS=1 $(CARGO) test --workspace --test all --quiet -- $(GOLDEN_TESTS)
 	$(MAKE) documents BLESS=1
 

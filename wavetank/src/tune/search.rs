@@ -566,7 +566,7 @@ mod tests {
     #[test]
     fn the_page_says_by_how_much_another_goal_may_be_worse() {
         let page = include_str!("../../../docs/tune.md");
-        let said = format!("by more than {:.0} %", 100.0 * OTHER_GOALS_TOLERANCE);
+        let said = format!("by more than {:.0}%", 100.0 * OTHER_GOALS_TOLERANCE);
         assert!(page.contains(&said), "{said}");
     }
 }

@@ -128,10 +128,9 @@ pub fn noun(figure: &Figure) -> String {
     match (figure.metric.kind, figure.aggregate) {
         (MetricKind::Trend, Aggregate::Count) => format!("{noun} samples"),
         (MetricKind::Trend, Aggregate::Max) => format!("max {noun}"),
-        (MetricKind::Trend, Aggregate::Min) => format!("min {noun}"),
+        (_, Aggregate::Min) => format!("min {noun}"),
         (MetricKind::Trend, Aggregate::Percentile(p)) if p != MEDIAN => format!("p{p} {noun}"),
         (MetricKind::Gauge, Aggregate::Max) => format!("peak {noun}"),
-        (MetricKind::Gauge, Aggregate::Min) => format!("min {noun}"),
         _ => noun.to_owned(),
     }
 }

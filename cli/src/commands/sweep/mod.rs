@@ -46,7 +46,7 @@ Sharding across machines (see docs/sweeps.md):
   wavetank merge shard-* -o sweep
 
 Exit codes:
-  0    Sweep finished (thresholds count only with --strict)
+  0    Sweep finished (without --strict, even if a threshold failed)
   1    Runtime error
   2    Usage error or invalid scenario
   99   A threshold failed (with --strict)

@@ -68,7 +68,8 @@ Examples:
       --require 'false_positives.episodes: count == 0' --goal bandwidth.node:avg
   wavetank tune my.yaml --vary cluster.config.gossip_interval=100ms..1s \\
       --vary cluster.config.gossip_nodes=1..6 --out tuned
-  wavetank tune my.yaml --goal detection.all:med --goal false_positives.episodes:rate
+  wavetank tune my.yaml --goal detection.all:med \\
+      --goal false_positives.episodes:rate
 
 Exit codes:
   0    Passing settings found
@@ -441,7 +442,7 @@ fn export_command(args: &Args, target: Target<'_>) -> Vec<String> {
 fn rate(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(rate) if rate > 0.0 && rate.is_finite() => Ok(rate),
-        _ => Err(format!("`{text}`: expected a positive rate per node-hour, such as 0.0001")),
+        _ => Err("expected a positive rate per node-hour, such as 0.0001".into()),
     }
 }
 

@@ -169,7 +169,8 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
                 plan.cluster.groups.get(usize::from(*group)).map_or("?", |g| g.name.as_str());
             format!("scale {name} to {to}")
         }
-        Action::Update { who: w, meta_bytes } => {
+        Action::Update { who: w, meta_bytes: None } => format!("update metadata on {}", who(w)),
+        Action::Update { who: w, meta_bytes: Some(meta_bytes) } => {
             format!("update metadata on {} ({meta_bytes} B)", who(w))
         }
         Action::SetConfig { who: w, live, .. } => {

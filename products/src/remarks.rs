@@ -41,10 +41,14 @@ impl ExportOptions<'_> {
         })
     }
 
-    /// Returns `key: comment` lines, for syntaxes that do not allow inline comments.
+    /// Returns one line per key with its comment, for syntaxes that do not allow inline comments.
     pub(crate) fn remarks_by_key(&self, settings: &ExportSettings) -> Vec<String> {
         let remark = |(key, difference): &(String, Difference)| {
-            Some(format!("{key}: {}", self.remark(difference)?))
+            let remark = self.remark(difference)?;
+            Some(match remark.strip_prefix("default: ") {
+                Some(default) => format!("{key} (default: {default})"),
+                None => format!("{key}: {remark}"),
+            })
         };
         settings.keys.iter().filter_map(remark).collect()
     }

@@ -92,7 +92,7 @@ fn signed_duration(text: &str) -> Result<(bool, Nanos), ParseError> {
         let end = after.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(after.len());
         let name = &after[..end];
         if name.is_empty() {
-            let message = "duration is missing a unit";
+            let message = "missing unit";
             let is_whole = rest.len() == body.len();
             return parse_error(message, is_whole.then(|| format!("{text}s` or `{text}ms")));
         }
@@ -250,7 +250,7 @@ pub fn rate(text: &str) -> Result<u64, ParseError> {
     const EXPECTED: &str = "expected a rate such as `1mbit` or `10MB/s`";
     let Some((value, scale, name)) = decimal(text) else { return parse_error(EXPECTED, None) };
     if name.is_empty() {
-        return parse_error("rate is missing a unit", Some(format!("{text}mbit` or `{text}bit")));
+        return parse_error("missing unit", Some(format!("{text}mbit` or `{text}bit")));
     }
     let lower = name.to_ascii_lowercase();
     let per_second = lower.strip_suffix("/s");
@@ -290,7 +290,7 @@ pub fn size(text: &str) -> Result<u64, ParseError> {
     const EXPECTED: &str = "expected a size such as `1500B` or `64KiB`";
     let Some((value, scale, name)) = decimal(text) else { return parse_error(EXPECTED, None) };
     if name.is_empty() {
-        return parse_error("size is missing a unit", Some(format!("{text}B")));
+        return parse_error("missing unit", Some(format!("{text}B")));
     }
     let Some(bytes) = unit(SIZE_UNITS, &name.to_ascii_lowercase()) else {
         return unknown_unit(name, "size", "`B`, `kB`, `MB`, `GB`, `KiB`, `MiB`, `GiB`");
@@ -322,7 +322,7 @@ pub fn drift(text: &str) -> Result<i64, ParseError> {
         "%" => 10_000_000,
         "" if value == 0 => 1,
         "" => {
-            let message = "drift is missing a unit";
+            let message = "missing unit";
             return parse_error(message, Some(format!("{text}ppm")));
         }
         _ => return parse_error(EXPECTED, None),

@@ -404,8 +404,12 @@ fn lock(folder: &Path) -> Result<Option<File>, Error> {
 impl Error {
     /// Creates the error for a file or directory that cannot be written.
     pub fn write_error(path: &Path, error: &io::Error) -> Self {
+        let remedy = match error.kind() {
+            io::ErrorKind::NotFound => "create the parent directory",
+            _ => "check the permissions",
+        };
         Self::Runtime(format!(
-            "cannot write {}: {error}; check the permissions or choose another path",
+            "cannot write {}: {error}; {remedy} or choose another path",
             path.display()
         ))
     }

@@ -144,8 +144,7 @@ fn init_writes_a_scenario_that_passes_with_every_preset() {
             assert_fits(&text);
             let done = shell.run(&format!("run {file}"));
             assert_eq!(done.code, 0, "{file}: {}", done.out);
-            // Consul's dev mode has a probe timeout as long as its probe interval, which draws a warning.
-            assert_eq!(done.err.is_empty(), preset.name != "consul-dev", "{file}: {}", done.err);
+            assert_eq!(done.err, "", "{file}");
         }
     }
 }
@@ -397,4 +396,11 @@ fn an_entry_after_the_end_is_an_error() {
     let done = shell.run("check late.yaml");
     assert_eq!(done.code, 2, "an entry after the end is an error: {}", done.err);
     assert!(done.err.contains("late.yaml:7"), "{}", done.err);
+}
+
+#[test]
+fn init_in_a_missing_directory_suggests_creating_it() {
+    let done = Shell::new().run("init missing/my.yaml");
+    assert_eq!(done.code, 1);
+    assert!(done.err.contains("create the parent directory"), "{}", done.err);
 }

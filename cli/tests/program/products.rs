@@ -409,7 +409,7 @@ fn an_export_says_why_and_how() {
     let json = shell.run("export --preset serf-lan --set reconnect_timeout=2h");
     assert_eq!(json.out, "{\n  \"reconnect_timeout\": \"2h0m0s\"\n}\n");
     let told = "note: JSON does not support comments, so they are listed here:\n  wavetank export --preset serf-lan --set reconnect_timeout=2h\n  \
-                reconnect_timeout: default: 24h0m0s\n";
+                reconnect_timeout (default: 24h0m0s)\n";
     assert_eq!(json.err, told);
 }
 

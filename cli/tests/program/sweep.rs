@@ -407,3 +407,17 @@ fn an_emitted_job_runs_the_whole_sweep() {
     assert_eq!(shell.run(&format!("{sweep} --out whole")).code, 0);
     assert_same_files(&shell.folder.join("whole"), &shell.folder.join("merged"));
 }
+
+#[test]
+fn a_small_sweep_shows_every_point_and_requested_metric() {
+    let metrics = ["detection.all", "detection.first", "bandwidth.node", "bandwidth.node.probe"];
+    let options = metrics.map(|metric| format!("--metric {metric}:max")).join(" ");
+    let vary = "--vary GossipNodes=1..4 --vary RetransmitMult=1..4";
+    let done = Shell::new().run(&format!("sweep small.yaml {vary} --seeds 1 {options}"));
+    assert_eq!(done.code, 0, "{}", done.err);
+    assert_fits(&done.out);
+    assert!(!done.out.contains("more point"), "{}", done.out);
+    for heading in ["failure detection  first detection  bandwidth\n", "bandwidth.node.probe  "] {
+        assert!(done.out.contains(heading), "{heading}: {}", done.out);
+    }
+}

@@ -382,7 +382,7 @@ fn what_cannot_be_read_says_where_and_what_to_write() {
     for (text, wanted) in [
         (
             "alertmanager \\\n --cluster.gossip-interval=200",
-            "f:2:2: --cluster.gossip-interval: duration is missing a unit | write `200s` or \
+            "f:2:2: --cluster.gossip-interval: missing unit | write `200s` or \
              `200ms`",
         ),
         (

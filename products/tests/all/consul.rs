@@ -277,7 +277,7 @@ fn values_of_the_wrong_type_are_refused() {
             "gossip_lan { gossip_interval = 500 }",
             "1:32: gossip_lan.gossip_interval: expected a quoted duration",
         ),
-        ("gossip_lan { gossip_interval = \"500\" }", "duration is missing a unit"),
+        ("gossip_lan { gossip_interval = \"500\" }", "missing unit"),
         ("gossip_lan { gossip_interval = \"1d\" }", "unknown time unit `d`"),
         ("gossip_lan { gossip_interval = \"1m 30s\" }", "write `1m30s`"),
         ("gossip_lan { gossip_nodes = \"4\" }", "expected an unquoted integer, found a string"),

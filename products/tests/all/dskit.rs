@@ -421,7 +421,7 @@ fn what_cannot_be_read_says_where_and_what_to_write() {
     for (text, wanted) in [
         (
             "memberlist:\n  gossip_interval: 200\n",
-            "f:2:20: memberlist.gossip_interval: duration is missing a unit | write `200s` or \
+            "f:2:20: memberlist.gossip_interval: missing unit | write `200s` or \
              `200ms`",
         ),
         (

@@ -185,7 +185,7 @@ fn what_cannot_be_read_says_where_and_what_to_write() {
         ),
         (
             "{\"GossipInterval\": \"200\"}",
-            "f:1:20: GossipInterval: duration is missing a unit | write `200s` or `200ms`",
+            "f:1:20: GossipInterval: missing unit | write `200s` or `200ms`",
         ),
         (
             "{\"GossipNodes\": 4000}",

@@ -110,7 +110,7 @@ fn the_default_that_a_remark_names_is_a_value_of_its_key() {
         let options = ExportOptions { form: Form::Json, remarks, ..ExportOptions::default() };
         let written = export(product, Pool::Lan, &config, options).expect("it has a key");
         let told = written.notes.join("\n") + "\n";
-        assert!(told.contains(&format!("{key}: default: {default}\n")), "{told}");
+        assert!(told.contains(&format!("{key} (default: {default})\n")), "{told}");
         if default != "none" && !key.contains('.') {
             let text = format!("{{\"{key}\": {default}}}");
             assert!(kit::read(product, &text).config == defaults, "{text}");

@@ -69,7 +69,7 @@ pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]
         steps.push(step(why, "trace", place.options(lead_time)));
     }
     if report.thresholds.is_empty() {
-        let mut options = vec!["--set".to_owned(), suggested_threshold(answers)];
+        let mut options = vec!["--require".to_owned(), suggested_threshold(answers)];
         let ran = report.runs.first().map(|first| (first.seed, report.runs.len() as u64));
         let seeds = ran.filter(|ran| *ran != (1, 1)).and_then(|(first, n)| seeds_option(first, n));
         options.extend(seeds.into_iter().flat_map(|seeds| ["--seeds".to_owned(), seeds]));
@@ -89,7 +89,7 @@ fn suggested_threshold(answers: &[Answer<'_>]) -> String {
     let seen = answers.iter().find(|a| a.problem.is_some() && !a.metric.is_empty());
     let name = seen.map_or("false_positives.episodes", |answer| answer.metric);
     let time = metric(name).is_some_and(|metric| metric.kind == MetricKind::Trend);
-    format!("thresholds.{name}={}", if time { "max < 1m" } else { "count == 0" })
+    format!("{name}: {}", if time { "max < 1m" } else { "count == 0" })
 }
 
 impl RunLocation {

@@ -207,7 +207,7 @@ fn undecided(row: &FigureComparison) -> String {
         (Some(most), _) => most,
         (None, _) if row.verdict == Verdict::Equal => "unchanged".to_owned(),
         (None, Some(_)) if (row.runs[0].len() as u64) < MIN_SEEDS => "too few seeds".to_owned(),
-        (None, Some(more)) => format!("needs about {more} more seeds"),
+        (None, Some(more)) => words::more_seeds_phrase(more),
         _ => "not significant".to_owned(),
     }
 }

@@ -716,3 +716,8 @@ fn troubles_that_reports_tell_of_are_compared() {
         assert!(vocabulary::usual_figures().any(|usual| usual == figure), "{metric}");
     }
 }
+
+#[test]
+fn one_more_seed_is_singular() {
+    assert_eq!(words::more_seeds_phrase(1), "needs about 1 more seed");
+}

@@ -157,7 +157,7 @@ pub(super) fn notes(row: &FigureComparison) -> String {
 }
 
 /// Formats an estimated number of seeds, rounded up to two significant digits.
-fn more_seeds_phrase(n: u64) -> String {
+pub(super) fn more_seeds_phrase(n: u64) -> String {
     let mut step = 1;
     while n / step >= 100 {
         step *= 10;

@@ -42,6 +42,8 @@ pub struct Study {
     pub keys: Vec<String>,
     /// The metrics to tabulate and plot.
     pub figures: Vec<Figure>,
+    /// Whether the user chose the metrics. If so, the terminal summary shows all of them, in order.
+    pub figures_requested: bool,
     /// The points, in the order of the cross product.
     pub points: Vec<StudyPoint>,
 }
@@ -58,8 +60,8 @@ pub struct StudyPoint {
 }
 
 impl Study {
-    /// Renders a 24-line terminal summary. If not all points fit, the best ones are shown. With
-    /// `full`, all metrics for all points are listed first.
+    /// Renders a terminal summary. A large sweep shows only the best points that fit on one screen.
+    /// With `full`, all metrics for all points are listed first.
     pub fn text(&self, options: &RenderOptions) -> String {
         let summary = StudySummary::new(self);
         let mut text = TextPage::new(options.width, options.color);

@@ -16,6 +16,9 @@ use crate::{
 /// Maximum width of a value that names a point.
 const MAX_VALUE_WIDTH: usize = 20;
 
+/// Sweeps with up to this many points are never truncated.
+const SMALL_SWEEP_POINTS: usize = 16;
+
 pub(super) fn write(page: &mut TextPage, summary: &StudySummary<'_>, options: &RenderOptions) {
     let study = summary.study;
     let title = [study.title.clone(), plural(study.points.len(), "point"), summary.seeds()];
@@ -57,19 +60,21 @@ fn thresholds(page: &mut TextPage, summary: &StudySummary<'_>) {
     }
 }
 
-/// Returns a table of up to `rows` points and the number of omitted points. The table has as many
-/// metrics as fit, starting with the most important one of each topic.
+/// Returns a table of up to `rows` points and the number of omitted points. The table has every
+/// requested metric, or else as many as fit, starting with the most important one of each topic.
 fn points(summary: &StudySummary<'_>, width: usize, rows: usize) -> (Table, usize) {
     let study = summary.study;
     let mut figures: Vec<usize> = (0..study.figures.len()).collect();
-    figures.sort_by_key(|&i| priority(&study.figures[i]));
-    let mut seen = Vec::new();
-    figures.sort_by_cached_key(|&i| {
-        let topic = topic(&study.figures[i]);
-        let again = seen.contains(&topic);
-        seen.push(topic);
-        again
-    });
+    if !study.figures_requested {
+        figures.sort_by_key(|&i| priority(&study.figures[i]));
+        let mut seen = Vec::new();
+        figures.sort_by_cached_key(|&i| {
+            let topic = topic(&study.figures[i]);
+            let again = seen.contains(&topic);
+            seen.push(topic);
+            again
+        });
+    }
     let shown = points_to_show(summary, &figures, rows);
     let table = |figures: &[usize]| {
         let full = false;
@@ -80,7 +85,10 @@ fn points(summary: &StudySummary<'_>, width: usize, rows: usize) -> (Table, usiz
         table
     };
     let mut fitting = table(&figures);
-    while !fitting.fits(width) && fitting.head.len() > summary.keys.len() + 2 {
+    while !study.figures_requested
+        && !fitting.fits(width)
+        && fitting.head.len() > summary.keys.len() + 2
+    {
         figures.pop();
         fitting = table(&figures);
     }
@@ -90,7 +98,7 @@ fn points(summary: &StudySummary<'_>, width: usize, rows: usize) -> (Table, usiz
 /// Selects the points to show: all of them if they fit, otherwise the best and then the first ones.
 fn points_to_show(summary: &StudySummary<'_>, figures: &[usize], rows: usize) -> Vec<usize> {
     let all = summary.study.points.len();
-    if all <= rows {
+    if all <= rows.max(SMALL_SWEEP_POINTS) {
         return (0..all).collect();
     }
     let best = figures.iter().flat_map(|&figure| summary.marked_as_best(figure).iter().copied());

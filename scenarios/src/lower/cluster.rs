@@ -149,7 +149,7 @@ fn cluster(fields: &mut Fields<'_>) -> Option<Cluster> {
         }
         _ => {}
     }
-    warn_unusual(&fields.whole, &cluster);
+    warn_unusual(&fields.whole, &cluster, &preset.config);
     warn_shadowed_settings(&fields.whole);
     Some(cluster)
 }
@@ -464,7 +464,7 @@ fn mentioned_key(node: &Node, text: &str) -> Option<SourceSpan> {
 }
 
 /// Warns about settings that are valid but probably unintended.
-fn warn_unusual(whole: &Value<'_>, cluster: &Cluster) {
+fn warn_unusual(whole: &Value<'_>, cluster: &Cluster, preset: &Config) {
     for (i, config) in cluster.configs.iter().enumerate() {
         let Some(n) = cluster.groups.iter().position(|g| usize::from(g.config) == i) else {
             continue;
@@ -473,7 +473,7 @@ fn warn_unusual(whole: &Value<'_>, cluster: &Cluster) {
             0 => (whole.path.clone(), None),
             _ => (format!("group {}", cluster.groups[n].name), group_nodes(whole.node).get(n)),
         };
-        for (message, help) in config::unusual_settings(config) {
+        for (message, help) in config::unusual_settings(config, preset) {
             let places = own.into_iter().chain([whole.node]);
             let key = places.into_iter().find_map(|node| mentioned_key(node, message));
             let at = Value { path: path.clone(), ..whole.with_span(key.unwrap_or(whole.span)) };

@@ -328,8 +328,14 @@ fn resolved_encryption(encryption: Option<Encryption>) -> ResolvedValue {
 }
 
 /// Returns a warning and a suggested fix for each setting that is valid but probably unintended.
-pub(crate) fn unusual_settings(config: &Config) -> Vec<(&'static str, &'static str)> {
+pub(crate) fn unusual_settings(
+    config: &Config,
+    preset: &Config,
+) -> Vec<(&'static str, &'static str)> {
     let probes = config.probe_interval > 0;
+    // Consul's dev mode deliberately uses the same value for both.
+    let has_preset_timing = (config.probe_timeout, config.probe_interval)
+        == (preset.probe_timeout, preset.probe_interval);
     let mut checks = vec![
         (
             !probes,
@@ -337,7 +343,7 @@ pub(crate) fn unusual_settings(config: &Config) -> Vec<(&'static str, &'static s
             "set `probe_interval: 1s` to enable probing",
         ),
         (
-            probes && config.probe_timeout >= config.probe_interval,
+            probes && !has_preset_timing && config.probe_timeout >= config.probe_interval,
             "`probe_timeout` is not less than `probe_interval`, which leaves no time for \
                 indirect probes",
             "set `probe_timeout` to at most half of `probe_interval`",

@@ -67,7 +67,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// and benchmarks.
     pub fn update_metadata(&mut self, slot: Slot, meta_bytes: u16) {
         self.measure_update(unplanned_occurrence(slot), slot);
-        self.update(slot, meta_bytes);
+        self.update(slot, Some(meta_bytes));
     }
 
     /// Stops the process on a slot without a graceful leave.
@@ -376,13 +376,20 @@ impl<W: Watch> Simulation<'_, W> {
         self.schedule(self.kernel.now + after, Task::Stop { slot, generation });
     }
 
-    /// Gives a node new metadata.
-    pub(super) fn update(&mut self, slot: Slot, meta_bytes: u16) {
+    /// Gives a node new metadata. Without `meta_bytes`, the size stays the same if the node
+    /// already has metadata.
+    pub(super) fn update(&mut self, slot: Slot, meta_bytes: Option<u16>) {
+        const DEFAULT_BYTES: u16 = 64;
+        const MIN_FILLER_TAG_BYTES: u16 = 8;
         let i = slot.index();
         let Some(node) = &self.nodes[i] else { return };
         let old = self.world.interner.attributes(node.identity().attributes);
         let version = self.config(slot).serf.map(|serf| serf.serf_protocol_version);
-        let meta = if version.is_some_and(|version| version != ROLE_ONLY_PROTOCOL) {
+        let has_tags = version.is_some_and(|version| version != ROLE_ONLY_PROTOCOL);
+        let min_bytes = if has_tags { MIN_FILLER_TAG_BYTES } else { 1 };
+        let current = Some(old.meta_len).filter(|bytes| *bytes >= min_bytes);
+        let meta_bytes = meta_bytes.or(current).unwrap_or(DEFAULT_BYTES);
+        let meta = if has_tags {
             let payloads = &mut self.world.delegates.serf.payloads;
             payloads.new_filler_meta(&mut self.world.interner, meta_bytes)
         } else {

@@ -499,8 +499,9 @@ pub enum Action {
     Update {
         /// The nodes to update.
         who: Selector,
-        /// Size of the new metadata, in bytes. At most 512.
-        meta_bytes: u16,
+        /// Size of the new metadata, in bytes. At most 512. `None` keeps each node's current size,
+        /// or uses 64 bytes for a node without metadata.
+        meta_bytes: Option<u16>,
     },
     /// Serf agents run a command.
     Serf {

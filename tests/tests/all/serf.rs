@@ -222,6 +222,25 @@ fn an_update_leaves_the_tag_meta() {
     assert_eq!(attributes.meta_len, 64);
 }
 
+#[test]
+fn an_update_without_a_size_keeps_the_current_size() {
+    for (cluster, expected) in [
+        ("preset: memberlist-lan", 64),
+        ("preset: memberlist-lan, meta_bytes: 3", 3),
+        ("preset: serf-lan", 64),
+        ("preset: consul-lan", 118),
+    ] {
+        let cluster = format!("{cluster}, nodes: 4");
+        let plan = plan_of(&cluster, "latency: 1ms", "9s", &["at: 1s, update: node-0"]);
+        let mut sim = Simulation::new(&plan, 1, NoWatch);
+        let before = sim.belief(Slot(1), MemberId(0)).unwrap().attributes;
+        sim.advance(Time(9 * SECOND));
+        let after = sim.belief(Slot(1), MemberId(0)).unwrap().attributes;
+        assert_ne!(before, after, "{cluster}");
+        assert_eq!(sim.interner().attributes(after).meta_len, expected, "{cluster}");
+    }
+}
+
 /// With protocol 2 a member says the value of its tag `role` and nothing else (serf 8).
 #[test]
 fn protocol_2_knows_roles_alone() {

@@ -220,7 +220,8 @@ impl Sweep {
             report,
         });
         let keys = self.knobs.iter().map(|v| v.path.clone()).collect();
-        Study { title: self.base.name.clone(), keys, figures, points: points.collect() }
+        let (title, figures_requested) = (self.base.name.clone(), !self.figures.is_empty());
+        Study { title, keys, figures, figures_requested, points: points.collect() }
     }
 
     /// Aggregates the runs of an interrupted sweep. To keep points comparable, uses only the seeds

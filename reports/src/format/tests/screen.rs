@@ -177,7 +177,7 @@ fn a_cut_is_told_of_where_nobody_was_declared_dead() {
     let text = render(&report, Format::Text, &RenderOptions::default());
     assert!(text.contains("  0 in 2 node-hours (excludes partitioned nodes)\n"), "{text}");
     // The threshold to begin with is one that does not pass over what was seen.
-    assert!(text.contains("--set 'thresholds.heal=max < 1m'"), "{text}");
+    assert!(text.contains("--require 'heal: max < 1m'"), "{text}");
 }
 
 #[test]
@@ -404,7 +404,7 @@ fn a_wide_terminal_has_fewer_breaks_and_shapes() {
               False-positive rate  0 per node-hour (95% upper bound: 0.205)
               Bandwidth            1 kB/s per node
 
-            Add a threshold: wavetank run scenario.yaml --set 'thresholds.false_positives.episodes=count == 0' --seeds 9
+            Add a threshold: wavetank run scenario.yaml --require 'false_positives.episodes: count == 0' --seeds 9
             Report: add --out DIR for an HTML report, or --full for all metrics
             DONE: no thresholds set; no problems found
         "#]],
@@ -417,7 +417,7 @@ fn the_suggested_threshold_judges_the_same_runs() {
         let runs = seeds.map(|seed| outcome(seed, Some(9 * SECOND), 0)).collect();
         let options = RenderOptions { width: 140, ..RenderOptions::default() };
         let text = render(&Report::new(scenario_info(), runs, &[]), Format::Text, &options);
-        assert!(text.contains(&format!("=count == 0'{wanted}\n")), "{text}");
+        assert!(text.contains(&format!(": count == 0'{wanted}\n")), "{text}");
     }
 }
 

@@ -164,13 +164,13 @@ pub(super) static VERBS: &[Verb] = &[
         help: "Updates node metadata.",
         parameters: &[
             WHO,
-            keys! { "meta_bytes" required "64": ValueType::Number(0, MAX_META), "New metadata size in bytes, at least 8 with Serf. The content changes every time."; },
+            keys! { "meta_bytes" otherwise "the current size, or 64 without metadata": ValueType::Number(0, MAX_META), "New metadata size in bytes, at least 8 with Serf. The content changes every time."; },
         ],
         read: |v| {
             let who = v.who();
-            let meta_bytes = v.fields.required::<u64>("meta_bytes");
+            let meta_bytes = v.fields.optional::<u64>("meta_bytes");
             check_min_meta(&v.fields.at("meta_bytes"), meta_bytes.unwrap_or(0));
-            Some(Action::Update { who: who?, meta_bytes: meta_bytes? as u16 })
+            Some(Action::Update { who: who?, meta_bytes: meta_bytes.map(|bytes| bytes as u16) })
         },
         ..CHANGE
     },

@@ -7,6 +7,7 @@
 pub mod arena;
 pub mod cluster;
 pub mod digest;
+pub mod expectation;
 pub mod host;
 mod metric_table;
 pub mod metrics;

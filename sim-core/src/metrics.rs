@@ -10,6 +10,7 @@ use crate::{
         app::{self, AppCounts},
         serf::{self, SerfCounts},
     },
+    expectation::{Family, families},
     metric_table::metrics,
     observe::{Counts, results::DISSEMINATION},
     outcome::Metric,
@@ -35,6 +36,15 @@ pub static METRICS: LazyLock<Vec<Metric>> = LazyLock::new(|| {
     all
 });
 
+/// All families of expectations, in report order.
+pub static FAMILIES: LazyLock<Vec<Family>> = LazyLock::new(|| {
+    let memberlist: &[Family] = families! {
+        "detections" "crash detections" "`crash`" "missed" []
+        "updates" "update deliveries" "`update`, `join`, `restart` or `leave`" "missed" []
+    };
+    [memberlist, serf::FAMILIES, app::FAMILIES].concat()
+});
+
 const DETECTION: &[Metric] = metrics! {
     Trend "detection.suspect" Nanoseconds "time from a crash until the first node suspects it"
     Trend "detection.first" Nanoseconds "time from a crash until the first node marks it dead"
@@ -44,7 +54,7 @@ const DETECTION: &[Metric] = metrics! {
 /// The other trends and gauges of memberlist.
 const MEMBERLIST: &[Metric] = metrics! {
     Trend "convergence" Nanoseconds
-        "time from the last change until all running nodes have the correct member list"
+        "longest time from a change until all member lists are correct and stay correct"
     Trend "heal" Nanoseconds
         "time from the end of a partition until both sides see each other as alive"
     Trend "refutation.time" Nanoseconds

@@ -3,7 +3,11 @@
 //! An outcome does not depend on wall-clock time, the host, file paths or threading. Reports are
 //! generated from outcomes alone.
 
+use std::collections::BTreeMap;
+
 use wavetank_protocol::Nanos;
+
+use crate::expectation::Tally;
 
 /// Unit of a metric's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -274,10 +278,9 @@ pub struct Outcome {
     pub samples: Vec<Sample>,
     /// Trends with too many samples to list, in catalog order.
     pub histograms: Vec<Histogram>,
-    /// Maximum rank error of `dissemination.t50` through `.t999`, as a fraction of the live,
-    /// reachable nodes. It is nonzero only if nodes stopped while a change was spreading to more
-    /// than 1,024 nodes.
-    pub rank_error: f64,
+    /// The final states of the expectations, by [`crate::expectation::Family::name`]. Families without
+    /// expectations are omitted.
+    pub expectations: BTreeMap<&'static str, Tally>,
     /// All applicable counters in catalog order, including those that are 0.
     pub counters: Vec<Counter>,
     /// Gauges in catalog order.
@@ -291,4 +294,13 @@ pub struct Outcome {
     pub troubles: Vec<Incident>,
     /// A summary of the items omitted from this outcome.
     pub unlisted: Unlisted,
+}
+
+impl Outcome {
+    /// Adds the final states of a family's expectations.
+    pub fn add_expectations(&mut self, family: &'static str, tally: Tally) {
+        if tally.expected > 0 {
+            *self.expectations.entry(family).or_default() += tally;
+        }
+    }
 }

@@ -105,9 +105,6 @@ pub enum AppStep<'a> {
         to: Option<Slot>,
         /// The target Docker network, or `None` for all nodes.
         network: Option<u16>,
-        /// How long the entry is gossiped. A node that receives it by push/pull after this time
-        /// counts as late.
-        gossip_duration: Nanos,
     },
     /// An alert group fired or resolved, and a notification is expected.
     Alerts {

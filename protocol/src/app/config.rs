@@ -115,6 +115,15 @@ pub struct Config {
 }
 
 impl Config {
+    /// Returns the retransmit multiplier of the application's broadcast queue.
+    pub const fn retransmit_mult(&self, memberlist: &crate::config::Config) -> u32 {
+        match self.kind {
+            Kind::UserProgram => self.broadcast_mult,
+            Kind::Alertmanager => memberlist.gossip_nodes,
+            Kind::Ring | Kind::NetworkDb => memberlist.retransmit_mult,
+        }
+    }
+
     /// Returns the settings of a typical custom application: `RetransmitMult` 3, no rebroadcasts,
     /// and no state in push/pull syncs.
     pub const fn user_program() -> Self {

@@ -432,11 +432,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             inner: &mut *self.env.out,
             app: self.app,
             config: self.config,
-            broadcast_mult: match self.config.kind {
-                Kind::UserProgram => self.config.broadcast_mult,
-                Kind::Alertmanager => config.gossip_nodes,
-                Kind::Ring | Kind::NetworkDb => config.retransmit_mult,
-            },
+            broadcast_mult: self.config.retransmit_mult(config),
             id_reset: config.quirks.queue_id_reset,
             routes_by_zone,
             now: self.env.now,

@@ -128,7 +128,11 @@ impl From<Outcome> for RunWithCurves {
             troubles: outcome.troubles,
             beliefs: outcome.beliefs,
             unlisted: outcome.unlisted,
-            rank_error: outcome.rank_error,
+            expectations: outcome
+                .expectations
+                .into_iter()
+                .map(|(k, v)| (k.to_owned(), v))
+                .collect(),
             ..Run::default()
         };
         for &Metric { name, .. } in METRICS.iter() {
@@ -206,12 +210,6 @@ fn trend_notes(view: &MetricView<'_>) -> Vec<String> {
     let mut notes = Vec::new();
     if view.is_grouped() {
         notes.push("samples are bucketed, so percentiles can be off by up to 0.4%".into());
-    }
-    if let Some(error) = view.rank_error() {
-        let percent = units::human(error * 100.0, Unit::Count);
-        notes.push(format!(
-            "nodes stopped during dissemination, so the fraction reached can be off by {percent}%"
-        ));
     }
     if view.sorted().missing() > 0 {
         // Acks and responses are missing when the query has timed out, not at the end of the run.

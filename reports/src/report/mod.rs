@@ -14,6 +14,7 @@ use std::iter::repeat_n;
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 use wavetank_sim_core::{
+    expectation::Tally,
     metrics::parts_of_whole,
     outcome::{BeliefTimeline, Incident, Metric, PerformedEntry, Unit, Unlisted},
     threshold::Threshold,
@@ -300,10 +301,9 @@ pub struct Run {
     /// The number of events and incidents omitted from the lists above.
     #[serde(default, skip_serializing_if = "Unlisted::is_empty")]
     pub unlisted: Unlisted,
-    /// The maximum error in the fraction of nodes behind `dissemination.t50` to `.t999`. It is
-    /// nonzero only if nodes stopped while an update was spreading.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub rank_error: f64,
+    /// The final states of the expectations, by family name.
+    #[serde(default)]
+    pub expectations: OrderedMap<Tally>,
 }
 
 impl Run {
@@ -350,11 +350,6 @@ impl Run {
         let happened = self.happened.into_iter().filter(build::is_early_end).collect();
         Self { happened, troubles: Vec::new(), beliefs: Vec::new(), unlisted, ..self }
     }
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde calls it with a reference")]
-fn is_zero(share: &f64) -> bool {
-    *share == 0.0
 }
 
 /// A run with its curves.

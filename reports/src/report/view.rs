@@ -105,14 +105,6 @@ impl<'a> MetricView<'a> {
         self.runs.iter().any(|run| matches!(run.metrics.get(name), Some(RunMetric::Grouped(_))))
     }
 
-    /// Returns the maximum [`Run::rank_error`], if it applies to the metric.
-    pub(crate) fn rank_error(&self) -> Option<f64> {
-        let ranked =
-            ["dissemination.t50", "dissemination.t90", "dissemination.t99", "dissemination.t999"];
-        let error = self.runs.iter().map(|r| r.rank_error).fold(0.0, f64::max);
-        (error > 0.0 && ranked.contains(&self.metric.name)).then_some(error)
-    }
-
     /// Returns the number of trend samples (including missing ones), counter events or gauge
     /// values.
     pub fn count(&self) -> u64 {

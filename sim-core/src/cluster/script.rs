@@ -233,19 +233,25 @@ impl<W: Watch> Simulation<'_, W> {
     /// Runs a task that is due.
     pub(super) fn run_task(&mut self, id: TaskId) {
         let Some(task) = self.script.tasks.remove(&id) else { return };
-        // Convergence time is measured from the last cluster change. `Task::Stop` is not one: it
+        // Convergence time is measured from each cluster change. `Task::Stop` is not one: it
         // follows either a leave, which was the change, or the node's own decision to shut down.
         let changes_cluster = match task {
             Task::Occur { entry, .. }
             | Task::EndFault { occurrence: Occurrence { entry, .. }, .. } => {
-                self.plan.timeline[entry as usize].action.changes_cluster()
+                self.changes_cluster(entry)
             }
+            // This follows the end of a fault or a change of settings, which was the change.
+            Task::UpdateReachability(_) => false,
             Task::Stop { .. } | Task::Alert(..) => false,
             Task::Join { slot, .. } => !self.is_running(slot),
             Task::Restart { slot, occurrence } => self.script.is_start_due(slot, occurrence),
             Task::RestartBatch { ref rest, .. } => rest.iter().any(|&slot| self.is_active(slot)),
             _ => true,
         };
+        if changes_cluster {
+            let ends_fault = matches!(task, Task::EndFault { .. });
+            self.kernel.metrics.cluster_changing(ends_fault, self.kernel.now);
+        }
         self.kernel.metrics.set_running_task(true);
         match task {
             Task::Occur { entry, nth } => self.run_occurrence(entry, nth),
@@ -277,10 +283,15 @@ impl<W: Watch> Simulation<'_, W> {
             }
         }
         self.kernel.metrics.set_running_task(false);
-        if changes_cluster {
-            self.kernel.metrics.cluster_changed(self.kernel.now);
-        }
         self.release_waiting_entries();
+    }
+
+    /// Returns whether convergence time is measured from a timeline event. A fault that is shorter
+    /// than the probe timeout cannot fail a probe, so it is not a change.
+    fn changes_cluster(&self, entry: EntryIndex) -> bool {
+        let entry = &self.plan.timeline[entry as usize];
+        let is_brief = entry.duration.is_some_and(|time| time < self.configs[0].probe_timeout);
+        entry.action.changes_cluster() && !(is_brief && entry.action.is_condition())
     }
 
     /// Joins a node in a joining cluster through the scenario's seed nodes that are running. The

@@ -156,8 +156,19 @@ impl ActiveCondition {
 
     /// Returns whether the condition drops all datagrams for a pair of slots with the given rules.
     fn stops_by(&self, rules: Rules) -> bool {
+        rules & CUT_UDP != 0 || self.loses_all(rules)
+    }
+
+    /// Returns whether the condition loses every datagram and TCP segment for a pair of slots with
+    /// the given rules.
+    pub(super) fn loses_all(&self, rules: Rules) -> bool {
         let loses_all = |fault: &Fault| fault.impairment.segment_loss == Probability::ONE;
-        rules & CUT_UDP != 0 || rules & FAULTY != 0 && self.fault.as_ref().is_some_and(loses_all)
+        rules & FAULTY != 0 && self.fault.as_ref().is_some_and(loses_all)
+    }
+
+    /// Returns whether the condition blocks TCP for any pair of slots.
+    pub(super) fn can_stop_streams(&self) -> bool {
+        self.rules.iter().any(|rules| rules & (CUT_TCP | CUT_DIALS) != 0)
     }
 
     /// Returns whether the condition drops all datagrams for any pair of slots.

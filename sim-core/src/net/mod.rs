@@ -266,6 +266,17 @@ impl Net {
         self.can_send(a, b) && self.can_send(b, a)
     }
 
+    /// Returns whether two slots can reach each other in both directions, by UDP or by TCP.
+    pub fn can_communicate(&self, a: Slot, b: Slot) -> bool {
+        let can_connect = |from, to| {
+            let link = &self.topology.links[self.topology.route(from, to).link()];
+            link.impairment.segment_loss != Probability::ONE
+                && !self.conditions.iter().any(|c| c.loses_all(c.rules(from, to)))
+                && self.can_stream(from, to)
+        };
+        self.can_exchange(a, b) || can_connect(a, b) && can_connect(b, a)
+    }
+
     /// Returns whether any pair of slots is unable to exchange datagrams.
     pub fn has_cuts(&self) -> bool {
         let loses_all = |link: &Link| link.used && link.impairment.segment_loss == Probability::ONE;
@@ -273,11 +284,11 @@ impl Net {
             || self.conditions.iter().any(ActiveCondition::can_stop)
     }
 
-    /// Appends a slot's reachability key to `key`. Slots with equal keys can send datagrams to, and
-    /// receive them from, the same slots ([`Self::can_send`]).
+    /// Appends a slot's reachability key to `key`. Slots with equal keys can communicate with the
+    /// same slots ([`Self::can_communicate`]).
     pub fn reachability_key(&self, slot: Slot, key: &mut Vec<u16>) {
         key.push(self.topology.zones.class_of(slot));
-        let stopping = self.conditions.iter().filter(|condition| condition.can_stop());
+        let stopping = self.conditions.iter().filter(|c| c.can_stop() || c.can_stop_streams());
         key.extend(stopping.map(|condition| condition.class_of(slot)));
     }
 

@@ -1,9 +1,7 @@
 //! Tracks the dissemination of member changes: which nodes should learn of each change, which have,
 //! and when.
 //!
-//! A change is measured until all live, reachable nodes know about it, a later change undoes it, or
-//! the run ends. The set of expected nodes is fixed when the change starts. Nodes that stop in the
-//! meantime are excluded.
+//! A change is measured until all nodes know it, a later change undoes it, or the run ends.
 
 use wavetank_protocol::{
     Nanos, Time,
@@ -82,6 +80,10 @@ pub struct Change {
     pub began: Time,
     /// Number of earlier changes from the same timeline event.
     pub index_in_entry: u32,
+    /// Whether the result should include a curve.
+    pub wants_curve: bool,
+    /// Whether timeline events that run after this change is known are still waiting for it.
+    pub is_awaited: bool,
     /// The nodes that should know about the change, and those that do.
     pub coverage: Coverage,
     /// When a node first marked the member suspect, dead or left.
@@ -133,16 +135,11 @@ impl Change {
         !matches!(self.kind, ChangeKind::Refuted { .. })
     }
 
-    /// Returns whether the measurement has ended. A crash is measured until some node marks the
-    /// member dead, even if no node is expected to learn of it.
-    pub fn is_finished(&self) -> bool {
+    /// Returns whether the change has reached all nodes that were reachable when it started. A crash
+    /// also requires that some node has marked the member dead, even if none was expected to.
+    pub fn is_known(&self) -> bool {
         let is_detected =
             self.kind != ChangeKind::Crashed || self.first_dead.is_some() || self.unknown_to_all;
-        is_detected && self.is_complete()
-    }
-
-    /// Returns whether all live, reachable nodes know about the change.
-    pub fn is_complete(&self) -> bool {
-        self.coverage.waiting().len() == 0
+        is_detected && self.coverage.is_known()
     }
 }

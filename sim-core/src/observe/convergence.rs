@@ -9,7 +9,10 @@
 //! views.
 
 use rustc_hash::FxHashSet;
-use wavetank_protocol::belief::{AttributesId, Belief, MemberId, Status};
+use wavetank_protocol::{
+    Nanos, Time,
+    belief::{AttributesId, Belief, MemberId, Status},
+};
 
 use super::changes::ChangeKind;
 
@@ -19,6 +22,12 @@ pub struct Convergence {
     members: Vec<MemberTally>,
     /// Number of active nodes.
     pub active_nodes: u64,
+    /// Number of active nodes in each cluster.
+    active_by_cluster: Vec<u64>,
+    /// Number of ordered pairs of active nodes that belong to the same cluster.
+    required_records: u64,
+    /// Number of alive or suspect records about members of another cluster.
+    foreign_records: u64,
     /// Sum of `exact_holders` over active members.
     correct_records: u64,
     /// Sum of `holders` over inactive members.
@@ -40,6 +49,8 @@ struct MemberTally {
     latest_incarnation: u32,
     /// The member's current attributes, once it has announced any.
     attributes: Option<AttributesId>,
+    /// The cluster that the member belongs to. The counts cover only observers in that cluster.
+    cluster: u16,
     is_active: bool,
 }
 
@@ -60,11 +71,20 @@ impl Convergence {
             return;
         }
         let (held, exact) = (u64::from(m.holders), u64::from(m.exact_holders));
+        let cluster = usize::from(m.cluster);
+        if self.active_by_cluster.len() <= cluster {
+            self.active_by_cluster.resize(cluster + 1, 0);
+        }
+        let peers = &mut self.active_by_cluster[cluster];
         if is_active {
+            self.required_records += 2 * *peers;
+            *peers += 1;
             self.active_nodes += 1;
             self.wrong_records -= held;
             self.correct_records += exact;
         } else {
+            *peers -= 1;
+            self.required_records -= 2 * *peers;
             self.active_nodes -= 1;
             self.wrong_records += held;
             self.correct_records -= exact;
@@ -109,9 +129,25 @@ impl Convergence {
         }
     }
 
-    /// Records a change to an active observer's record of another member.
+    /// Sets the cluster of a member that is not active.
+    pub fn assign(&mut self, member: MemberId, cluster: u16) {
+        let m = self.tally(member);
+        // A node that borrows a name does not move the member to its own cluster.
+        if m.attributes.is_none() {
+            m.cluster = cluster;
+        }
+    }
+
+    /// Handles a change to an active observer's record of another member. `cluster` is the
+    /// observer's cluster.
     #[inline]
-    pub fn record(&mut self, member: MemberId, old: Option<Belief>, new: Option<Belief>) {
+    pub fn record(
+        &mut self,
+        cluster: u16,
+        member: MemberId,
+        old: Option<Belief>,
+        new: Option<Belief>,
+    ) {
         let m = self.tally(member);
         let counts = |belief: Option<Belief>| match belief {
             Some(b) if !b.status.is_dead_or_left() => {
@@ -121,6 +157,10 @@ impl Convergence {
             _ => (0, 0, 0),
         };
         let (before, after) = (counts(old), counts(new));
+        if m.cluster != cluster {
+            self.foreign_records = self.foreign_records + u64::from(after.0) - u64::from(before.0);
+            return;
+        }
         m.holders = m.holders + after.0 - before.0;
         m.exact_holders = m.exact_holders + after.1 - before.1;
         m.suspecting = m.suspecting + after.2 - before.2;
@@ -143,18 +183,22 @@ impl Convergence {
                 suspecting: 0,
                 latest_incarnation: 1,
                 attributes: Some(attributes),
+                cluster: 0,
                 is_active: true,
             };
         }
         self.active_nodes = members.len() as u64;
+        self.active_by_cluster = vec![self.active_nodes];
         self.correct_records = self.active_nodes * u64::from(others);
+        self.required_records = self.correct_records;
     }
 
     /// Returns whether every active node's member list contains exactly the active members.
     #[inline]
     pub fn is_converged(&self) -> bool {
-        self.wrong_records == 0
-            && self.correct_records == self.active_nodes * self.active_nodes.saturating_sub(1)
+        self.correct_records == self.required_records
+            && self.wrong_records == 0
+            && self.foreign_records == 0
     }
 
     /// Returns whether a member is running and has not called leave.
@@ -175,5 +219,49 @@ impl Convergence {
             // An observer without a record needs no refutation.
             ChangeKind::Refuted { incarnation } => all_hold && m.latest_incarnation < incarnation,
         }
+    }
+}
+
+/// Measures `convergence`: the longest time that the member lists took, after any change, to become
+/// correct and stay correct until the next change.
+#[derive(Debug, Default)]
+pub struct ConvergenceTime {
+    /// When the timeline last changed the cluster.
+    last_change: Option<Time>,
+    /// When the member lists last became correct, or `None` if they are incorrect.
+    correct_since: Option<Time>,
+    /// The longest time measured for an earlier change, and when that change happened.
+    longest: Option<(Nanos, Time)>,
+}
+
+impl ConvergenceTime {
+    /// Records whether the member lists are correct now.
+    #[inline]
+    pub fn update(&mut self, are_correct: bool, now: Time) {
+        self.correct_since = are_correct.then(|| self.correct_since.unwrap_or(now));
+    }
+
+    /// Records that the timeline is about to change the cluster. If the lists are still incorrect,
+    /// the previous change took at least until now.
+    ///
+    /// `is_disrupted` means that a fault has kept the cluster from converging. The measurement then
+    /// starts over.
+    pub fn changing(&mut self, is_disrupted: bool, now: Time) {
+        if let Some(began) = self.last_change.replace(now).filter(|_| !is_disrupted) {
+            let time = self.correct_since.unwrap_or(now).saturating_since(began);
+            self.longest = self.longest.max(Some((time, began)));
+        }
+    }
+
+    /// Returns the time of the slowest change and its convergence time, which is `None` if the run
+    /// ends with incorrect lists or with a partition.
+    pub fn finish(&self, is_partitioned: bool) -> (Time, Option<Nanos>) {
+        let began = self.last_change.unwrap_or(Time::ZERO);
+        let Some(correct_since) = self.correct_since.filter(|_| !is_partitioned) else {
+            return (began, None);
+        };
+        let last = (correct_since.saturating_since(began), began);
+        let (time, began) = self.longest.map_or(last, |longest| longest.max(last));
+        (began, Some(time))
     }
 }

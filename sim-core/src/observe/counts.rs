@@ -13,6 +13,10 @@ crate::metric_table::counters! {
         "false-positive records where both the node and the observer were healthy"
     stale_deaths: "stale_deaths.records" Count
         "times that an observer marked a reachable node dead because of an earlier partition or restart"
+    partition_deaths: "partition_deaths" Count
+        "times that a running node was declared dead across a partition, counted once per incident"
+    foreign_members: "foreign_members" Count
+        "times that a node appeared in the member lists of a cluster that should be separate"
     suspicions: "suspicions" Count "times that a node marked a member suspect"
     refutations: "refutations" Count
         "times that a node raised its incarnation number to refute a suspect or dead message"

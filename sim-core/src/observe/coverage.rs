@@ -1,226 +1,235 @@
-//! Tracks how a change reaches the live, reachable nodes: which nodes have yet to learn of it, and
-//! when it reached 50% to 100% of them.
+//! Measures how long a message takes to reach 50% to 100% of its recipients.
 //!
-//! Small clusters record every arrival, so all times are exact even if nodes stop. Large clusters
-//! record only the times at which these percentages were reached, plus up to 240 curve points.
-//! Those times are also exact as long as no node stops. Each node that stops later can shift a
-//! recorded time's rank by one.
+//! [`Recipients`] decides the state of each expectation, and this module adds the arrival times. A
+//! small cluster keeps every arrival. A large cluster keeps about 240 evenly spaced arrivals plus
+//! those that complete one of the measured fractions.
 
 use wavetank_protocol::{Nanos, Time};
 
-use super::slot_bits::SlotBits;
-use crate::Slot;
+use super::{
+    reachability::Reachability,
+    recipients::{Ending, Recipients},
+    slot_bits::SlotBits,
+};
+use crate::{
+    Slot,
+    expectation::{Deadline, Excuse, State, Tally},
+};
 
-/// Maximum number of nodes for which every arrival is recorded.
+/// Maximum number of recipients for which every arrival is kept.
 pub const MAX_EXACT_NODES: u32 = 1024;
-/// Maximum number of points in a change's curve.
-const MAX_POINTS: usize = 240;
-/// The measured coverage levels, in thousandths. The time to 100% is stored separately.
-const PERMILLES: [u32; 4] = [500, 900, 990, 999];
+/// Maximum number of points in a curve.
+const MAX_POINTS: u32 = 240;
+/// The measured fractions, in thousandths.
+const PERMILLES: [u32; 5] = [500, 900, 990, 999, 1000];
 
-/// The nodes that should learn of a change, and when they did.
+/// The progress of a message at one instant.
+#[derive(Clone, Copy, Debug, Default)]
+struct Progress {
+    /// The time since the message was sent.
+    at: Nanos,
+    /// Number of recipients that have received it.
+    arrived: u32,
+    /// Number of recipients that were excused because they stopped.
+    stopped: u32,
+}
+
+/// The dissemination of one message.
 #[derive(Clone, Debug)]
 pub struct Coverage {
-    began: Time,
-    /// Nodes that do not know about the change yet.
-    waiting: SlotBits,
-    /// Nodes that know about the change and are still running.
+    recipients: Recipients,
+    /// The sender. `None` for a crash, which nodes detect even when they are partitioned.
+    origin: Option<Slot>,
+    /// The running recipients that have the message.
     reached: SlotBits,
-    /// When the last node in `reached` learned of the change, relative to `began`.
-    last_reached: Nanos,
-    wants_curve: bool,
-    arrivals: Arrivals,
-}
-
-/// The recorded arrival data.
-#[derive(Clone, Debug)]
-enum Arrivals {
-    /// Every arrival, as the time since the change started and the slot.
-    Exact(Vec<(Nanos, Slot)>),
-    /// Only the times at which certain arrival counts were reached.
-    Quantiles(Box<QuantileTimes>),
-}
-
-#[derive(Clone, Debug, Default)]
-struct QuantileTimes {
-    /// The next arrival count whose time must be recorded.
-    next: u32,
-    /// When each of [`PERMILLES`] was reached. Only the first `reached_shares` values are valid.
-    times: [Nanos; PERMILLES.len()],
-    reached_shares: usize,
-    /// Number of arrivals between curve points, or 0 if there is no curve.
-    step: u32,
-    points: Vec<(Nanos, u32)>,
-    /// Number of nodes that stopped after the first coverage level was reached.
-    rank_error: u32,
+    /// The waiting recipients that were partitioned from the sender at the start. Timeline events
+    /// that run once a message is known do not wait for them.
+    not_awaited: SlotBits,
+    /// Number of recipients that are partitioned from the message, as of the last network change.
+    blocked: u32,
+    latest: Progress,
+    /// Earlier values of `latest`.
+    log: Vec<Progress>,
+    /// The next number of arrivals to log.
+    next_logged: u32,
 }
 
 /// The result of a measurement.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CoverageResult {
-    /// Number of nodes that were expected to know about the change when the measurement ended.
-    pub expected: u32,
-    /// Time to reach 50%, 90%, 99%, 99.9% and 100% of the expected nodes.
-    pub times: [Option<Nanos>; PERMILLES.len() + 1],
-    /// The curve, if requested: the number of nodes reached over time, excluding the origin.
-    pub points: Option<Vec<(Nanos, u32)>>,
-    /// Maximum error in the ranks of these times.
-    pub rank_error: u32,
+    /// The state of each expectation.
+    pub tally: Tally,
+    /// The recipients that missed the message, in slot order.
+    pub missed: Vec<Slot>,
+    /// Whether any recipient missed the message or received it after it was due.
+    pub is_late: bool,
+    /// Number of recipients, excluding those that were stopped or partitioned.
+    pub height: u32,
+    /// The time to reach 50%, 90%, 99%, 99.9% and 100% of the recipients. An inner `None` means
+    /// never. The outer `None` means that no recipient had a chance to receive the message.
+    pub times: Option<[Option<Nanos>; PERMILLES.len()]>,
+    /// The number of recipients reached over time.
+    pub points: Vec<(Nanos, u32)>,
 }
 
 impl Coverage {
-    /// Starts a measurement. The nodes in `waiting` are expected to learn of the change.
-    pub fn new(began: Time, waiting: SlotBits, wants_curve: bool) -> Self {
-        let all = waiting.len();
-        let arrivals = if all <= MAX_EXACT_NODES {
-            Arrivals::Exact(Vec::new())
-        } else {
-            let step = if wants_curve { all.div_ceil(MAX_POINTS as u32) } else { 0 };
-            Arrivals::Quantiles(Box::new(QuantileTimes {
-                next: 1,
-                step,
-                ..QuantileTimes::default()
-            }))
+    /// Starts measuring a message that `origin` sends now to the slots in `waiting`.
+    pub fn new(
+        now: Time,
+        deadline: Deadline,
+        origin: Option<Slot>,
+        waiting: SlotBits,
+        cuts: &Reachability,
+    ) -> Self {
+        let mut coverage = Self {
+            origin,
+            reached: waiting.empty_like(),
+            not_awaited: SlotBits::default(),
+            recipients: Recipients::new(now, deadline, waiting),
+            blocked: 0,
+            latest: Progress::default(),
+            log: Vec::new(),
+            next_logged: 1,
         };
-        let reached = waiting.empty_like();
-        Self { began, waiting, reached, last_reached: 0, wants_curve, arrivals }
+        if let Some(origin) = origin.filter(|_| cuts.has_cuts()) {
+            coverage.do_not_await(origin, cuts);
+            coverage.update_partitions(cuts, now);
+        }
+        coverage
     }
 
-    /// Starts a measurement that also records a curve.
-    pub fn with_curve(began: Time, waiting: SlotBits) -> Self {
-        Self::new(began, waiting, true)
+    /// Makes [`Self::is_known`] ignore the recipients that are partitioned from a slot.
+    pub fn do_not_await(&mut self, slot: Slot, cuts: &Reachability) {
+        if !cuts.has_cuts() {
+            return;
+        }
+        self.not_awaited = self.reached.empty_like();
+        for other in self.recipients.waiting().iter().filter(|&other| cuts.is_cut(other, slot)) {
+            self.not_awaited.insert(other);
+        }
     }
 
-    /// Returns the nodes that do not know about the change yet.
-    pub fn waiting(&self) -> &SlotBits {
-        &self.waiting
-    }
-
-    /// Returns the nodes that know about the change and are still running.
-    pub fn reached(&self) -> &SlotBits {
-        &self.reached
-    }
-
-    /// Records that the change reached a slot. Returns whether the slot was still waiting for it.
+    /// Records that a slot has the message now. Returns whether the slot was waiting for it.
     #[inline]
     pub fn mark_reached(&mut self, slot: Slot, now: Time) -> bool {
-        if !self.waiting.remove(slot) {
+        if !self.recipients.arrived(slot, now) {
             return false;
         }
         self.reached.insert(slot);
-        self.last_reached = now - self.began;
-        let count = self.reached.len();
-        match &mut self.arrivals {
-            Arrivals::Exact(arrivals) => arrivals.push((self.last_reached, slot)),
-            Arrivals::Quantiles(quantiles) if count >= quantiles.next => {
-                quantiles.update(count, self.waiting.len(), self.last_reached);
-            }
-            Arrivals::Quantiles(_) => {}
+        if self.not_awaited.len() > 0 {
+            self.not_awaited.remove(slot);
+        }
+        self.latest.at = now - self.recipients.began();
+        self.latest.arrived += 1;
+        if self.latest.arrived >= self.next_logged {
+            self.log_progress();
         }
         true
     }
 
-    /// Excludes a stopped slot from the measurement.
-    pub fn exclude(&mut self, slot: Slot) {
-        let was_reached = self.reached.remove(slot);
-        if !was_reached && !self.waiting.remove(slot) {
-            return;
-        }
-        match &mut self.arrivals {
-            Arrivals::Exact(arrivals) => {
-                if was_reached {
-                    arrivals.retain(|arrival| arrival.1 != slot);
-                    self.last_reached = arrivals.last().map_or(0, |a| a.0);
-                }
-            }
-            Arrivals::Quantiles(quantiles) => {
-                quantiles.rank_error += u32::from(quantiles.reached_shares > 0);
-                quantiles.update(self.reached.len(), self.waiting.len(), self.last_reached);
-            }
-        }
-    }
-
-    /// Ends the measurement.
-    pub fn finish(self) -> CoverageResult {
-        let reached = self.reached.len();
-        let expected = reached + self.waiting.len();
-        let all = (self.waiting.len() == 0 && expected > 0).then_some(self.last_reached);
-        match self.arrivals {
-            Arrivals::Exact(arrivals) => {
-                let time =
-                    |share| arrivals.get(quantile_count(share, expected) as usize - 1).map(|a| a.0);
-                let [a, b, c, d] = PERMILLES.map(time);
-                let points =
-                    self.wants_curve.then(|| cumulative_counts(arrivals.iter().map(|a| a.0)));
-                CoverageResult { expected, times: [a, b, c, d, all], points, rank_error: 0 }
-            }
-            Arrivals::Quantiles(quantiles) => {
-                let time = |i: usize| (i < quantiles.reached_shares).then_some(quantiles.times[i]);
-                let mut points = quantiles.points;
-                if points.last().is_none_or(|p| p.0 < self.last_reached) {
-                    points.push((self.last_reached, reached));
-                }
-                // Later points exclude stopped nodes, but a curve must never decrease.
-                let mut least = reached;
-                for point in points.iter_mut().rev() {
-                    least = least.min(point.1);
-                    point.1 = least;
-                }
-                let times = [time(0), time(1), time(2), time(3), all];
-                CoverageResult {
-                    expected,
-                    times,
-                    points: self.wants_curve.then_some(points),
-                    rank_error: quantiles.rank_error,
-                }
-            }
-        }
-    }
-}
-
-/// Returns how many of `expected` nodes make up `share` thousandths, rounded up and at least 1.
-fn quantile_count(share: u32, expected: u32) -> u32 {
-    (u64::from(expected) * u64::from(share)).div_ceil(1000).max(1) as u32
-}
-
-impl QuantileTimes {
-    /// Records that `count` nodes now know about the change and `waiting` nodes do not.
-    #[cold]
-    fn update(&mut self, count: u32, waiting: u32, now: Nanos) {
-        let expected = count + waiting;
-        while self.reached_shares < PERMILLES.len()
-            && count >= quantile_count(PERMILLES[self.reached_shares], expected)
+    /// Records that a slot has stopped or left the group that the message is for.
+    pub fn stopped(&mut self, slot: Slot, now: Time) {
+        self.reached.remove(slot);
+        self.not_awaited.remove(slot);
+        if self.recipients.end(slot, Ending::Stopped, now) == Some(State::Excused(Excuse::Stopped))
         {
-            self.times[self.reached_shares] = now;
-            self.reached_shares += 1;
+            self.log_progress();
+            self.latest.at = now - self.recipients.began();
+            self.latest.stopped += 1;
+            self.log_progress();
         }
-        self.next = PERMILLES
-            .get(self.reached_shares)
-            .map_or(u32::MAX, |&share| quantile_count(share, expected));
-        if self.step > 0 {
-            if count > 0 && count.is_multiple_of(self.step) {
-                // Simultaneous arrivals share one point, which has the latest count.
-                match self.points.last_mut() {
-                    Some(last) if last.0 == now => last.1 = count,
-                    _ => self.points.push((now, count)),
-                }
-            }
-            self.next = self.next.min((count / self.step + 1) * self.step);
+    }
+
+    /// Updates which recipients are partitioned from the message, after reachability changes.
+    pub fn update_partitions(&mut self, cuts: &Reachability, now: Time) {
+        let Some(origin) = self.origin else { return };
+        self.recipients.update_partitions(self.reached.iter().chain([origin]), cuts, now);
+        self.blocked = self.recipients.blocked_now();
+        self.log_progress();
+    }
+
+    /// Adds the latest progress to the log and decides which arrival to log next.
+    fn log_progress(&mut self) {
+        let Progress { at, arrived, stopped } = self.latest;
+        match self.log.last_mut() {
+            Some(last) if last.at == at => *last = self.latest,
+            _ => self.log.push(self.latest),
+        }
+        let expected = self.recipients.tally().expected as u32;
+        self.next_logged = arrived + 1;
+        if expected > MAX_EXACT_NODES {
+            // The partitioned recipients count only if the partition heals, so log the ranks for
+            // both outcomes.
+            let (running, step) = (expected - stopped, expected.div_ceil(MAX_POINTS));
+            let totals = [running, running.saturating_sub(self.blocked)];
+            let ranks = totals.into_iter().flat_map(|total| PERMILLES.map(|p| rank(p, total)));
+            let next_step = (arrived / step + 1) * step;
+            self.next_logged = ranks.filter(|&rank| rank > arrived).fold(next_step, u32::min);
+        }
+    }
+
+    /// Returns the recipients that do not have the message yet.
+    pub fn waiting(&self) -> &SlotBits {
+        self.recipients.waiting()
+    }
+
+    /// Returns the running recipients that have the message.
+    pub fn reached(&self) -> &SlotBits {
+        &self.reached
+    }
+
+    /// Returns whether no recipient is waiting.
+    pub fn is_complete(&self) -> bool {
+        self.waiting().len() == 0
+    }
+
+    /// Returns whether no recipient that was reachable at the start is waiting.
+    pub fn is_known(&self) -> bool {
+        self.waiting().len() == self.not_awaited.len()
+    }
+
+    /// Ends the measurement. `why` applies to the recipients that are still waiting.
+    pub fn finish(mut self, why: Ending, now: Time) -> CoverageResult {
+        self.log_progress();
+        for slot in self.waiting().iter().collect::<Vec<_>>() {
+            self.recipients.end(slot, why, now);
+        }
+        let tally = self.recipients.tally();
+        let unblocked = (tally.expected - tally.partitioned) as u32;
+        // A recipient that stops counts until then, so its wait is not hidden.
+        let time = |permille| {
+            let is_reached = |p: &&Progress| p.arrived >= rank(permille, unblocked - p.stopped);
+            self.log.iter().find(is_reached).map(|p| p.at)
+        };
+        let stopped_at_once = self.log.iter().find(|p| p.at == 0).map_or(0, |p| p.stopped);
+        let arrivals = self.log.iter().map(|p| (p.at, p.arrived));
+        CoverageResult {
+            tally,
+            is_late: self.recipients.is_late(),
+            height: unblocked - self.latest.stopped,
+            times: (unblocked > stopped_at_once).then(|| PERMILLES.map(time)),
+            points: thin_out(arrivals, self.latest.arrived),
+            missed: self.recipients.into_missed(),
         }
     }
 }
 
-/// Builds curve points from the arrival times, which must be in ascending order.
-pub fn cumulative_counts(times: impl ExactSizeIterator<Item = Nanos>) -> Vec<(Nanos, u32)> {
-    let all = times.len();
-    // Keep every arrival if there are few. Otherwise, use steps of equal height.
-    let step = all.div_ceil(MAX_POINTS).max(1);
-    let mut points = Vec::with_capacity(all.min(MAX_POINTS + 1));
-    let mut times = times.enumerate().peekable();
-    while let Some((i, time)) = times.next() {
-        let last_of_instant = times.peek().is_none_or(|next| next.1 != time);
-        if (i + 1) % step == 0 && last_of_instant || i + 1 == all {
-            points.push((time, i as u32 + 1));
+/// Returns the number of arrivals that make up a fraction of `total`, and at least 1.
+fn rank(permille: u32, total: u32) -> u32 {
+    (u64::from(total) * u64::from(permille)).div_ceil(1000).max(1) as u32
+}
+
+/// Reduces a rising count with the final value `total` to at most about 240 points. Of several
+/// counts at the same instant, only the last is used.
+pub fn thin_out(counts: impl Iterator<Item = (Nanos, u32)>, total: u32) -> Vec<(Nanos, u32)> {
+    let step = total.div_ceil(MAX_POINTS).max(1);
+    let mut points: Vec<(Nanos, u32)> = Vec::new();
+    let mut counts = counts.peekable();
+    while let Some((time, count)) = counts.next() {
+        let kept = points.last().map_or(0, |point| point.1);
+        let is_last_of_instant = counts.peek().is_none_or(|next| next.0 != time);
+        if is_last_of_instant && (count / step > kept / step || count == total && kept < total) {
+            points.push((time, count));
         }
     }
     points
@@ -228,107 +237,73 @@ pub fn cumulative_counts(times: impl ExactSizeIterator<Item = Nanos>) -> Vec<(Na
 
 #[cfg(test)]
 mod tests {
-    use wavetank_protocol::rng::{Rng, chacha};
-
     use super::*;
 
-    const SLOTS: u32 = 5000;
+    const DEADLINE: Deadline = Deadline { due: 100, expires: 1000 };
 
-    fn all() -> SlotBits {
-        let mut all = SlotBits::new(SLOTS as usize);
-        (1..SLOTS).for_each(|slot| all.insert(Slot(slot)));
-        all
+    /// Starts a message from slot 0 to slots 1 to `recipients`.
+    fn message(recipients: u32) -> Coverage {
+        let mut waiting = SlotBits::new(recipients as usize + 1);
+        (1..=recipients).for_each(|slot| waiting.insert(Slot(slot)));
+        Coverage::new(Time::ZERO, DEADLINE, Some(Slot(0)), waiting, &Reachability::default())
     }
 
-    /// The same arrivals and stops, measured in both ways.
-    fn both(seed: u64, arrivals: u32, stops: u32) -> (CoverageResult, CoverageResult) {
-        let mut shares = Coverage::with_curve(Time(100), all());
-        let mut each = Coverage { arrivals: Arrivals::Exact(Vec::new()), ..shares.clone() };
-        let mut rng = chacha(seed, 0);
-        let mut order: Vec<Slot> = (1..SLOTS).map(Slot).collect();
-        for i in 0..order.len() {
-            let other = i + rng.below((order.len() - i) as u32) as usize;
-            order.swap(i, other);
+    /// Returns met, missed, excused and pending, and the time to reach all recipients.
+    fn outcome(coverage: Coverage, why: Ending, now: u64) -> ([u64; 4], Option<Nanos>) {
+        let CoverageResult { tally: t, times, .. } = coverage.finish(why, Time(now));
+        assert_eq!(t.decided() + t.excused() + t.pending, t.expected);
+        ([t.met, t.missed, t.excused(), t.pending], times.expect("a sample")[4])
+    }
+
+    #[test]
+    fn the_deadline_and_the_ending_decide_the_state() {
+        for (why, now, states) in [
+            (Ending::RunEnded, 100, [1, 0, 0, 1]),
+            (Ending::RunEnded, 101, [1, 1, 0, 0]),
+            (Ending::Superseded, 100, [1, 0, 1, 0]),
+            (Ending::Superseded, 101, [1, 1, 0, 0]),
+            (Ending::TimeUp, 20, [1, 1, 0, 0]),
+        ] {
+            let mut coverage = message(2);
+            coverage.mark_reached(Slot(1), Time(10));
+            assert_eq!(outcome(coverage, why, now), (states, None), "{why:?} at {now}");
         }
-        let mut now = Time(100);
-        let mut stopped = SlotBits::new(SLOTS as usize);
-        for (i, &slot) in order.iter().take(arrivals as usize).enumerate() {
-            now += rng.below_u64(1000) + 1;
-            if !stopped.contains(slot) {
-                assert!(shares.mark_reached(slot, now) && each.mark_reached(slot, now));
+    }
+
+    #[test]
+    fn a_stop_erases_neither_an_arrival_nor_a_wait() {
+        for (stop, wanted) in [(50, ([1, 0, 1, 0], Some(50))), (500, ([1, 1, 0, 0], None))] {
+            let mut coverage = message(2);
+            coverage.mark_reached(Slot(1), Time(10));
+            coverage.stopped(Slot(1), Time(20));
+            coverage.stopped(Slot(2), Time(stop));
+            assert!(!coverage.mark_reached(Slot(2), Time(600)), "the next process does not count");
+            assert_eq!(outcome(coverage, Ending::RunEnded, 900), wanted);
+        }
+    }
+
+    #[test]
+    fn an_arrival_after_the_expiry_has_a_time_but_is_missed() {
+        for (at, states) in [(1000, [1, 0, 0, 0]), (1001, [0, 1, 0, 0])] {
+            let mut coverage = message(1);
+            coverage.mark_reached(Slot(1), Time(at));
+            assert!(coverage.recipients.is_late());
+            assert_eq!(outcome(coverage, Ending::RunEnded, 2000), (states, Some(at)));
+        }
+    }
+
+    #[test]
+    fn a_large_cluster_has_exact_times_from_a_short_log() {
+        let mut coverage = message(5000);
+        for slot in 1..=4000 {
+            coverage.mark_reached(Slot(slot), Time(slot.into()));
+            if slot == 7 {
+                (4001..=5000).for_each(|other| coverage.stopped(Slot(other), Time(7)));
             }
-            assert!(!shares.mark_reached(slot, now), "once");
-            // Spread evenly over the arrivals, some who have it and some who do not.
-            if stops > 0 && (i as u32).is_multiple_of(arrivals / stops) {
-                let slot = Slot(1 + rng.below(SLOTS - 1));
-                stopped.insert(slot);
-                shares.exclude(slot);
-                each.exclude(slot);
-            }
         }
-        (each.finish(), shares.finish())
-    }
-
-    #[test]
-    fn exact_times_and_quantiles_agree_while_nobody_stops() {
-        for arrivals in [SLOTS - 1, 4990, 3000, 7] {
-            let (each, shares) = both(u64::from(arrivals), arrivals, 0);
-            assert_eq!((each.expected, each.times), (shares.expected, shares.times));
-            assert_eq!(shares.rank_error, 0);
-        }
-        let (each, shares) = both(1, SLOTS - 1, 0);
-        assert_eq!(each.points, shares.points);
-    }
-
-    #[test]
-    fn each_stop_moves_the_rank_of_a_time_by_one_at_most() {
-        for seed in 0..20 {
-            let (each, shares) = both(seed, SLOTS - 1, 60);
-            assert_eq!((each.expected, each.times[4]), (shares.expected, shares.times[4]));
-            assert!((1..=60).contains(&shares.rank_error), "{}", shares.rank_error);
-            let points = each.points.expect("a curve");
-            for (i, share) in PERMILLES.into_iter().enumerate() {
-                let (exact, about) =
-                    (each.times[i].expect("reached"), shares.times[i].expect("reached"));
-                // A point of the curve comes after every 21st arrival.
-                let rank = |time| points.partition_point(|p| p.0 < time) as u32 * 21;
-                let off = rank(exact).abs_diff(rank(about));
-                assert!(
-                    off <= shares.rank_error + 21,
-                    "{share}: {exact} and {about} are {off} apart"
-                );
-            }
-            let rises = shares.points.expect("a curve");
-            assert!(rises.windows(2).all(|w| w[0].0 < w[1].0 && w[0].1 <= w[1].1));
-            assert_eq!(rises.last().map(|p| p.1), Some(each.expected));
-        }
-    }
-
-    /// The first slot is not among the expected ones, and the other has no record of the leaver.
-    #[test]
-    fn who_did_not_count_when_it_stops_was_not_reached() {
-        let mut coverage = Coverage::with_curve(Time::ZERO, all());
-        for slot in [0, 7, 7].map(Slot) {
-            coverage.exclude(slot);
-        }
-        assert_eq!(coverage.finish().expected, SLOTS - 2);
-    }
-
-    #[test]
-    fn a_stopped_node_no_longer_counts() {
-        let mut waiting = SlotBits::new(8);
-        (1..6).for_each(|slot| waiting.insert(Slot(slot)));
-        let mut coverage = Coverage::with_curve(Time::ZERO, waiting);
-        for (slot, now) in [(3, 10), (1, 20), (2, 30)] {
-            coverage.mark_reached(Slot(slot), Time(now));
-        }
-        coverage.exclude(Slot(2));
-        coverage.exclude(Slot(5));
-        assert_eq!((coverage.last_reached, coverage.waiting().len()), (20, 1));
-        coverage.exclude(Slot(4));
-        let reached = coverage.finish();
-        assert_eq!(reached.expected, 2);
-        assert_eq!(reached.times, [Some(10), Some(20), Some(20), Some(20), Some(20)]);
-        assert_eq!(reached.points, Some(vec![(10, 1), (20, 2)]));
+        assert!(coverage.log.len() < 250);
+        let result = coverage.finish(Ending::RunEnded, Time(9000));
+        assert_eq!(result.times, Some([2000, 3600, 3960, 3996, 4000].map(Some)));
+        assert_eq!((result.height, result.points.last()), (4000, Some(&(4000, 4000))));
     }
 }

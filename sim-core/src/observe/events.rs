@@ -9,7 +9,7 @@ use wavetank_protocol::{
 
 use super::{
     ChangeKind, ClusterRef, EntryIndex, MAX_OPEN_REFUTATIONS, MetricsCollector, Occurrence,
-    measures::MeasureSet,
+    measures::MeasureSet, recipients::Ending,
 };
 use crate::Slot;
 
@@ -127,10 +127,32 @@ impl<M: MeasureSet> MetricsCollector<M> {
         if !new.status.is_dead_or_left() && (was_dead_or_left || before.is_none()) {
             self.false_positives.remove_observer(member, slot, now);
             self.stale_deaths.remove_observer(member, slot, now);
+            self.partition_deaths.remove_observer(member, slot, now);
             self.left_as_failed.remove_observer(member, slot, now);
             self.conflicts.remove_observer(member, slot, now);
         }
+        if self.reachability.has_separate_clusters() {
+            self.check_separation(slot, member, new, cluster);
+        }
         self.record(slot, member, old, Some(new), cluster);
+    }
+
+    /// Tracks whether an observer lists a member of another cluster.
+    fn check_separation(
+        &mut self,
+        slot: Slot,
+        member: MemberId,
+        new: Belief,
+        cluster: &ClusterRef<'_>,
+    ) {
+        let subject = cluster.slot_of[member.index()];
+        if new.status.is_dead_or_left() {
+            self.foreign_members.remove_observer(member, slot, cluster.now);
+        } else if self.reachability.cluster_of(subject) != self.reachability.cluster_of(slot) {
+            let slots = cluster.hosts.len();
+            let opens = self.foreign_members.add_observer(member, slot, cluster.now, slots);
+            self.counts.foreign_members += u64::from(opens);
+        }
     }
 
     /// Handles a change to a node's own record, which all other nodes should converge to.
@@ -141,10 +163,11 @@ impl<M: MeasureSet> MetricsCollector<M> {
         new: Belief,
         cluster: &ClusterRef<'_>,
     ) {
-        let processes = &self.levels.processes;
+        let (processes, cuts) = (&self.levels.processes, &self.reachability);
         self.convergence.set_attributes(member, new.attributes, || {
             let others = Slot::all(cluster.hosts.len())
-                .filter(|&s| processes.is_active(s) && cluster.member(s) != member);
+                .filter(|&s| processes.is_active(s) && cluster.member(s) != member)
+                .filter(|&s| cuts.cluster_of(s) == cuts.cluster_of(slot));
             let held = others.filter_map(|other| cluster.belief(other, member));
             held.filter(|b| !b.status.is_dead_or_left() && b.attributes == new.attributes).count()
                 as u32
@@ -198,7 +221,10 @@ impl<M: MeasureSet> MetricsCollector<M> {
             self.accusations.contains(member, new.incarnation, accused_since)
         };
         let Some(suspicion_began) = began.filter(is_accused) else {
-            if !cut {
+            if cut {
+                let opens = self.partition_deaths.add_observer(member, observer, now, slots);
+                self.counts.partition_deaths += u64::from(opens);
+            } else {
                 self.counts.stale_deaths += 1;
                 self.stale_deaths.add_observer(member, observer, now, slots);
             }
@@ -248,7 +274,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     ) {
         let now = cluster.now;
         if self.levels.processes.is_active(observer) {
-            self.convergence.record(member, old, new);
+            self.convergence.record(self.reachability.cluster_of(observer), member, old, new);
             self.check_convergence(now);
         }
         if !self.heals.is_empty() {
@@ -257,14 +283,14 @@ impl<M: MeasureSet> MetricsCollector<M> {
         if self.open_changes.len() == 0 {
             return;
         }
-        let mut finished = Vec::new();
+        let mut known = Vec::new();
         self.open_changes.for_each_of_member(member, |id, change| {
-            if change.record_changed(observer, new, cluster.interner, now) && change.is_finished() {
-                finished.push(id);
+            if change.record_changed(observer, new, cluster.interner, now) && change.is_known() {
+                known.push(id);
             }
         });
-        if !finished.is_empty() {
-            self.end_changes(finished, Some(now));
+        if !known.is_empty() {
+            self.changes_known(known, now);
         }
     }
 
@@ -292,16 +318,29 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
     }
 
-    /// Stops measuring the given changes at time `until`, or at the end of the run if it is `None`.
-    pub(super) fn end_changes(&mut self, ended: Vec<u32>, until: Option<Time>) {
+    /// Releases the timeline events that wait for these changes, and ends the measurement of those
+    /// that have no recipient left to reach.
+    pub(super) fn changes_known(&mut self, known: Vec<u32>, now: Time) {
+        for id in known {
+            if let Some(entry) = self.open_changes.release(id) {
+                self.record_known(entry);
+            }
+            if self.open_changes.get(id).is_some_and(|change| change.coverage.is_complete()) {
+                self.end_changes(vec![id], Ending::Superseded, now);
+            }
+        }
+    }
+
+    /// Ends the measurement of changes. `why` applies to the nodes that they have not reached.
+    pub(super) fn end_changes(&mut self, ended: Vec<u32>, why: Ending, now: Time) {
         for id in ended {
             let Some((nth, change)) = self.open_changes.end(id) else { continue };
             if !change.is_scripted() {
                 self.open_refutations -= 1;
-            } else if change.is_complete() {
+            } else if change.coverage.is_known() {
                 self.record_known(change.occurrence.entry);
             }
-            self.results.add(nth, change, until, &mut self.samples);
+            self.results.add(nth, change, why, now, &mut self.samples);
         }
     }
 }

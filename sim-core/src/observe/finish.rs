@@ -9,6 +9,7 @@ use super::{
     levels::gauge,
     measures::{MeasureSet, RunEnd},
     occurrence_name,
+    recipients::Ending,
     samples::RawSample,
 };
 use crate::{
@@ -33,7 +34,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let exposure = self.levels.finish(cluster.now);
         // Close any measurements that are still open.
         let open = self.open_changes.select(|_| true);
-        self.end_changes(open, None);
+        self.end_changes(open, Ending::RunEnded, cluster.now);
         self.sample_unfinished();
         let mut outcome = Outcome {
             seed,
@@ -42,12 +43,13 @@ impl<M: MeasureSet> MetricsCollector<M> {
             simulated: cluster.now.since_start(),
             exposure,
             happened: std::mem::take(&mut self.happened),
-            rank_error: self.results.rank_error,
             counters: self.counts.list().map(Counter::from).to_vec(),
             gauges: self.gauges(plan, cluster),
             unlisted: self.results.unlisted(&self.entry_ids),
             ..Outcome::default()
         };
+        outcome.add_expectations("detections", self.results.detections);
+        outcome.add_expectations("updates", self.results.updates);
         let came: BTreeSet<&str> = outcome.happened.iter().map(|h| h.occurrence.as_str()).collect();
         let waited = plan.timeline.iter().filter(|entry| matches!(entry.when, When::After { .. }));
         let absent = waited.map(|entry| &entry.id).filter(|id| !came.contains(id.as_str()));
@@ -71,6 +73,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let kinds = [
             &mut self.false_positives,
             &mut self.stale_deaths,
+            &mut self.partition_deaths,
+            &mut self.foreign_members,
             &mut self.left_as_failed,
             &mut self.conflicts,
         ];
@@ -90,17 +94,11 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// Adds the once-per-run samples, and the samples for anything still pending when the run
     /// ended.
     fn sample_unfinished(&mut self) {
-        self.counts.missed = self.results.never_reached;
+        self.counts.missed = self.results.updates.missed + self.results.detections.missed;
         let none = RawSample { began: Time::ZERO, member: None, occurrence: None, value: None };
-        let (began, converged_at) = (self.last_change, self.converged_at);
-        let value = converged_at.map(|time| time.saturating_since(began));
-        // Member lists can stay correct during a partition that never heals, for example if TCP
-        // gets through. The cluster has not converged, but there is no failure to report either.
-        let has_sample = value.is_some() || !self.are_lists_true();
+        let (began, value) = self.convergence_time.finish(self.is_partitioned());
         let samples = &mut self.samples;
-        if has_sample {
-            samples.push("convergence", RawSample { began, value, ..none });
-        }
+        samples.push("convergence", RawSample { began, value, ..none });
         for heal in &self.heals {
             let occurrence = Some(heal.occurrence);
             samples.push("heal", RawSample { began: heal.began, occurrence, ..none });

@@ -18,12 +18,13 @@ pub mod measures;
 mod open_changes;
 mod process_table;
 pub(crate) mod reachability;
+pub(crate) mod recipients;
 pub(crate) mod results;
 mod samples;
 pub(crate) mod slot_bits;
 pub(crate) mod spread;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use wavetank_protocol::{
@@ -34,6 +35,7 @@ use wavetank_protocol::{
 
 use crate::{
     Slot,
+    expectation::Deadline,
     host::{Host, Traffic},
     net::Net,
     outcome::{self, PerformedEntry},
@@ -43,7 +45,7 @@ use crate::{
 
 use changes::Change;
 pub use changes::{ChangeKind, Occurrence};
-use convergence::Convergence;
+use convergence::{Convergence, ConvergenceTime};
 pub use counts::Counts;
 use coverage::{Coverage, MAX_EXACT_NODES};
 use false_positives::{Accusations, Declarations, FaultTimes};
@@ -53,6 +55,7 @@ use levels::Levels;
 use measures::{MeasureSet, Measures};
 use open_changes::OpenChanges;
 use reachability::{Reachability, SideMap};
+use recipients::Ending;
 use results::Results;
 use samples::{RawSample, Samples};
 use slot_bits::SlotBits;
@@ -129,11 +132,15 @@ impl ClusterRef<'_> {
         all.filter_map(move |member| self.belief(slot, member))
     }
 
+    /// Returns the settings in force on a slot.
+    pub(crate) fn config(&self, slot: Slot) -> &Config {
+        &self.configs[self.hosts[slot.index()].config() as usize]
+    }
+
     /// Returns a slot's probe timeout. A shorter partition cannot make its probes fail, because the
     /// node falls back to an indirect probe after this time.
     fn probe_timeout(&self, slot: Slot) -> Nanos {
-        let config = self.hosts[slot.index()].config();
-        self.configs[config as usize].probe_timeout.max(1)
+        self.config(slot).probe_timeout.max(1)
     }
 }
 
@@ -148,12 +155,9 @@ pub struct MetricsCollector<M> {
     /// The ID of each timeline event.
     entry_ids: Vec<String>,
     convergence: Convergence,
-    /// When all member lists first became correct after `last_change`, if they have.
-    converged_at: Option<Time>,
+    convergence_time: ConvergenceTime,
     /// Whether the plan has nodes that join under another node's name.
     has_duplicate_names: bool,
-    /// When the timeline last changed the cluster.
-    last_change: Time,
     pub(crate) open_changes: OpenChanges,
     /// Number of open changes that are refutations.
     open_refutations: u32,
@@ -163,6 +167,10 @@ pub struct MetricsCollector<M> {
     false_positives: Incidents,
     /// Reachable members that are marked dead as a delayed effect of a partition or a stop.
     stale_deaths: Incidents,
+    /// Running members that are marked dead across a partition.
+    partition_deaths: Incidents,
+    /// Members that are listed by nodes of another cluster.
+    foreign_members: Incidents,
     /// Members that called leave but are marked failed.
     pub(crate) left_as_failed: Incidents,
     /// Members whose alive messages are rejected by nodes that have the same name at a different
@@ -218,13 +226,15 @@ impl<M: MeasureSet> MetricsCollector<M> {
             delegates,
             levels: Levels::new(plan, slots),
             entry_ids: plan.timeline.iter().map(|e| e.id.clone()).collect(),
-            converged_at: Some(Time::ZERO),
+            reachability: Reachability::new(plan),
             has_duplicate_names: plan
                 .timeline
                 .iter()
                 .any(|entry| matches!(entry.action, Action::Join { name_of: Some(_), .. })),
             false_positives: Incidents::new("false_positives.episodes", max_incidents),
             stale_deaths: Incidents::new("stale_deaths.records", max_incidents),
+            partition_deaths: Incidents::new("partition_deaths", max_incidents),
+            foreign_members: Incidents::new("foreign_members", max_incidents),
             left_as_failed: Incidents::new("left_as_failed", max_incidents),
             conflicts: Incidents::new("name_conflicts", max_incidents),
             declarations: Declarations::new(plan),
@@ -253,10 +263,24 @@ impl<M: MeasureSet> MetricsCollector<M> {
             self.died_since_restart.insert(member, nobody);
         }
         self.levels.started(slot, now);
-        let (running, active) = (1, 1);
-        if self.reachability.add_processes(slot, running, active, now) {
-            self.delegates.each_mut().for_each(|m| m.relays_changed(&self.reachability, now));
+        self.convergence.assign(member, self.reachability.cluster_of(slot));
+        if self.reachability.add_processes(slot, 1, now) {
+            self.relays_changed(now);
         }
+    }
+
+    /// Handles a change in reachability after a node started or stopped that connected other nodes.
+    fn relays_changed(&mut self, now: Time) {
+        self.delegates.each_mut().for_each(|m| m.relays_changed(&self.reachability, now));
+        self.update_partitions(now);
+    }
+
+    /// Updates which nodes a partition separates from the open changes.
+    fn update_partitions(&mut self, now: Time) {
+        self.open_changes.select(|change| {
+            change.coverage.update_partitions(&self.reachability, now);
+            false
+        });
     }
 
     /// Records that the run starts with a converged cluster of these members.
@@ -266,19 +290,19 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
         self.convergence.start_converged(members);
         self.levels.start_converged(members.len());
-        self.converged_at = Some(now);
+        self.check_convergence(now);
     }
 
     /// Records that a process stopped. Must be called before its view is removed.
     pub fn stopped(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
         let (now, member) = (cluster.now, cluster.member(slot));
         let was_active = self.levels.stopped(slot, now);
-        let (running, active) = (-1, -i32::from(was_active));
-        let relays_changed = self.reachability.add_processes(slot, running, active, now);
+        let own_cluster = self.reachability.cluster_of(slot);
+        let relays_changed = self.reachability.add_processes(slot, -1, now);
         for belief in cluster.view(slot) {
             self.levels.status_changed(now, Some(belief.status), None);
             if was_active && belief.member != member {
-                self.convergence.record(belief.member, Some(belief), None);
+                self.convergence.record(own_cluster, belief.member, Some(belief), None);
             }
         }
         if was_active {
@@ -288,9 +312,12 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.leave_ended(slot, member, None);
         self.false_positives.close(member, now);
         self.stale_deaths.close(member, now);
+        self.partition_deaths.close(member, now);
         for incidents in [
             &mut self.false_positives,
             &mut self.stale_deaths,
+            &mut self.partition_deaths,
+            &mut self.foreign_members,
             &mut self.left_as_failed,
             &mut self.conflicts,
         ] {
@@ -302,21 +329,22 @@ impl<M: MeasureSet> MetricsCollector<M> {
             held.is_some_and(|held| cluster.has_name_conflict(held, has_duplicate_names))
         });
         let nobody_runs = self.levels.processes.running().len() == 0;
-        let ended = self.open_changes.select(|change| {
+        let known = self.open_changes.select(|change| {
             // The last node that could have detected the crash crashed at the same instant.
             change.unknown_to_all |= nobody_runs && change.began == now;
-            change.coverage.exclude(slot);
+            change.coverage.stopped(slot, now);
             change.beliefs.retain(|(observer, _)| *observer != slot);
-            // A process's own announcements are measured until it stops, except for its leave. A
-            // crash measurement starts after this call.
-            let ends_with_process =
-                change.slot == slot && change.member == member && change.kind != ChangeKind::Left;
-            ends_with_process || change.is_finished()
+            change.is_known()
         });
-        self.end_changes(ended, Some(now));
+        self.changes_known(known, now);
+        // A process's own announcements are measured until it stops, except for its leave. A crash
+        // measurement starts after this call.
+        let own =
+            self.open_changes.of_slot(slot, |c| c.member == member && c.kind != ChangeKind::Left);
+        self.end_changes(own, Ending::Superseded, now);
         self.delegates.each_mut().for_each(|m| m.stopped(slot, member, now));
         if relays_changed {
-            self.delegates.each_mut().for_each(|m| m.relays_changed(&self.reachability, now));
+            self.relays_changed(now);
             self.interrupt_heals(cluster);
         }
         self.record_known_spreads();
@@ -330,16 +358,16 @@ impl<M: MeasureSet> MetricsCollector<M> {
             return;
         }
         let (now, member) = (cluster.now, cluster.member(slot));
+        let own_cluster = self.reachability.cluster_of(slot);
         for belief in cluster.view(slot).filter(|belief| belief.member != member) {
-            self.convergence.record(belief.member, Some(belief), None);
+            self.convergence.record(own_cluster, belief.member, Some(belief), None);
         }
         self.convergence.set_active(member, false);
-        let (running, active) = (0, -1);
-        self.reachability.add_processes(slot, running, active, now);
         self.called_leave.insert((slot, member));
         self.pending_leaves.insert((member, slot), now);
         self.false_positives.close(member, now);
         self.stale_deaths.close(member, now);
+        self.partition_deaths.close(member, now);
         self.check_convergence(now);
     }
 
@@ -433,12 +461,11 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.reachability.update(cluster, &self.levels.processes)?;
         let name = ended.map_or_else(String::new, |occurrence| self.occurrence_name(occurrence));
         self.delegates.each_mut().for_each(|m| m.cuts_changed(&name, &self.reachability, cluster));
+        self.update_partitions(cluster.now);
         self.interrupt_heals(cluster);
         if let Some(occurrence) = ended {
             self.begin_heal(occurrence, cluster);
         }
-        // A cluster that starts converged may contain members with incompatible labels or keys.
-        self.check_convergence(cluster.now);
         Some(self.reachability.sides())
     }
 
@@ -520,21 +547,19 @@ impl<M: MeasureSet> MetricsCollector<M> {
         });
     }
 
-    /// Records that the timeline changed the cluster. Convergence time is measured from this point.
-    pub fn cluster_changed(&mut self, now: Time) {
-        self.last_change = now;
-        self.converged_at = None;
+    /// Records that the timeline is about to change the cluster, or to end a fault if `ends_fault`.
+    pub fn cluster_changing(&mut self, ends_fault: bool, now: Time) {
         self.check_convergence(now);
+        self.convergence_time.changing(ends_fault || self.is_partitioned(), now);
+    }
+
+    /// Returns whether a partition separates two active nodes of the same cluster.
+    fn is_partitioned(&self) -> bool {
+        self.reachability.separates(self.levels.processes.active().iter())
     }
 
     fn check_convergence(&mut self, now: Time) {
-        if self.converged_at.is_some_and(|at| at < now) {
-            return;
-        }
-        // A partitioned cluster has not converged, even if its member lists are still correct. Of
-        // several simultaneous changes, the last one determines the result.
-        let converged = self.are_lists_true() && !self.reachability.separates_active_members();
-        self.converged_at = converged.then_some(now);
+        self.convergence_time.update(self.are_lists_true(), now);
     }
 
     /// Returns whether all active nodes' member lists are correct.
@@ -560,16 +585,14 @@ impl<M: MeasureSet> MetricsCollector<M> {
             let is_undone =
                 |c: &Change| c.member == member && c.is_scripted() && undoes(c.kind, kind);
             let undone = self.open_changes.of_slot(slot, is_undone);
-            self.end_changes(undone, Some(cluster.now));
+            self.end_changes(undone, Ending::Superseded, cluster.now);
         }
         let starts = matches!(kind, ChangeKind::Alive { address: Some(_), .. });
         if starts && cluster.slot_of[member.index()] != slot {
             // Records with this name also refer to the node that owns it.
             return;
         }
-        // The nodes that are expected to learn of the change.
-        let mut waiting = self.levels.processes.running_before(cluster.now);
-        waiting.remove(slot);
+        let mut waiting = self.receivers(slot, cluster);
         if let Some((together, at, slots)) = &self.restarted
             && starts
             && (*together, *at) == (occurrence, cluster.now)
@@ -578,20 +601,33 @@ impl<M: MeasureSet> MetricsCollector<M> {
                 waiting.remove(other);
             }
         }
-        if self.reachability.has_cuts() {
-            for other in self.levels.processes.running().iter() {
-                if self.reachability.is_cut(other, slot) {
-                    waiting.remove(other);
-                }
-            }
+        let (now, cuts) = (cluster.now, &self.reachability);
+        if !scripted && cuts.has_cuts() {
+            // Refutations create no expectations and are timed only on their side of a partition.
+            waiting.retain(|other| !cuts.is_cut(other, slot));
         }
-        if self.has_duplicate_names {
-            // Nodes with the same name learn nothing about each other from the change.
-            let same = |&other: &Slot| cluster.member(other) == member;
-            for other in Slot::all(cluster.hosts.len()).filter(same) {
-                waiting.remove(other);
-            }
+        let is_down = matches!(kind, ChangeKind::Crashed | ChangeKind::Left);
+        let is_news_to_all = self.levels.processes.all_active()
+            && !self.has_duplicate_names
+            && self.convergence.is_news_to_all(member, kind);
+        if is_down && !is_news_to_all {
+            // An observer that never knew the member has nothing to learn.
+            waiting.retain(|other| cluster.belief(other, member).is_some());
         }
+        let coverage = match kind {
+            ChangeKind::Refuted { .. } => Coverage::new(now, Deadline::NONE, None, waiting, cuts),
+            ChangeKind::Crashed => {
+                let deadline = self.detection_deadline(&waiting, cluster);
+                let mut coverage = Coverage::new(now, deadline, None, waiting, cuts);
+                coverage.do_not_await(slot, cuts);
+                coverage
+            }
+            ChangeKind::Left | ChangeKind::Alive { .. } => {
+                let deadline =
+                    self.gossip_deadline(slot, cluster.config(slot).retransmit_mult, cluster);
+                Coverage::new(now, deadline, Some(slot), waiting, cuts)
+            }
+        };
         let (index_in_entry, wants_curve) =
             if scripted { self.results.begin(occurrence.entry) } else { (0, false) };
         let mut change = Change {
@@ -601,67 +637,88 @@ impl<M: MeasureSet> MetricsCollector<M> {
             kind,
             began: cluster.now,
             index_in_entry,
-            coverage: Coverage::new(cluster.now, waiting, wants_curve),
+            wants_curve,
+            is_awaited: true,
+            coverage,
             first_suspected: None,
             first_dead: None,
             unknown_to_all: false,
             beliefs: Vec::new(),
         };
-        self.mark_already_known(&mut change, cluster);
+        self.begin_belief_timeline(&mut change, cluster);
+        change.unknown_to_all = self.levels.processes.running().len() == 0;
+        if !is_news_to_all {
+            self.mark_already_known(&mut change, cluster);
+        }
         self.open_refutations += u32::from(!scripted);
-        let is_finished = change.is_finished();
+        let is_known = change.is_known();
         let id = self.open_changes.begin(change);
-        if is_finished {
-            self.end_changes(vec![id], Some(cluster.now));
+        if is_known {
+            self.changes_known(vec![id], now);
         }
     }
 
-    /// Marks the observers that already know about a new change, and starts its status timeline.
-    fn mark_already_known(&mut self, change: &mut Change, cluster: &ClusterRef<'_>) {
-        let now = cluster.now;
-        let member = change.member;
-        let belief = |observer| cluster.belief(observer, member);
+    /// Returns the deadline of a message that a slot starts to gossip now. `mult` is the retransmit
+    /// multiplier of the message's queue.
+    pub(crate) fn gossip_deadline(
+        &self,
+        slot: Slot,
+        mult: u32,
+        cluster: &ClusterRef<'_>,
+    ) -> Deadline {
+        Deadline::gossip(cluster.config(slot), mult, self.levels.processes.running().len())
+    }
+
+    /// Returns the deadline for detecting a crash that happens now. The observer with the fastest
+    /// settings determines it, because that observer tells the others.
+    fn detection_deadline(&self, observers: &SlotBits, cluster: &ClusterRef<'_>) -> Deadline {
+        let observers =
+            observers.iter().take(if cluster.configs.len() == 1 { 1 } else { usize::MAX });
+        let configs: BTreeSet<u16> = observers.map(|o| cluster.hosts[o.index()].config()).collect();
+        let nodes = self.levels.processes.running().len() + 1;
+        let deadline = |config: u16| Deadline::detection(&cluster.configs[config as usize], nodes);
+        configs.into_iter().map(deadline).min().unwrap_or_default()
+    }
+
+    /// Starts the status timeline of a member that crashed or left, if there is room for one.
+    fn begin_belief_timeline(&mut self, change: &mut Change, cluster: &ClusterRef<'_>) {
         let is_down = matches!(change.kind, ChangeKind::Crashed | ChangeKind::Left);
-        if is_down && change.coverage.waiting().len() > 0 && self.results.begin_belief_timeline() {
-            let waiting = change.coverage.waiting();
-            let step = waiting.len().div_ceil(SAMPLED_OBSERVERS).max(1);
-            let sample = waiting.iter().step_by(step as usize);
-            change.beliefs =
-                sample.map(|o| (o, vec![(now.since_start(), outcome_belief(belief(o)))])).collect();
+        let waiting = change.coverage.waiting();
+        if is_down && waiting.len() > 0 && self.results.begin_belief_timeline() {
+            let first =
+                |o| (cluster.now.since_start(), outcome_belief(cluster.belief(o, change.member)));
+            let sample = waiting.iter().step_by(waiting.len().div_ceil(SAMPLED_OBSERVERS) as usize);
+            change.beliefs = sample.map(|observer| (observer, vec![first(observer)])).collect();
         }
-        change.unknown_to_all = self.levels.processes.running().len() == 0;
-        let counts_suffice = self.levels.processes.all_active() && !self.has_duplicate_names;
-        if counts_suffice && self.convergence.is_news_to_all(change.member, change.kind) {
-            return;
-        }
+    }
+
+    /// Marks the observers that already know about a new change.
+    fn mark_already_known(&self, change: &mut Change, cluster: &ClusterRef<'_>) {
+        let is_down = matches!(change.kind, ChangeKind::Crashed | ChangeKind::Left);
         let own = change.slot;
         change.unknown_to_all = true;
         for observer in self.levels.processes.running().iter().filter(|&other| other != own) {
-            let belief = belief(observer);
+            let belief = cluster.belief(observer, change.member);
             change.unknown_to_all &= belief.is_none();
             if is_down {
-                change.record_detection(belief, now);
+                change.record_detection(belief, cluster.now);
             }
-            if is_down && belief.is_none() {
-                // An observer that never knew the member has nothing to learn.
-                change.coverage.exclude(observer);
-            } else if change.kind.is_known_by(belief, cluster.interner) {
-                change.coverage.mark_reached(observer, now);
+            if change.kind.is_known_by(belief, cluster.interner) {
+                change.coverage.mark_reached(observer, cluster.now);
             }
         }
     }
 
-    /// Starts measuring the dissemination of a message from a slot to the live, reachable nodes
-    /// that match `is_recipient`.
+    /// Starts measuring the dissemination of a message from a slot to `recipients`.
     pub(crate) fn new_spread<K>(
         &self,
         occurrence: Occurrence,
         slot: Slot,
         key: K,
-        is_recipient: impl Fn(Slot) -> bool,
+        recipients: SlotBits,
         cluster: &ClusterRef<'_>,
     ) -> Spread<K> {
-        let waiting = self.receivers(slot, is_recipient, cluster);
+        let deadline = self.message_deadline(slot, cluster);
         Spread {
             occurrence,
             occurrence_name: self.occurrence_name(occurrence),
@@ -669,27 +726,37 @@ impl<M: MeasureSet> MetricsCollector<M> {
             slot,
             began: cluster.now,
             key,
-            heard_by_push_pull: waiting.empty_like(),
-            coverage: Coverage::with_curve(cluster.now, waiting),
+            coverage: Coverage::new(
+                cluster.now,
+                deadline,
+                Some(slot),
+                recipients,
+                &self.reachability,
+            ),
+            is_awaited: true,
         }
     }
 
-    /// Returns the live nodes that are reachable from a slot and match `is_recipient`.
-    pub(crate) fn receivers(
-        &self,
-        slot: Slot,
-        is_recipient: impl Fn(Slot) -> bool,
-        cluster: &ClusterRef<'_>,
-    ) -> SlotBits {
-        let processes = &self.levels.processes;
-        let mut waiting = processes.running_before(cluster.now);
-        for other in processes.running().iter() {
-            let same = cluster.member(other) == cluster.member(slot);
-            if same || !is_recipient(other) || self.reachability.is_cut(other, slot) {
-                waiting.remove(other);
-            }
+    /// Returns the deadline of a message that a slot's delegate sends now.
+    pub(crate) fn message_deadline(&self, slot: Slot, cluster: &ClusterRef<'_>) -> Deadline {
+        let config = cluster.config(slot);
+        let mult = config.app.map_or(config.retransmit_mult, |app| app.retransmit_mult(config));
+        self.gossip_deadline(slot, mult, cluster)
+    }
+
+    /// Returns the nodes that should receive what a slot sends now: the other running members of its
+    /// cluster.
+    pub(crate) fn receivers(&self, slot: Slot, cluster: &ClusterRef<'_>) -> SlotBits {
+        let cuts = &self.reachability;
+        let mut receivers = self.levels.processes.running_before(cluster.now);
+        receivers.remove(slot);
+        if self.has_duplicate_names || cuts.has_separate_clusters() {
+            receivers.retain(|other| {
+                cluster.member(other) != cluster.member(slot)
+                    && cuts.cluster_of(other) == cuts.cluster_of(slot)
+            });
         }
-        waiting
+        receivers
     }
 
     /// Marks the start or end of a timeline task.

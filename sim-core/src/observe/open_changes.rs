@@ -62,12 +62,28 @@ impl OpenChanges {
         id
     }
 
+    /// Returns an open change.
+    pub fn get(&self, id: u32) -> Option<&Change> {
+        self.changes.get(id as usize)?.as_ref().map(|(_, change)| change)
+    }
+
+    /// Stops counting an open change toward its timeline event. Returns the event, unless the change
+    /// was already released.
+    pub fn release(&mut self, id: u32) -> Option<EntryIndex> {
+        let (_, change) = self.changes.get_mut(id as usize)?.as_mut()?;
+        let entry = std::mem::take(&mut change.is_awaited).then_some(change.occurrence.entry)?;
+        self.stop_expecting(entry);
+        Some(entry)
+    }
+
     /// Removes a change and returns it with its sequence number.
     pub fn end(&mut self, id: u32) -> Option<(u32, Change)> {
         let (nth, change) = self.changes.get_mut(id as usize)?.take()?;
         let lists = [self.by_member.get_mut(&change.member), self.by_slot.get_mut(&change.slot)];
         lists.into_iter().flatten().for_each(|list| list.retain(|&other| other != id));
-        self.stop_expecting(change.occurrence.entry);
+        if change.is_awaited {
+            self.stop_expecting(change.occurrence.entry);
+        }
         self.free.push(id);
         Some((nth, change))
     }
@@ -113,9 +129,11 @@ impl OpenChanges {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::expectation::Deadline;
     use crate::observe::{
         changes::{ChangeKind, Occurrence},
         coverage::Coverage,
+        reachability::Reachability,
         slot_bits::SlotBits,
     };
     use wavetank_protocol::Time;
@@ -128,7 +146,15 @@ mod tests {
             kind: ChangeKind::Crashed,
             began: Time::ZERO,
             index_in_entry: 0,
-            coverage: Coverage::with_curve(Time::ZERO, SlotBits::default()),
+            coverage: Coverage::new(
+                Time::ZERO,
+                Deadline::NONE,
+                None,
+                SlotBits::default(),
+                &Reachability::default(),
+            ),
+            wants_curve: true,
+            is_awaited: true,
             first_suspected: None,
             first_dead: None,
             unknown_to_all: false,

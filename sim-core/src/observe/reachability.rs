@@ -18,12 +18,14 @@ use fixedbitset::FixedBitSet;
 use wavetank_protocol::{Config, Nanos, Time};
 
 use super::{ClusterRef, process_table::ProcessTable};
-use crate::{Slot, host::Host};
+use crate::{Slot, host::Host, plan::Plan};
 
 /// A run's reachability epochs, ending with the current one.
 #[derive(Debug)]
 pub struct Reachability {
     epochs: Vec<Epoch>,
+    /// The number of the cluster that each slot belongs to. Empty if there is only one cluster.
+    clusters: Vec<u16>,
 }
 
 /// The partitions in effect from a given time.
@@ -31,9 +33,8 @@ pub struct Reachability {
 struct Epoch {
     from: Time,
     sides: Arc<SideMap>,
-    /// The number of running nodes and active (not leaving) nodes on each side.
+    /// Number of running nodes, by side.
     running: Vec<u32>,
-    active: Vec<u32>,
     /// The pairs of sides that are partitioned from each other.
     cut: Pairs,
 }
@@ -75,7 +76,7 @@ impl Pairs {
 
 impl SideMap {
     /// Returns a slot's side.
-    fn side(&self, slot: Slot) -> usize {
+    pub fn side(&self, slot: Slot) -> usize {
         self.by_slot.get(slot.index()).copied().unwrap_or(0) as usize
     }
 
@@ -119,7 +120,7 @@ impl SideMap {
         let mut connected = Pairs::new(first_slots.len());
         for (a, &here) in first_slots.iter().enumerate() {
             for (b, &there) in first_slots.iter().enumerate().skip(a) {
-                if can_exchange(cluster, here, there) {
+                if can_communicate(cluster, here, there) {
                     connected.insert(a, b);
                 }
             }
@@ -144,13 +145,13 @@ fn has_incompatible_settings(cluster: &ClusterRef<'_>) -> bool {
 }
 
 /// Returns whether two slots can exchange UDP packets in both directions.
-fn can_exchange(cluster: &ClusterRef<'_>, a: Slot, b: Slot) -> bool {
+fn can_communicate(cluster: &ClusterRef<'_>, a: Slot, b: Slot) -> bool {
     let [here, there] = [a, b].map(|slot| &cluster.hosts[slot.index()]);
     let [ours, theirs] = [here, there].map(|host| &cluster.configs[host.config() as usize]);
     !here.refuses_sends()
         && !there.refuses_sends()
         && accept_each_other(ours, theirs)
-        && cluster.net.can_exchange(a, b)
+        && cluster.net.can_communicate(a, b)
 }
 
 /// Returns whether nodes with these settings accept each other's packets.
@@ -161,15 +162,13 @@ pub fn accept_each_other(a: &Config, b: &Config) -> bool {
 impl Epoch {
     fn new(from: Time, sides: Arc<SideMap>, processes: &ProcessTable) -> Self {
         let count = sides.connected.0.len();
-        let (mut running, mut active) = (vec![0; count], vec![0; count]);
+        let mut running = vec![0; count];
         if count > 0 {
             for slot in processes.running().iter() {
-                let side = sides.side(slot);
-                running[side] += 1;
-                active[side] += u32::from(processes.is_active(slot));
+                running[sides.side(slot)] += 1;
             }
         }
-        let mut epoch = Self { from, sides, running, active, cut: Pairs::default() };
+        let mut epoch = Self { from, sides, running, cut: Pairs::default() };
         epoch.cut = epoch.cuts();
         epoch
     }
@@ -201,11 +200,37 @@ impl Epoch {
 /// Starts with no partitions.
 impl Default for Reachability {
     fn default() -> Self {
-        Self { epochs: vec![Epoch::default()] }
+        Self { epochs: vec![Epoch::default()], clusters: Vec::new() }
     }
 }
 
 impl Reachability {
+    /// Creates the state for a plan, without partitions.
+    pub fn new(plan: &Plan) -> Self {
+        Self { clusters: plan.cluster.separate_clusters(), ..Self::default() }
+    }
+
+    /// Returns the number of the cluster that a slot belongs to.
+    #[inline]
+    pub fn cluster_of(&self, slot: Slot) -> u16 {
+        self.clusters.get(slot.index()).copied().unwrap_or(0)
+    }
+
+    /// Returns whether the plan has clusters that are meant to stay separate.
+    pub fn has_separate_clusters(&self) -> bool {
+        !self.clusters.is_empty()
+    }
+
+    /// Returns the sides that are partitioned from all of these slots.
+    pub fn sides_cut_from(&self, slots: impl Iterator<Item = Slot>) -> FixedBitSet {
+        let Epoch { sides, cut, .. } = self.current();
+        let mut isolated: FixedBitSet = (0..cut.0.len()).collect();
+        for side in slots.map(|slot| sides.side(slot)).collect::<FixedBitSet>().ones() {
+            isolated.intersect_with(&cut.0[side]);
+        }
+        isolated
+    }
+
     fn current(&self) -> &Epoch {
         self.epochs.last().expect("there is always one")
     }
@@ -220,10 +245,9 @@ impl Reachability {
         Some(())
     }
 
-    /// Adjusts the running and active process counts on a slot's side after a process starts, stops
-    /// or calls leave. Returns whether this changes reachability, which happens when the side
-    /// relays between others.
-    pub fn add_processes(&mut self, slot: Slot, running: i32, active: i32, now: Time) -> bool {
+    /// Adds `running` to the number of running processes on a slot's side. Returns whether this
+    /// changes which slots are partitioned, because other slots reach each other through that side.
+    pub fn add_processes(&mut self, slot: Slot, running: i32, now: Time) -> bool {
         let last = self.epochs.last_mut().expect("there is always one");
         if last.running.is_empty() {
             return false;
@@ -231,7 +255,6 @@ impl Reachability {
         let side = last.sides.side(slot);
         let before = last.running[side] > 0;
         last.running[side] = last.running[side].wrapping_add_signed(running);
-        last.active[side] = last.active[side].wrapping_add_signed(active);
         if before != (last.running[side] > 0) {
             let cut = last.cuts();
             if cut != last.cut {
@@ -297,13 +320,26 @@ impl Reachability {
         sum
     }
 
-    /// Returns whether any two active nodes are partitioned from each other.
-    pub fn separates_active_members(&self) -> bool {
-        let Epoch { active, cut, .. } = self.current();
-        let has_two_active = |(a, b): (usize, usize)| {
-            if a == b { active[a] > 1 } else { active[a] > 0 && active[b] > 0 }
-        };
-        cut.iter().any(has_two_active)
+    /// Returns whether a partition separates two of these slots that belong to the same cluster.
+    pub fn separates(&self, slots: impl Iterator<Item = Slot>) -> bool {
+        if !self.has_cuts() {
+            return false;
+        }
+        // Two slots per cluster and side are enough to represent all pairs.
+        let mut seen: BTreeMap<(u16, usize), u32> = BTreeMap::new();
+        let mut representatives: Vec<Slot> = Vec::new();
+        for slot in slots {
+            let count = seen.entry((self.cluster_of(slot), self.sides().side(slot))).or_default();
+            *count += 1;
+            if *count <= 2 {
+                let same_cluster = |other| self.cluster_of(other) == self.cluster_of(slot);
+                if representatives.iter().any(|&o| same_cluster(o) && self.is_cut(o, slot)) {
+                    return true;
+                }
+                representatives.push(slot);
+            }
+        }
+        false
     }
 
     /// Returns the current sides.
@@ -316,16 +352,18 @@ impl Reachability {
         self.epochs.len() - 1
     }
 
-    /// Returns a slot's side in each epoch, starting with the one before `epoch`. `epoch` must not
-    /// be 0.
+    /// Returns a slot's side in each epoch from `epoch - 1` on, followed by its cluster. `epoch` must
+    /// be at least 1.
     pub fn sides_since(&self, epoch: usize, slot: Slot) -> Vec<usize> {
-        self.epochs[epoch - 1..].iter().map(|epoch| epoch.sides.side(slot)).collect()
+        let sides = self.epochs[epoch - 1..].iter().map(|epoch| epoch.sides.side(slot));
+        sides.chain([self.cluster_of(slot).into()]).collect()
     }
 
     /// Returns whether two partitioned slots were reconnected at the start of an epoch and have
     /// stayed connected since.
     pub fn are_reconnected(&self, epoch: usize, a: Slot, b: Slot) -> bool {
         epoch > 0
+            && self.cluster_of(a) == self.cluster_of(b)
             && self.epochs[epoch - 1].is_cut(a, b)
             && self.epochs[epoch..].iter().all(|epoch| !epoch.is_cut(a, b))
     }
@@ -342,13 +380,7 @@ mod tests {
             pairs.insert(a, b);
         }
         let sides = Arc::new(SideMap { by_slot: vec![0, 1, 2, 3], connected: pairs });
-        let mut epoch = Epoch {
-            from,
-            sides,
-            running: runs.to_vec(),
-            active: runs.to_vec(),
-            cut: Pairs::default(),
-        };
+        let mut epoch = Epoch { from, sides, running: runs.to_vec(), cut: Pairs::default() };
         epoch.cut = epoch.cuts();
         epoch
     }
@@ -365,14 +397,15 @@ mod tests {
 
     #[test]
     fn a_side_without_processes_connects_nobody() {
-        let mut reach =
-            Reachability { epochs: vec![epoch(Time::ZERO, &[(0, 1), (1, 2), (2, 3)], [1; 4])] };
-        assert!(!reach.is_cut(Slot(0), Slot(2)) && reach.separates_active_members());
-        assert!(reach.add_processes(Slot(1), -1, -1, Time(50)));
+        let mut reach = Reachability {
+            epochs: vec![epoch(Time::ZERO, &[(0, 1), (1, 2), (2, 3)], [1; 4])],
+            ..Default::default()
+        };
+        assert!(!reach.is_cut(Slot(0), Slot(2)) && reach.separates(Slot::all(4)));
+        assert!(reach.add_processes(Slot(1), -1, Time(50)));
         assert!(reach.is_cut(Slot(0), Slot(2)));
         assert!(
-            reach.add_processes(Slot(1), 1, 1, Time(70))
-                && !reach.add_processes(Slot(1), 1, 1, Time(80))
+            reach.add_processes(Slot(1), 1, Time(70)) && !reach.add_processes(Slot(1), 1, Time(80))
         );
         let joined = |a, b| reach.are_reconnected(reach.epoch(), Slot(a), Slot(b));
         assert!(!reach.is_cut(Slot(0), Slot(2)) && joined(0, 2) && !joined(0, 3));
@@ -384,6 +417,7 @@ mod tests {
         let epochs = [(0, &all[..]), (100, &all[3..]), (130, &all[5..]), (160, &all[..])];
         let reach = Reachability {
             epochs: epochs.map(|(from, open)| epoch(Time(from), open, [1; 4])).into(),
+            ..Default::default()
         };
         let since =
             |since, least| reach.was_cut_since(Slot(0), Slot(1), Time(since), Time(200), least);
@@ -399,6 +433,7 @@ mod tests {
         let epochs = [(0, &all[..]), (100, &all[3..]), (130, &all[..]), (160, &all[5..])];
         let reach = Reachability {
             epochs: epochs.map(|(from, open)| epoch(Time(from), open, [1; 4])).into(),
+            ..Default::default()
         };
         let cut = |since| reach.cut_duration(Slot(0), Slot(1), Time(since), Time(200));
         assert_eq!([0, 110, 140, 170, 200].map(cut), [70, 60, 40, 30, 0]);

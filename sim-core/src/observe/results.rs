@@ -14,10 +14,12 @@ use super::{
     coverage::CoverageResult,
     incidents::{RawIncident, WorstIncidents},
     process_table::ProcessTable,
+    recipients::Ending,
     samples::{RawSample, Samples},
 };
 use crate::{
     Slot,
+    expectation::Tally,
     metric_table::spread_times,
     outcome::{BeliefTimeline, BelievedStatus, Curve, Metric, Unlisted},
     plan::EntryIndex,
@@ -97,11 +99,11 @@ pub struct Results {
     belief_timelines: Vec<(u32, RawBeliefTimeline)>,
     /// Number of status timelines started so far.
     begun_belief_timelines: u32,
-    /// Number of nodes that missed a change, summed over all changes.
-    pub never_reached: u64,
+    /// The final states of the expectations that updates created.
+    pub updates: Tally,
+    /// The final states of the expectations that crashes created.
+    pub detections: Tally,
     unlisted: Unlisted,
-    /// Maximum rank error of any time, as a fraction of the live, reachable nodes.
-    pub rank_error: f64,
 }
 
 impl Results {
@@ -161,9 +163,8 @@ impl Results {
         }
     }
 
-    /// Adds the results of a change whose measurement ended at `until`, or at the end of the run if
-    /// it is `None`. `nth` is the change's sequence number.
-    pub fn add(&mut self, nth: u32, change: Change, until: Option<Time>, samples: &mut Samples) {
+    /// Ends the measurement of the `nth` change. `why` applies to the nodes that it has not reached.
+    pub fn add(&mut self, nth: u32, change: Change, why: Ending, now: Time, samples: &mut Samples) {
         let Change {
             occurrence,
             member,
@@ -174,33 +175,33 @@ impl Results {
             unknown_to_all,
             ..
         } = change;
-        let (scripted, complete) = (change.is_scripted(), change.is_complete());
+        let (scripted, complete) = (change.is_scripted(), change.coverage.is_complete());
         let sample = |value| RawSample {
             began,
             member: Some(member),
             occurrence: scripted.then_some(occurrence),
             value,
         };
+        let CoverageResult { tally, missed, height, times, points, .. } =
+            change.coverage.finish(why, now);
         if !scripted {
-            let CoverageResult { expected, times: [.., all], .. } = change.coverage.finish();
-            if complete && expected > 0 {
+            if let Some([.., all @ Some(_)]) = times.filter(|_| complete) {
                 samples.push("refutation.time", sample(all));
             }
             return;
         }
-        if !complete {
-            let waiting = change.coverage.waiting();
-            let count = waiting.len();
-            self.never_reached += u64::from(count);
+        let crash = kind == ChangeKind::Crashed;
+        *if crash { &mut self.detections } else { &mut self.updates } += tally;
+        if !missed.is_empty() {
             self.missed.add(RawIncident {
                 metric: "missed",
                 occurrence: Some(occurrence),
                 member,
                 from: began,
-                until,
+                until: (why != Ending::RunEnded).then_some(now),
                 held: 0,
-                count,
-                slots: waiting.iter().take(MAX_LISTED_NAMES).collect(),
+                count: missed.len() as u32,
+                slots: missed.into_iter().take(MAX_LISTED_NAMES).collect(),
             });
         }
         if !change.beliefs.is_empty() {
@@ -208,16 +209,12 @@ impl Results {
                 RawBeliefTimeline { occurrence, member, began, observers: change.beliefs };
             self.belief_timelines.push((nth, timeline));
         }
-        let CoverageResult { expected, times, points, rank_error } = change.coverage.finish();
-        let crash = kind == ChangeKind::Crashed;
         if crash && !unknown_to_all {
             let since = |instant: Option<Time>| instant.map(|i| i - began);
             samples.push("detection.suspect", sample(since(first_suspected)));
             samples.push("detection.first", sample(since(first_dead)));
         }
-        if expected == 0 {
-            return;
-        }
+        let Some(times) = times else { return };
         if crash {
             let [.., all] = times;
             samples.push("detection.all", sample(all));
@@ -225,10 +222,9 @@ impl Results {
             for (metric, time) in DISSEMINATION.iter().zip(times) {
                 samples.push(metric.name, sample(time));
             }
-            self.rank_error = self.rank_error.max(f64::from(rank_error) / f64::from(expected));
         }
         self.tallies.entry(occurrence.entry).or_default().ended += 1;
-        if let Some(points) = points {
+        if change.wants_curve {
             self.keep_curve(
                 nth,
                 ChangeCurve {
@@ -237,7 +233,7 @@ impl Results {
                     began,
                     index_in_entry: change.index_in_entry,
                     crash,
-                    expected,
+                    expected: height,
                     points,
                 },
             );
@@ -312,7 +308,8 @@ pub fn curve_from_counts(origin: u32, points: &[(Nanos, u32)]) -> Vec<(Nanos, f6
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::observe::{coverage::Coverage, slot_bits::SlotBits};
+    use crate::expectation::Deadline;
+    use crate::observe::{coverage::Coverage, reachability::Reachability, slot_bits::SlotBits};
 
     /// A change of an entry that reaches one of two members, or both.
     fn change(results: &mut Results, entry: EntryIndex, began: Time, all: bool) -> Change {
@@ -320,7 +317,13 @@ mod tests {
         let mut waiting = SlotBits::new(4);
         waiting.insert(Slot(1));
         waiting.insert(Slot(2));
-        let mut coverage = Coverage::new(began, waiting, wants_curve);
+        let mut coverage = Coverage::new(
+            began,
+            Deadline { due: 9, expires: 9 },
+            None,
+            waiting,
+            &Reachability::default(),
+        );
         coverage.mark_reached(Slot(1), began + 5);
         if all {
             coverage.mark_reached(Slot(2), began + 7);
@@ -333,6 +336,8 @@ mod tests {
             began,
             index_in_entry,
             coverage,
+            wants_curve,
+            is_awaited: true,
             first_suspected: None,
             first_dead: None,
             unknown_to_all: false,
@@ -349,12 +354,18 @@ mod tests {
         for turn in 0..500 {
             let pair = [0, 1].map(|i| change(&mut results, 0, Time(2 * turn + i), turn >= 10));
             for (i, change) in pair.into_iter().enumerate().rev() {
-                results.add(2 * turn as u32 + i as u32, change, Some(Time(9999)), &mut samples);
+                results.add(
+                    2 * turn as u32 + i as u32,
+                    change,
+                    Ending::Superseded,
+                    Time(9999),
+                    &mut samples,
+                );
             }
             assert!(results.curves.len() <= Limits::LARGE.curves as usize);
         }
         let late = change(&mut results, 1, Time(5000), true);
-        results.add(1000, late, None, &mut samples);
+        results.add(1000, late, Ending::RunEnded, Time(9999), &mut samples);
         let indices: Vec<u32> =
             results.curves.iter().map(|(_, curve)| curve.index_in_entry).collect();
         assert!(indices.len() > 8, "{indices:?}");
@@ -364,7 +375,7 @@ mod tests {
         let unlisted = results.unlisted(&["a".into(), "b".into()]);
         assert_eq!(unlisted.curves, [("a".to_owned(), 1000 - sorted.len() as u64)]);
         let (missed, more) = results.missed(Time(10_000));
-        assert_eq!((results.never_reached, missed.len(), more), (20, 20, 0));
+        assert_eq!((results.updates.missed, missed.len(), more), (20, 20, 0));
         assert_eq!((missed[0].from, missed[0].held), (Time::ZERO, 9999));
     }
 }

@@ -50,6 +50,13 @@ impl SlotBits {
         }
     }
 
+    /// Keeps only the slots for which `keep` returns `true`.
+    pub fn retain(&mut self, keep: impl Fn(Slot) -> bool) {
+        for slot in self.iter().filter(|&slot| !keep(slot)).collect::<Vec<_>>() {
+            self.remove(slot);
+        }
+    }
+
     /// Adds a slot.
     pub fn insert(&mut self, slot: Slot) {
         if self.bits.is_empty() {

@@ -1,20 +1,26 @@
 //! Measures the dissemination (*spread*) of delegate messages sent by the timeline: which nodes
 //! should receive each message, which did, and when.
 //!
-//! A spread is measured until all live, reachable nodes have the message or the run ends. Completed
+//! A spread is measured until all recipients have the message or the run ends. Completed
 //! spreads are immediately converted to samples, so only open ones use memory.
 
 use std::{collections::BTreeMap, fmt::Debug, hash::Hash};
 
 use rustc_hash::FxHashMap;
-use wavetank_protocol::{Nanos, Time};
+use wavetank_protocol::Time;
 
 use super::{
-    EntryIndex, MAX_LISTED_NAMES, Occurrence, coverage::Coverage, measures::RunEnd,
-    results::curve_from_counts, samples::NamedSamples, slot_bits::SlotBits,
+    EntryIndex, MAX_LISTED_NAMES, Occurrence,
+    coverage::{Coverage, CoverageResult},
+    measures::RunEnd,
+    reachability::Reachability,
+    recipients::Ending,
+    results::curve_from_counts,
+    samples::NamedSamples,
 };
 use crate::{
     Slot,
+    expectation::Tally,
     outcome::{Curve, Incident, Outcome, Sample},
 };
 
@@ -44,7 +50,9 @@ pub trait SpreadKey: Copy + Debug + Eq + Hash {
 /// The metric names for one kind of message.
 #[derive(Debug)]
 pub struct SpreadKind {
-    /// The curve for the number of nodes that have the message.
+    /// The name of the family of expectations.
+    pub family: &'static str,
+    /// The curve for the number of nodes that have the message. An empty name means no curve.
     pub curve: &'static str,
     /// The metrics for the time to reach 50%, 90%, 99%, 99.9% and 100% of nodes. An empty name
     /// means no metric.
@@ -53,18 +61,17 @@ pub struct SpreadKind {
     pub missed: &'static str,
 }
 
-/// Totals for all messages of one kind. A push/pull arrival within [`Spreads::gossip_duration`]
-/// counts as a gossip arrival.
+/// Totals for all messages of one family.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct Totals {
     /// Number of messages.
     pub sent: u64,
-    /// Number of messages that some node first received by push/pull or never received.
+    /// Number of messages that some node missed or received after they were due.
     pub late: u64,
-    /// Number of live, reachable nodes that never received a message.
-    pub missed: u64,
     /// Number of first arrivals by push/pull.
     pub by_push_pull: u64,
+    /// The final states of the expectations.
+    pub tally: Tally,
 }
 
 /// A message whose dissemination is being measured.
@@ -82,25 +89,10 @@ pub struct Spread<K> {
     pub began: Time,
     /// The key of the message.
     pub key: K,
-    /// The live, reachable nodes, and when they received the message.
+    /// The recipients, and when they received the message.
     pub coverage: Coverage,
-    /// Nodes that first received the message by push/pull, after [`Spreads::gossip_duration`].
-    pub heard_by_push_pull: SlotBits,
-}
-
-impl<K> Spread<K> {
-    /// Records that the message reached a slot. Returns whether the slot was still waiting for it.
-    fn mark_heard(&mut self, slot: Slot, by_push_pull: bool, now: Time) -> bool {
-        let is_new = self.coverage.mark_reached(slot, now);
-        if is_new && by_push_pull {
-            self.heard_by_push_pull.insert(slot);
-        }
-        is_new
-    }
-
-    fn is_complete(&self) -> bool {
-        self.coverage.waiting().len() == 0
-    }
+    /// Whether timeline events that run after this message is known are still waiting for it.
+    pub is_awaited: bool,
 }
 
 /// All spreads in a run.
@@ -116,18 +108,17 @@ pub struct Spreads<K> {
     curves: Vec<Curve>,
     /// Number of spreads without a curve, by timeline event.
     without_curve: BTreeMap<String, u64>,
-    /// Totals for each message kind, by curve name.
-    tallies: BTreeMap<&'static str, Tally>,
-    /// How long a message is gossiped. A node that receives it by push/pull within this time would
-    /// have received it by gossip anyway. If 0, every push/pull arrival counts as one.
-    pub gossip_duration: Nanos,
+    /// Totals by family.
+    totals: BTreeMap<&'static str, Totals>,
+    /// The messages that some nodes missed, each with the first of those nodes.
+    missed: Vec<(Incident, Vec<Slot>)>,
 }
 
 impl<K> Default for Spreads<K> {
     fn default() -> Self {
         let (open, by_key, complete) = Default::default();
-        let (samples, curves, without_curve, tallies) = Default::default();
-        Self { open, by_key, complete, samples, curves, without_curve, tallies, gossip_duration: 0 }
+        let (samples, curves, without_curve, totals, missed) = Default::default();
+        Self { open, by_key, complete, samples, curves, without_curve, totals, missed }
     }
 }
 
@@ -139,38 +130,33 @@ impl<K: SpreadKey> Spreads<K> {
         for &index in duplicates.iter() {
             if let Some(duplicate) = &self.open[index as usize] {
                 for slot in duplicate.coverage.reached().iter().chain([duplicate.slot]) {
-                    spread.mark_heard(
-                        slot,
-                        duplicate.heard_by_push_pull.contains(slot),
-                        spread.began,
-                    );
+                    spread.coverage.mark_reached(slot, spread.began);
                 }
             }
         }
         duplicates.push(self.open.len() as u32);
         let index = self.open.len() as u32;
+        let now = spread.began;
         self.open.push(Some(spread));
-        self.finish_if_complete(index);
+        self.check(index, now);
     }
 
     /// Records that a slot received a message for the first time, by push/pull or otherwise.
     pub fn heard(&mut self, key: K, slot: Slot, by_push_pull: bool, now: Time) {
         let Some(indices) = self.by_key.get(&key) else { return };
-        let mut complete = Vec::new();
+        let mut known = Vec::new();
         for &index in indices {
             if let Some(spread) = &mut self.open[index as usize]
-                && spread.mark_heard(
-                    slot,
-                    by_push_pull && now >= spread.began + self.gossip_duration,
-                    now,
-                )
-                && spread.is_complete()
+                && spread.coverage.mark_reached(slot, now)
             {
-                complete.push(index);
+                if by_push_pull {
+                    self.totals.entry(key.kind().family).or_default().by_push_pull += 1;
+                }
+                known.extend(spread.coverage.is_known().then_some(index));
             }
         }
-        for index in complete {
-            self.finish_if_complete(index);
+        for index in known {
+            self.check(index, now);
         }
     }
 
@@ -180,11 +166,19 @@ impl<K: SpreadKey> Spreads<K> {
         indices.any(|&index| self.open[index as usize].is_some())
     }
 
-    /// Cancels the measurement of a message that no node is expected to receive anymore.
-    pub fn withdraw(&mut self, key: K) {
+    /// Ends the measurement of a message that no longer exists. `why` applies to the nodes that have
+    /// not received it.
+    pub fn withdraw(&mut self, key: K, why: Ending, now: Time) {
         for index in self.by_key.remove(&key).unwrap_or_default() {
-            self.open[index as usize] = None;
+            if let Some(spread) = self.open[index as usize].take() {
+                self.add_result(spread, why, now);
+            }
         }
+    }
+
+    /// Updates which nodes a partition separates from the open messages.
+    pub fn update_partitions(&mut self, cuts: &Reachability, now: Time) {
+        self.open.iter_mut().flatten().for_each(|s| s.coverage.update_partitions(cuts, now));
     }
 
     /// Discards the measurement of a message that a slot just tried to send but its own node
@@ -200,18 +194,17 @@ impl<K: SpreadKey> Spreads<K> {
         }
     }
 
-    /// Excludes a slot from the messages that match `applies`, because it has stopped or left their
-    /// target group.
-    pub fn exclude(&mut self, slot: Slot, applies: impl Fn(K) -> bool) {
+    /// Records that a slot has stopped or has left the target group of the messages that match
+    /// `applies`.
+    pub fn stopped(&mut self, slot: Slot, now: Time, applies: impl Fn(K) -> bool) {
         let mut index = 0;
         // Completing a spread can shorten the list.
         while index < self.open.len() {
             if let Some(spread) = &mut self.open[index]
                 && applies(spread.key)
             {
-                spread.heard_by_push_pull.remove(slot);
-                spread.coverage.exclude(slot);
-                self.finish_if_complete(index as u32);
+                spread.coverage.stopped(slot, now);
+                self.check(index as u32, now);
             }
             index += 1;
         }
@@ -220,7 +213,8 @@ impl<K: SpreadKey> Spreads<K> {
     /// Drains the timeline events whose spreads have all completed.
     pub fn take_complete(&mut self) -> Vec<EntryIndex> {
         let open = &self.open;
-        let is_open = |entry| open.iter().flatten().any(|s| s.occurrence.entry == entry);
+        let is_open =
+            |entry| open.iter().flatten().any(|s| s.is_awaited && s.occurrence.entry == entry);
         let mut complete = std::mem::take(&mut self.complete);
         complete.retain(|&entry| !is_open(entry));
         complete
@@ -231,13 +225,15 @@ impl<K: SpreadKey> Spreads<K> {
         !self.complete.is_empty()
     }
 
-    fn finish_if_complete(&mut self, index: u32) {
-        let open = &mut self.open[index as usize];
-        if open.as_ref().is_none_or(|s| !s.is_complete()) {
-            return;
+    /// Releases the timeline events that wait for a spread once it is known, and ends its
+    /// measurement once it has no recipient left to reach.
+    fn check(&mut self, index: u32, now: Time) {
+        let Some(open) = self.open.get_mut(index as usize) else { return };
+        if let Some(spread) = open.as_mut().filter(|s| s.is_awaited && s.coverage.is_known()) {
+            spread.is_awaited = false;
+            self.complete.push(spread.occurrence.entry);
         }
-        let Some(spread) = open.take() else { return };
-        self.complete.push(spread.occurrence.entry);
+        let Some(spread) = open.take_if(|spread| spread.coverage.is_complete()) else { return };
         if let Some(duplicates) = self.by_key.get_mut(&spread.key) {
             duplicates.retain(|&i| i != index);
             if duplicates.is_empty() {
@@ -247,24 +243,34 @@ impl<K: SpreadKey> Spreads<K> {
         while self.open.last().is_some_and(Option::is_none) {
             self.open.pop();
         }
-        self.add_result(spread);
+        self.add_result(spread, Ending::Superseded, now);
     }
 
-    /// Adds a spread's samples, counts and curve.
-    fn add_result(&mut self, spread: Spread<K>) {
+    /// Adds a spread's samples, counts and curve. `why` applies to the nodes that it has not reached.
+    fn add_result(&mut self, spread: Spread<K>, why: Ending, now: Time) {
         let kind = spread.key.kind();
-        let tally = self.tallies.entry(kind.curve).or_default();
-        let (missed, by_push_pull) =
-            (spread.coverage.waiting().len(), spread.heard_by_push_pull.len());
-        tally.sent += 1;
-        tally.late += u64::from(missed + by_push_pull > 0);
-        tally.missed += u64::from(missed);
-        tally.by_push_pull += u64::from(by_push_pull);
-        let reached = spread.coverage.finish();
-        if reached.expected == 0 {
-            return;
+        let CoverageResult { tally, mut missed, is_late, height, times, points } =
+            spread.coverage.finish(why, now);
+        let totals = self.totals.entry(kind.family).or_default();
+        totals.sent += 1;
+        totals.late += u64::from(is_late);
+        totals.tally += tally;
+        if tally.missed > 0 {
+            missed.truncate(MAX_LISTED_NAMES);
+            let incident = Incident {
+                metric: kind.missed.to_owned(),
+                occurrence: spread.occurrence_name.clone(),
+                subject: spread.subject.clone(),
+                from: spread.began.since_start(),
+                until: (why != Ending::RunEnded).then_some(now.since_start()),
+                held: (now - spread.began).saturating_mul(tally.missed),
+                count: tally.missed,
+                observers: Vec::new(),
+            };
+            self.missed.push((incident, missed));
         }
-        let times = kind.times.into_iter().zip(reached.times);
+        let Some(times) = times else { return };
+        let times = kind.times.into_iter().zip(times);
         for (metric, value) in times.filter(|(metric, _)| !metric.is_empty()) {
             self.samples.push(Sample {
                 metric,
@@ -274,6 +280,9 @@ impl<K: SpreadKey> Spreads<K> {
                 time: spread.began.since_start(),
                 value,
             });
+        }
+        if kind.curve.is_empty() {
+            return;
         }
         if !wants_curve(&self.curves, kind.curve, &spread.occurrence_name) {
             let entry = entry_name(&spread.occurrence_name).to_owned();
@@ -285,51 +294,45 @@ impl<K: SpreadKey> Spreads<K> {
             occurrence: spread.occurrence_name,
             subject: spread.subject,
             at: spread.began.since_start(),
-            members: u64::from(reached.expected) + 1,
-            points: curve_from_counts(1, &reached.points.unwrap_or_default()),
+            members: u64::from(height) + 1,
+            points: curve_from_counts(1, &points),
         });
     }
 
-    /// Ends all measurements and adds them to the outcome. Returns a function that looks up a
-    /// kind's totals by curve name.
+    /// Ends all measurements and adds them to the outcome. Returns the totals by family name.
     pub fn finish(
         &mut self,
         end: &RunEnd<'_>,
         outcome: &mut Outcome,
-    ) -> impl Fn(&str) -> Tally + use<K> {
+    ) -> impl Fn(&str) -> Totals + use<K> {
         for spread in std::mem::take(&mut self.open).into_iter().flatten() {
-            let waiting = spread.coverage.waiting();
-            let count = u64::from(waiting.len());
-            if count > 0 {
-                outcome.troubles.push(Incident {
-                    metric: spread.key.kind().missed.to_owned(),
-                    occurrence: spread.occurrence_name.clone(),
-                    subject: spread.subject.clone(),
-                    from: spread.began.since_start(),
-                    until: None,
-                    held: (end.cluster.now - spread.began).saturating_mul(count),
-                    count,
-                    observers: waiting
-                        .iter()
-                        .take(MAX_LISTED_NAMES)
-                        .map(|s| end.cluster.slot_name(s))
-                        .collect(),
-                });
-            }
-            self.add_result(spread);
+            self.add_result(spread, Ending::RunEnded, end.cluster.now);
+        }
+        self.missed.sort_by_key(|(incident, _)| incident.from);
+        for (incident, slots) in std::mem::take(&mut self.missed) {
+            let name = |slot| end.levels.processes.name_at(slot, Time(incident.from), end.cluster);
+            let observers = slots.into_iter().map(name).collect();
+            outcome.troubles.push(Incident { observers, ..incident });
         }
         self.samples.finish(outcome);
         outcome.curves.append(&mut self.curves);
         outcome.unlisted.curves.extend(std::mem::take(&mut self.without_curve));
-        let tallies = std::mem::take(&mut self.tallies);
-        move |curve| tallies.get(curve).copied().unwrap_or_default()
+        let totals = std::mem::take(&mut self.totals);
+        for (family, totals) in &totals {
+            outcome.add_expectations(family, totals.tally);
+        }
+        move |family| totals.get(family).copied().unwrap_or_default()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use wavetank_protocol::Nanos;
 
+    use super::*;
+    use crate::{expectation::Deadline, observe::slot_bits::SlotBits};
+
+    const DEADLINE: Deadline = Deadline { due: 60, expires: 1000 };
     const BY_GOSSIP: bool = false;
     const BY_PUSH_PULL: bool = true;
 
@@ -339,7 +342,7 @@ mod tests {
     impl SpreadKey for Event {
         fn kind(self) -> &'static SpreadKind {
             const TIMES: [&str; 5] = ["t50", "t90", "t99", "t999", "t100"];
-            &SpreadKind { curve: "event", times: TIMES, missed: "missed" }
+            &SpreadKind { family: "events", curve: "event", times: TIMES, missed: "missed" }
         }
     }
 
@@ -361,8 +364,8 @@ mod tests {
             slot,
             began,
             key,
-            heard_by_push_pull: waiting.empty_like(),
-            coverage: Coverage::with_curve(began, waiting),
+            is_awaited: true,
+            coverage: Coverage::new(began, DEADLINE, Some(slot), waiting, &Reachability::default()),
         }
     }
 
@@ -382,30 +385,15 @@ mod tests {
         spreads.heard(what, Slot(2), BY_GOSSIP, Time(130));
         spreads.heard(what, Slot(3), BY_PUSH_PULL, Time(150));
         assert!(!spreads.has_complete());
-        spreads.exclude(Slot(4), |_| true);
+        spreads.stopped(Slot(4), Time(150), |_| true);
         assert_eq!(spreads.take_complete(), [0]);
         assert_eq!(value(&spreads, "t50", 0), Some(30));
         assert_eq!(value(&spreads, "t100", 0), Some(50));
         assert_eq!(spreads.curves[0].members, 4);
         assert_eq!(spreads.curves[0].points, [(0, 1.0), (10, 2.0), (30, 3.0), (50, 4.0)]);
         assert!(spreads.open.is_empty() && spreads.by_key.is_empty());
-        assert_eq!(
-            spreads.tallies["event"],
-            Tally { sent: 1, late: 1, missed: 0, by_push_pull: 1 }
-        );
-    }
-
-    #[test]
-    fn receivers_that_stop_no_longer_count() {
-        let mut spreads = Spreads::default();
-        let what = Event(5);
-        spreads.begin(spread(0, Slot(0), Time(100), what, &[1, 2]));
-        spreads.heard(what, Slot(1), BY_PUSH_PULL, Time(150));
-        spreads.exclude(Slot(1), |_| true);
-        spreads.heard(what, Slot(2), BY_GOSSIP, Time(130));
-        assert_eq!(value(&spreads, "t100", 0), Some(30));
-        assert_eq!(spreads.tallies["event"].by_push_pull, 0);
-        assert_eq!(spreads.curves[0].members, 2);
+        let tally = Tally { expected: 4, met: 3, stopped: 1, ..Tally::default() };
+        assert_eq!(spreads.totals["events"], Totals { sent: 1, late: 0, by_push_pull: 1, tally });
     }
 
     #[test]
@@ -445,27 +433,5 @@ mod tests {
         }
         assert_eq!(spreads.curves.len(), 256 + 16);
         assert_eq!((spreads.without_curve["e0"], spreads.without_curve["e1"]), (44, 4));
-    }
-
-    /// In a large cluster each arrival is a bit; the results are the same.
-    #[test]
-    fn large_clusters_have_the_same_results() {
-        let (what, all) = (Event(5), 5000);
-        let mut waiting = SlotBits::new(all as usize);
-        (1..all).for_each(|slot| waiting.insert(Slot(slot)));
-        let mut spreads = Spreads::default();
-        spreads.begin(Spread {
-            heard_by_push_pull: waiting.empty_like(),
-            coverage: Coverage::with_curve(Time(100), waiting),
-            ..spread(0, Slot(0), Time(100), what, &[])
-        });
-        (1..all).for_each(|slot| {
-            spreads.heard(what, Slot(slot), BY_GOSSIP, Time(100 + u64::from(slot)));
-        });
-        assert_eq!(spreads.take_complete(), [0]);
-        for (metric, value) in [("t50", 2500), ("t99", 4950), ("t100", 4999)] {
-            assert_eq!(self::value(&spreads, metric, 0), Some(value), "{metric}");
-        }
-        assert!(spreads.curves[0].points.len() < 250);
     }
 }

@@ -6,6 +6,8 @@
 mod network;
 mod timeline;
 
+use std::collections::BTreeSet;
+
 use wavetank_protocol::{Config, Nanos};
 
 use crate::Slot;
@@ -76,6 +78,29 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// Returns the number of the cluster that each slot is meant to belong to, or an empty list if
+    /// all slots form one cluster.
+    ///
+    /// Groups with different `service` labels are separate clusters, unless the run starts with
+    /// them in one cluster. That cluster has the number 0 and includes groups without the label.
+    pub fn separate_clusters(&self) -> Vec<u16> {
+        fn service(group: &Group) -> Option<&str> {
+            group.labels.iter().find(|(key, _)| key == "service").map(|(_, name)| name.as_str())
+        }
+        let services: BTreeSet<&str> = self.groups.iter().filter_map(service).collect();
+        let initial = self.groups.iter().filter(|g| !g.stopped && self.start != Start::Empty);
+        let initial: BTreeSet<&str> = initial.filter_map(service).collect();
+        let separate: Vec<&str> = services.difference(&initial).copied().collect();
+        if services.len() < 2 || separate.is_empty() {
+            return Vec::new();
+        }
+        let of_group = |group: &Group| {
+            let index = service(group).and_then(|name| separate.binary_search(&name).ok());
+            std::iter::repeat_n(index.map_or(0, |index| index as u16 + 1), group.nodes as usize)
+        };
+        self.groups.iter().flat_map(of_group).collect()
+    }
+
     /// Returns the number of slots.
     pub fn slots(&self) -> u32 {
         self.groups.iter().map(|g| g.nodes).sum()

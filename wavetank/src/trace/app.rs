@@ -24,13 +24,12 @@ impl<O: Write> TraceWriter<'_, O> {
     /// Writes the keys of an application's step.
     pub(super) fn app_step(&mut self, interner: &Interner, step: AppStep<'_>) -> &mut Self {
         match step {
-            AppStep::Spreads { occurrence, what, entry, to, network, gossip_duration } => {
+            AppStep::Spreads { occurrence, what, entry, to, network } => {
                 self.what("spreads")
                     .put("message", what)
                     .put("event", occurrence)
                     .put("number", entry.key)
-                    .put("version", entry.version)
-                    .put("gossiped_ns", gossip_duration);
+                    .put("version", entry.version);
                 if let Some(network) = network {
                     self.put("network", network);
                 }

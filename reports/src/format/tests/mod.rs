@@ -270,7 +270,6 @@ fn grouped_samples_are_told_like_others() {
         seed: 2,
         samples,
         histograms: vec![outcome::Histogram { metric: "detection.all", missing: 2, values }],
-        rank_error: 0.0004,
         unlisted: outcome::Unlisted {
             happened: 8_999,
             troubles: 1,

@@ -15,7 +15,7 @@ use crate::{
     cluster::delegate::MetricsCollector,
     observe::{
         ClusterRef, MAX_LISTED_NAMES, Occurrence, measures::RunEnd, reachability::Reachability,
-        slot_bits::SlotBits,
+        slot_bits::SlotBits, spread::Spread,
     },
     outcome::{Incident, Outcome, Sample},
 };
@@ -277,8 +277,10 @@ impl MetricsCollector {
     ) {
         let Some(app) = &self.delegates.app else { return };
         let key = EntryKey(EntryKind::Endpoint, endpoint);
-        let is_recipient = |other| app.endpoints.attached.contains(&(network, other));
-        let spread = self.new_spread(occurrence, slot, key, is_recipient, cluster);
+        let mut recipients = self.levels.processes.running().clone();
+        recipients
+            .retain(|other| other != slot && app.endpoints.attached.contains(&(network, other)));
+        let spread = self.new_spread(occurrence, slot, key, recipients, cluster);
         let nobody = SlotBits::new(cluster.hosts.len());
         let new = ContainerEndpoint {
             occurrence: spread.occurrence_name.clone(),
@@ -292,6 +294,34 @@ impl MetricsCollector {
         if let Some(app) = &mut self.delegates.app {
             app.endpoints.all.insert(endpoint, new);
             app.spreads.begin(spread);
+        }
+    }
+
+    /// Expects a slot that has just joined a network to learn of the containers that are already
+    /// running there.
+    pub(super) fn expect_existing_endpoints(
+        &mut self,
+        slot: Slot,
+        network: u16,
+        cluster: &ClusterRef<'_>,
+    ) {
+        let Some(app) = &self.delegates.app else { return };
+        let existing = app.endpoints.all.iter().filter(|(_, e)| {
+            let is_advertised = e.is_running && e.listed_by.contains(e.slot);
+            e.network == network && is_advertised && !e.listed_by.contains(slot)
+        });
+        let mut newcomer = SlotBits::new(cluster.hosts.len());
+        newcomer.insert(slot);
+        let spread = |(&key, endpoint): (&u32, &ContainerEndpoint)| {
+            let key = EntryKey(EntryKind::ExistingEndpoint, key);
+            // No timeline event waits for this delivery.
+            let occurrence = Occurrence { entry: 0, nth: 0 };
+            let spread = self.new_spread(occurrence, endpoint.slot, key, newcomer.clone(), cluster);
+            Spread { occurrence_name: endpoint.occurrence.clone(), is_awaited: false, ..spread }
+        };
+        let spreads: Vec<_> = existing.map(spread).collect();
+        if let Some(app) = &mut self.delegates.app {
+            spreads.into_iter().for_each(|spread| app.spreads.begin(spread));
         }
     }
 }

@@ -7,22 +7,23 @@ use wavetank_protocol::{
     Nanos, Time,
     app::{Entry, Event, Kind, ReceivedVia},
     belief::MemberId,
-    formulas::retransmit_limit,
 };
 
 use super::{endpoints::Endpoints, metrics::AppCounts};
 use crate::{
     Slot,
     cluster::delegate::MetricsCollector,
+    expectation::{Excuse, State, Tally},
     observe::{
         ClusterRef, Occurrence,
         levels::{SlotLevels, gauge},
         measures::{Measures, RunEnd},
         reachability::Reachability,
+        recipients::Ending,
         spread::{SpreadKey, SpreadKind, Spreads},
     },
     outcome::{Counter, Outcome, Sample},
-    plan::{EntryIndex, Plan},
+    plan::{EntryIndex, Group, Plan},
 };
 
 /// The kinds of entries whose dissemination is measured.
@@ -38,6 +39,8 @@ pub enum EntryKind {
     Instance,
     /// A container endpoint in a Docker network.
     Endpoint,
+    /// An endpoint that was already in a Docker network when a node joined it.
+    ExistingEndpoint,
 }
 
 /// Identifies a measured entry by kind and key. Instances and broadcasts use a sequence number
@@ -45,10 +48,11 @@ pub enum EntryKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EntryKey(pub EntryKind, pub u32);
 
-/// Defines a [`SpreadKind`] for each entry kind from its curve name and metric prefix.
+/// Defines a [`SpreadKind`] for each entry kind from its family, curve name and metric prefix.
 macro_rules! kinds {
-    ($($name:ident $curve:literal $prefix:literal)*) => {$(
+    ($($name:ident $family:literal $curve:literal $prefix:literal)*) => {$(
         const $name: SpreadKind = SpreadKind {
+            family: $family,
             curve: $curve,
             times: [
                 concat!($prefix, ".t50"),
@@ -63,15 +67,23 @@ macro_rules! kinds {
 }
 
 kinds! {
-    BROADCAST "broadcast" "broadcast"
-    SILENCE "silence" "silences"
-    INSTANCE "ring" "ring"
-    ENDPOINT "endpoint" "endpoints"
+    BROADCAST "broadcasts" "broadcast" "broadcast"
+    SILENCE "silences" "silence" "silences"
+    INSTANCE "ring" "ring" "ring"
+    ENDPOINT "endpoints" "endpoint" "endpoints"
 }
 
 /// A direct message has one recipient, so it has only one delivery time.
-const DIRECT: SpreadKind =
-    SpreadKind { curve: "direct", times: ["", "", "", "", "direct.t100"], missed: "direct.missed" };
+const DIRECT: SpreadKind = SpreadKind {
+    family: "direct",
+    curve: "direct",
+    times: ["", "", "", "", "direct.t100"],
+    missed: "direct.missed",
+};
+
+/// A node that joins a network is the only recipient of each endpoint that is already there.
+const EXISTING_ENDPOINT: SpreadKind =
+    SpreadKind { curve: "", times: ["", "", "", "", "endpoints.sync.time"], ..ENDPOINT };
 
 impl EntryKind {
     /// Returns the name of the dissemination curve for this kind of entry.
@@ -88,6 +100,7 @@ impl SpreadKey for EntryKey {
             EntryKind::Direct => &DIRECT,
             EntryKind::Instance => &INSTANCE,
             EntryKind::Endpoint => &ENDPOINT,
+            EntryKind::ExistingEndpoint => &EXISTING_ENDPOINT,
         }
     }
 }
@@ -113,9 +126,6 @@ pub struct AppMeasures {
     stale_instances: BTreeSet<u32>,
     /// Expected notifications, by alert group and state (`true` for firing, `false` for resolved).
     notifications: BTreeMap<(u32, bool), ExpectedNotification>,
-    /// Time from when alerts start firing until the last peer's turn to notify. A notification that
-    /// is still unsent after this time counts as missed.
-    notify_within: Nanos,
     samples: Vec<Sample>,
     /// Notifications accepted by receivers, in the order the receivers responded.
     delivered: Vec<DeliveredNotification>,
@@ -156,30 +166,17 @@ impl AppMeasures {
     /// Creates the metric state for a plan, or returns `None` if the plan has no applications.
     pub fn new(plan: &Plan) -> Option<Box<Self>> {
         let configs = &plan.cluster.configs;
-        let of_groups = plan.cluster.groups.iter().map(|group| &configs[usize::from(group.config)]);
-        let with_app = of_groups.filter_map(|config| Some((&config.memberlist, config.app?)));
-        // With several groups, use the one where gossip or a notification takes longest.
-        let (memberlist, _) = with_app
-            .clone()
-            .max_by_key(|(config, _)| u64::from(config.gossip_nodes) * config.gossip_interval)?;
-        let slots = u64::from(plan.cluster.slots());
-        let (_, first) =
-            with_app.max_by_key(|(_, app)| app.group_wait + slots * app.peer_timeout)?;
+        let app_of = |group: &Group| configs[usize::from(group.config)].app;
+        let kind = plan.cluster.groups.iter().find_map(app_of)?.kind;
         let mut has_app = Vec::new();
         for group in &plan.cluster.groups {
-            let has = configs[usize::from(group.config)].app.is_some();
+            let has = app_of(group).is_some();
             has_app.extend(std::iter::repeat_n(has, group.nodes as usize));
         }
-        let peers = plan.running_slots().iter().filter(|&s| has_app[s.index()]).count() as u64;
-        let mut spreads = Spreads::default();
-        if first.kind == Kind::Alertmanager {
-            let copies = retransmit_limit(memberlist.gossip_nodes, peers as u32);
-            spreads.gossip_duration = u64::from(copies) * memberlist.gossip_interval;
-        }
         Some(Box::new(Self {
-            kind: first.kind,
+            kind,
             counts: AppCounts::default(),
-            spreads,
+            spreads: Spreads::default(),
             endpoints: Endpoints::default(),
             watched: BTreeMap::new(),
             numbered: 0,
@@ -187,7 +184,6 @@ impl AppMeasures {
             has_app,
             stale_instances: BTreeSet::new(),
             notifications: BTreeMap::new(),
-            notify_within: first.group_wait + peers * first.peer_timeout,
             samples: Vec::new(),
             delivered: Vec::new(),
         }))
@@ -205,6 +201,44 @@ impl AppMeasures {
         for one in &delivered {
             self.count_notification(one);
         }
+    }
+
+    /// Decides the state of each notification for a firing alert group, and adds an infinite sample
+    /// for those that were needed but not sent.
+    fn tally_notifications(&mut self, end: Time) -> Tally {
+        let mut tally = Tally::default();
+        for (&(_, firing), notification) in &self.notifications {
+            if !firing || notification.silenced || notification.since > end {
+                continue;
+            }
+            let state = match (notification.last_sent, notification.due) {
+                (Some(_), _) => State::Met,
+                (None, None) => State::Excused(Excuse::Superseded),
+                (None, Some(due)) if due < end => State::Missed,
+                (None, Some(_)) => State::Pending,
+            };
+            tally.expected += 1;
+            tally.record(state);
+            if matches!(state, State::Missed | State::Pending) {
+                self.samples.push(Sample {
+                    metric: "notifications.time",
+                    occurrence: notification.occurrence.clone(),
+                    subject: String::new(),
+                    observer: String::new(),
+                    time: notification.since.since_start(),
+                    value: None,
+                });
+            }
+        }
+        tally
+    }
+
+    /// Ends the measurements of a container that has stopped. `why` applies to the nodes that were
+    /// in its network from the start and never listed it.
+    fn container_gone(&mut self, endpoint: u32, why: Ending, now: Time) {
+        self.spreads.withdraw(EntryKey(EntryKind::Endpoint, endpoint), why, now);
+        let existing = EntryKey(EntryKind::ExistingEndpoint, endpoint);
+        self.spreads.withdraw(existing, Ending::Superseded, now);
     }
 
     fn count_notification(&mut self, delivered: &DeliveredNotification) {
@@ -250,17 +284,18 @@ impl Measures for AppMeasures {
     fn stopped(&mut self, slot: Slot, _: MemberId, now: Time) {
         self.queues.set(slot, 0, now);
         for endpoint in self.endpoints.stopped(slot, now) {
-            self.spreads.withdraw(EntryKey(EntryKind::Endpoint, endpoint));
+            self.container_gone(endpoint, Ending::Superseded, now);
         }
-        self.spreads.exclude(slot, |_| true);
+        self.spreads.stopped(slot, now, |_| true);
     }
 
     fn cuts_changed(&mut self, _: &str, cuts: &Reachability, cluster: &ClusterRef<'_>) {
-        self.endpoints.cuts_changed(cluster.now, cuts);
+        self.relays_changed(cuts, cluster.now);
     }
 
     fn relays_changed(&mut self, cuts: &Reachability, now: Time) {
         self.endpoints.cuts_changed(now, cuts);
+        self.spreads.update_partitions(cuts, now);
     }
 
     fn take_known_entries(&mut self) -> Vec<EntryIndex> {
@@ -268,27 +303,25 @@ impl Measures for AppMeasures {
     }
 
     fn finish(&mut self, end: &RunEnd<'_>, outcome: &mut Outcome) {
-        let tally = self.spreads.finish(end, outcome);
+        let totals = self.spreads.finish(end, outcome);
         self.count_notifications();
+        let notifications = self.tally_notifications(end.cluster.now);
+        outcome.add_expectations("notifications", notifications);
         outcome.samples.append(&mut self.samples);
         let [endpoints_stale, endpoints_lost] = self.endpoints.finish(end, outcome);
-        let is_missed = |notification: &&ExpectedNotification| {
-            let is_due = notification.due.is_some_and(|due| due < end.cluster.now);
-            is_due && notification.last_sent.is_none()
-        };
         self.counts = AppCounts {
-            broadcast_missed: tally("broadcast").missed,
-            broadcast_pushpull: tally("broadcast").by_push_pull,
-            direct_missed: tally("direct").missed,
-            silences: tally("silence").sent,
-            silences_late: tally("silence").late,
-            silences_missed: tally("silence").missed,
-            ring_missed: tally("ring").missed,
+            broadcast_missed: totals("broadcasts").tally.missed,
+            broadcast_pushpull: totals("broadcasts").by_push_pull,
+            direct_missed: totals("direct").tally.missed,
+            silences: totals("silences").sent,
+            silences_late: totals("silences").late,
+            silences_missed: totals("silences").tally.missed,
+            ring_missed: totals("ring").tally.missed,
             ring_gone: self.stale_instances.len() as u64,
-            endpoints_missed: tally("endpoint").missed,
+            endpoints_missed: totals("endpoints").tally.missed,
             endpoints_stale,
             endpoints_lost,
-            notifications_missed: self.notifications.values().filter(is_missed).count() as u64,
+            notifications_missed: notifications.missed,
             ..self.counts
         };
         // Prefixes of the counters that apply to this kind of application.
@@ -348,21 +381,27 @@ impl MetricsCollector {
                 app.endpoints.on_event(slot, event, cluster.now, &self.reachability);
                 match *event {
                     Event::DnsChanged { endpoint, in_dns: true } => {
-                        let key = EntryKey(EntryKind::Endpoint, endpoint);
                         // Endpoints spread by gossip and bulk syncs, not by memberlist's push/pull.
                         let by_push_pull = false;
-                        app.spreads.heard(key, slot, by_push_pull, cluster.now);
+                        for kind in [EntryKind::Endpoint, EntryKind::ExistingEndpoint] {
+                            let key = EntryKey(kind, endpoint);
+                            app.spreads.heard(key, slot, by_push_pull, cluster.now);
+                        }
                         if app.spreads.has_complete() {
                             self.record_known_spreads();
                         }
                     }
                     Event::ContainerGone { endpoint } => {
-                        app.spreads.withdraw(EntryKey(EntryKind::Endpoint, endpoint));
+                        app.container_gone(endpoint, Ending::TimeUp, cluster.now);
                     }
                     Event::NetworkMembership { network, left: true } => {
                         let endpoints = &app.endpoints;
-                        app.spreads.exclude(slot, |key| endpoints.is_in(key.1, network));
+                        app.spreads
+                            .stopped(slot, cluster.now, |key| endpoints.is_in(key.1, network));
                         self.record_known_spreads();
+                    }
+                    Event::NetworkMembership { network, left: false } => {
+                        self.expect_existing_endpoints(slot, network, cluster);
                     }
                     _ => {}
                 }
@@ -383,19 +422,17 @@ impl MetricsCollector {
         changed
     }
 
-    /// Returns how long an application message may be gossiped, from its first transmission to its
-    /// last.
-    pub fn gossip_duration(&self) -> Nanos {
-        self.delegates.app.as_ref().map_or(0, |app| app.spreads.gossip_duration)
-    }
-
-    /// Returns the time allowed for an alert's first notification.
-    pub fn notify_within(&self) -> Nanos {
-        self.delegates.app.as_ref().map_or(0, |app| app.notify_within)
+    /// Returns the time allowed for the first notification of an alert that fires now: `group_wait`
+    /// plus one `peer_timeout` per running peer, by the slowest running peer's settings.
+    pub fn notify_within(&self, cluster: &ClusterRef<'_>) -> Nanos {
+        let running = self.levels.processes.running().iter();
+        let peers: Vec<_> = running.filter_map(|slot| cluster.config(slot).app).collect();
+        let within = peers.iter().map(|app| app.group_wait + peers.len() as u64 * app.peer_timeout);
+        within.max().unwrap_or(0)
     }
 
     /// Starts measuring the dissemination of an entry that the timeline sends from a slot. The
-    /// recipient is the slot `to`, or every reachable node that runs the application if `to` is
+    /// recipient is the slot `to`, or every node that runs the application if `to` is
     /// `None`.
     pub fn begin_entry(
         &mut self,
@@ -406,14 +443,15 @@ impl MetricsCollector {
         entry: Entry,
         cluster: &ClusterRef<'_>,
     ) {
-        let is_recipient = |other| {
+        let mut recipients = self.receivers(slot, cluster);
+        recipients.retain(|other| {
             let has_app = self.delegates.app.as_ref().is_some_and(|app| app.has_app(other));
             has_app && to.is_none_or(|to| to == other)
-        };
+        });
         let has_versions = matches!(kind, EntryKind::Instance | EntryKind::Broadcast);
         let number = self.delegates.app.as_ref().map_or(0, |app| app.numbered);
         let key = EntryKey(kind, if has_versions { number } else { entry.key });
-        let spread = self.new_spread(occurrence, slot, key, is_recipient, cluster);
+        let spread = self.new_spread(occurrence, slot, key, recipients, cluster);
         if let Some(app) = &mut self.delegates.app {
             app.numbered += u32::from(has_versions);
             let versions = app.watched.entry(entry.key).or_default();

@@ -1,6 +1,7 @@
 //! Metrics of the applications other than Serf.
 
 use crate::{
+    expectation::{Family, families},
     metric_table::{counters, metrics, spread_times},
     outcome::Metric,
 };
@@ -16,6 +17,8 @@ pub const SPREAD_TIMES: [[Metric; 5]; 4] = [
 /// The remaining application trends and gauges, in report order.
 pub const METRICS: &[Metric] = metrics! {
     Trend "direct.t100" Nanoseconds "time until a direct message reaches its recipient"
+    Trend "endpoints.sync.time" Nanoseconds
+        "time from a node joining a network until its DNS returns a container that was already there"
     Trend "endpoints.stale.time" Nanoseconds
         "time from a container stopping or becoming unreachable until no node's DNS returns it"
     Trend "endpoints.lost.time" Nanoseconds
@@ -27,6 +30,17 @@ pub const METRICS: &[Metric] = metrics! {
     Gauge "queue.broadcast.depth" Count
         "application broadcast queue length per node, averaged over time"
     Gauge "queue.broadcast.depth.max" Count "peak application broadcast queue length per node"
+};
+
+/// The applications' families of expectations.
+pub const FAMILIES: &[Family] = families! {
+    "broadcasts" "broadcast deliveries" "`broadcast`" "broadcast.missed" ["broadcast.pushpull"]
+    "direct" "direct messages" "`send`" "direct.missed" []
+    "silences" "silence deliveries" "`silence`" "silences.missed" ["silences.late"]
+    "notifications" "notifications" "`alert`" "notifications.missed" ["notifications.duplicates"]
+    "ring" "ring change deliveries" "`ring-change` or `forget`" "ring.missed" []
+    "endpoints" "container deliveries" "`start-container`" "endpoints.missed"
+        ["endpoints.stale" "endpoints.lost"]
 };
 
 counters! {
@@ -46,7 +60,7 @@ counters! {
         "direct application messages whose TCP connection failed"
     silences: "silences" Count "silences created"
     silences_late: "silences.late" Count
-        "silences that gossip failed to deliver to all running, reachable peers"
+        "silences that reached some peer after they were due, or never"
     silences_missed: "silences.missed" Count
         "times that a running, reachable peer never received a silence"
     notifications: "notifications" Count "notifications sent, excluding duplicates"

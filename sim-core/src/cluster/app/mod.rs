@@ -34,7 +34,7 @@ use crate::{
     views::NodeView,
     watch::{AppStep, Watch},
 };
-pub use metrics::{AppCounts, METRICS, SPREAD_TIMES};
+pub use metrics::{AppCounts, FAMILIES, METRICS, SPREAD_TIMES};
 pub use verbs::AlertTask;
 
 impl AppOutbox for NodeOutbox<'_> {

@@ -256,7 +256,6 @@ impl<W: Watch> Simulation<'_, W> {
                 entry,
                 to,
                 network,
-                gossip_duration: self.kernel.metrics.gossip_duration(),
             };
             self.watch.app(event_context!(self, slot), step);
         }
@@ -267,6 +266,9 @@ impl<W: Watch> Simulation<'_, W> {
     /// only the first delivery has an effect.
     fn fire_alerts(&mut self, occurrence: Occurrence, alerts: Alerts) {
         let duration = self.plan.timeline[occurrence.entry as usize].duration;
+        // A server evaluates its rules at most one interval later.
+        let notify_within =
+            self.kernel.metrics.notify_within(&cluster_ref!(self)) + alerts.evaluation_interval;
         for i in 0..alerts.groups {
             let group = self.world.delegates.app.add_key(NOTIFICATIONS);
             let silence = self.script.last_silence.filter(|_| alerts.silenced);
@@ -277,8 +279,6 @@ impl<W: Watch> Simulation<'_, W> {
             let resolved = duration.map(|duration| fires + duration);
             let is_needed = silence.is_none() && self.needs_notification(alerts, fires, resolved);
             let resolved = resolved.map(|at| (at, false));
-            // A server evaluates its rules at most one interval later.
-            let notify_within = self.kernel.metrics.notify_within() + alerts.evaluation_interval;
             for (at, firing) in std::iter::once((fires, true)).chain(resolved) {
                 let notify_within = (firing && is_needed).then_some(notify_within);
                 let silenced = silence.is_some();
@@ -298,11 +298,14 @@ impl<W: Watch> Simulation<'_, W> {
     /// no notification is sent.
     fn needs_notification(&self, alerts: Alerts, fires: Time, resolved: Option<Time>) -> bool {
         let Some(resolved) = resolved else { return true };
-        Slot::all(self.delegates.len()).any(|slot| {
-            let told = |at| self.first_evaluation(at, &alerts, server_of(&alerts, slot));
-            let app = self.config(slot).app;
-            app.is_some_and(|app| told(fires) + app.group_wait < told(resolved))
-        })
+        let running: Vec<Slot> =
+            Slot::all(self.delegates.len()).filter(|&s| self.is_running(s)).collect();
+        running.is_empty()
+            || running.into_iter().any(|slot| {
+                let told = |at| self.first_evaluation(at, &alerts, server_of(&alerts, slot));
+                let app = self.config(slot).app;
+                app.is_some_and(|app| told(fires) + app.group_wait < told(resolved))
+            })
     }
 
     /// Tells the watcher and the metrics to expect a notification that an alert group fired or

@@ -1,6 +1,7 @@
 //! Serf's trend and gauge metrics.
 
 use crate::{
+    expectation::{Family, families},
     metric_table::{metrics, spread_times},
     outcome::Metric,
 };
@@ -33,4 +34,13 @@ pub const METRICS: &[Metric] = metrics! {
         "difference between the highest and lowest query Lamport clock among running nodes"
     Gauge "coordinate.error" Share
         "relative error of the estimated round-trip time per node pair at the end of the run"
+};
+
+/// Serf's families of expectations.
+pub const FAMILIES: &[Family] = families! {
+    "events" "user event deliveries" "`user-event`" "event.missed" ["event.pushpull"]
+    "queries" "query deliveries" "`query`" "query.missed" []
+    "acks" "query acks" "`query` with `ack: true`" "query.acks.missing" ["query.acks.late"]
+    "responses" "query responses" "`query` that nodes respond to" "query.responses.missing"
+        ["query.responses.late"]
 };

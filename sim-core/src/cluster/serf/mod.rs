@@ -44,7 +44,7 @@ use crate::{
     watch::{SerfStep, Watch},
 };
 pub use measures::SerfCounts;
-pub use metrics::{EVENT_TIMES, METRICS, QUERY_TIMES};
+pub use metrics::{EVENT_TIMES, FAMILIES, METRICS, QUERY_TIMES};
 
 /// RNG stream number for tag ordering (serf 8). A node's own streams have lower numbers.
 const TAG_ORDER_STREAM: u64 = 48;

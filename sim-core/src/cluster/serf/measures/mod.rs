@@ -30,6 +30,7 @@ use crate::{
         measures::{Measures, RunEnd},
         reachability::Reachability,
         results::max_incidents,
+        slot_bits::SlotBits,
         spread::{SpreadKey, SpreadKind, Spreads},
     },
     outcome::{Counter, Outcome},
@@ -51,11 +52,13 @@ pub enum MessageKey {
 }
 
 const EVENT: SpreadKind = SpreadKind {
+    family: "events",
     curve: "event",
     times: ["event.t50", "event.t90", "event.t99", "event.t999", "event.t100"],
     missed: "event.missed",
 };
 const QUERY: SpreadKind = SpreadKind {
+    family: "queries",
     curve: "query",
     times: ["query.t50", "query.t90", "query.t99", "query.t999", "query.t100"],
     missed: "query.missed",
@@ -110,7 +113,13 @@ impl SerfMeasures {
     }
 
     /// Counts and measures an event from the Serf node on a slot.
-    fn on_event(&mut self, slot: Slot, event: &Event, cluster: &ClusterRef<'_>) {
+    fn on_event(
+        &mut self,
+        slot: Slot,
+        event: &Event,
+        cuts: &Reachability,
+        cluster: &ClusterRef<'_>,
+    ) {
         let now = cluster.now;
         let counts = &mut self.counts;
         match *event {
@@ -141,7 +150,7 @@ impl SerfMeasures {
                 self.spreads.heard(key, slot, via == Via::PushPull, now);
             }
             Event::Responded { ltime, id, .. } => {
-                self.queries.responded((ltime, id), cluster.member(slot));
+                self.queries.responded((ltime, id), cluster.member(slot), cuts, cluster);
             }
             Event::AckReceived { ltime, id, from, receipt }
             | Event::ResponseReceived { ltime, id, from, receipt } => {
@@ -153,9 +162,9 @@ impl SerfMeasures {
                     (Receipt::Duplicate, false) => counts.serf_query_duplicate_responses += 1,
                     (Receipt::Late, _) => {}
                 }
-                self.queries.received((ltime, id), (slot, from), is_ack, receipt, now, counts);
+                self.queries.received((ltime, id), (slot, from), is_ack, receipt, cluster, counts);
             }
-            Event::QueryClosed { ltime, id, .. } => self.queries.closed((ltime, id), slot),
+            Event::QueryClosed { ltime, id, .. } => self.queries.closed((ltime, id), slot, now),
             Event::HandlerStarted(HandlerEvent::Member(..)) => counts.serf_handler_member += 1,
             Event::HandlerStarted(HandlerEvent::User(..)) => counts.serf_handler_user += 1,
             Event::HandlerStarted(HandlerEvent::Query(..)) => counts.serf_handler_query += 1,
@@ -185,8 +194,8 @@ impl Measures for SerfMeasures {
 
     fn stopped(&mut self, slot: Slot, member: MemberId, now: Time) {
         self.periodic.stopped(slot, now);
-        self.spreads.exclude(slot, |_| true);
-        self.queries.stopped(slot, member);
+        self.spreads.stopped(slot, now, |_| true);
+        self.queries.stopped(slot, now);
         self.members.stopped(slot, member, now);
     }
 
@@ -198,6 +207,12 @@ impl Measures for SerfMeasures {
             (runs && cuts.are_reconnected(cuts.epoch(), observer, slot)).then_some(slot)
         });
         self.members.cuts_changed(|observer, slot| cuts.is_cut(observer, slot));
+        self.relays_changed(cuts, cluster.now);
+    }
+
+    fn relays_changed(&mut self, cuts: &Reachability, now: Time) {
+        self.spreads.update_partitions(cuts, now);
+        self.queries.update_partitions(cuts, now);
     }
 
     fn take_known_entries(&mut self) -> Vec<EntryIndex> {
@@ -206,11 +221,11 @@ impl Measures for SerfMeasures {
 
     fn finish(&mut self, end: &RunEnd<'_>, outcome: &mut Outcome) {
         let (cluster, counts) = (end.cluster, &mut self.counts);
-        let tally = self.spreads.finish(end, outcome);
-        counts.event_missed = tally("event").missed;
-        counts.query_missed = tally("query").missed;
-        counts.event_pushpull = tally("event").by_push_pull;
-        self.queries.finish(cluster, counts, &mut outcome.samples, &mut outcome.curves);
+        let totals = self.spreads.finish(end, outcome);
+        counts.event_missed = totals("events").tally.missed;
+        counts.query_missed = totals("queries").tally.missed;
+        counts.event_pushpull = totals("events").by_push_pull;
+        self.queries.finish(end, counts, outcome);
         for (member, observer, mut sample) in self.members.finish() {
             sample.subject = cluster.member_name(member);
             sample.observer = observer.map(|o| cluster.member_name(o)).unwrap_or_default();
@@ -234,7 +249,7 @@ impl MetricsCollector {
     /// Measures an event from the Serf node on a slot.
     pub fn on_serf_event(&mut self, slot: Slot, event: &Event, cluster: &ClusterRef<'_>) {
         let Some(serf) = &mut self.delegates.serf else { return };
-        serf.on_event(slot, event, cluster);
+        serf.on_event(slot, event, &self.reachability, cluster);
         let has_complete = serf.spreads.has_complete();
         if let Event::Member { kind: MemberEvent::Failed, member, .. } = *event
             && let subject = self.subject_slot(member, cluster.belief(slot, member), cluster)
@@ -262,7 +277,7 @@ impl MetricsCollector {
         cluster: &ClusterRef<'_>,
     ) {
         let param = payloads.query_param(params);
-        let mut receivers = self.receivers(slot, |other| self.has_serf(other), cluster);
+        let mut receivers = self.serf_receivers(slot, cluster);
         receivers.insert(slot);
         let acknowledges = |slot: Slot| {
             param.ack
@@ -273,18 +288,21 @@ impl MetricsCollector {
                     param.filters.iter().all(|filter| filter.accepts(name, tags))
                 })
         };
-        let acknowledging = receivers.iter().filter(|&slot| acknowledges(slot));
-        let expected_acks = acknowledging.map(|slot| cluster.member(slot).index()).collect();
+        receivers.retain(acknowledges);
         let asker = (slot, cluster.hosts[slot.index()].member());
         let name = self.occurrence_name(occurrence);
         if let Some(serf) = &mut self.delegates.serf {
-            serf.queries.begin(Query::new(name, asker, cluster.now, (ltime, id), expected_acks));
+            let query = Query::new(name, asker, (ltime, id), receivers, cluster);
+            serf.queries.begin(query, &self.reachability);
         }
         self.begin_spread(occurrence, slot, MessageKey::Query(ltime, id), cluster);
     }
 
-    fn has_serf(&self, slot: Slot) -> bool {
-        self.delegates.serf.as_ref().is_some_and(|serf| serf.has_serf(slot))
+    /// Returns the other Serf nodes that should receive what a slot sends now.
+    fn serf_receivers(&self, slot: Slot, cluster: &ClusterRef<'_>) -> SlotBits {
+        let mut receivers = self.receivers(slot, cluster);
+        receivers.retain(|other| self.delegates.serf.as_ref().is_some_and(|s| s.has_serf(other)));
+        receivers
     }
 
     /// Starts measuring the dissemination of a user event or query that the timeline sends from a
@@ -296,7 +314,8 @@ impl MetricsCollector {
         key: MessageKey,
         cluster: &ClusterRef<'_>,
     ) {
-        let spread = self.new_spread(occurrence, slot, key, |other| self.has_serf(other), cluster);
+        let spread =
+            self.new_spread(occurrence, slot, key, self.serf_receivers(slot, cluster), cluster);
         if let Some(serf) = &mut self.delegates.serf {
             serf.spreads.begin(spread);
         }

@@ -1,16 +1,12 @@
 //! Tracks whether acks and responses to the timeline's queries reach the originator on time, late
 //! or never.
 //!
-//! An ack is expected from every live, reachable node that passes the filters, including the
-//! originator. A response is expected from every node that sent one. A node that stops before the
-//! query closes is no longer expected to answer. An ack or response that has not arrived when the
-//! query closes produces a sample with no value. It counts as late if it arrives afterward, and as
-//! missing otherwise.
+//! An ack is expected from every running node that passes the filters, including the originator. A
+//! response is expected from every node that sent one. The query's timeout is the deadline.
 
-use fixedbitset::FixedBitSet;
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{
-    Nanos, Time,
+    Time,
     belief::MemberId,
     serf::{event::Receipt, lamport::LTime},
 };
@@ -18,31 +14,50 @@ use wavetank_protocol::{
 use super::SerfCounts;
 use crate::{
     Slot,
+    expectation::{Deadline, State},
     observe::{
-        ClusterRef, coverage::cumulative_counts, results::curve_from_counts, spread::wants_curve,
+        ClusterRef,
+        coverage::thin_out,
+        measures::RunEnd,
+        reachability::Reachability,
+        recipients::{Ending, Recipients},
+        results::curve_from_counts,
+        slot_bits::SlotBits,
+        spread::wants_curve,
     },
-    outcome::{Curve, Sample},
+    outcome::{Curve, Outcome, Sample},
 };
 
-/// The acks or the responses to one query.
-#[derive(Debug, Default)]
-pub struct Answers {
-    /// Members whose answer is expected but has not arrived.
-    expected: FixedBitSet,
+/// The acks or the responses to one query. A node is identified by the slot that owns its name,
+/// because the originator accepts only one answer per name.
+#[derive(Debug)]
+struct Answers {
+    senders: Recipients,
     /// The arrival time and sender of each on-time answer.
     in_time: Vec<(Time, MemberId)>,
-    /// Members whose answer arrived too late.
-    late: Vec<MemberId>,
+    /// The senders whose answer was missed or is pending.
+    absent: Vec<Slot>,
+    /// The senders whose answer was missed and has not arrived since.
+    missing: SlotBits,
 }
 
 impl Answers {
-    /// Stops expecting an answer from a member. Returns whether one was expected.
-    fn remove_expected(&mut self, member: MemberId) -> bool {
-        let was_expected = self.expected.contains(member.index());
-        if was_expected {
-            self.expected.remove(member.index());
+    fn new(sent: Time, senders: SlotBits) -> Self {
+        let missing = senders.empty_like();
+        let senders = Recipients::new(sent, Deadline::NONE, senders);
+        Self { senders, in_time: Vec::new(), absent: Vec::new(), missing }
+    }
+
+    /// Ends all open expectations.
+    fn end(&mut self, why: Ending, now: Time) {
+        for slot in self.senders.waiting().iter().collect::<Vec<_>>() {
+            match self.senders.end(slot, why, now) {
+                Some(State::Missed) => self.missing.insert(slot),
+                Some(State::Pending) => {}
+                _ => continue,
+            }
+            self.absent.push(slot);
         }
-        was_expected
     }
 }
 
@@ -50,41 +65,45 @@ impl Answers {
 #[derive(Debug)]
 pub struct Query {
     /// The name of the occurrence that sent the query.
-    pub occurrence: String,
+    occurrence: String,
     /// The originator's slot, and its name when it sent the query.
-    pub asker: (Slot, MemberId),
-    /// When the query was sent.
-    pub sent: Time,
+    asker: (Slot, MemberId),
+    sent: Time,
     /// The query's Lamport time and random ID.
-    pub key: (LTime, u32),
-    is_open: bool,
-    /// Whether the originator stopped before the query closed.
-    has_asker_stopped: bool,
+    key: (LTime, u32),
+    /// Why the query closed, or `None` while it is open.
+    closed: Option<Ending>,
     acks: Answers,
     responses: Answers,
-    /// Members that sent a response.
-    responded: FixedBitSet,
+    /// The nodes that sent a response.
+    responded: SlotBits,
 }
 
 impl Query {
-    /// Creates a query that expects acks from the members in `expected_acks`.
+    /// Creates a query that is sent now and expects acks from the nodes in `acking`.
     pub fn new(
         occurrence: String,
         asker: (Slot, MemberId),
-        sent: Time,
         key: (LTime, u32),
-        expected_acks: FixedBitSet,
+        acking: SlotBits,
+        cluster: &ClusterRef<'_>,
     ) -> Self {
-        Self {
-            occurrence,
-            asker,
-            sent,
-            key,
-            is_open: true,
-            has_asker_stopped: false,
-            responded: FixedBitSet::new(),
-            responses: Answers::default(),
-            acks: Answers { expected: expected_acks, ..Answers::default() },
+        let (sent, responded) = (cluster.now, acking.empty_like());
+        let mut owners = acking.empty_like();
+        acking.iter().for_each(|slot| owners.insert(cluster.slot_of[cluster.member(slot).index()]));
+        let (acks, responses) = (Answers::new(sent, owners), Answers::new(sent, responded.clone()));
+        Self { occurrence, asker, sent, key, closed: None, acks, responses, responded }
+    }
+
+    fn close(&mut self, why: Ending, now: Time) {
+        let why = *self.closed.get_or_insert(why);
+        self.acks.end(why, now);
+        self.responses.end(why, now);
+    }
+
+    fn update_partitions(&mut self, cuts: &Reachability, now: Time) {
+        for answers in [&mut self.acks, &mut self.responses] {
+            answers.senders.update_partitions(std::iter::once(self.asker.0), cuts, now);
         }
     }
 }
@@ -99,7 +118,8 @@ pub struct Queries {
 
 impl Queries {
     /// Starts measuring a query.
-    pub fn begin(&mut self, query: Query) {
+    pub fn begin(&mut self, mut query: Query, cuts: &Reachability) {
+        query.update_partitions(cuts, query.sent);
         self.index.insert(query.key, self.all.len() as u32);
         self.all.push(query);
     }
@@ -108,15 +128,26 @@ impl Queries {
         self.index.get(&key).map(|&i| &mut self.all[i as usize])
     }
 
-    /// Records that a member sent a response. The response is expected from now on, unless the
-    /// originator has stopped.
-    pub fn responded(&mut self, key: (LTime, u32), member: MemberId) {
-        let member = member.index();
-        let Some(query) = self.find(key).filter(|query| !query.has_asker_stopped) else { return };
-        // If two nodes share a name, the originator accepts only one response.
-        if !query.responded.contains(member) {
-            query.responded.grow_and_insert(member);
-            query.responses.expected.grow_and_insert(member);
+    fn open(&mut self) -> impl Iterator<Item = &mut Query> {
+        self.all.iter_mut().filter(|query| query.closed.is_none())
+    }
+
+    /// Records that a member sent a response, which is expected from now on.
+    pub fn responded(
+        &mut self,
+        key: (LTime, u32),
+        member: MemberId,
+        cuts: &Reachability,
+        cluster: &ClusterRef<'_>,
+    ) {
+        let slot = cluster.slot_of[member.index()];
+        let Some(query) = self.find(key).filter(|q| !q.responded.contains(slot)) else { return };
+        query.responded.insert(slot);
+        query.responses.senders.expect(slot);
+        match query.closed {
+            Some(why) => query.close(why, cluster.now),
+            None if cuts.is_cut(slot, query.asker.0) => query.update_partitions(cuts, cluster.now),
+            None => {}
         }
     }
 
@@ -127,10 +158,15 @@ impl Queries {
         (asker, from): (Slot, MemberId),
         is_ack: bool,
         receipt: Receipt,
-        now: Time,
+        cluster: &ClusterRef<'_>,
         counts: &mut SerfCounts,
     ) {
         let Some(query) = self.find(key).filter(|q| q.asker.0 == asker) else { return };
+        let (slot, now) = (cluster.slot_of[from.index()], cluster.now);
+        if receipt == Receipt::Late {
+            // The answer can arrive at the instant of the timeout, before the query is closed.
+            query.close(Ending::TimeUp, now);
+        }
         let (answers, in_time, late) = if is_ack {
             (&mut query.acks, &mut counts.query_acks, &mut counts.query_acks_late)
         } else {
@@ -138,124 +174,84 @@ impl Queries {
         };
         match receipt {
             Receipt::InTime => {
-                answers.remove_expected(from);
+                answers.senders.arrived(slot, now);
                 answers.in_time.push((now, from));
                 *in_time += 1;
             }
-            Receipt::Late => {
-                if answers.remove_expected(from) {
-                    answers.late.push(from);
-                    *late += 1;
-                }
-            }
+            Receipt::Late => *late += u64::from(answers.missing.remove(slot)),
             Receipt::Duplicate => counts.query_duplicates += 1,
         }
     }
 
-    /// Records that the originator closed a query. Members that have not answered count as missing,
-    /// even if they stop later.
-    pub fn closed(&mut self, key: (LTime, u32), slot: Slot) {
+    /// Records that a query timed out at its originator.
+    pub fn closed(&mut self, key: (LTime, u32), slot: Slot, now: Time) {
         if let Some(query) = self.find(key).filter(|q| q.asker.0 == slot) {
-            query.is_open = false;
+            query.close(Ending::TimeUp, now);
         }
     }
 
-    /// Records that the process named `member` on a slot has stopped. It is no longer expected to
-    /// answer open queries, and its own queries no longer expect answers.
-    pub fn stopped(&mut self, slot: Slot, member: MemberId) {
-        for query in self.all.iter_mut().filter(|query| query.is_open) {
+    /// Records that the process on a slot has stopped. This excuses its answers to open queries and
+    /// all answers to its own.
+    pub fn stopped(&mut self, slot: Slot, now: Time) {
+        for query in self.open() {
             if query.asker.0 == slot {
-                (query.is_open, query.has_asker_stopped) = (false, true);
-                query.acks.expected.clear();
-                query.responses.expected.clear();
+                query.close(Ending::Stopped, now);
             } else {
-                query.acks.remove_expected(member);
-                query.responses.remove_expected(member);
+                query.acks.senders.end(slot, Ending::Stopped, now);
+                query.responses.senders.end(slot, Ending::Stopped, now);
             }
         }
     }
 
-    /// Ends all measurements and adds their results.
-    pub fn finish(
-        &mut self,
-        cluster: &ClusterRef<'_>,
-        counts: &mut SerfCounts,
-        samples: &mut Vec<Sample>,
-        curves: &mut Vec<Curve>,
-    ) {
-        for query in std::mem::take(&mut self.all) {
+    /// Updates which nodes a partition separates from the originators of open queries.
+    pub fn update_partitions(&mut self, cuts: &Reachability, now: Time) {
+        self.open().for_each(|query| query.update_partitions(cuts, now));
+    }
+
+    /// Ends all measurements and adds their results to the outcome.
+    pub fn finish(&mut self, end: &RunEnd<'_>, counts: &mut SerfCounts, outcome: &mut Outcome) {
+        let cluster = end.cluster;
+        for mut query in std::mem::take(&mut self.all) {
+            query.close(Ending::RunEnded, cluster.now);
             let asker = cluster.member_name(query.asker.1);
-            for (metric, answers, missing) in [
-                ("query.ack.time", &query.acks, &mut counts.query_acks_missing),
-                ("query.response.time", &query.responses, &mut counts.query_responses_missing),
+            for (family, metric, answers, missing) in [
+                ("acks", "query.ack.time", &query.acks, &mut counts.query_acks_missing),
+                (
+                    "responses",
+                    "query.response.time",
+                    &query.responses,
+                    &mut counts.query_responses_missing,
+                ),
             ] {
-                let mut sample = |subject: String, value: Option<u64>| {
-                    samples.push(Sample {
-                        metric,
-                        occurrence: query.occurrence.clone(),
-                        subject,
-                        observer: asker.clone(),
-                        time: query.sent.since_start(),
-                        value,
-                    });
-                };
-                for &(time, member) in &answers.in_time {
-                    sample(cluster.member_name(member), Some(time - query.sent));
-                }
-                answers.late.iter().for_each(|&late| sample(cluster.member_name(late), None));
-                for member in answers.expected.ones() {
-                    sample(cluster.member_name(MemberId(member as u32)), None);
-                    *missing += 1;
-                }
+                outcome.add_expectations(family, answers.senders.tally());
+                *missing += u64::from(answers.missing.len());
+                let in_time = answers.in_time.iter();
+                let in_time =
+                    in_time.map(|&(at, from)| (cluster.member_name(from), Some(at - query.sent)));
+                let name = |&slot| (end.levels.processes.name_at(slot, query.sent, cluster), None);
+                let samples = in_time.chain(answers.absent.iter().map(name));
+                outcome.samples.extend(samples.map(|(subject, value)| Sample {
+                    metric,
+                    occurrence: query.occurrence.clone(),
+                    subject,
+                    observer: asker.clone(),
+                    time: query.sent.since_start(),
+                    value,
+                }));
             }
-            let times: Vec<Nanos> =
-                query.acks.in_time.iter().map(|&(t, _)| t - query.sent).collect();
-            let late_or_missing = query.acks.late.len() + query.acks.expected.count_ones(..);
-            let expected = (times.len() + late_or_missing) as u64;
-            if expected > 0 && wants_curve(curves, "query.acks", &query.occurrence) {
-                let points = curve_from_counts(0, &cumulative_counts(times.into_iter()));
-                curves.push(Curve {
+            let Answers { in_time, absent, .. } = &query.acks;
+            let expected = (in_time.len() + absent.len()) as u64;
+            if expected > 0 && wants_curve(&outcome.curves, "query.acks", &query.occurrence) {
+                let counts = in_time.iter().zip(1..).map(|(&(at, _), n)| (at - query.sent, n));
+                outcome.curves.push(Curve {
                     curve: "query.acks",
                     occurrence: query.occurrence,
                     subject: asker,
                     at: query.sent.since_start(),
                     members: expected,
-                    points,
+                    points: curve_from_counts(0, &thin_out(counts, in_time.len() as u32)),
                 });
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A query of time 100 expects acks of the members 1 to 5.
-    #[test]
-    fn an_answer_is_in_time_late_or_missing() {
-        let acks = (1..=5).collect();
-        let mut queries = Queries::default();
-        let mut counts = SerfCounts::default();
-        let key = (7, 99);
-        queries.begin(Query::new("ask".to_owned(), (Slot(1), MemberId(1)), Time(100), key, acks));
-        let mut ack = |queries: &mut Queries, asker, from: u32, receipt, now| {
-            queries.received(key, (asker, MemberId(from)), true, receipt, now, &mut counts);
-        };
-        ack(&mut queries, Slot(1), 1, Receipt::InTime, Time(110));
-        ack(&mut queries, Slot(1), 2, Receipt::InTime, Time(120));
-        ack(&mut queries, Slot(1), 2, Receipt::Duplicate, Time(121));
-        ack(&mut queries, Slot(3), 2, Receipt::InTime, Time(122));
-        queries.stopped(Slot(5), MemberId(5));
-        queries.closed(key, Slot(1));
-        queries.stopped(Slot(4), MemberId(4));
-        ack(&mut queries, Slot(1), 3, Receipt::Late, Time(130));
-        ack(&mut queries, Slot(1), 3, Receipt::Late, Time(131));
-        // Member 77 came after the query, so its ack does not count.
-        ack(&mut queries, Slot(1), 77, Receipt::Late, Time(132));
-        let acks = &queries.all[0].acks;
-        assert_eq!((counts.query_acks, counts.query_acks_late, counts.query_duplicates), (2, 1, 1));
-        assert_eq!(acks.in_time, [(Time(110), MemberId(1)), (Time(120), MemberId(2))]);
-        assert_eq!(acks.expected.ones().collect::<Vec<_>>(), [4]);
     }
 }

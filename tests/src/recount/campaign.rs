@@ -229,7 +229,7 @@ mod tests {
             verdict.add(option, number, ScenarioResult::panicked());
         }
         let text = verdict.to_string();
-        for list in ["2, as in --only [3, 5]", "1, as in --application [3]"] {
+        for list in ["2 (reproduce with --only [3, 5])", "1 (reproduce with --application [3])"] {
             assert!(text.contains(list), "{text}");
         }
     }

@@ -212,7 +212,7 @@ fn threads_interrupts_and_kept_runs_change_nothing() {
     let other = TuneRequest { seeds: 5, ..request };
     let error = tune(&other, Options::default(), Some(&folder), &|| false, &|_| ());
     let Err(Error::Usage(text)) = error else { panic!("{error:?}") };
-    assert!(text.contains("holds another search"), "{text}");
+    assert!(text.contains("a different tuning session"), "{text}");
     std::fs::remove_dir_all(&folder).expect("it was made");
 }
 
@@ -343,9 +343,9 @@ fn requests_that_make_no_sense_are_refused() {
     let knob = ["cluster.config.gossip_nodes=2..4"];
     let quiet = "version: 1\nname: q\nduration: 5s\ncluster: {nodes: 4}\nthresholds:\n  detection.all: [\"max < 9s\"]\n";
     for (text, knobs, goals, wanted) in [
-        (SMALL, &knob[..], &[][..], "a search needs a goal"),
-        (SMALL, &[], &["bandwidth.node:avg"], "nothing to turn"),
-        (SMALL, &["duration=10s,20s"], &["bandwidth.node:avg"], "cannot be searched"),
+        (SMALL, &knob[..], &[][..], "requires a goal"),
+        (SMALL, &[], &["bandwidth.node:avg"], "nothing to tune"),
+        (SMALL, &["duration=10s,20s"], &["bandwidth.node:avg"], "cannot tune duration"),
         (SMALL, &[knob[0], knob[0]], &["bandwidth.node:avg"], "varied twice"),
         (quiet, &knob, &["bandwidth.node:avg"], "no samples of detection.all"),
     ] {

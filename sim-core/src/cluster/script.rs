@@ -240,13 +240,12 @@ impl<W: Watch> Simulation<'_, W> {
             | Task::EndFault { occurrence: Occurrence { entry, .. }, .. } => {
                 self.changes_cluster(entry)
             }
-            // This follows the end of a fault or a change of settings, which was the change.
-            Task::UpdateReachability(_) => false,
-            Task::Stop { .. } | Task::Alert(..) => false,
+            // A reachability update follows the end of a fault or new settings, which were the change.
+            Task::UpdateReachability(_) | Task::Stop { .. } | Task::Alert(..) => false,
             Task::Join { slot, .. } => !self.is_running(slot),
             Task::Restart { slot, occurrence } => self.script.is_start_due(slot, occurrence),
             Task::RestartBatch { ref rest, .. } => rest.iter().any(|&slot| self.is_active(slot)),
-            _ => true,
+            Task::JoinAtNewAddress { .. } => true,
         };
         if changes_cluster {
             let ends_fault = matches!(task, Task::EndFault { .. });

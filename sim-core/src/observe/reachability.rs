@@ -68,6 +68,7 @@ impl Pairs {
     }
 
     /// Iterates over each pair once, with the lower side first.
+    #[cfg(test)]
     fn iter(&self) -> impl Iterator<Item = (usize, usize)> + '_ {
         let rows = self.0.iter().enumerate();
         rows.flat_map(|(a, paired)| paired.ones().map(move |b| (a, b))).filter(|(a, b)| a <= b)

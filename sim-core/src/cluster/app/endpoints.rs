@@ -321,7 +321,9 @@ impl MetricsCollector {
         };
         let spreads: Vec<_> = existing.map(spread).collect();
         if let Some(app) = &mut self.delegates.app {
-            spreads.into_iter().for_each(|spread| app.spreads.begin(spread));
+            for spread in spreads {
+                app.spreads.begin(spread);
+            }
         }
     }
 }

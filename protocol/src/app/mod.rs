@@ -22,6 +22,7 @@ pub mod event;
 pub mod networkdb;
 pub mod ring;
 mod streams;
+mod ticker;
 pub mod transport;
 pub mod zones;
 
@@ -48,6 +49,7 @@ pub use event::{Event, ReceivedVia};
 use networkdb::NetworkDb;
 use ring::Ring;
 use streams::Streams;
+use ticker::Ticker;
 use zones::Zones;
 
 /// Application data shared by all simulated nodes. Part of [`swim::World::delegates`].
@@ -181,8 +183,7 @@ pub trait AppOutbox: Outbox<SharedData: Includes<Shared>> {
     fn resolve_running(&self, out: &mut Vec<AddressId>);
     /// Returns the node's zone ID, or 0 if it has no zone.
     fn zone(&self) -> u16;
-    /// Returns the host's wall-clock time at process time `now`. A clock that is set back to before
-    /// the run is clamped to the start of the run.
+    /// Returns the host's wall-clock time at process time `now` (see [`ring::WALL_START`]).
     fn wall_time(&self, now: Time) -> Time;
     /// Dials `to` after a delay of `wait`, in order to send a packet.
     ///
@@ -220,8 +221,8 @@ pub struct App {
     /// The application's broadcast queues, [`OWN_QUEUE`] and [`REBROADCAST_QUEUE`]; only dskit's
     /// ring uses the second.
     queues: [BroadcastQueue; 2],
-    /// Time of the next queue length check, or `NEVER` while no queue is too long.
-    check_at: Time,
+    /// The queue length check, which is skipped while no queue is too long.
+    queue_check: Ticker,
     started: Time,
     /// The node's newest version of each key, by key. Missing keys have version 0.
     store: Vec<Entry>,
@@ -275,7 +276,7 @@ impl App {
             frozen: false,
             members: 1,
             queues: Default::default(),
-            check_at: NEVER,
+            queue_check: Ticker::default(),
             started: now,
             store: Vec::new(),
             received: Vec::new(),
@@ -649,7 +650,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             self.app.handled_at = if more { now + self.config.handling_time } else { NEVER };
         }
         self.expire_dials();
-        if self.app.check_at <= now {
+        if self.app.queue_check.take_due(now) {
             self.check_queues();
         }
         match self.config.kind {
@@ -699,22 +700,23 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let app = &mut *self.app;
         let is_long = app.queues.iter().any(|queue| queue.len() > self.config.max_broadcasts);
         let period = self.config.broadcast_check_interval;
-        app.check_at = if is_long && period > 0 {
-            app.started + ((self.env.now - app.started) / period + 1) * period
+        let now = self.env.now;
+        let check_at = if is_long {
+            app.queue_check.schedule(app.started + period, period, now, by_application)
         } else {
-            NEVER
+            app.queue_check.skip()
         };
-        let wake = app.handled_at.min(app.check_at).min(app.streams.deadline());
+        let wake = app.handled_at.min(check_at).min(app.streams.deadline());
         let kind_deadline = match self.config.kind {
             Kind::UserProgram => NEVER,
             Kind::Alertmanager => app.alertmanager.deadline(),
-            Kind::Ring => app.ring.deadline(self.env.now, is_flushed),
+            Kind::Ring => app.ring.deadline(now, is_flushed),
             Kind::NetworkDb => {
                 let gossip = self.env.config.gossip_interval;
-                app.networkdb.schedule_tasks(self.env.now, self.config, gossip)
+                app.networkdb.schedule_tasks(now, by_application, self.config, gossip)
             }
         };
-        let wake = wake.min(kind_deadline).max(self.env.now);
+        let wake = wake.min(kind_deadline).max(now);
         app.wake = if app.frozen { NEVER } else { wake };
     }
 }

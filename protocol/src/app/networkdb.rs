@@ -17,8 +17,8 @@ use std::collections::BTreeSet;
 use smallvec::{SmallVec, smallvec};
 
 use super::{
-    AppNode, AppOutbox, Config, Entries, Entry, OWN_QUEUE, REBROADCAST_QUEUE, Shared, event::Event,
-    shared,
+    AppNode, AppOutbox, Config, Entries, Entry, OWN_QUEUE, REBROADCAST_QUEUE, Shared, Ticker,
+    event::Event, shared,
 };
 use crate::{
     belief::MemberId,
@@ -143,9 +143,9 @@ pub struct NetworkDb {
     syncs: Vec<BulkSyncs>,
     /// The time of each container's next shutdown step.
     stops: BTreeSet<(Time, u32)>,
-    /// The next due time and the phase of each [`PeriodicTask`]. The phase is under a minute. It is
+    /// The timer and the phase of each [`PeriodicTask`]. The phase is under a minute. It is
     /// taken modulo the task's period, and scaled up for periods over a minute.
-    ticks: [(Time, Nanos); 4],
+    ticks: [(Ticker, Nanos); 4],
     /// When the node joins [`INGRESS`], or `NEVER` if it already has.
     join_ingress_at: Time,
     /// Whether a join is in progress, for failed nodes and for managers.
@@ -160,7 +160,7 @@ impl NetworkDb {
     pub(super) fn new(now: Time, converged: bool, rng: &mut CounterRng) -> Self {
         Self {
             version: 1,
-            ticks: [MINUTE; 4].map(|period| (NEVER, rng.below_u64(period))),
+            ticks: [MINUTE; 4].map(|period| (Ticker::default(), rng.below_u64(period))),
             join_ingress_at: if converged { NEVER } else { now + INGRESS_DELAY },
             ..Self::default()
         }
@@ -185,20 +185,28 @@ impl NetworkDb {
     }
 
     /// Schedules the periodic tasks that have something to do, and returns the earliest deadline.
-    pub(super) fn schedule_tasks(&mut self, now: Time, config: &Config, gossip: Nanos) -> Time {
+    pub(super) fn schedule_tasks(
+        &mut self,
+        now: Time,
+        before_tick: bool,
+        config: &Config,
+        gossip: Nanos,
+    ) -> Time {
         let wanted = [
             (gossip, self.queued() > 0),
             (config.bulk_sync_interval, true),
             (SECOND, !self.failed.is_empty() && !self.joining[0]),
             (MINUTE, config.managers > 0),
         ];
-        for ((at, phase), (period, is_wanted)) in self.ticks.iter_mut().zip(wanted) {
-            let phase = *phase * period.div_ceil(MINUTE);
-            let next =
-                |period| now + period - (now + period - phase % period).since_start() % period;
-            *at = if is_wanted && period > 0 { next(period) } else { NEVER };
-        }
-        let ticks = self.ticks.iter().map(|(at, _)| *at);
+        let ticks =
+            self.ticks.iter_mut().zip(wanted).map(|((ticker, phase), (period, is_wanted))| {
+                let first = Time(*phase * period.div_ceil(MINUTE) % period.max(1));
+                if is_wanted {
+                    ticker.schedule(first, period, now, before_tick)
+                } else {
+                    ticker.skip()
+                }
+            });
         let syncs = self.syncs.iter().map(|sync| sync.until);
         let stops = self.stops.first().map(|stop| stop.0);
         ticks.chain(syncs).chain(stops).min().unwrap_or(NEVER).min(self.join_ingress_at)
@@ -624,7 +632,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// Handles NetworkDB's expired deadlines.
     pub(super) fn handle_networkdb_deadlines(&mut self) {
         let now = self.env.now;
-        let is_due = |db: &NetworkDb, task| db.ticks[task as usize].0 <= now;
+        let is_due = |db: &mut NetworkDb, task| db.ticks[task as usize].0.take_due(now);
         if self.app.networkdb.join_ingress_at <= now {
             self.app.networkdb.join_ingress_at = NEVER;
             self.join_network(INGRESS);
@@ -633,17 +641,17 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             self.app.networkdb.stops.remove(&(at, endpoint));
             self.stop_endpoint(endpoint);
         }
-        if is_due(&self.app.networkdb, PeriodicTask::Gossip) {
+        if is_due(&mut self.app.networkdb, PeriodicTask::Gossip) {
             self.gossip_endpoints();
         }
-        if is_due(&self.app.networkdb, PeriodicTask::Sync) {
+        if is_due(&mut self.app.networkdb, PeriodicTask::Sync) {
             self.begin_periodic_sync();
         }
         self.expire_syncs();
-        if is_due(&self.app.networkdb, PeriodicTask::Reconnect) {
+        if is_due(&mut self.app.networkdb, PeriodicTask::Reconnect) {
             self.join_failed_node();
         }
-        if is_due(&self.app.networkdb, PeriodicTask::Rejoin) {
+        if is_due(&mut self.app.networkdb, PeriodicTask::Rejoin) {
             self.join_managers();
         }
     }

@@ -24,9 +24,13 @@ use crate::{
     queue::{BroadcastName, Notify},
     rng::{CounterRng, Rng},
     swim::{self, JoinInitiator},
-    time::{MILLISECOND, NEVER, Nanos, SECOND, Time},
+    time::{HOUR, MILLISECOND, NEVER, Nanos, SECOND, Time},
     view::View,
 };
+
+/// What a correct wall clock reads when a run starts. Wall clocks count from 1800 and runs start in
+/// 2000, so that a clock can be behind.
+pub const WALL_START: Time = Time(73_048 * 24 * HOUR);
 
 /// Size of an instance without its tokens, in bytes: name, address, zone, timestamps and ring key.
 const INSTANCE_LEN: u32 = 75;
@@ -180,6 +184,14 @@ impl App {
         let is_there =
             |entry: &&Entry| entry.version > 0 && entry.value < InstanceState::Left as u32;
         self.store.iter().filter(is_there).map(|entry| entry.key)
+    }
+
+    /// Changes the timestamp of an active instance in the ring that a converged cluster starts with.
+    pub fn restamp_instance(&mut self, key: u32, wall_time: Time) {
+        if self.entry(key).is_some_and(|held| held.value == InstanceState::Active as u32) {
+            self.store[key as usize].version =
+                instance(key, 0, InstanceState::Active, wall_time).version;
+        }
     }
 }
 
@@ -372,7 +384,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// has received the ring or the join has failed (`Lifecycler.initRing`).
     pub fn join_ring(&mut self, addresses: &[AddressId]) {
         let ring = &mut self.app.ring;
-        if ring.heartbeat_at == self.env.now {
+        if self.app.started == self.env.now && ring.heartbeat_at == self.env.now {
             ring.heartbeat_at = NEVER;
         }
         let uses_dns = std::mem::take(&mut ring.uses_dns);

@@ -525,7 +525,9 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             });
             self.release_waiters();
         }
-        self.serf.queues.arm(self.env.now, self.config);
+        // An application call is ordered before the ticks at the same instant.
+        let after = self.env.now.saturating_sub(u64::from(by_application));
+        self.serf.queues.arm(after, self.config);
         for (queue, count) in QueueName::ALL.into_iter().zip(self.serf.queues.take_replaced()) {
             for _ in 0..count {
                 self.env.out.emit_serf(Event::Replaced { queue });
@@ -534,7 +536,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         if !self.serf.queues.is_empty() {
             self.with_swim(None, |node, env| node.rearm_gossip(env, by_application));
         }
-        self.arm_reap();
+        self.arm_reap(after);
         self.arm_reconnect();
         let serf = &mut *self.serf;
         let clock = serf.clocks.member.time();

@@ -71,8 +71,9 @@ impl Queues {
         self.total = self.by_name.iter().map(BroadcastQueue::len).sum();
     }
 
-    /// Schedules the next check if a queue is deep enough to trigger a warning or be pruned.
-    pub fn arm(&mut self, now: Time, config: &Config) {
+    /// Schedules the first check after `after` if a queue is deep enough to trigger a warning or be
+    /// pruned.
+    pub fn arm(&mut self, after: Time, config: &Config) {
         let interval = config.queue_check_interval;
         if self.check_at != NEVER || self.total == 0 || interval == 0 {
             return;
@@ -80,7 +81,7 @@ impl Queues {
         let least_limit = Self::max_depth(config, 0);
         let threshold = config.queue_depth_warning.min(least_limit.saturating_add(1)).max(1);
         if self.by_name.iter().any(|queue| queue.len() >= threshold) {
-            self.check_at = next_tick(self.first_check, interval, now);
+            self.check_at = next_tick(self.first_check, interval, after);
         }
     }
 

@@ -12,19 +12,17 @@ use crate::{
 };
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
-    /// Reschedules the next run if a newly added entry expires before it.
-    pub(super) fn arm_reap(&mut self) {
+    /// Reschedules the next run if a newly added entry expires before it. Ticks up to `after` have
+    /// passed.
+    pub(super) fn arm_reap(&mut self, after: Time) {
         let serf = &mut *self.serf;
         let expiry = std::mem::replace(&mut serf.earliest_expiry, NEVER);
         let interval = self.config.reap_interval;
         if expiry != NEVER && interval > 0 {
             // The reaper erases only entries that are strictly older than their timeout, so a tick
             // at the exact expiry time is too early.
-            serf.reap_at = serf.reap_at.min(next_tick(
-                serf.first_reap_tick,
-                interval,
-                expiry.max(self.env.now),
-            ));
+            serf.reap_at =
+                serf.reap_at.min(next_tick(serf.first_reap_tick, interval, expiry.max(after)));
         }
     }
 

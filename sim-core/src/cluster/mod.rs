@@ -601,12 +601,6 @@ impl Kernel {
         self.host_faults[slot.index()].as_ref().and_then(|faults| faults.clock)
     }
 
-    /// Returns a slot's wall-clock time when its process clock reads `now`.
-    fn wall_time(&self, slot: Slot, now: Time) -> Time {
-        let faults = self.host_faults[slot.index()].as_ref();
-        now.saturating_add_signed(faults.map_or(0, |faults| faults.wall_clock_offset))
-    }
-
     /// Returns the true time at which a slot's process clock reads `at`.
     fn true_time(&self, slot: Slot, at: Time) -> Time {
         match self.clock(slot) {

@@ -96,6 +96,8 @@ pub struct Kernel {
     pub hosts: Vec<Host>,
     /// The faults of each slot's process, if it has any.
     pub host_faults: Vec<Option<Box<HostFaults>>>,
+    /// What a wall clock without an offset reads at the start of the run.
+    pub wall_start: Time,
     /// The mapping from addresses to slots.
     pub addresses: Addresses,
     /// Each slot's `zone` label as a number, or 0 if it has none. Empty unless there are at least

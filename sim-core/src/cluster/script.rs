@@ -583,6 +583,9 @@ impl<W: Watch> Simulation<'_, W> {
                 for &slot in &slots {
                     self.jump_wall_clock(slot, *offset);
                 }
+                if self.kernel.now == Time::ZERO {
+                    self.backdate_wall_clocks();
+                }
                 if let Some(drift) = *drift {
                     self.begin_node_fault(occurrence, &slots, NodeFault::Clock, drift);
                 }

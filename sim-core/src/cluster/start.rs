@@ -115,6 +115,7 @@ pub fn empty_simulation<W: Watch>(
         digest: Digest::default(),
         hosts,
         host_faults: (0..slots).map(|_| None).collect(),
+        wall_start: wavetank_protocol::app::ring::WALL_START,
         addresses: Addresses::new(slots),
         zone_labels: label_numbers(&plan.cluster, "zone", 2),
         service_labels: label_numbers(&plan.cluster, "service", 1),

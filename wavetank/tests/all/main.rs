@@ -5,6 +5,7 @@ mod false_positives;
 mod operator;
 #[cfg(feature = "proptest")]
 mod own_settings;
+mod product_rules;
 mod runs;
 mod serf_metrics;
 #[cfg(feature = "proptest")]

@@ -21,6 +21,7 @@ use wavetank_protocol::{
     belief::{AddressId, MemberId},
     message::{Message, MessageKind, Packet},
     swim::{Env, Node, Outbox},
+    time::SECOND,
 };
 
 use super::{
@@ -71,6 +72,16 @@ impl AppOutbox for NodeOutbox<'_> {
 }
 
 impl Kernel {
+    /// Returns the sum of all steps of a slot's wall clock.
+    fn wall_clock_offset(&self, slot: Slot) -> i64 {
+        self.host_faults[slot.index()].as_ref().map_or(0, |faults| faults.wall_clock_offset)
+    }
+
+    /// Returns a slot's wall-clock time when its process clock reads `now`.
+    fn wall_time(&self, slot: Slot, now: Time) -> Time {
+        (self.wall_start + now.since_start()).saturating_add_signed(self.wall_clock_offset(slot))
+    }
+
     /// Returns the DNS addresses for a slot's service: those of all other slots in the service
     /// whose presence matches `has`.
     fn peers(&self, slot: Slot, has: impl Fn(Presence) -> bool) -> impl Iterator<Item = AddressId> {
@@ -331,6 +342,22 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
+    /// Treats the wall clock offsets at the start of the run as having always been there, so that
+    /// only the differences between clocks matter. The initial heartbeats get their writers' times.
+    pub(super) fn backdate_wall_clocks(&mut self) {
+        // Heartbeats are in whole seconds, so the run starts on a whole second of the first clock.
+        let fraction = self.kernel.wall_clock_offset(Slot(0)).rem_euclid(SECOND as i64);
+        self.kernel.wall_start = ring::WALL_START - fraction as Nanos;
+        for (member, key) in self.world.delegates.app.instances() {
+            let wall_time = self.kernel.wall_time(self.slot_of[member.index()], Time::ZERO);
+            for delegate in &mut self.delegates {
+                if let Delegate::App(app) = delegate {
+                    app.restamp_instance(key, wall_time);
+                }
+            }
+        }
+    }
+
     /// Adds the instances on all the given slots to each slot's ring.
     fn converge_ring(&mut self, slots: &[Slot]) {
         let mut instances = Vec::new();
@@ -338,7 +365,12 @@ impl<W: Watch> Simulation<'_, W> {
             if let Some(app) = self.config(slot).app.filter(|app| app.kind == Kind::Ring) {
                 let member = self.kernel.hosts[slot.index()].member();
                 let key = self.world.delegates.app.instance_key(member);
-                instances.push(ring::instance(key, app.tokens, InstanceState::Active, Time::ZERO));
+                instances.push(ring::instance(
+                    key,
+                    app.tokens,
+                    InstanceState::Active,
+                    ring::WALL_START,
+                ));
             }
         }
         for &slot in slots {

@@ -89,6 +89,9 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
             read_flags(file, &mut builder, &mut state);
         }
     }
+    if let Some(release) = crate::release::of_alertmanager(files) {
+        builder.set_cluster_key("release", &release);
+    }
     let has_operator = state.pods.is_some();
     add_operator_peers(&mut builder, &mut state);
     builder.nodes = state.members();

@@ -29,6 +29,7 @@ mod memberlist;
 mod model;
 mod nomad;
 mod placeholders;
+mod release;
 mod remarks;
 mod scenario;
 mod serf;

@@ -84,7 +84,9 @@ impl Imported {
     /// Returns whether a setting is simulation-only: the product neither exposes nor hardcodes it.
     fn leaves_to_scenario(&self, name: &str) -> bool {
         let Some(key) = CONFIG_KEYS.iter().find(|key| key.name == name) else {
-            return matches!(name, "lifeguard" | "compat" | "quirks");
+            let has_release = self.cluster.iter().any(|(key, _)| key == "release");
+            return matches!(name, "lifeguard" | "compat" | "quirks")
+                || name == "release" && !has_release;
         };
         let has_key = self.settings.iter().any(|s| s.name == name && !s.key.is_empty());
         key.layer.is_in(&self.config)
@@ -137,10 +139,10 @@ impl Origin {
     }
 }
 
-/// Formats the value of a `cluster` key as YAML. Only labels are quoted.
+/// Formats the value of a `cluster` key as YAML. Only labels and releases are quoted.
 fn scalar(key: &str, value: &str) -> String {
     match key {
-        "label" => crate::writers::quoted(value),
+        "label" | "release" => crate::writers::quoted(value),
         _ => value.to_owned(),
     }
 }

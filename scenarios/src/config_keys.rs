@@ -308,6 +308,7 @@ config_keys! {
         group_wait "Time from a group's first alert to its first notification.";
         group_interval [1, NO_MAX] "Time between flushes of an alert group.";
         repeat_interval "Time after which a notification is sent again.";
+        before_0_32 "Emulates Alertmanager 0.31 and earlier, where the wait for other peers counts toward `repeat_interval`. Set by `release`.";
     }
     Ring {
         tokens [0, 100_000] "Tokens per instance. Each token adds about 5 bytes to every heartbeat.";
@@ -316,6 +317,7 @@ config_keys! {
         left_ingesters_timeout "How long the tombstone of a removed instance is kept. 0 means forever.";
         unregister "Removes an instance from the ring when it leaves (`unregister_on_shutdown`).";
         auto_forget "Time without a heartbeat after which an instance is removed from the ring. 0 means never.";
+        cautious_forget "Skips `auto_forget` while the node's own instance or all other instances are overdue, as Loki's ingesters do.";
         max_concurrent_writes [0, 10_000] "Gossip packets that a node sends concurrently, each on its own TCP connection. 0 is treated as 1.";
         packet_dial_timeout "Timeout for opening a packet's TCP connection. 0 uses the kernel's timeout.";
         rejoin_all_interval "Time between rejoins to all addresses in DNS (`rejoin_interval`). 0 disables them.";
@@ -331,7 +333,7 @@ config_keys! {
         bulk_sync_interval "Time between bulk syncs of all endpoints with a random node in each network. 0 disables them.";
         stop_delay "How long a stopping container keeps serving after it is removed from DNS.";
         managers [0, 1000] "Number of manager nodes, counted from the first node. Other nodes rejoin the managers every minute.";
-        keep_failed "Hides a failed node's entries and restores them when it returns, as Docker master does since August 2026. Otherwise they are deleted.";
-        before_29 "Emulates Docker 28 and earlier: rebroadcasts delay a node's own updates, deletions can be missed or hide live entries, and joining a network can take 30s per member.";
+        keep_failed "Hides a failed node's entries and restores them when it returns, as Docker master does since August 2026. Otherwise they are deleted. Set by `release`.";
+        before_29 "Emulates Docker 28 and earlier: rebroadcasts delay a node's own updates, deletions can be missed or hide live entries, and joining a network can take 30s per member. Set by `release`.";
     }
 }

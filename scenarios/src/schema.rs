@@ -192,6 +192,7 @@ fn definitions() -> Value {
         "address-bytes": {"enum": [16, 4]},
         "label": {"type": ["string", "null"], "maxLength": 255},
         "compat": {"enum": ["head", "0.2", 0.2]},
+        "release": {"type": ["string", "number"]},
         "encryption": {"anyOf": [{"enum": ["none", "v0", "v1"]}, map("Encryption keys.", &[ENCRYPTION])]},
         "key-numbers": or_list(number),
         "lifeguard": {"anyOf": [{"enum": names(&LIFEGUARD_PARTS)}, map("Lifeguard components.", &[LIFEGUARD])]},

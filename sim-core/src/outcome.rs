@@ -238,7 +238,9 @@ pub struct Incident {
 
 /// An occurrence of a timeline event.
 ///
-/// There are two special actions. If the run ended early, the last item has the action `end`, with
+/// There are three special actions. An item with the action `refused` lists the nodes that did not
+/// join because their `name_of` or `address_of` was unavailable.
+/// If the run ended early, the last item has the action `end`, with
 /// the reason in place of the name. An item with the action `quit` represents the agents that shut
 /// down after losing a name conflict vote.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -93,6 +93,15 @@ pub enum AppStep<'a> {
     Event(&'a app::Event),
     /// The number of queued broadcasts, after a call that may have changed it.
     Queue(u32),
+    /// An operator is about to remove an instance from the ring on this node.
+    Forgets {
+        /// The instance's last process.
+        member: MemberId,
+        /// The timestamp of the instance's last heartbeat in this node's ring.
+        heartbeat: Time,
+        /// The timestamp of the tombstone, which has no effect if it is earlier.
+        tombstone: Time,
+    },
     /// The application started to disseminate an entry.
     Spreads {
         /// The name of the triggering timeline occurrence, as it appears in reports.

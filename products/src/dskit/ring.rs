@@ -234,6 +234,12 @@ impl Ring {
             let timeout = builder.config.app.map_or(0, |app| app.heartbeat_timeout);
             let origin = builder.file_origin(at);
             builder.set("auto_forget", &key, Duration(timeout), origin, Some(at));
+            builder.set_at(
+                "cautious_forget",
+                &key,
+                wavetank_scenarios::ConfigValue::Flag(true),
+                at,
+            );
         }
     }
 }

@@ -61,6 +61,9 @@ pub struct Config {
     pub group_interval: Nanos,
     /// The route's `repeat_interval`.
     pub repeat_interval: Nanos,
+    /// Whether `repeat_interval` is checked against the time after the wait for other peers, as
+    /// before Alertmanager 0.32, instead of the time of the flush.
+    pub before_0_32: bool,
     /// Number of tokens per ring instance (`num_tokens`).
     pub tokens: u32,
     /// Interval between an instance's heartbeats (`heartbeat_period`).
@@ -83,6 +86,8 @@ pub struct Config {
     /// Time without a heartbeat after which other nodes remove an instance from the ring
     /// (auto-forget). 0 disables this.
     pub auto_forget: Nanos,
+    /// Whether a node skips auto-forget while it may be partitioned itself, as Loki's ingesters do.
+    pub cautious_forget: bool,
     /// Maximum number of gossip packets that a node writes concurrently, each over its own TCP
     /// connection (`max_concurrent_writes`). 0 is treated as 1.
     pub max_concurrent_writes: u32,
@@ -145,6 +150,7 @@ impl Config {
             group_wait: 30 * SECOND,
             group_interval: 5 * MINUTE,
             repeat_interval: 4 * HOUR,
+            before_0_32: false,
             tokens: 512,
             heartbeat_period: 15 * SECOND,
             heartbeat_timeout: MINUTE,
@@ -154,6 +160,7 @@ impl Config {
             stop_delay: 2 * SECOND,
             managers: 3,
             auto_forget: 0,
+            cautious_forget: false,
             max_concurrent_writes: 3,
             packet_dial_timeout: 2 * SECOND,
             rejoin_all_interval: 0,

@@ -1,7 +1,10 @@
 //! Events that applications report to observers.
 
 use super::Entry;
-use crate::time::{Nanos, Time};
+use crate::{
+    belief::MemberId,
+    time::{Nanos, Time},
+};
 
 /// How an update reached a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,6 +81,10 @@ pub enum Event {
     StaleInstance {
         /// The instance's key.
         instance: u32,
+        /// The instance's last process.
+        member: MemberId,
+        /// The timestamp of the instance's last heartbeat, on its own wall clock.
+        heartbeat: Time,
     },
     /// A gossip packet was dropped because all writers were busy.
     PacketDropped,

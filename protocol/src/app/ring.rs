@@ -102,7 +102,7 @@ fn join_backoff(config: &Config, failed: u32) -> (Nanos, Nanos) {
 }
 
 /// Returns the wall-clock time at which an entry was written.
-const fn write_time(version: u64) -> Time {
+pub const fn write_time(version: u64) -> Time {
     Time(((version >> 1) - 1) * SECOND)
 }
 
@@ -281,17 +281,27 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
     }
 
-    /// Removes all instances from the ring whose last heartbeat is older than `auto_forget`.
-    fn auto_forget(&mut self) {
+    /// Writes a heartbeat, and removes the instances whose last heartbeat is older than
+    /// `auto_forget`.
+    ///
+    /// With `cautious_forget`, a node removes nothing if its own instance or all other instances are
+    /// that old (Loki's `pkg/ingester/ingester.go: setupAutoForget`).
+    fn heartbeat(&mut self) {
         let (now, most) = (self.wall_time(), self.config.auto_forget);
         if most == 0 {
-            return;
+            return self.write_instance();
         }
         let is_old = |key: &u32| {
             self.app.entry(*key).is_some_and(|entry| write_time(entry.version) + most < now)
         };
         let old: Vec<u32> = self.app.instances().filter(is_old).collect();
-        for key in old {
+        self.write_instance();
+        let own = self.app.ring.key;
+        let may_be_isolated = old.contains(&own) || old.len() + 1 == self.app.instances().count();
+        if self.config.cautious_forget && may_be_isolated {
+            return;
+        }
+        for key in old.into_iter().filter(|&key| key != own) {
             self.write_tombstone(key);
         }
     }
@@ -534,8 +544,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let ring = &mut self.app.ring;
         if ring.heartbeat_at <= now {
             ring.heartbeat_at = tick_after(now, ring.heartbeat_at, self.config.heartbeat_period);
-            self.write_instance();
-            self.auto_forget();
+            self.heartbeat();
             self.drop_tombstones();
         } else if ring.retry_at <= now {
             self.write_instance();

@@ -90,7 +90,12 @@ pub fn all(report: &Report) -> Vec<Answer<'_>> {
     answers.extend(times::changes(report));
     answers.extend([times::partition(report), times::event(report)]);
     answers.extend(times::query(report));
-    answers.extend([key_operations(report), quit_agents(report), unperformed_entries(report)]);
+    answers.extend([
+        key_operations(report),
+        quit_agents(report),
+        refused_joins(report),
+        unperformed_entries(report),
+    ]);
     answers.extend(apps::all(report));
     answers.push(times::convergence(report));
     answers.extend(troubles::all(report));
@@ -163,6 +168,19 @@ fn quit_agents(report: &Report) -> Answer<'_> {
     }
     let text = format!("{} (an agent lost a name conflict vote and quit)", number(quits));
     Answer::new("Agent shutdowns", "name_conflicts", text).with_problem(quits, "agent shutdown")
+}
+
+/// Reports nodes that could not get the name or address that a `join` event asked for.
+fn refused_joins(report: &Report) -> Answer<'_> {
+    let count = performed(report, "refused");
+    if count == 0 {
+        return Answer::default();
+    }
+    let text = format!(
+        "{} (`address_of` needs an unused address; it and `name_of` need a stopped node to start)",
+        number(count)
+    );
+    Answer::new("Refused joins", "", text).with_problem(count, "refused join")
 }
 
 /// Reports timeline events that never ran, so the report does not show their effect.

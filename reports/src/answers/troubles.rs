@@ -31,7 +31,7 @@ const POST_PARTITION: Problem = Problem {
 };
 
 /// Problems whose individual cases are not recorded.
-const WITHOUT_CASES: [Problem; 4] = [
+const WITHOUT_CASES: [Problem; 3] = [
     Problem {
         metric: "notifications.missed",
         subject: "Lost alerts",
@@ -50,16 +50,16 @@ const WITHOUT_CASES: [Problem; 4] = [
         noun: "falsely unhealthy instance",
         meaning: "a node saw a running instance as unhealthy",
     },
+];
+
+/// Problems whose individual cases are recorded.
+const WITH_CASES: [Problem; 14] = [
     Problem {
         metric: "ring.gone",
         subject: "Leftover instances",
         noun: "leftover ring instance",
         meaning: "a stopped instance was still in the ring at the end",
     },
-];
-
-/// Problems whose individual cases are recorded.
-const WITH_CASES: [Problem; 13] = [
     Problem {
         metric: "missed",
         subject: "Missed updates",
@@ -190,7 +190,8 @@ fn with_cases<'a>(answer: Answer<'a>, report: &'a Report, noun: &'static str) ->
     }
     let cases = cases::find(report, answer.metric);
     // These metrics count each case once. The others count each observer.
-    let once = [FALSE_POSITIVES, "left_as_failed", "stuck_leaving"].contains(&answer.metric);
+    let once =
+        [FALSE_POSITIVES, "left_as_failed", "stuck_leaving", "ring.gone"].contains(&answer.metric);
     let listed: u64 = cases.iter().map(|c| if once { 1 } else { c.incident.count }).sum();
     // Reports without case lists, such as the points of a sweep, have no unlisted cases either.
     let unlisted: u64 = report.runs.iter().map(|run| run.unlisted.troubles).sum();

@@ -6,6 +6,7 @@ use crate::{
     config_keys::{CONFIG_KEYS, ConfigKey, ConfigValue, Layer},
     keys::{Key, ValueType, keys},
     read::{Duration, Fields, Scalar, Value},
+    release::Release,
     resolved::ResolvedValue,
     yaml::NodeKind,
 };
@@ -20,6 +21,10 @@ type Change = Box<dyn Fn(&mut Config)>;
 #[derive(Default)]
 pub(crate) struct ConfigPatch {
     changes: Vec<Change>,
+    /// The product release, which provides defaults for other settings.
+    release: Option<Release>,
+    /// The memberlist version, which implies an Alertmanager release if none is given.
+    compat: Option<Compat>,
     /// The explicit settings in canonical form.
     pub resolved: Vec<(String, ResolvedValue)>,
 }
@@ -28,6 +33,14 @@ impl ConfigPatch {
     /// Returns `base` with these settings applied.
     pub fn apply_to(&self, base: &Config) -> Config {
         let mut config = base.clone();
+        if let Some(release) = self.release {
+            release.apply_to(&mut config);
+        } else if let Some(compat) = self.compat
+            && Layer::Alertmanager.is_in(&config)
+            && let Some(app) = &mut config.app
+        {
+            app.before_0_32 = compat == Compat::V0_2;
+        }
         for change in &self.changes {
             change(&mut config);
         }
@@ -41,6 +54,8 @@ impl ConfigPatch {
     /// Adds another set of settings on top.
     pub fn extend(&mut self, other: Self) {
         self.changes.extend(other.changes);
+        self.release = other.release.or(self.release);
+        self.compat = other.compat.or(self.compat);
         self.resolved.extend(other.resolved);
     }
 
@@ -125,6 +140,11 @@ pub(crate) fn read_non_plain(fields: &mut Fields<'_>, patch: &mut ConfigPatch) {
     }
     if let Some((word, compat)) = fields.value("compat").and_then(|value| value.word(RELEASES)) {
         patch.add("compat", ResolvedValue::Text(word.to_owned()), move |c| c.compat = compat);
+        patch.compat = Some(compat);
+    }
+    if let Some((release, text)) = fields.value("release").and_then(|value| Release::read(&value)) {
+        patch.resolved.push(("release".to_owned(), ResolvedValue::Text(text)));
+        patch.release = Some(release);
     }
     if let Some(value) = fields.value("lifeguard") {
         lifeguard(&value, patch);
@@ -183,6 +203,7 @@ pub(crate) const NON_PLAIN_KEYS: &[Key] = keys! {
     "encryption" default "none": ValueType::Definition("encryption"), "Encryption of UDP packets and TCP connections. Keys are identified by number.";
     "label" otherwise "none": ValueType::Definition("label"), "Cluster label, up to 255 bytes.";
     "compat" default "head": ValueType::Definition("compat"), "memberlist version to emulate: `head` for the latest release, or `0.2` for 0.2.2.";
+    "release" otherwise "Alertmanager 0.34, Docker 29.7": ValueType::Definition("release"), "Alertmanager or Docker release to emulate, such as `0.25.0`. Provides the defaults for `compat` and `before_0_32`, or for `before_29` and `keep_failed`.";
     "lifeguard" default "all": ValueType::Definition("lifeguard"), "Lifeguard components to enable. `none` is plain SWIM.";
     "quirks": ValueType::Map(&[QUIRKS]), "Upstream bugs that you can turn on or off.";
 };

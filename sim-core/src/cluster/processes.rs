@@ -86,6 +86,7 @@ impl<W: Watch> Simulation<'_, W> {
             return;
         }
         self.end_unhealthy(slot);
+        self.script.last_addresses.insert(slot, self.kernel.hosts[i].address);
         let member = self.kernel.hosts[i].member();
         self.kernel.record_effect(slot, EffectKind::Process, 0, u64::from(member.0));
         let context = event_context!(self, slot);
@@ -196,18 +197,30 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Gives the next process on a slot the address of `from`, unless a process is running there.
-    /// The next process on `from` gets a new address.
-    pub(super) fn take_address(&mut self, slot: Slot, from: Slot) {
-        if slot == from || self.is_running(from) {
-            return;
-        }
+    /// Gives a slot the address at which a process on `from` last stopped, or the initial address of
+    /// `from` if none has. A stopped slot that still has the address gets a new one.
+    ///
+    /// Returns `false` if that would change the address of a running process.
+    pub(super) fn take_address(&mut self, slot: Slot, from: Slot) -> bool {
         let Kernel { hosts, addresses, .. } = &mut self.kernel;
-        let taken = hosts[from.index()].address;
-        hosts[from.index()].address = addresses.change_address(taken, Presence::Silent);
+        let taken = *self.script.last_addresses.entry(from).or_insert(hosts[from.index()].address);
+        if hosts[slot.index()].address == taken {
+            return true;
+        }
+        if hosts[slot.index()].is_running() {
+            return false;
+        }
+        let holder = &mut hosts[addresses.endpoint(taken).slot().index()];
+        if holder.address == taken {
+            if holder.is_running() {
+                return false;
+            }
+            holder.address = addresses.change_address(taken, Presence::Silent);
+        }
         let own = std::mem::replace(&mut hosts[slot.index()].address, taken);
         addresses.hand_over(taken, own);
         self.views.set_addresses_match_members(false);
+        true
     }
 
     /// Restores a slot's own name for its next process, if the previous process used another slot's

@@ -146,6 +146,8 @@ pub struct Script {
     pub(super) attributes: FxHashMap<Slot, Attributes>,
     /// Last incarnations of stopped processes, by slot.
     pub(super) incarnations: FxHashMap<Slot, u32>,
+    /// The address at which each slot's process last stopped.
+    pub(super) last_addresses: FxHashMap<Slot, wavetank_protocol::belief::AddressId>,
     /// For each slot with a leaving process: when leave was called, and how long the process stays
     /// up after the call returns.
     pub(super) leaving: FxHashMap<Slot, (Time, Nanos)>,
@@ -332,6 +334,13 @@ impl<W: Watch> Simulation<'_, W> {
             }
             _ => (Vec::new(), None, None),
         };
+        let member = |slot: Slot| self.kernel.hosts[slot.index()].member();
+        let keeps_name =
+            self.is_running(slot) && name_of.is_some_and(|other| member(other) != member(slot));
+        if keeps_name || address_of.is_some_and(|other| !self.take_address(slot, other)) {
+            let cluster = cluster_ref!(self);
+            return self.kernel.metrics.record_refused_join(slot, &cluster);
+        }
         if !self.is_running(slot) {
             if let Some(other) = name_of {
                 // Both nodes now share this name, so other nodes' records for it refer to both.
@@ -340,9 +349,6 @@ impl<W: Watch> Simulation<'_, W> {
                 self.views.set_addresses_match_members(false);
             } else {
                 self.return_borrowed_name(slot);
-            }
-            if let Some(other) = address_of {
-                self.take_address(slot, other);
             }
             // A process starts from its predecessor's snapshot only if the timeline event asks for
             // it.

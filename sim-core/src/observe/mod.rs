@@ -499,17 +499,33 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// Records that the process on a slot quit after losing a name conflict vote. All such
     /// processes share one entry, which has the time of the first.
     pub fn record_quit(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
+        self.add_to_shared_entry("lost votes", "quit", slot, cluster);
+    }
+
+    /// Records that a node did not join because it could not get the requested name or address. All
+    /// such nodes share one entry, which has the time of the first.
+    pub fn record_refused_join(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
+        self.add_to_shared_entry("refused joins", "refused", slot, cluster);
+    }
+
+    fn add_to_shared_entry(
+        &mut self,
+        title: &str,
+        verb: &str,
+        slot: Slot,
+        cluster: &ClusterRef<'_>,
+    ) {
         let name = cluster.slot_name(slot);
-        if let Some(quit) = self.happened.iter_mut().find(|entry| entry.verb == "quit") {
-            quit.count += 1;
-            if quit.nodes.len() < MAX_LISTED_NAMES {
-                quit.nodes.push(name);
+        if let Some(entry) = self.happened.iter_mut().find(|entry| entry.verb == verb) {
+            entry.count += 1;
+            if entry.nodes.len() < MAX_LISTED_NAMES {
+                entry.nodes.push(name);
             }
             return;
         }
         self.happened.push(PerformedEntry {
-            occurrence: "lost votes".to_owned(),
-            verb: "quit".to_owned(),
+            occurrence: title.to_owned(),
+            verb: verb.to_owned(),
             at: cluster.now.since_start(),
             count: 1,
             nodes: vec![name],

@@ -9,16 +9,13 @@ use super::case::{
     Alerts, Case, Found, GOSSIP_INTERVAL, LATE, PATIENCE, READY, SILENCES, configuration,
 };
 
-/// Returns the memberlist `compat` value for an Alertmanager version. Up to 0.33, random peer
-/// selection can return fewer peers than are available.
-fn compat(version: &str) -> &'static str {
-    let minor = version.split("version 0.").nth(1).and_then(|rest| rest.split('.').next());
-    let is_old = minor.and_then(|minor| minor.parse().ok()).is_some_and(|minor: u32| minor < 34);
-    if is_old { "0.2" } else { "head" }
+/// Returns the release in the output of `alertmanager --version`.
+fn release(version: &str) -> &str {
+    version.split_whitespace().skip_while(|word| *word != "version").nth(1).unwrap_or(version)
 }
 
 /// Returns the case as a scenario, without the settings from its flags.
-fn scenario(case: &Case, compat: &str) -> String {
+fn scenario(case: &Case, release: &str) -> String {
     let (mut duration, mut timeline) = (180_000, String::new());
     if let Some(Alerts { from, groups, rate, takes }) = case.alerts {
         let over = 1000 * groups / rate;
@@ -36,7 +33,7 @@ name: real-alertmanager
 duration: {duration}ms
 cluster:
   preset: alertmanager
-  compat: \"{compat}\"
+  release: \"{release}\"
   nodes: {}
   start: joining
   join: {{every: {GOSSIP_INTERVAL}ms}}
@@ -54,8 +51,8 @@ pub fn runs(case: &Case, version: &str, seeds: u64) -> Result<Vec<Found>, String
     let files = files.map(|(name, text)| File { name, text });
     let imported = import(&files, Some(Product::Alertmanager), Pool::Lan)
         .map_err(|problems| problems.to_string())?;
-    let scenario =
-        Scenario::raw("real-alertmanager", &scenario(case, compat(version))).with_config(&imported);
+    let scenario = Scenario::raw("real-alertmanager", &scenario(case, release(version)))
+        .with_config(&imported);
     let plan = scenario.check().map_err(|problems| problems.to_string())?.plan;
     let run = |seed| found(case, &Simulation::run(&plan, seed, NoWatch).0);
     Ok((1..=seeds).into_par_iter().map(run).collect())

@@ -103,6 +103,10 @@ pub struct Apps {
     taken: Vec<Taken>,
     /// Instances in the ring whose process is gone.
     gone: BTreeSet<u64>,
+    /// When the process with each name last stopped.
+    stopped: BTreeMap<String, u64>,
+    /// The instance that the next message removes from the ring.
+    forgotten: Option<String>,
 }
 
 impl Apps {
@@ -150,13 +154,15 @@ impl Apps {
         let fits = |slot: &str, node: &super::Node| {
             to.is_none_or(|to| to == slot) && network.is_none_or(|n| node.networks.contains(&n))
         };
+        let mut spread = Spread::begin(world, line.text("event"), line.slot(), fits);
+        spread.subject = self.forgotten.take().unwrap_or(spread.subject);
         self.messages.push(Message {
             kind: KINDS.iter().position(|kind| kind.0 == line.text("message")).expect("a kind"),
             number: line.number("number"),
             version: line.number("version"),
             network,
             gossiped_until: line.time + line.number("gossiped_ns"),
-            spread: Spread::begin(world, line.text("event"), line.slot(), fits),
+            spread,
             heard: BTreeSet::new(),
             heard_late: BTreeSet::new(),
         });
@@ -214,11 +220,13 @@ impl MetricFamily for Apps {
                 counters.chain(&MESSAGES).for_each(|metric| recount.count(metric, 0));
             }
             ("process", "stopped") => {
+                self.stopped.insert(line.text("node").to_owned(), line.time);
                 let slot = line.slot();
                 self.messages.retain(|m| m.network.is_none() || m.spread.origin != slot);
                 self.messages.iter_mut().for_each(|message| message.spread.exclude(slot));
                 self.update_spreads(world, recount);
             }
+            ("other", "forgets") => self.forgotten = Some(line.text("about").to_owned()),
             ("other", "spreads") => {
                 self.begin(world, line);
                 self.update_spreads(world, recount);
@@ -270,6 +278,9 @@ impl MetricFamily for Apps {
             ("other", "instance of a gone process") => {
                 let is_new = self.gone.insert(line.number("number"));
                 recount.count("ring.gone", u64::from(is_new));
+                let about = line.text("about");
+                let since = self.stopped.get(about).copied().unwrap_or(0);
+                recount.incidents.add_observer("ring.gone", about, line.slot(), since);
             }
             _ => {}
         }

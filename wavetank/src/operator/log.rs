@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use wavetank_protocol::{
     Config, Time,
+    app::ring::WALL_START,
     belief::{AddressId, AttributesId, MemberId},
     config::RejectReason,
     message::Packet,
@@ -16,7 +17,6 @@ use wavetank_protocol::{
         payloads::{InternalQuery, MessageBodyId, PayloadTable, QueryParamId},
     },
     swim::{self, Source},
-    time::SECOND,
 };
 use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{
@@ -78,33 +78,11 @@ impl fmt::Display for Line {
         write!(
             f,
             "{} [{}] {}",
-            date(self.time.since_start() / SECOND),
+            crate::trace::date(WALL_START + self.time.since_start()),
             self.level.name(),
             self.text
         )
     }
-}
-
-/// Formats seconds since 2000-01-01 as a log timestamp.
-fn date(seconds: u64) -> String {
-    const LENGTHS: [u64; 12] = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
-    let (mut day, second_of_day) = (seconds / 86_400, seconds % 86_400);
-    let mut year = 2000;
-    // The year 2100 has no leap day, but no run is so long.
-    let leap_days = |year: u64| u64::from(year.is_multiple_of(4));
-    while day >= 365 + leap_days(year) {
-        day -= 365 + leap_days(year);
-        year += 1;
-    }
-    let mut month = 0;
-    let length = |month: usize| LENGTHS[month] + if month == 1 { leap_days(year) } else { 0 };
-    while day >= length(month) {
-        day -= length(month);
-        month += 1;
-    }
-    let (hour, minute, second) =
-        (second_of_day / 3600, second_of_day / 60 % 60, second_of_day % 60);
-    format!("{year}/{:02}/{:02} {hour:02}:{minute:02}:{second:02}", month + 1, day + 1)
 }
 
 /// A watcher that generates the log of one slot.
@@ -540,25 +518,6 @@ impl Watch for Log<'_> {
                     );
                 }
             }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn dates_begin_in_2000() {
-        const DAY: u64 = 86_400;
-        for (seconds, text) in [
-            (0, "2000/01/01 00:00:00"),
-            (3661, "2000/01/01 01:01:01"),
-            (59 * DAY, "2000/02/29 00:00:00"),
-            (366 * DAY - 1, "2000/12/31 23:59:59"),
-            (366 * DAY + 59 * DAY, "2001/03/01 00:00:00"),
-        ] {
-            assert_eq!(date(seconds), text);
         }
     }
 }

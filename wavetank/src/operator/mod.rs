@@ -31,6 +31,8 @@ pub struct OperatorView {
     pub members: Vec<String>,
     /// The output of `serf info`; empty without Serf.
     pub info: Vec<String>,
+    /// The ring status page; empty without a dskit ring.
+    pub ring: Vec<String>,
     /// Whether the node runs the `serf` agent rather than an application that embeds the library.
     pub is_agent: bool,
 }
@@ -57,8 +59,9 @@ impl OperatorView {
         };
         let is_agent = scenario.preset.is_serf_agent();
         let info = tables::info(&sim, slot, is_agent);
+        let ring = tables::ring(&sim, slot);
         let (_, log) = sim.finish();
-        Self { log: log.lines, is_running, members, info, is_agent }
+        Self { log: log.lines, is_running, members, info, ring, is_agent }
     }
 }
 
@@ -77,6 +80,9 @@ impl fmt::Display for OperatorView {
         writeln!(f, "$ {program}members")?;
         for line in &self.members {
             writeln!(f, "{line}")?;
+        }
+        if !self.ring.is_empty() {
+            writeln!(f, "\n$ curl /ring\n{}", self.ring.join("\n"))?;
         }
         if !self.info.is_empty() {
             writeln!(f, "\n$ {program}info")?;

@@ -1,7 +1,11 @@
 //! The tables that the commands of an agent print (serf 13.1).
 
-use crate::trace::status_name;
+use crate::trace::{date, status_name};
 use wavetank_protocol::{
+    app::{
+        Entry,
+        ring::{InstanceState, write_time},
+    },
     belief::{AttributesId, Interner, MemberId},
     serf::{self, event::QueueName, payloads::PayloadTable},
 };
@@ -31,6 +35,31 @@ pub(super) fn members<W: Watch>(sim: &Simulation<'_, W>, slot: Slot, port: u16) 
         Some(row(interner, port, member, belief.attributes, status, |_| String::new()))
     });
     table(rows.collect())
+}
+
+/// Returns the lines of dskit's ring status page, or none if the node has no ring. As on that page,
+/// an instance's health depends on the node's own clock (`ring/http.go`).
+pub(super) fn ring<W: Watch>(sim: &Simulation<'_, W>, slot: Slot) -> Vec<String> {
+    let (instances, now) = (sim.ring(slot), sim.wall_clock(slot));
+    let Some(config) = sim.config(slot).app.filter(|_| !instances.is_empty()) else {
+        return Vec::new();
+    };
+    let row = |(member, entry): (MemberId, Entry)| {
+        let heartbeat = write_time(entry.version);
+        let state = if heartbeat + config.heartbeat_timeout < now {
+            "UNHEALTHY"
+        } else if entry.value == InstanceState::Leaving as u32 {
+            "LEAVING"
+        } else {
+            "ACTIVE"
+        };
+        let note = if heartbeat > now { " (in the future)" } else { "" };
+        [sim.interner().name(member).to_owned(), state.to_owned(), date(heartbeat) + note]
+    };
+    let mut rows: Vec<_> = instances.into_iter().map(row).collect();
+    rows.sort_unstable();
+    rows.insert(0, ["Instance ID", "State", "Last Heartbeat"].map(str::to_owned));
+    columns(rows)
 }
 
 /// Returns a member's name, address, status and tags.
@@ -66,11 +95,16 @@ fn tags(payloads: &PayloadTable, meta: u32) -> String {
     tags.join(",")
 }
 
-/// Formats rows as a table sorted by name, with columns two spaces apart.
+/// Formats rows as a table sorted by name.
 fn table(mut rows: Vec<[String; 4]>) -> Vec<String> {
     rows.sort_unstable();
+    columns(rows)
+}
+
+/// Formats rows with columns two spaces apart.
+fn columns<const N: usize>(rows: Vec<[String; N]>) -> Vec<String> {
     let rows = rows.into_iter().map(|row| row.map(Cell::from).to_vec());
-    let text = Table::new(&[""; 4], rows).plain_text(usize::MAX);
+    let text = Table::new(&[""; N], rows).plain_text(usize::MAX);
     // A `Table` is indented by two spaces.
     text.lines().map(|line| line[2..].to_owned()).collect()
 }

@@ -189,7 +189,7 @@ impl Messages {
                 }
                 _ => {}
             },
-            AppStep::Queue(_) => {}
+            AppStep::Queue(_) | AppStep::Forgets { .. } => {}
         }
     }
 

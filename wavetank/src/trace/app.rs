@@ -8,7 +8,7 @@ use wavetank_protocol::{
 };
 use wavetank_sim_core::watch::AppStep;
 
-use super::TraceWriter;
+use super::{TraceWriter, date};
 
 /// Returns an application's name in the trace.
 pub(super) const fn app_name(kind: Kind) -> &'static str {
@@ -49,13 +49,18 @@ impl<O: Write> TraceWriter<'_, O> {
                     None => self,
                 }
             }
+            AppStep::Forgets { member, heartbeat, tombstone } => self
+                .what("forgets")
+                .member("about", interner, member)
+                .put("heartbeat", date(heartbeat))
+                .put("tombstone", date(tombstone)),
             AppStep::Queue(depth) => self.put("depth", depth),
-            AppStep::Event(event) => self.app_event(event),
+            AppStep::Event(event) => self.app_event(interner, event),
         }
     }
 
     /// Writes the keys of an application's event.
-    fn app_event(&mut self, event: &Event) -> &mut Self {
+    fn app_event(&mut self, interner: &Interner, event: &Event) -> &mut Self {
         match *event {
             Event::Learned { entry, via } => {
                 let via = if via == ReceivedVia::PushPull { "push/pull" } else { "packet" };
@@ -81,9 +86,11 @@ impl<O: Write> TraceWriter<'_, O> {
                 .what("instance held unhealthy")
                 .put("number", instance)
                 .put("after_ns", duration),
-            Event::StaleInstance { instance } => {
-                self.what("instance of a gone process").put("number", instance)
-            }
+            Event::StaleInstance { instance, member, heartbeat } => self
+                .what("instance of a gone process")
+                .put("number", instance)
+                .member("about", interner, member)
+                .put("heartbeat", date(heartbeat)),
             Event::PacketDropped => self.what("packet dropped"),
             Event::DnsChanged { endpoint, in_dns } => {
                 self.what("endpoint").put("number", endpoint).put("given", in_dns)

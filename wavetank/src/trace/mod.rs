@@ -4,6 +4,7 @@
 //! `docs/metrics.md` can be recomputed from a trace, which `tests/src/recount` verifies.
 
 mod app;
+mod date;
 mod network;
 mod serf;
 mod writer;
@@ -13,6 +14,7 @@ use std::cell::Cell;
 use wavetank_protocol::Nanos;
 use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, plan::Plan};
 
+pub(crate) use date::date;
 pub use writer::TraceWriter;
 pub(crate) use writer::status_name;
 

@@ -224,10 +224,11 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// `repeat_interval` (`notify/dedup_stage.go`). An entry's value is 1 for firing alerts and 0
     /// for resolved alerts.
     fn needs_notification(&self, key: u32, flush: Flush) -> bool {
+        let checked_at = if self.config.before_0_32 { self.env.now } else { flush.began };
         match self.app.entry(key) {
             None | Some(Entry { value: 0, .. }) => flush.firing,
             Some(_) if !flush.firing => true,
-            Some(entry) => Time(entry.version) + self.config.repeat_interval < flush.began,
+            Some(entry) => Time(entry.version) + self.config.repeat_interval < checked_at,
         }
     }
 

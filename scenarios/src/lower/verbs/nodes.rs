@@ -90,7 +90,7 @@ pub(super) static VERBS: &[Verb] = &[
             VIA,
             keys! {
                 "name_of" otherwise "unchanged": ValueType::Text(""), "Starts with this node's name, which causes a name conflict if that node is running.";
-                "address_of" otherwise "unchanged": ValueType::Text(""), "Starts at this dead node's address, as a new pod might, and receives traffic meant for it.";
+                "address_of" otherwise "unchanged": ValueType::Text(""), "Starts at the address that this node had when it last stopped, as a new pod might, and receives traffic meant for it. The join is refused if a running node has that address.";
             },
         ],
         read: |v| {

@@ -1,7 +1,7 @@
 //! Metrics for non-Serf applications: message dissemination, queue depths, and late, duplicate or
 //! missed Alertmanager notifications.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use wavetank_protocol::{
     Nanos, Time,
@@ -15,14 +15,14 @@ use crate::{
     cluster::delegate::MetricsCollector,
     expectation::{Excuse, State, Tally},
     observe::{
-        ClusterRef, Occurrence,
+        ClusterRef, MAX_LISTED_NAMES, Occurrence,
         levels::{SlotLevels, gauge},
         measures::{Measures, RunEnd},
         reachability::Reachability,
         recipients::Ending,
         spread::{SpreadKey, SpreadKind, Spreads},
     },
-    outcome::{Counter, Outcome, Sample},
+    outcome::{Counter, Incident, Outcome, Sample},
     plan::{EntryIndex, Group, Plan},
 };
 
@@ -122,8 +122,10 @@ pub struct AppMeasures {
     /// Length of the application's broadcast queue, by slot.
     queues: SlotLevels,
     /// Instances whose process is gone but that are still in some node's ring at the end of the
-    /// run.
-    stale_instances: BTreeSet<u32>,
+    /// run, each with those nodes in slot order.
+    stale_instances: BTreeMap<MemberId, Vec<Slot>>,
+    /// When each member's last process stopped.
+    stopped_at: BTreeMap<MemberId, Time>,
     /// Expected notifications, by alert group and state (`true` for firing, `false` for resolved).
     notifications: BTreeMap<(u32, bool), ExpectedNotification>,
     samples: Vec<Sample>,
@@ -182,7 +184,8 @@ impl AppMeasures {
             numbered: 0,
             queues: SlotLevels::new(has_app.len(), plan.duration),
             has_app,
-            stale_instances: BTreeSet::new(),
+            stale_instances: BTreeMap::new(),
+            stopped_at: BTreeMap::new(),
             notifications: BTreeMap::new(),
             samples: Vec::new(),
             delivered: Vec::new(),
@@ -191,6 +194,26 @@ impl AppMeasures {
 
     fn has_app(&self, slot: Slot) -> bool {
         self.has_app.get(slot.index()).copied().unwrap_or(false)
+    }
+
+    /// Adds an incident for each stale instance. It starts when the instance's process stopped.
+    fn list_stale_instances(&self, end: &RunEnd<'_>, outcome: &mut Outcome) {
+        let incident = |(member, slots): (&MemberId, &Vec<Slot>)| {
+            let from = self.stopped_at.get(member).copied().unwrap_or(Time::ZERO);
+            let name = |&slot: &Slot| end.levels.processes.name_at(slot, from, end.cluster);
+            Incident {
+                metric: "ring.gone".to_owned(),
+                subject: end.cluster.member_name(*member),
+                from: from.since_start(),
+                held: (end.cluster.now - from).saturating_mul(slots.len() as u64),
+                count: slots.len() as u64,
+                observers: slots.iter().take(MAX_LISTED_NAMES).map(name).collect(),
+                ..Incident::default()
+            }
+        };
+        let mut incidents: Vec<_> = self.stale_instances.iter().map(incident).collect();
+        incidents.sort_by_key(|incident| incident.from);
+        outcome.troubles.append(&mut incidents);
     }
 
     /// Counts and measures the accepted notifications in the order they were sent. Receivers may
@@ -281,7 +304,8 @@ impl Measures for AppMeasures {
         self.queues.sum()
     }
 
-    fn stopped(&mut self, slot: Slot, _: MemberId, now: Time) {
+    fn stopped(&mut self, slot: Slot, member: MemberId, now: Time) {
+        self.stopped_at.insert(member, now);
         self.queues.set(slot, 0, now);
         for endpoint in self.endpoints.stopped(slot, now) {
             self.container_gone(endpoint, Ending::Superseded, now);
@@ -304,6 +328,7 @@ impl Measures for AppMeasures {
 
     fn finish(&mut self, end: &RunEnd<'_>, outcome: &mut Outcome) {
         let totals = self.spreads.finish(end, outcome);
+        self.list_stale_instances(end, outcome);
         self.count_notifications();
         let notifications = self.tally_notifications(end.cluster.now);
         outcome.add_expectations("notifications", notifications);
@@ -362,7 +387,9 @@ impl MetricsCollector {
             Event::Pruned(dropped) => counts.messages_pruned += u64::from(dropped),
             Event::Replaced => self.counts.queue_replaced += 1,
             Event::Unhealthy { .. } => counts.ring_unhealthy += 1,
-            Event::StaleInstance { instance } => _ = app.stale_instances.insert(instance),
+            Event::StaleInstance { member, .. } => {
+                app.stale_instances.entry(member).or_default().push(slot)
+            }
             Event::PacketDropped => counts.ring_dropped += 1,
             Event::Notified { group, firing, sent, repeat_interval } => {
                 let peer = cluster.interner.name(cluster.hosts[slot.index()].member()).to_owned();
@@ -433,11 +460,11 @@ impl MetricsCollector {
 
     /// Starts measuring the dissemination of an entry that the timeline sends from a slot. The
     /// recipient is the slot `to`, or every node that runs the application if `to` is
-    /// `None`.
+    /// `None`. Results name the `subject`: the sender, or the ring instance that it removes.
     pub fn begin_entry(
         &mut self,
         occurrence: Occurrence,
-        slot: Slot,
+        (slot, subject): (Slot, MemberId),
         to: Option<Slot>,
         kind: EntryKind,
         entry: Entry,
@@ -451,7 +478,8 @@ impl MetricsCollector {
         let has_versions = matches!(kind, EntryKind::Instance | EntryKind::Broadcast);
         let number = self.delegates.app.as_ref().map_or(0, |app| app.numbered);
         let key = EntryKey(kind, if has_versions { number } else { entry.key });
-        let spread = self.new_spread(occurrence, slot, key, recipients, cluster);
+        let mut spread = self.new_spread(occurrence, slot, key, recipients, cluster);
+        spread.subject = cluster.member_name(subject);
         if let Some(app) = &mut self.delegates.app {
             app.numbered += u32::from(has_versions);
             let versions = app.watched.entry(entry.key).or_default();

@@ -121,6 +121,20 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
+    /// Returns the instances in the dskit ring of the node on a slot, excluding tombstones.
+    pub fn ring(&self, slot: Slot) -> Vec<(MemberId, Entry)> {
+        let listed = |(member, key)| {
+            let held = self.app(slot)?.entry(key)?;
+            (held.value != InstanceState::Left as u32).then_some((member, held))
+        };
+        self.world.delegates.app.instances().filter_map(listed).collect()
+    }
+
+    /// Returns the current time on a slot's wall clock (see [`ring::WALL_START`]).
+    pub fn wall_clock(&self, slot: Slot) -> Time {
+        self.kernel.wall_time(slot, super::local_time(&self.kernel, slot))
+    }
+
     /// Calls the node on a slot and its application, then handles the events that they emitted.
     pub(super) fn with_app(
         &mut self,
@@ -253,16 +267,20 @@ impl<W: Watch> Simulation<'_, W> {
     /// process is running.
     pub(super) fn report_wrong_instances(&mut self) {
         let shared = &self.world.delegates.app;
-        let instances: BTreeMap<u32, Option<Slot>> =
-            shared.instances().map(|(member, key)| (key, self.running_slot(member))).collect();
+        let instances: BTreeMap<u32, MemberId> =
+            shared.instances().map(|(member, key)| (key, member)).collect();
         if instances.is_empty() {
             return;
         }
         for slot in Slot::all(self.delegates.len()) {
             let Delegate::App(app) = self.delegate(slot) else { continue };
-            let wrong = app.instances().filter_map(|instance| match *instances.get(&instance)? {
-                None => Some(Event::StaleInstance { instance }),
-                Some(other) => self.unhealthy_instance(slot, other, app.entry(instance)?),
+            let wrong = app.instances().filter_map(|instance| {
+                let (member, held) = (*instances.get(&instance)?, app.entry(instance)?);
+                let heartbeat = ring::write_time(held.version);
+                match self.running_slot(member) {
+                    None => Some(Event::StaleInstance { instance, member, heartbeat }),
+                    Some(other) => self.unhealthy_instance(slot, other, held),
+                }
             });
             let wrong: Vec<_> = wrong.collect();
             self.kernel.delegates.app.extend(wrong);
@@ -398,7 +416,7 @@ fn digest_words(event: &Event) -> Option<(u64, u64)> {
         Event::NetworkMembership { network, left } => {
             Some((7 << 56 | u64::from(network), u64::from(left)))
         }
-        Event::StaleInstance { instance } => Some((8 << 56 | u64::from(instance), 0)),
+        Event::StaleInstance { instance, .. } => Some((8 << 56 | u64::from(instance), 0)),
         Event::PacketDropped
         | Event::MessageDropped
         | Event::SendFailed

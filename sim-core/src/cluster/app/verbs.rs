@@ -110,7 +110,19 @@ impl<W: Watch> Simulation<'_, W> {
                     let wall_time = self.kernel.wall_time(admin_slot, now);
                     self.world.delegates.app.watch(key);
                     let entry = ring::instance(key, 0, InstanceState::Left, wall_time);
-                    self.begin_entry(occurrence, admin_slot, None, EntryKind::Instance, entry);
+                    let member = self.kernel.hosts[slot.index()].member();
+                    if let Some(held) = self.app(admin_slot).and_then(|app| app.entry(key)) {
+                        let [heartbeat, tombstone] =
+                            [held.version, entry.version].map(ring::write_time);
+                        let step = AppStep::Forgets { member, heartbeat, tombstone };
+                        self.watch.app(event_context!(self, admin_slot), step);
+                    }
+                    let kind = EntryKind::Instance;
+                    self.report_spread(occurrence, admin_slot, None, kind, entry, None);
+                    let (source, cluster) = ((admin_slot, member), cluster_ref!(self));
+                    self.kernel
+                        .metrics
+                        .begin_entry(occurrence, source, None, kind, entry, &cluster);
                     self.with_app(admin_slot, |node| node.forget_instance(key));
                 }
             }
@@ -235,7 +247,8 @@ impl<W: Watch> Simulation<'_, W> {
     ) {
         self.report_spread(occurrence, slot, to, kind, entry, None);
         let cluster = cluster_ref!(self);
-        self.kernel.metrics.begin_entry(occurrence, slot, to, kind, entry, &cluster);
+        let source = (slot, self.kernel.hosts[slot.index()].member());
+        self.kernel.metrics.begin_entry(occurrence, source, to, kind, entry, &cluster);
     }
 
     /// Notifies the watcher that a slot has started sending an entry to one slot, to the members of

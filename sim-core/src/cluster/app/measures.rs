@@ -388,7 +388,7 @@ impl MetricsCollector {
             Event::Replaced => self.counts.queue_replaced += 1,
             Event::Unhealthy { .. } => counts.ring_unhealthy += 1,
             Event::StaleInstance { member, .. } => {
-                app.stale_instances.entry(member).or_default().push(slot)
+                app.stale_instances.entry(member).or_default().push(slot);
             }
             Event::PacketDropped => counts.ring_dropped += 1,
             Event::Notified { group, firing, sent, repeat_interval } => {

@@ -11,7 +11,8 @@ use wavetank_sim_core::{
 
 use crate::{
     report::{
-        MEDIAN, MetricView, Number, Report, Run, SeedVerdict, ThresholdVerdict, depends_on_maximum,
+        MEDIAN, MetricView, NO_DATA, Number, Report, Run, SeedVerdict, ThresholdVerdict,
+        depends_on_maximum,
     },
     stats::{
         Interval, TAIL,
@@ -92,7 +93,7 @@ pub(crate) fn measure(view: &MetricView<'_>, aggregate: Aggregate) -> Option<Num
         (MetricKind::Trend, Aggregate::Mean) => whole(samples.mean()),
         (MetricKind::Trend, Aggregate::Median) => whole(samples.percentile(MEDIAN)),
         (MetricKind::Trend, Aggregate::Percentile(p)) => whole(samples.percentile(p)),
-        (MetricKind::Counter, _) if view.run_count() == 0 => None,
+        (MetricKind::Counter, _) if view.why_no_data().is_some() => None,
         (MetricKind::Counter, Aggregate::Count) => Some(Number::Whole(view.count())),
         (MetricKind::Counter, Aggregate::Rate) => Some(Number::Fractional(view.rate())),
         (MetricKind::Counter, Aggregate::Share) => view.share().map(Number::Fractional),
@@ -107,12 +108,7 @@ pub(crate) fn measure(view: &MetricView<'_>, aggregate: Aggregate) -> Option<Num
 }
 
 fn no_data_note(view: &MetricView<'_>) -> String {
-    match view.metric().kind {
-        MetricKind::Trend => "no samples: no timeline event produced this metric".into(),
-        MetricKind::Counter | MetricKind::Gauge => {
-            "this metric was not measured in these runs".into()
-        }
-    }
+    view.why_no_data().map_or_else(|| NO_DATA.to_owned(), |why| format!("{NO_DATA}: {why}"))
 }
 
 /// Returns caveats about the measured value.
@@ -341,7 +337,10 @@ fn seeds_for(factor: Option<f64>, view: &MetricView<'_>) -> Stability {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim_core::outcome::{Counter, Gauge, Outcome, Sample};
+    use wavetank_sim_core::{
+        expectation::Tally,
+        outcome::{Counter, Gauge, Outcome, Sample},
+    };
 
     use super::*;
     use crate::report::ScenarioInfo;
@@ -482,7 +481,8 @@ mod tests {
         let runs = |seed| {
             let counts = [("notifications", 4), ("notifications.duplicates", 0)];
             let counters = counts.map(|(metric, count)| Counter { metric, count }).to_vec();
-            Outcome { counters, ..outcome(seed) }
+            let sent = Tally { expected: 4, met: 4, ..Tally::default() };
+            Outcome { counters, expectations: [("notifications", sent)].into(), ..outcome(seed) }
         };
         // None of 20 came twice, so of all at most 16.8 % do. For 0.1 % it takes 3688 of them, in
         // 922 runs.

@@ -6,7 +6,8 @@ use crate::report::{Figure, MEDIAN};
 
 /// The topic, metric name, display name and default aggregations of each metric, most important
 /// first. A summary sentence mentions each topic once. Unlisted metrics are shown by their name.
-const VOCABULARY: [(&str, &str, &str, &str); 67] = [
+const VOCABULARY: [(&str, &str, &str, &str); 72] = [
+    ("merged clusters", "foreign_members", "foreign members", "count"),
     ("false positives", "false_positives.episodes", "false positives", "rate"),
     ("false positives", "false_positives.records", "false-positive records", "rate"),
     (
@@ -27,6 +28,7 @@ const VOCABULARY: [(&str, &str, &str, &str); 67] = [
         "false positives between healthy nodes",
         "",
     ),
+    ("partition deaths", "partition_deaths", "partition deaths", "rate"),
     ("failure detection", "detection.all", "failure detection", "med p(99)"),
     ("failure detection", "detection.first", "first detection", "med"),
     ("failure detection", "detection.suspect", "first suspicion", ""),
@@ -63,6 +65,7 @@ const VOCABULARY: [(&str, &str, &str, &str); 67] = [
     ("missed DNS updates", "endpoints.missed", "missed DNS updates", "rate"),
     ("DNS updates", "endpoints.t100", "DNS update to all nodes", "med"),
     ("DNS updates", "endpoints.t50", "DNS update to 50%", ""),
+    ("DNS updates", "endpoints.sync.time", "DNS sync time after joining", "med"),
     ("missed events", "event.missed", "missed events", "rate"),
     ("event delivery", "event.t100", "event delivery to all nodes", "med"),
     ("event delivery", "event.t999", "event delivery to 99.9%", ""),
@@ -85,6 +88,8 @@ const VOCABULARY: [(&str, &str, &str, &str); 67] = [
     ("suspicions", "suspicions", "suspicions", "rate"),
     ("flapping", "member.flap", "member flaps", "rate"),
     ("dropped messages", "queue.dropped", "dropped messages", "rate"),
+    ("dropped messages", "messages.dropped", "dropped application messages", "rate"),
+    ("dropped messages", "messages.pruned", "pruned broadcasts", "rate"),
     ("refutation", "refutation.time", "refutation time", "med"),
     ("health score", "health.score", "health score", "avg"),
     ("queue depth", "queue.depth", "queue depth", ""),

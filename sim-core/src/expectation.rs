@@ -102,19 +102,25 @@ pub struct Family {
     pub noun: &'static str,
     /// The timeline actions that create its expectations, for "no data" messages.
     pub source: &'static str,
+    /// The common prefix of the trends that time its expectations.
+    pub times: &'static str,
     /// The counter that includes its missed expectations.
     pub missed: &'static str,
     /// The counters that have no data unless some expectation was decided.
     pub metrics: &'static [&'static str],
 }
 
-/// Declares a list of families from rows of name, noun, source, and counters.
+/// Declares a list of families from rows of name, noun, source, trend prefix and counters.
 macro_rules! families {
-    ($($name:literal $noun:literal $source:literal $missed:literal [$($metric:literal)*])*) => {
+    ($(
+        $name:literal $noun:literal $source:literal $times:literal
+        $missed:literal [$($metric:literal)*]
+    )*) => {
         &[$($crate::expectation::Family {
             name: $name,
             noun: $noun,
             source: $source,
+            times: $times,
             missed: $missed,
             metrics: &[$missed, $($metric),*],
         },)*]

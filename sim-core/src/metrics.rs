@@ -39,11 +39,62 @@ pub static METRICS: LazyLock<Vec<Metric>> = LazyLock::new(|| {
 /// All families of expectations, in report order.
 pub static FAMILIES: LazyLock<Vec<Family>> = LazyLock::new(|| {
     let memberlist: &[Family] = families! {
-        "detections" "crash detections" "`crash`" "missed" []
-        "updates" "update deliveries" "`update`, `join`, `restart` or `leave`" "missed" []
+        "detections" "crash detections" "`crash`" "detection." "missed" []
+        "updates" "update deliveries" "`update`, `join`, `restart` or `leave`"
+            "dissemination." "missed" []
     };
     [memberlist, serf::FAMILIES, app::FAMILIES].concat()
 });
+
+/// A situation without which some counters cannot increase, so that their zeros are not data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Precondition {
+    /// The name in [`crate::outcome::Outcome::preconditions`].
+    pub name: &'static str,
+    /// The "no data" message for runs in which the situation never occurred.
+    pub unmet: &'static str,
+    /// The counters that require it.
+    pub metrics: &'static [&'static str],
+}
+
+/// The preconditions of counters that are not based on expectations.
+pub const PRECONDITIONS: &[Precondition] = &[
+    Precondition {
+        name: "leave",
+        unmet: "no node left the cluster; add a `leave`",
+        metrics: &["left_as_failed"],
+    },
+    Precondition {
+        name: "leave intent",
+        unmet: "no node left the cluster; add a `leave` or `force-leave`",
+        metrics: &["stuck_leaving"],
+    },
+    Precondition {
+        name: "stop",
+        unmet: "no node stopped; add a `crash`, `leave` or `restart`",
+        metrics: &["ring.gone"],
+    },
+    Precondition {
+        name: "separate clusters",
+        unmet: "there is only one cluster; give the groups different `service` labels",
+        metrics: &["foreign_members"],
+    },
+    Precondition {
+        name: "key operation",
+        unmet: "no key operation ran; add a `rotate-key`",
+        metrics: &["keys.failed"],
+    },
+    Precondition {
+        name: "silenced alert",
+        unmet: "no silenced alert was due; add an `alert` with `silenced: true` or run longer",
+        metrics: &["notifications.silenced"],
+    },
+    Precondition {
+        name: "container",
+        unmet: "no container ran; add a `start-container`",
+        metrics: &["endpoints.stale"],
+    },
+];
 
 const DETECTION: &[Metric] = metrics! {
     Trend "detection.suspect" Nanoseconds "time from a crash until the first node suspects it"

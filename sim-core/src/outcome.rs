@@ -3,7 +3,7 @@
 //! An outcome does not depend on wall-clock time, the host, file paths or threading. Reports are
 //! generated from outcomes alone.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_protocol::Nanos;
 
@@ -283,6 +283,8 @@ pub struct Outcome {
     /// The final states of the expectations, by [`crate::expectation::Family::name`]. Families without
     /// expectations are omitted.
     pub expectations: BTreeMap<&'static str, Tally>,
+    /// The names of the [`crate::metrics::PRECONDITIONS`] that occurred.
+    pub preconditions: BTreeSet<&'static str>,
     /// All applicable counters in catalog order, including those that are 0.
     pub counters: Vec<Counter>,
     /// Gauges in catalog order.
@@ -299,6 +301,11 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    /// Records a precondition if it `occurred`.
+    pub fn add_precondition(&mut self, name: &'static str, occurred: bool) {
+        self.preconditions.extend(occurred.then_some(name));
+    }
+
     /// Adds the final states of a family's expectations.
     pub fn add_expectations(&mut self, family: &'static str, tally: Tally) {
         if tally.expected > 0 {

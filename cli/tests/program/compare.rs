@@ -175,7 +175,7 @@ fn impossible_comparisons_are_explained() {
         ),
         ("compare small.yaml small.yaml --fail-if-worse bandwidth.node>x", "such as `2%`"),
         ("compare small.yaml small.yaml --margin two", "such as `2%`"),
-        ("compare small.yaml small.yaml --metric heal:med --seeds 1", "not measured in A or B"),
+        ("compare small.yaml small.yaml --metric heal:med --seeds 1", "no data in A or B"),
         ("compare - -", "only one of A and B"),
         ("compare small.yaml small.yaml --png", "--out"),
     ] {

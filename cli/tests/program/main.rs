@@ -15,6 +15,7 @@ mod sweep;
 mod trace;
 #[cfg(unix)]
 mod tune;
+mod verdicts;
 
 use std::{
     ffi::OsStr,

@@ -4,19 +4,29 @@
 use wavetank_sim_core::outcome::Unit;
 
 use super::{
-    Answer, count, number,
+    Answer, count,
     times::{Timing, samples},
 };
 use crate::{report::Report, units::human};
 
 /// Returns the results for all applications. Results that do not apply are empty.
 pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
-    let spread =
-        |subject, metric, noun| Timing::spread(subject, metric, noun).answer_with_half(report);
+    let spread = |subject, metric, noun, failure| {
+        Timing::spread(subject, metric, noun, failure).answer_with_half(report)
+    };
+    let sync = Timing {
+        subject: "Network join",
+        metric: "endpoints.sync.time",
+        noun: "container sync",
+        failure: "incomplete container sync",
+        note: "to learn of an existing container",
+        never: "never arrived",
+    };
     let message = Timing {
         subject: "Direct message",
         metric: "direct.t100",
         noun: "direct message",
+        failure: "undelivered message",
         note: "to reach the recipient",
         never: "never arrived",
     };
@@ -24,6 +34,7 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
         subject: "Notification",
         metric: "notifications.time",
         noun: "notification",
+        failure: "unsent notification",
         note: "from alert to notification",
         never: "never went out",
     };
@@ -35,7 +46,7 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
         let text = format!("{} {what}", percentage(report, metric, whole));
         Answer::new(subject, metric, text).with_problem(part, noun)
     };
-    let late = "needed a push/pull sync to reach all peers";
+    let late = "reached a peer late or never";
     let late = fraction("Late silences", "silences.late", "silences", late, "late silence");
     let duplicates = fraction(
         "Duplicates",
@@ -44,21 +55,17 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
         "of notifications were sent twice",
         "duplicate notification",
     );
-    let dropped = match count(report, "ring.dropped") {
-        0 => Answer::default(),
-        n => Answer::new("Ring packets", "ring.dropped", format!("{} dropped", number(n))),
-    };
     vec![
-        spread("New container", "endpoints.t100", "new container"),
-        spread("Broadcast", "broadcast.t100", "broadcast"),
+        spread("New container", "endpoints.t100", "new container", "incomplete DNS update"),
+        sync.answer(report),
+        spread("Broadcast", "broadcast.t100", "broadcast", "incomplete broadcast"),
         message.answer(report),
-        spread("Silence", "silences.t100", "silence"),
+        spread("Silence", "silences.t100", "silence", "incomplete silence"),
         late,
         notification.answer(report),
         duplicates
             .with_time(&samples(report, "notifications.duplicates.after"), "until the duplicate"),
-        spread("Ring change", "ring.t100", "ring change"),
-        dropped,
+        spread("Ring change", "ring.t100", "ring change", "incomplete ring change"),
     ]
 }
 

@@ -49,7 +49,7 @@ impl Blame {
 pub fn find(report: &Report, verdict: &ThresholdVerdict) -> Blame {
     if verdict.by_seed.is_empty() {
         // Nothing was measured, and the note explains why.
-        let words = verdict.note.trim_start_matches("no samples: ").to_owned();
+        let words = verdict.note.trim_start_matches("no data: ").to_owned();
         return Blame { words, ..Blame::default() };
     }
     let threshold = verdict.threshold();

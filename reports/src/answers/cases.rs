@@ -93,14 +93,14 @@ impl Case<'_> {
     pub fn time(&self) -> String {
         let t = self.incident;
         let begun = format!("at {}", instant(t.from));
-        // A missed update lasts until a newer one replaces it or the run ends.
+        // A missed update lasts until it arrives, its node stops waiting or the run ends.
         let missed = t.metric.ends_with("missed");
         let Some(until) = t.until else {
             return if missed { begun } else { format!("{begun}, unresolved") };
         };
         let whole = until.saturating_sub(t.from);
         if missed {
-            return format!("{begun}, superseded after {}", time(whole));
+            return format!("{begun}, missing for {}", time(whole));
         }
         let each = t.held / t.count.max(1);
         let at_each = if t.count > 1 && each < whole / 2 {

@@ -10,7 +10,7 @@ use crate::{
     document::{Block, Cell, Document, Table, Visibility},
     plots::{PlanFacts, Plot},
     replay::Replay,
-    report::{CounterSummary, OrderedMap, Report, Run, Summary},
+    report::{CounterSummary, Expectations, NO_DATA, OrderedMap, Report, Run, Summary, excuses},
     stats::Interval,
     terminal::bars::{bars, bins},
     units::{from_name, human, plural},
@@ -52,6 +52,7 @@ impl Report {
         document.add(Visibility::NotInText, "Next steps", steps);
         document.add(Visibility::Folded, "", vec![Block::Text(about.description.clone())]);
         metrics(&mut document, self);
+        document.add(Visibility::Folded, "Expectations", vec![Block::Table(expectations(self))]);
         document.add(Visibility::TextOnly, "Distributions", vec![Block::Table(histograms(self))]);
         add_timeline(&mut document, self);
         if let Some(run) = self.runs.first() {
@@ -138,7 +139,7 @@ fn metrics(document: &mut Document, report: &Report) {
     ];
     // For each kind of metric: notes, with the metrics that have them.
     let mut notes: [Vec<(&str, Vec<&str>)>; 3] = Default::default();
-    let (mut zeros, mut bound) = (Vec::new(), None);
+    let (mut zeros, mut unmeasured, mut bound) = (Vec::new(), Vec::new(), None);
     for (name, summary) in &report.metrics {
         let name = name.as_str();
         let whole = |n: u64| Cell::number(n.to_string(), n as f64);
@@ -151,6 +152,10 @@ fn metrics(document: &mut Document, report: &Report) {
                 let rest = [t.p90, t.p99, t.max].map(|v| time(v, [None, None]));
                 let cells = [whole(t.count), time(t.med, floats(t.ci95.med))];
                 (0, cells.into_iter().chain(rest).collect(), &t.notes[..])
+            }
+            Summary::Counter(_) if report.metric(name).why_no_data().is_some() => {
+                unmeasured.push(name);
+                continue;
             }
             // Counters that are zero share a line, except for the two most important.
             Summary::Counter(c)
@@ -187,9 +192,23 @@ fn metrics(document: &mut Document, report: &Report) {
             .unwrap_or_default();
         notes[1].push(format!("zero count: {}{most}", zeros.join(", ")));
     }
+    if !unmeasured.is_empty() {
+        notes[1].push(format!("{NO_DATA}: {}", unmeasured.join(", ")));
+    }
     for ((title, table), notes) in ["Times", "Counters", "Gauges"].iter().zip(tables).zip(notes) {
         document.add(Visibility::Folded, title, vec![Block::Table(table), Block::Notes(notes)]);
     }
+}
+
+/// Returns the final states of the expectations, summed over all runs.
+fn expectations(report: &Report) -> Table {
+    let rows = Expectations::of(&report.runs).0.into_iter().map(|(family, t)| {
+        let number = |n: u64| Cell::number(super::number(n), n as f64);
+        let excused = number(t.excused()).help(excuses(&t).unwrap_or_default());
+        let [expected, met, missed, pending] = [t.expected, t.met, t.missed, t.pending].map(number);
+        vec![family.noun.into(), expected, met, missed, excused, pending]
+    });
+    Table::new(&["kind", ">expected", ">met", ">missed", ">excused", ">pending"], rows)
 }
 
 fn counter(c: &CounterSummary) -> Vec<Cell> {

@@ -106,6 +106,7 @@ pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
     let about = |metric: &str| answers.iter().find(|answer| answer.metric == metric);
     let bad = |answer: &&Answer<'_>| answer.tone == Tone::Bad;
     let most_serious = [
+        "foreign_members",
         "heal",
         "false_positives.episodes",
         "notifications.missed",
@@ -168,13 +169,18 @@ fn sentence_parts(
         [String::new(), finding, format!(" {after}.")]
     };
     match (answer.metric, &answer.problem) {
-        ("silences.late", _) => fraction("silences", "need a push/pull sync to reach all peers"),
+        ("silences.late", _) => fraction("silences", "reach a peer late or never"),
         ("notifications.duplicates", _) => fraction("notifications", "are sent twice"),
         ("false_positives.episodes", Some(_)) => [
             "A running node is ".to_owned(),
             format!("declared dead {} in {runs}", basis.words),
             ".".to_owned(),
         ],
+        ("foreign_members", _) => {
+            let merged = basis.runs.iter().filter(|run| run.1 != Some(0.0)).count();
+            let finding = format!("merge in {}", of_runs(merged, &basis.runs));
+            ["Separate clusters ".to_owned(), finding, ".".to_owned()]
+        }
         (_, Some(problem)) => [String::new(), problem.clone(), format!(" in {runs}.")],
         (_, None) => [format!("{}: ", answer.subject), answer.sentences[0].clone(), ".".to_owned()],
     }
@@ -207,7 +213,7 @@ fn time_parts(
         "detection.first" => ("is detected", "goes undetected"),
         "detection.all" => ("is detected by all nodes", "goes undetected by some nodes"),
         "notifications.time" => ("is sent", "is never sent"),
-        "direct.t100" => ("arrives", "never arrives"),
+        "direct.t100" | "endpoints.sync.time" => ("arrives", "never arrives"),
         _ => ("reaches all nodes", "fails to reach all nodes"),
     };
     match (never, basis.words.as_str()) {
@@ -288,7 +294,7 @@ mod tests {
         let report = Report::new(ScenarioInfo::default(), outcomes, &[]);
         let headline = choose(&report, &PlanFacts::default());
         assert_eq!(headline.finding, "10.0% of silences");
-        assert_eq!(headline.after, " need a push/pull sync to reach all peers.");
+        assert_eq!(headline.after, " reach a peer late or never.");
         assert_eq!(headline.uncertainty, "95% CI: 3.8 to 16.2%.");
     }
 

@@ -20,7 +20,7 @@ use serde::Serialize;
 use wavetank_sim_core::outcome::Unit;
 
 use crate::{
-    report::{CounterSummary, GaugeSummary, Report, Summary},
+    report::{CounterSummary, Expectations, GaugeSummary, Report, Summary},
     terminal::Tone,
     units::{brief, from_name, plural},
 };
@@ -32,6 +32,8 @@ pub use times::{Times, only_about};
 pub(crate) const CONVERGENCE_TIME: &str = "Convergence time";
 /// The label of the false-positive rate row, which every summary shows.
 pub(crate) const FALSE_POSITIVE_RATE: &str = "False-positive rate";
+/// The labels of the rows that count excused and pending expectations.
+pub(crate) const UNDECIDED: [&str; 2] = ["Excused", "Pending"];
 
 /// One labeled result of a report.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -41,7 +43,7 @@ pub struct Answer<'a> {
     /// The metric that the result is based on.
     #[serde(skip)]
     pub metric: &'static str,
-    /// Whether the result is good, bad or neutral.
+    /// Whether the result is good, bad or neutral. The verdict lists every bad result.
     pub tone: Tone,
     /// The result, followed by details that the terminal shows only with `--full`. The sentences
     /// have no initial capital and no final period.
@@ -86,7 +88,8 @@ pub struct TroubleCases<'a> {
 
 /// Returns all results of a report in display order.
 pub fn all(report: &Report) -> Vec<Answer<'_>> {
-    let mut answers = Vec::from(times::detection(report));
+    let mut answers = vec![troubles::merge(report)];
+    answers.extend(times::detection(report));
     answers.extend(times::changes(report));
     answers.extend([times::partition(report), times::event(report)]);
     answers.extend(times::query(report));
@@ -99,6 +102,7 @@ pub fn all(report: &Report) -> Vec<Answer<'_>> {
     answers.extend(apps::all(report));
     answers.push(times::convergence(report));
     answers.extend(troubles::all(report));
+    answers.extend(undecided(report));
     answers.push(bandwidth(report));
     answers.retain(|answer| !answer.sentences.is_empty());
     answers
@@ -144,6 +148,16 @@ fn number(n: u64) -> String {
 fn performed(report: &Report, action: &str) -> u64 {
     let events = report.runs.iter().flat_map(|run| &run.happened);
     events.filter(|event| event.verb == action).map(|event| event.count).sum()
+}
+
+/// Reports the expectations that were neither met nor missed, which no counter includes.
+fn undecided(report: &Report) -> [Answer<'_>; 2] {
+    let expectations = Expectations::of(&report.runs);
+    let pending = expectations.pending().map(|list| format!("{list} (not yet due at the end)"));
+    let [excused_label, pending_label] = UNDECIDED;
+    [(excused_label, expectations.excused()), (pending_label, pending)].map(|(subject, text)| {
+        text.map_or_else(Answer::default, |text| Answer::new(subject, "", text))
+    })
 }
 
 /// Reports whether key operations succeeded.

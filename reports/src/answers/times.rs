@@ -6,10 +6,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use wavetank_sim_core::{
-    metrics::METRICS,
-    outcome::{Incident, Unit},
-};
+use wavetank_sim_core::{expectation::Tally, outcome::Unit};
 
 use super::{Answer, CONVERGENCE_TIME, Tone, count, number};
 use crate::{
@@ -49,6 +46,8 @@ pub(super) struct Timing {
     pub metric: &'static str,
     /// The singular name of the thing that is timed.
     pub noun: &'static str,
+    /// The singular name of a missing sample, for the verdict.
+    pub failure: &'static str,
     /// The phrase that follows a time, such as `to reach all nodes`.
     pub note: &'static str,
     /// The phrase that follows the number of missing samples, such as `never healed`.
@@ -57,8 +56,20 @@ pub(super) struct Timing {
 
 impl Timing {
     /// Returns the wording for something that spreads to all nodes.
-    pub const fn spread(subject: &'static str, metric: &'static str, noun: &'static str) -> Self {
-        Self { subject, metric, noun, note: "to reach all nodes", never: "never reached all nodes" }
+    pub const fn spread(
+        subject: &'static str,
+        metric: &'static str,
+        noun: &'static str,
+        failure: &'static str,
+    ) -> Self {
+        Self {
+            subject,
+            metric,
+            noun,
+            failure,
+            note: "to reach all nodes",
+            never: "never reached all nodes",
+        }
     }
 
     /// Returns the result for all samples of the metric. It is empty if there are none.
@@ -73,14 +84,12 @@ impl Timing {
     }
 
     fn answer_for<'a>(self, report: &Report, samples: Samples) -> Answer<'a> {
-        let Self { subject, metric, noun, note, never } = self;
+        let Self { subject, metric, noun, failure, note, never } = self;
         let (count, missing) = (samples.count(), samples.missing());
         if count == 0 {
             return Answer::default();
         }
-        let ended_too_soon = missing > 0
-            && ["detection.first", "detection.all", "heal"].contains(&metric)
-            && came_too_late(report, metric);
+        let ended_too_soon = missing > 0 && came_too_late(report, metric);
         let mut times = Times { samples, note: note.to_owned(), noun, ended_too_soon };
         let [median, p99, max] = times.cells();
         let mut text = format!("median {median} {note}");
@@ -98,8 +107,8 @@ impl Timing {
                 None => times.note.clone(),
             };
         }
-        let tone = if missing > 0 { Tone::Bad } else { Tone::Plain };
-        let mut answer = Answer { tone, times: Some(times), ..Answer::new(subject, metric, text) };
+        let answer = Answer { times: Some(times), ..Answer::new(subject, metric, text) };
+        let mut answer = answer.with_problem(missing, failure);
         if count != report.runs.len() as u64 {
             answer.sentences.push(format!("based on {}", plural(number(count), "sample")));
         }
@@ -119,25 +128,31 @@ impl Answer<'_> {
 
 const TO_REACH_HALF: &str = "to reach half of the nodes";
 
-/// The suffix for crashes and partitions that came too close to the end of the run.
+/// The suffix for events that came too close to the end of the run.
 pub(super) const ENDED_TOO_SOON: &str = " (the run ended too soon)";
 
-const fn change(subject: &'static str, noun: &'static str) -> Timing {
-    Timing::spread(subject, "dissemination.t100", noun)
+const fn change(subject: &'static str, noun: &'static str, failure: &'static str) -> Timing {
+    Timing::spread(subject, "dissemination.t100", noun, failure)
 }
 
 /// The kinds of membership change, each with the actions that cause it.
 const CHANGES: [(&[&str], Timing); 7] = [
     (
         &["update"],
-        Timing { note: "for an update to reach all nodes", ..change("Dissemination", "update") },
+        Timing {
+            note: "for an update to reach all nodes",
+            ..change("Dissemination", "update", "incomplete update")
+        },
     ),
-    (&["set-tags"], change("Tag change", "tag change")),
-    (&["join"], change("Join", "join")),
-    (&["restart", "rolling-restart"], change("Restart", "restart")),
-    (&["leave"], change("Leave", "leave")),
-    (&["scale"], change("Scaling", "join or leave")),
-    (&["set-config"], change("Config change", "restart with new settings")),
+    (&["set-tags"], change("Tag change", "tag change", "incomplete tag change")),
+    (&["join"], change("Join", "join", "incomplete join")),
+    (&["restart", "rolling-restart"], change("Restart", "restart", "incomplete restart")),
+    (&["leave"], change("Leave", "leave", "incomplete leave")),
+    (&["scale"], change("Scaling", "join or leave", "incomplete scaling step")),
+    (
+        &["set-config"],
+        change("Config change", "restart with new settings", "incomplete config change"),
+    ),
 ];
 
 /// Returns the time until the first node marks a crashed node dead, and until all nodes do.
@@ -146,12 +161,14 @@ pub(super) fn detection(report: &Report) -> [Answer<'_>; 2] {
         subject: "Failure detection",
         metric: "detection.first",
         noun: "crash",
+        failure: "undetected crash",
         note: "until one node detects a crash",
         never: "went undetected",
     };
     let all = Timing {
         subject: "Full detection",
         metric: "detection.all",
+        failure: "incomplete detection",
         note: "until all nodes detect a crash",
         never: "never reached all nodes",
         ..first
@@ -160,27 +177,29 @@ pub(super) fn detection(report: &Report) -> [Answer<'_>; 2] {
     [first.answer(report).with_time(&suspect, "until the first suspicion"), all.answer(report)]
 }
 
-/// Returns whether every undetected crash or unhealed partition came so late that a suspicion could
-/// have outlasted the run.
+/// Returns whether the end of the run explains all missing samples: their expectations are pending,
+/// or their partitions ended so late that a suspicion could have outlasted the run.
 fn came_too_late(report: &Report, metric: &str) -> bool {
+    let view = report.metric(metric);
+    if metric != "heal" {
+        let is_only_pending = |t: &Tally| t.pending > 0 && t.missed + t.superseded == 0;
+        return view.expectations().0.iter().any(|(_, tally)| is_only_pending(tally));
+    }
     let Some(longest) = report.scenario.longest_suspicion_ns else { return false };
-    let samples = report.metric(metric).samples().into_iter();
+    let samples = view.samples().into_iter();
     samples.filter(|sample| sample.value.is_none()).all(|LocatedSample { seed, origin, .. }| {
-        let is_open = |case: &Incident| {
-            let is_its_own = case.subject == origin.subject && case.from == origin.time_ns;
-            is_its_own && case.metric == "missed" && case.until.is_none()
-        };
         let run = report.runs.iter().find(|run| run.seed == seed);
-        run.is_some_and(|run| {
-            let is_short = run.simulated_ns < origin.time_ns + longest;
-            is_short && (metric == "heal" || run.troubles.iter().any(is_open))
-        })
+        run.is_some_and(|run| run.simulated_ns < origin.time_ns + longest)
     })
 }
 
 /// Returns the wording for each kind of change. The last item covers all other kinds.
 fn change_timings() -> impl Iterator<Item = Timing> {
-    CHANGES.iter().map(|&(_, timing)| timing).chain([change("Other change", "change")])
+    CHANGES.iter().map(|&(_, timing)| timing).chain([change(
+        "Other change",
+        "change",
+        "incomplete change",
+    )])
 }
 
 /// Returns the action of an occurrence, or an empty string if the report does not list its event.
@@ -269,38 +288,29 @@ pub(super) fn partition(report: &Report) -> Answer<'_> {
         subject: "Partition recovery",
         metric: "heal",
         noun: "partition",
+        failure: "unhealed partition",
         note: "to heal after a partition ends",
         never: "never healed",
     };
     let reconnect = samples(report, "reconnect.time");
     let mut answer = timing.answer(report).with_time(&reconnect, "until the first reconnection");
-    let Some(times) = &mut answer.times else { return answer };
-    // If TCP still works, partitioned nodes remain members and receive updates late.
-    let is_spread = |name: &&str| name.strip_suffix("t100").is_some() || *name == "detection.all";
-    let mut spreads = METRICS.iter().map(|metric| metric.name).filter(is_spread);
-    if times.samples.percentile(MEDIAN) == Some(0)
-        && spreads.any(|name| samples(report, name).count() > 0)
-    {
-        const EXCLUDED: &str = "; other times exclude partitioned nodes";
-        times.note += EXCLUDED;
-        answer.sentences[0] += EXCLUDED;
-    }
-    let unhealed = times.samples.missing();
     // The timeline asks for other partitions, but one caused by `set-config` is a side effect.
     let located = report.metric("heal").samples();
     let by_settings =
         located.iter().filter(|s| verb_of(report, &s.origin.occurrence) == "set-config").count();
-    if unhealed == 0 && by_settings > 0 {
+    if answer.problem.is_none() && by_settings > 0 {
         let partitions = plural(number(by_settings as u64), "partition");
         answer.problem = Some(format!("{partitions} caused by a config change"));
+        answer.tone = Tone::Bad;
     }
-    answer.with_problem(unhealed, "unhealed partition")
+    answer
 }
 
 /// Returns the delivery time of Serf user events.
 pub(super) fn event(report: &Report) -> Answer<'_> {
     let mut answer =
-        Timing::spread("User event", "event.t100", "user event").answer_with_half(report);
+        Timing::spread("User event", "event.t100", "user event", "incomplete user event")
+            .answer_with_half(report);
     let late = count(report, "event.pushpull");
     if late > 0 {
         answer.subject = "User event";
@@ -325,7 +335,7 @@ pub(super) fn query(report: &Report) -> [Answer<'_>; 3] {
         Answer::new(subject, metric, text).with_problem(too_late + lost, noun)
     };
     [
-        Timing::spread("Query", "query.t100", "query").answer(report),
+        Timing::spread("Query", "query.t100", "query", "incomplete query").answer(report),
         replies(
             "Query acks",
             "late or missing ack",
@@ -339,29 +349,18 @@ pub(super) fn query(report: &Report) -> [Answer<'_>; 3] {
     ]
 }
 
-/// Returns the time from the last change until all views are correct. The result is never empty.
+/// Returns the time that each run's slowest change takes until all views are correct and stay
+/// correct.
 pub(super) fn convergence(report: &Report) -> Answer<'_> {
     let timing = Timing {
         subject: CONVERGENCE_TIME,
         metric: "convergence",
         noun: "run",
-        note: "from last change to correct views",
-        never: "never converged",
+        failure: "unconverged run",
+        note: "for the slowest change to settle",
+        never: "never converged: views are wrong or split at the end",
     };
-    let mut answer = timing.answer(report);
-    // A run has no sample if its views are correct at the end although a partition is still active.
-    let is_partitioned = count(report, "packets.cut") > 0;
-    let Some(times) = &mut answer.times else {
-        let why = if is_partitioned { " (a partition lasted until the end)" } else { "" };
-        return Answer::new(timing.subject, timing.metric, format!("no samples{why}"));
-    };
-    if is_partitioned && times.samples.count() < report.runs.len() as u64 {
-        const EXCLUDED: &str = "; excludes partitioned runs";
-        times.note += EXCLUDED;
-        answer.sentences[0] += EXCLUDED;
-    }
-    let missing = times.samples.missing();
-    answer.with_problem(missing, "unconverged run")
+    timing.answer(report)
 }
 
 /// Returns whether convergence failed, or took longer than the other times suggest.

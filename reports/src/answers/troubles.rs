@@ -23,6 +23,20 @@ struct Problem {
     meaning: &'static str,
 }
 
+const MERGE: Problem = Problem {
+    metric: "foreign_members",
+    subject: "Clusters merged",
+    noun: "foreign member",
+    meaning: "a node joined the member list of a separate cluster",
+};
+
+const PARTITION_DEATHS: Problem = Problem {
+    metric: "partition_deaths",
+    subject: "Partition deaths",
+    noun: "partition death",
+    meaning: "a running node was declared dead in a partition",
+};
+
 const POST_PARTITION: Problem = Problem {
     metric: "stale_deaths.records",
     subject: "Post-partition",
@@ -31,7 +45,7 @@ const POST_PARTITION: Problem = Problem {
 };
 
 /// Problems whose individual cases are not recorded.
-const WITHOUT_CASES: [Problem; 3] = [
+const WITHOUT_CASES: [Problem; 7] = [
     Problem {
         metric: "notifications.missed",
         subject: "Lost alerts",
@@ -50,6 +64,30 @@ const WITHOUT_CASES: [Problem; 3] = [
         noun: "falsely unhealthy instance",
         meaning: "a node saw a running instance as unhealthy",
     },
+    Problem {
+        metric: "ring.dropped",
+        subject: "Dropped packets",
+        noun: "dropped ring packet",
+        meaning: "all of a node's writers were busy",
+    },
+    Problem {
+        metric: "queue.dropped",
+        subject: "Dropped gossip",
+        noun: "dropped gossip message",
+        meaning: "a node's handoff queue was full",
+    },
+    Problem {
+        metric: "messages.dropped",
+        subject: "Dropped messages",
+        noun: "dropped message",
+        meaning: "an application queue was full",
+    },
+    Problem {
+        metric: "queue.pruned",
+        subject: "Pruned messages",
+        noun: "pruned Serf message",
+        meaning: "a Serf queue exceeded its limit",
+    },
 ];
 
 /// Problems whose individual cases are recorded.
@@ -64,49 +102,49 @@ const WITH_CASES: [Problem; 14] = [
         metric: "missed",
         subject: "Missed updates",
         noun: "missed update",
-        meaning: "a live, reachable node never received an update",
+        meaning: "a node did not receive an update in time",
     },
     Problem {
         metric: "event.missed",
         subject: "Missed events",
         noun: "missed event",
-        meaning: "a live, reachable node never received an event",
+        meaning: "a node did not receive an event in time",
     },
     Problem {
         metric: "query.missed",
         subject: "Missed queries",
         noun: "missed query",
-        meaning: "a live, reachable node never received a query",
+        meaning: "a node did not receive a query in time",
     },
     Problem {
         metric: "broadcast.missed",
         subject: "Missed broadcasts",
         noun: "missed broadcast",
-        meaning: "a live, reachable node never received a broadcast",
+        meaning: "a node did not receive a broadcast in time",
     },
     Problem {
         metric: "direct.missed",
         subject: "Lost messages",
         noun: "lost message",
-        meaning: "a live, reachable node missed a direct message",
+        meaning: "a node did not receive a direct message in time",
     },
     Problem {
         metric: "silences.missed",
         subject: "Missed silences",
         noun: "missed silence",
-        meaning: "a live, reachable node never received a silence",
+        meaning: "a node did not receive a silence in time",
     },
     Problem {
         metric: "ring.missed",
         subject: "Missed ring changes",
         noun: "missed ring change",
-        meaning: "a live, reachable node missed a ring change",
+        meaning: "a node did not receive a ring change in time",
     },
     Problem {
         metric: "endpoints.missed",
         subject: "Missed containers",
         noun: "missed container",
-        meaning: "a live, reachable node never learned of a container",
+        meaning: "a node did not learn of a container in time",
     },
     Problem {
         metric: "endpoints.stale",
@@ -158,8 +196,10 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     let mut answers = vec![
         false_positives(report),
         false_positive_rate(report),
+        PARTITION_DEATHS.answer(report),
         POST_PARTITION.answer(report),
         flapping(report),
+        pruned(report),
     ];
     answers.extend(WITHOUT_CASES.map(|problem| Answer { trouble: None, ..problem.answer(report) }));
     answers.extend(WITH_CASES.map(|problem| problem.answer(report)));
@@ -190,8 +230,15 @@ fn with_cases<'a>(answer: Answer<'a>, report: &'a Report, noun: &'static str) ->
     }
     let cases = cases::find(report, answer.metric);
     // These metrics count each case once. The others count each observer.
-    let once =
-        [FALSE_POSITIVES, "left_as_failed", "stuck_leaving", "ring.gone"].contains(&answer.metric);
+    let once = [
+        FALSE_POSITIVES,
+        MERGE.metric,
+        PARTITION_DEATHS.metric,
+        "left_as_failed",
+        "stuck_leaving",
+        "ring.gone",
+    ]
+    .contains(&answer.metric);
     let listed: u64 = cases.iter().map(|c| if once { 1 } else { c.incident.count }).sum();
     // Reports without case lists, such as the points of a sweep, have no unlisted cases either.
     let unlisted: u64 = report.runs.iter().map(|run| run.unlisted.troubles).sum();
@@ -248,21 +295,42 @@ fn flapping(report: &Report) -> Answer<'_> {
     Answer::new("Flapping", "resurrections", text).with_problem(resurrections, "flap")
 }
 
+/// Reports a merge of separate clusters, which causes most other problems of its run.
+pub(super) fn merge(report: &Report) -> Answer<'_> {
+    let answer = MERGE.answer(report);
+    let problem = answer.problem.as_ref().map(|_| "separate clusters merged".to_owned());
+    Answer { problem, ..answer }
+}
+
+/// Reports application broadcasts that were dropped from an overlong queue.
+fn pruned(report: &Report) -> Answer<'_> {
+    let is_single_peer = report.metrics.contains_key("silences")
+        && report.scenario.facts.get("nodes").is_some_and(|nodes| nodes == "1");
+    let problem = Problem {
+        metric: "messages.pruned",
+        subject: "Dropped broadcasts",
+        noun: "dropped broadcast",
+        meaning: if is_single_peer {
+            "the queue exceeded its limit; a single peer should turn clustering off with \
+             --cluster.listen-address=\"\""
+        } else {
+            "the queue exceeded its limit"
+        },
+    };
+    Answer { trouble: None, ..problem.answer(report) }
+}
+
 /// Returns a remark on what the false-positive count covers. A partitioned node is
 /// indistinguishable from a dead one, so marking it dead does not count.
 fn false_positive_scope(report: &Report, false_positives: u64) -> &'static str {
-    // 100% packet loss also partitions the cluster, but is not counted in `packets.cut`.
-    let was_cut = count(report, "packets.cut") > 0 || samples(report, "heal").count() > 0;
-    // A partition caused by settings, or by 100% loss that lasts until the end, shows up only as
-    // missing convergence or as resurrections.
-    let may_have_been_cut =
-        samples(report, "convergence").missing() > 0 || count(report, "resurrections") > 0;
-    match count(report, "stale_deaths.records") {
-        _ if was_cut => " (excludes partitioned nodes)",
-        _ if false_positives > 0 => " (a running node was declared dead)",
-        1.. => " (excludes post-partition cases)",
-        0 if may_have_been_cut => " (reachable nodes only)",
-        0 => "",
+    if count(report, PARTITION_DEATHS.metric) > 0 {
+        " (excludes partitioned nodes)"
+    } else if false_positives > 0 {
+        " (a running node was declared dead)"
+    } else if count(report, POST_PARTITION.metric) > 0 {
+        " (excludes post-partition cases)"
+    } else {
+        ""
     }
 }
 

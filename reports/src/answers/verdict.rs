@@ -1,7 +1,10 @@
 //! The overall verdict: the last line of the terminal summary and the first line of other formats.
 
-use super::{Answer, Tone, capitalized, troubles::case_metric};
-use crate::{report::Report, units::plural};
+use super::{Answer, Tone, capitalized};
+use crate::{
+    report::{NO_DATA, Report, ThresholdVerdict},
+    units::{plural, uncapitalized},
+};
 
 /// The maximum number of failed metrics that the verdict names.
 const MAX_NAMED: usize = 3;
@@ -12,51 +15,57 @@ pub struct Verdict {
     /// Good if all thresholds pass, bad if any fails or runs are missing, and plain without
     /// thresholds.
     pub tone: Tone,
-    /// The complete verdict.
-    pub text: String,
-    /// For when `text` does not fit on one line: the details, and a short verdict to print below them.
-    pub split: Option<[String; 2]>,
+    /// The outcome in a few words, such as `1 of 2 thresholds failed`.
+    pub outcome: String,
+    /// The reason for a failure: the failed metrics, or the runs that are missing.
+    pub cause: Option<String>,
+    /// One item for each bad result, unless `cause` already names its metric.
+    pub warnings: Vec<String>,
 }
 
 impl Verdict {
     /// Returns the verdict on a report and its results.
     pub fn of(report: &Report, answers: &[Answer<'_>]) -> Self {
-        // If runs are missing, the thresholds were evaluated on partial data.
-        if !report.unfinished.is_empty() {
-            let why = report.unfinished.join("; ");
-            let short = "incomplete results".to_owned();
-            let text = format!("{short}: {why}");
-            return Self { tone: Tone::Bad, text, split: Some([capitalized(&why), short]) };
-        }
         let all = report.thresholds.len();
         let thresholds = plural(all, "threshold");
-        let mut failed: Vec<&str> =
-            report.thresholds.iter().filter(|t| !t.passed).map(|t| t.metric.as_str()).collect();
-        if !failed.is_empty() {
-            let short = format!("{} of {thresholds} failed", failed.len());
-            failed.dedup();
-            let mut names = failed[..failed.len().min(MAX_NAMED)].join(", ");
-            if failed.len() > MAX_NAMED {
-                names += &format!(" and {}", plural(failed.len() - MAX_NAMED, "more metric"));
+        let mut failed: Vec<_> = report.thresholds.iter().filter(|t| !t.passed).collect();
+        let (tone, outcome, cause) = if !report.unfinished.is_empty() {
+            // If runs are missing, the thresholds were evaluated on partial data.
+            failed.clear();
+            (Tone::Bad, "incomplete results".to_owned(), Some(report.unfinished.join("; ")))
+        } else if !failed.is_empty() {
+            let outcome = format!("{} of {thresholds} failed", failed.len());
+            failed.dedup_by_key(|t| &t.metric);
+            let more = failed.split_off(failed.len().min(MAX_NAMED)).len();
+            let mut names = failed.iter().map(|t| failed_name(t)).collect::<Vec<_>>().join(", ");
+            if more > 0 {
+                names += &format!(" and {}", plural(more, "more metric"));
             }
-            let text = format!("{short}: {names}");
-            return Self {
-                tone: Tone::Bad,
-                text,
-                split: Some([format!("Failed: {names}"), short]),
-            };
-        }
-        let (tone, short) = match all {
-            0 => (Tone::Plain, "no thresholds set".to_owned()),
-            _ => (Tone::Good, format!("{all} of {thresholds} met")),
+            (Tone::Bad, outcome, Some(names))
+        } else if all == 0 {
+            (Tone::Plain, "no thresholds set".to_owned(), None)
+        } else {
+            (Tone::Good, format!("{all} of {thresholds} met"), None)
         };
-        let warnings = unchecked_problems(report, answers).join(", ");
-        if warnings.is_empty() {
-            let text = if all == 0 { format!("{short}; no problems found") } else { short };
-            return Self { tone, text, split: None };
+        let warnings = answers
+            .iter()
+            .filter(|a| a.tone == Tone::Bad && !failed.iter().any(|t| t.metric == a.metric))
+            .map(|a| a.problem.clone().unwrap_or_else(|| uncapitalized(a.subject)));
+        Self { tone, outcome, cause, warnings: warnings.collect() }
+    }
+
+    /// Returns the complete verdict.
+    pub fn text(&self) -> String {
+        let mut text = self.outcome.clone();
+        if let Some(cause) = &self.cause {
+            text += &format!(": {cause}");
         }
-        let split = [format!("Warning: {warnings}"), format!("{short}; see the warning above")];
-        Self { tone, text: format!("{short}; warning: {warnings}"), split: Some(split) }
+        if !self.warnings.is_empty() {
+            text += &format!("; warning: {}", self.warnings.join(", "));
+        } else if self.tone == Tone::Plain {
+            text += "; no problems found";
+        }
+        text
     }
 
     /// Returns the word that starts the last line of the terminal summary.
@@ -72,7 +81,7 @@ impl Verdict {
 /// Returns the verdict's tone and its capitalized text, without a final period.
 pub fn sentence(report: &Report, answers: &[Answer<'_>]) -> (Tone, String) {
     let verdict = Verdict::of(report, answers);
-    (verdict.tone, capitalized(&verdict.text))
+    (verdict.tone, capitalized(&verdict.text()))
 }
 
 /// Returns a phrase such as `both thresholds pass`.
@@ -84,14 +93,8 @@ pub(crate) fn all_hold(all: usize) -> String {
     }
 }
 
-/// Returns the problems that no threshold covers, so that a passing verdict does not hide them.
-fn unchecked_problems<'a>(report: &Report, answers: &'a [Answer<'_>]) -> Vec<&'a str> {
-    // A threshold on any query metric covers the others, except for `query.missed`.
-    let topic = |metric: &str| match metric.strip_prefix("query.") {
-        Some(kind) if kind != "missed" => "query".to_owned(),
-        _ => case_metric(metric).to_owned(),
-    };
-    let is_checked = |of: &str| report.thresholds.iter().any(|t| topic(&t.metric) == topic(of));
-    let rest = answers.iter().filter(|answer| !is_checked(answer.metric));
-    rest.filter_map(|answer| answer.problem.as_deref()).collect()
+/// Returns the metric of a failed threshold, marked if it had nothing to measure.
+fn failed_name(verdict: &ThresholdVerdict) -> String {
+    let metric = &verdict.metric;
+    if verdict.by_seed.is_empty() { format!("{metric} ({NO_DATA})") } else { metric.clone() }
 }

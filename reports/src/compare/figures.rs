@@ -10,7 +10,7 @@ use super::{
     CompareOptions, ConditionResult, FigureComparison, SIGNIFICANCE, Verdict, test::Sides,
 };
 use crate::{
-    report::{self, Figure, MEDIAN, Report, Run, RunMetric},
+    report::{self, Figure, MEDIAN, MetricView, Report, Run, RunMetric},
     vocabulary::usual_figures,
 };
 
@@ -65,6 +65,7 @@ fn is_informative(metric: &Metric, a: &Report, b: &Report) -> bool {
         |run: &Run| matches!(run.metrics.get(metric.name), Some(RunMetric::Count(0)) | None);
     metric.kind != MetricKind::Counter
         || INFORMATIVE_ZEROS.contains(&metric.name)
+            && [a, b].iter().any(|side| side.metric(metric.name).why_no_data().is_none())
         || !a.runs.iter().chain(&b.runs).all(is_zero)
 }
 
@@ -114,12 +115,13 @@ pub(super) fn requested_figures(options: &CompareOptions, a: &Report, b: &Report
 
 /// Explains why a metric could not be compared.
 pub(super) fn why_left_out(figure: &Figure, sides: &Sides<'_>) -> String {
-    let name = figure.metric.name;
-    let why = match sides.runs.map(|runs| runs.iter().any(|run| run.metrics.contains_key(name))) {
-        [true, false] => "measured only in A",
-        [false, true] => "measured only in B",
-        [false, false] => "not measured in A or B",
-        [true, true] => "cannot be computed",
+    let reasons =
+        sides.runs.map(|runs| MetricView::new(runs.iter().copied(), figure.metric).why_no_data());
+    let why = match reasons {
+        [None, Some(why)] => format!("no data in B: {why}"),
+        [Some(why), None] => format!("no data in A: {why}"),
+        [Some(_), Some(why)] => format!("no data in A or B: {why}"),
+        [None, None] => "cannot be computed".to_owned(),
     };
     format!("{figure}: {why}")
 }
@@ -194,7 +196,7 @@ impl Condition {
             .iter()
             .find(|row| row.verdict == Verdict::None && !row.enough_runs && points_to_worse(row));
         let why = match (bad.as_slice(), undecided) {
-            _ if rows.is_empty() => "not measured in both A and B".to_owned(),
+            _ if rows.is_empty() => "no data on at least one side".to_owned(),
             ([], _) if ended_early => "some runs of B ended early".to_owned(),
             ([], None) => String::new(),
             ([], Some(undecided)) => {

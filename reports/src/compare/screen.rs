@@ -83,7 +83,8 @@ fn head(page: &mut TextPage, c: &Comparison) {
         page.paragraph(0, style::NONE, &format!("{letter}\u{a0} {}", words::side(side)));
     }
     page.paragraph(0, style::NONE, &words::seeds(&c.seeds));
-    for warning in &c.warnings {
+    let skipped = c.left_out.iter().map(|why| format!("skipped {why}"));
+    for warning in c.warnings.iter().cloned().chain(skipped) {
         page.paragraph(0, style::YELLOW, &format!("! {warning}"));
     }
 }

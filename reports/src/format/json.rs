@@ -2,15 +2,18 @@
 //! pretty-printed, but deeply nested arrays stay on one line to keep curves readable.
 
 use serde::Serialize;
-use wavetank_sim_core::sanitize::sanitize_json;
+use wavetank_sim_core::{expectation::Tally, sanitize::sanitize_json};
 
 use super::RenderOptions;
 use crate::{
     answers::{self, Answer, next_steps, verdict},
-    report::{OrderedMap, Report, Run, RunCurve, ScenarioInfo, Summary, ThresholdVerdict},
+    report::{
+        Expectations, OrderedMap, Report, Run, RunCurve, ScenarioInfo, Summary, ThresholdVerdict,
+    },
 };
 
-/// The serialized form of a report: its fields in order, plus `in_short`.
+/// The serialized form of a report: its fields in order, plus `in_short` and the pooled
+/// `expectations`.
 #[derive(Serialize)]
 struct ReportJson<'a> {
     schema: &'a str,
@@ -22,6 +25,7 @@ struct ReportJson<'a> {
     unfinished: &'a [String],
     in_short: InShort<'a>,
     metrics: &'a OrderedMap<Summary>,
+    expectations: OrderedMap<Tally>,
     thresholds: &'a [ThresholdVerdict],
     curves: &'a OrderedMap<Vec<RunCurve>>,
     runs: &'a [Run],
@@ -43,6 +47,7 @@ struct NextStep {
 }
 
 pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
+    let expectations = Expectations::of(&report.runs).0.into_iter();
     pretty(&ReportJson {
         schema: &report.schema,
         version: &report.version,
@@ -52,6 +57,7 @@ pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
         unfinished: &report.unfinished,
         in_short: in_short(report, options),
         metrics: &report.metrics,
+        expectations: expectations.map(|(family, tally)| (family.name.to_owned(), tally)).collect(),
         thresholds: &report.thresholds,
         curves: &report.curves,
         runs: &report.runs,

@@ -261,6 +261,6 @@ fn draw(sheet: &mut Sheet, panel: &Panel, y: &Scale, line: &Line, style: &LineSt
     if points.is_empty() && !style.has_others {
         let middle =
             (f64::midpoint(panel.left, panel.right), f64::midpoint(panel.top, panel.bottom));
-        sheet.text(middle, "no samples", Anchor::Middle, INK);
+        sheet.text(middle, "no data", Anchor::Middle, INK);
     }
 }

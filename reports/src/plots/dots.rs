@@ -165,7 +165,7 @@ fn legend(dots: &Dots, x: &Scale) -> Vec<(Swatch, String)> {
 
 /// Formats the value shown next to a row.
 fn words(row: &Row, unit: Unit) -> String {
-    let Some(estimate) = row.estimate else { return "no samples".into() };
+    let Some(estimate) = row.estimate else { return "no data".into() };
     let value = estimate.value.is_finite().then_some(estimate.value);
     units::human_or_never(value, unit)
 }

@@ -133,6 +133,7 @@ impl From<Outcome> for RunWithCurves {
                 .into_iter()
                 .map(|(k, v)| (k.to_owned(), v))
                 .collect(),
+            preconditions: outcome.preconditions.into_iter().map(str::to_owned).collect(),
             ..Run::default()
         };
         for &Metric { name, .. } in METRICS.iter() {

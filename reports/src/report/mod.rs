@@ -5,11 +5,12 @@
 //! nanoseconds of simulated time, and identical inputs produce identical bytes.
 
 mod build;
+mod evidence;
 mod figure;
 mod number;
 mod view;
 
-use std::iter::repeat_n;
+use std::{collections::BTreeSet, iter::repeat_n};
 
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
@@ -23,6 +24,8 @@ use wavetank_sim_core::{
 use crate::{json, stats::Interval, units};
 
 pub(crate) use build::{MEDIAN, P99, depends_on_maximum};
+pub(crate) use evidence::excuses;
+pub use evidence::{Expectations, NO_DATA};
 pub use figure::Figure;
 pub use number::Number;
 pub(crate) use number::whole;
@@ -207,11 +210,11 @@ pub struct ThresholdVerdict {
 }
 
 impl ThresholdVerdict {
-    /// Formats the measured value: `12.3s`, `never` or `no samples`.
+    /// Formats the measured value: `12.3s`, `never` or `no data`.
     pub fn found(&self) -> String {
         match self.actual {
-            // Every run with samples has its own verdict, so there were no samples.
-            None if self.by_seed.is_empty() => "no samples".to_owned(),
+            // Every run with data has its own verdict.
+            None if self.by_seed.is_empty() => NO_DATA.to_owned(),
             actual => units::human_or_never(actual.map(Number::value), self.unit()),
         }
     }
@@ -304,6 +307,9 @@ pub struct Run {
     /// The final states of the expectations, by family name.
     #[serde(default)]
     pub expectations: OrderedMap<Tally>,
+    /// The names of the counter preconditions that occurred, such as `leave`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub preconditions: BTreeSet<String>,
 }
 
 impl Run {

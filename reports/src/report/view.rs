@@ -69,6 +69,11 @@ impl<'a> MetricView<'a> {
         Self { runs, metric, samples }
     }
 
+    /// Returns the runs, including those that do not have this metric.
+    pub(super) fn runs(&self) -> impl Iterator<Item = &'a Run> + Clone {
+        self.runs.iter().copied()
+    }
+
     /// Returns the metric's definition.
     pub fn metric(&self) -> &'static Metric {
         self.metric

@@ -85,7 +85,7 @@ pub(super) fn points(
             let found = &summary.results[i][f];
             let interval = if full { found.interval } else { [None, None] };
             let cell = found.value.map_or_else(
-                || "no samples".into(),
+                || "no data".into(),
                 |value| Cell::estimate(value, interval, study.figures[f].unit()),
             );
             match found.passed {

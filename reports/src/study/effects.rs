@@ -67,6 +67,10 @@ fn add(total: &mut Run, run: &Run, metrics: &[&str]) {
     total.digest += &run.digest;
     let more = run.exposure_node_hours;
     total.exposure_node_hours += more;
+    for (family, tally) in &run.expectations {
+        *total.expectations.entry(family.clone()).or_default() += *tally;
+    }
+    total.preconditions.extend(run.preconditions.iter().cloned());
     for &name in metrics {
         let Some(values) = run.metrics.get(name) else { continue };
         let exposure = total.exposures.entry(name.to_owned()).or_default();

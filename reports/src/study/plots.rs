@@ -276,7 +276,7 @@ impl<'a> Grid<'a> {
         let mut found: Vec<(f64, usize)> = found.collect();
         found.sort_by(|a, b| a.0.total_cmp(&b.0));
         let (Some(least), Some(most)) = (found.first(), found.last()) else {
-            return format!("{what}: no samples");
+            return format!("{what}: no data");
         };
         let value = |value: f64| words::value(Some(value), figure.unit());
         if least.0.total_cmp(&most.0).is_eq() {

@@ -99,7 +99,7 @@ impl RobustnessTable {
                 _ => String::new(),
             };
             let value = row.estimate().map_or_else(
-                || "no samples".into(),
+                || "no data".into(),
                 |e| Cell::estimate(e.value, e.interval, self.figure.unit()),
             );
             vec![row.label.as_str().into(), value, change.into(), Cell::passed(row.passed)]

@@ -3,7 +3,7 @@
 use super::{effects, summary::StudySummary};
 use crate::{
     compare::{Comparison, SettingDifference, changes, claimed_figures, claims, too_few_seeds},
-    report::Figure,
+    report::{Figure, NO_DATA, Report},
     stats::ranks::minus,
     terminal::Tone,
     units::plural,
@@ -28,6 +28,7 @@ pub(super) fn write(summary: &StudySummary<'_>) -> (Tone, String) {
     };
     let (mut tone, thresholds) = thresholds(summary);
     parts.extend(thresholds);
+    parts.extend(warnings(summary));
     if let Some(unfinished) = unfinished(summary) {
         (tone, parts) = (Tone::Bad, [vec![unfinished], parts].concat());
     }
@@ -77,6 +78,42 @@ pub(super) fn key_change(summary: &StudySummary<'_>, effect: &Comparison) -> Str
     };
     let everywhere = claimed_figures(effect, MAX_CLAIMS).into_iter().all(holds);
     if everywhere { change } else { change + " (effect varies by point)" }
+}
+
+/// Describes problems that can make a point look better than it is: a cluster that fell apart sends
+/// less traffic and has no false positives.
+fn warnings(summary: &StudySummary<'_>) -> Vec<String> {
+    let points = &summary.study.points;
+    let at = |applies: &dyn Fn(&Report) -> bool| {
+        let mut found = (0..points.len()).filter(|&point| applies(&points[point].report));
+        // Later points usually have the most extreme values.
+        let last = summary.settings(found.next_back()?);
+        Some(match found.count() {
+            0 => format!("at {last}"),
+            n => format!("at {last} and {}", plural(n, "other point")),
+        })
+    };
+    let has = |report: &Report, metric| report.metric(metric).count() > 0;
+    let is_unconverged = |report: &Report| report.metric("convergence").missing() > 0;
+    let has_deaths = |r: &Report| has(r, "partition_deaths") || has(r, "false_positives.episodes");
+    let mut warnings = vec![
+        at(&|r| has(r, "foreign_members")).map(|at| format!("separate clusters merged {at}")),
+        at(&|r| is_unconverged(r) && has_deaths(r))
+            .map(|at| format!("the cluster fell apart {at}")),
+        at(&|r| is_unconverged(r) && !has_deaths(r))
+            .map(|at| format!("views never converged {at}")),
+        at(&|r| has(r, "partition_deaths"))
+            .map(|at| format!("partition deaths {at} are not counted as false positives")),
+    ];
+    let tallies = summary.threshold_tallies();
+    let mut metrics: Vec<&str> = tallies.iter().map(|tally| tally.metric).collect();
+    metrics.dedup();
+    warnings.extend(metrics.into_iter().map(|metric| {
+        let why = points.iter().rev().find_map(|p| p.report.metric(metric).why_no_data())?;
+        let at = at(&|r| r.metric(metric).why_no_data().is_some())?;
+        Some(format!("{NO_DATA} for {metric} {at}: {why}"))
+    }));
+    warnings.into_iter().flatten().collect()
 }
 
 /// Names the first point with an unfinished report and counts the others.

@@ -61,10 +61,13 @@ impl<'a> StudySummary<'a> {
             .points
             .iter()
             .map(|point| {
-                let value = |figure: &Figure| PointFigure {
-                    value: figure.value(&point.report),
-                    interval: figure.interval(&point.report),
-                    passed: thresholds_hold(figure, &point.report.thresholds),
+                let value = |figure: &Figure| {
+                    let value = figure.value(&point.report);
+                    PointFigure {
+                        value,
+                        interval: value.map_or([None, None], |_| figure.interval(&point.report)),
+                        passed: thresholds_hold(figure, &point.report.thresholds),
+                    }
                 };
                 study.figures.iter().map(value).collect()
             })
@@ -144,7 +147,7 @@ impl<'a> StudySummary<'a> {
         }
         let Some(&first) = best.points.first() else {
             return match values.len() {
-                0 => "no samples".to_owned(),
+                0 => "no data".to_owned(),
                 n if n == eligible.len() => format!("never, {everywhere}"),
                 _ => "never".to_owned(),
             };

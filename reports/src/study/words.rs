@@ -21,10 +21,10 @@ pub(super) fn meaning(figure: &Figure) -> String {
     format!("{} {more} is better.", sentence(figure.metric.help))
 }
 
-/// Formats a value: `never` if it is infinite, and `no samples` if it is `None`.
+/// Formats a value: `never` if it is infinite, and `no data` if it is `None`.
 pub(super) fn value(value: Option<f64>, unit: Unit) -> String {
     match value {
-        None => "no samples".into(),
+        None => "no data".into(),
         value => units::human_or_never(value, unit),
     }
 }

@@ -62,9 +62,28 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.delegates.each_mut().for_each(|m| m.finish(&end, &mut outcome));
         self.samples.finish(cluster, name, catalogue, &mut outcome);
         self.list_incidents(cluster, &mut outcome);
+        self.list_preconditions(&mut outcome);
         let catalogue_index = |t: &Incident| catalogue.iter().position(|m| m.name == t.metric);
         outcome.troubles.sort_by_key(catalogue_index);
         outcome
+    }
+
+    /// Records the preconditions that follow from the timeline and the cluster's layout.
+    fn list_preconditions(&self, outcome: &mut Outcome) {
+        let ran = |verbs: &[&str]| {
+            outcome.happened.iter().any(|h| h.count > 0 && verbs.contains(&h.verb.as_str()))
+        };
+        let left = outcome.samples.iter().any(|sample| sample.metric == "leave.time")
+            || outcome.histograms.iter().any(|histogram| histogram.metric == "leave.time");
+        for (name, occurred) in [
+            ("leave", left),
+            ("leave intent", left || ran(&["force-leave"])),
+            ("stop", left || ran(&["crash", "restart", "rolling-restart", "set-config"])),
+            ("key operation", ran(&["rotate-key"])),
+            ("separate clusters", self.reachability.has_separate_clusters()),
+        ] {
+            outcome.add_precondition(name, occurred);
+        }
     }
 
     /// Appends the incidents behind the counters to [`Outcome::troubles`], which already contains

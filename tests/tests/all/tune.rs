@@ -347,7 +347,7 @@ fn requests_that_make_no_sense_are_refused() {
         (SMALL, &[], &["bandwidth.node:avg"], "nothing to tune"),
         (SMALL, &["duration=10s,20s"], &["bandwidth.node:avg"], "cannot tune duration"),
         (SMALL, &[knob[0], knob[0]], &["bandwidth.node:avg"], "varied twice"),
-        (quiet, &knob, &["bandwidth.node:avg"], "no samples of detection.all"),
+        (quiet, &knob, &["bandwidth.node:avg"], "no data for detection.all"),
     ] {
         let request = request(text, knobs, goals, 4);
         let error = tune(&request, Options::default(), None, &|| false, &|_| ()).expect_err(wanted);

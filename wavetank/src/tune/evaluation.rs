@@ -25,6 +25,8 @@ pub struct ThresholdResult {
     pub is_settled: bool,
     /// The measured value: infinite if the outcome never occurred, or `None` without samples.
     pub actual: Option<f64>,
+    /// The reason why the runs had nothing to measure, if `actual` is `None`.
+    pub no_data: Option<String>,
     /// How far the value misses the limit, relative to the limit, or 0 if it passed.
     pub shortfall: f64,
     /// The observed event rate, for zero-event thresholds.
@@ -132,7 +134,8 @@ pub(super) fn forbids_events(threshold: &Threshold) -> bool {
 }
 
 fn judge_threshold(report: &Report, threshold: &Threshold, max_event_rate: f64) -> ThresholdResult {
-    if forbids_events(threshold) {
+    let no_data = report.metric(threshold.metric.name).why_no_data();
+    if forbids_events(threshold) && no_data.is_none() {
         return judge_zero_events(report, threshold, max_event_rate);
     }
     let verdict = report.verdict(threshold);
@@ -162,6 +165,7 @@ fn judge_threshold(report: &Report, threshold: &Threshold, max_event_rate: f64) 
         passed: verdict.passed,
         is_settled: verdict.settled,
         actual,
+        no_data,
         shortfall,
         event_rate: None,
     }
@@ -185,6 +189,7 @@ fn judge_zero_events(
         passed,
         is_settled: !passed || event_rate.interval[1] <= max_event_rate,
         actual: Some(count as f64),
+        no_data: None,
         shortfall: if passed { 0.0 } else { libm::log(1.0 + excess).clamp(1e-9, NEVER_SHORTFALL) },
         event_rate: Some(event_rate),
     }

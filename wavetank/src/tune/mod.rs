@@ -556,14 +556,13 @@ fn add_defaults(
     Ok(Some(trial))
 }
 
-/// Returns an error if a threshold or goal has no samples in the scenario.
+/// Returns an error if a threshold or goal has no data in the scenario.
 fn check_measured(search: &Search<'_>, today: usize) -> Result<(), Error> {
     let Some(evaluation) = search.evaluate(today) else { return Ok(()) };
     for result in &evaluation.threshold_results {
-        if result.actual.is_none() {
+        if let Some(why) = &result.no_data {
             return Err(Error::Usage(format!(
-                "the scenario produces no samples of {}, so `{}` can never pass; add a timeline \
-                 event to measure (such as a crash, update or user event), or remove the threshold",
+                "no data for {}, so `{}` cannot pass: {why}",
                 result.threshold.metric.name, result.threshold.expression
             )));
         }
@@ -571,7 +570,7 @@ fn check_measured(search: &Search<'_>, today: usize) -> Result<(), Error> {
     for goal in search.criteria.goals {
         if goal.value_over(&search.evaluator.trials[today].runs).is_none() {
             return Err(Error::Usage(format!(
-                "the scenario produces no samples for the goal {goal}; add a timeline event to \
+                "the scenario produces no data for the goal {goal}; add a timeline event to \
                  measure, or choose another goal"
             )));
         }

@@ -123,18 +123,6 @@ fn the_page_tells_the_length_of_a_cut_only_where_one_entry_makes_it() {
     assert!(!says_one(page("", ", {at: 2s, for: 1s, block: {nodes: node-1}}")));
 }
 
-/// Its streams pass, so that it stays a member; it hears of the update by an exchange of state.
-#[test]
-fn a_report_says_that_times_of_news_leave_out_members_without_datagrams() {
-    let text = "{version: 1, name: deaf, duration: 40s, cluster: {nodes: 9}, timeline: [\
-                {at: 5s, for: 20s, block: {nodes: node-1}}, \
-                {at: 10s, update: {nodes: node-2, meta_bytes: 9}}]}";
-    let report = Scenario::parse(text).expect("a scenario").run().expect("a report");
-    let json = report.render(Format::Json, &RenderOptions::default());
-    let said = "median 0s to heal after a partition ends; other times exclude partitioned nodes";
-    assert!(json.contains(said), "{json}");
-}
-
 #[test]
 fn a_failed_assertion_prints_scenario_and_command() {
     let report =

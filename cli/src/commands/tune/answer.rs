@@ -6,7 +6,7 @@ use wavetank::{
     reports::{
         Figure, Report, ScenarioInfo,
         compare::{CompareOptions, Comparison},
-        report::Run,
+        report::{NO_DATA, Run},
         study::{
             front::{Candidate, ParetoFront, Role},
             robustness::{EnvironmentResult, RobustnessTable},
@@ -377,13 +377,16 @@ pub fn judged_value(result: &ThresholdResult) -> String {
         return rate.count.to_string();
     }
     match result.actual {
-        None => "no samples".to_owned(),
+        None => NO_DATA.to_owned(),
         actual => units::human_or_never(actual, result.figure().unit()),
     }
 }
 
 /// Describes how far a failing threshold is from its limit.
 pub fn missed_by(result: &ThresholdResult) -> String {
+    if let Some(why) = &result.no_data {
+        return why.clone();
+    }
     let Some(actual) = result.actual.filter(|a| a.is_finite()) else {
         return "some samples never completed".to_owned();
     };

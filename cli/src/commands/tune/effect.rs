@@ -4,7 +4,9 @@ use wavetank::{
     reports::{
         Report,
         compare::{CompareOptions, Comparison, SettingDifference, rate_in_words},
+        report::Expectations,
         terminal::Tone,
+        units::plural,
         vocabulary::noun,
     },
     tune::{EndReason, EventRate, ThresholdResult, TuneResult},
@@ -87,7 +89,7 @@ pub fn sentence(answer: &Answer<'_>) -> (Tone, String) {
         },
     );
     match (tuned.winner, tuned.ended) {
-        (Some(_), _) => (Tone::Good, summary + &rare_events(answer)),
+        (Some(_), _) => (Tone::Good, summary + &rare_events(answer) + &pending(answer)),
         (None, EndReason::Stopped) if answer.effect.is_none() => (
             Tone::Plain,
             format!(
@@ -98,8 +100,28 @@ pub fn sentence(answer: &Answer<'_>) -> (Tone, String) {
             Tone::Plain,
             format!("interrupted; best so far (not validated on fresh seeds): {summary}"),
         ),
-        (None, _) => (Tone::Bad, format!("no candidate passes; {}", worst_threshold(answer))),
+        (None, _) => (
+            Tone::Bad,
+            format!("no candidate passes; {}{}", worst_threshold(answer), without_data(answer)),
+        ),
     }
+}
+
+/// Lists the deliveries that were not yet due when the winner's runs ended.
+fn pending(answer: &Answer<'_>) -> String {
+    let list = answer.best.and_then(|best| Expectations::of(&best.runs).pending());
+    list.map_or_else(String::new, |list| format!("; still pending when the runs ended ({list})"))
+}
+
+/// Counts the candidates that fail because a threshold had nothing to measure, and gives the first
+/// reason.
+fn without_data(answer: &Answer<'_>) -> String {
+    let mut reasons = answer.tuned.tried.iter().filter_map(|tried| {
+        tried.evaluation.threshold_results.iter().find_map(|result| result.no_data.as_ref())
+    });
+    reasons.next().map_or_else(String::new, |why| {
+        format!("; no data for {}: {why}", plural(1 + reasons.count(), "candidate"))
+    })
 }
 
 /// Describes the rate bound for the first zero-event threshold: `; no false positives in 3000 runs,

@@ -3,6 +3,7 @@
 use expect_test::{Expect, expect};
 use unicode_width::UnicodeWidthStr;
 use wavetank_sim_core::{
+    expectation::Tally,
     metrics::METRICS,
     outcome::{Counter, Gauge, Incident, MetricKind, Outcome, PerformedEntry, Sample},
     threshold::Threshold,
@@ -10,10 +11,11 @@ use wavetank_sim_core::{
 
 use super::{Format, HOUR, RenderOptions, outcome, render, scenario_info, thresholds};
 use crate::{
-    answers::{blame, cases, headline::choose},
+    answers::{self, blame, cases, headline::choose},
     document::Headline,
     plots::PlanFacts,
     report::{Report, ScenarioInfo},
+    terminal::Tone,
 };
 
 const SECOND: u64 = 1_000_000_000;
@@ -71,7 +73,6 @@ fn the_worst_cases_are_named_and_the_others_summed_up() {
                                    median     p99     max
               Failure detection      6.5s    6.7s    6.8s  until one node detects a crash
               Full detection           9s      9s      9s  until all nodes detect a crash
-              Convergence time     no samples
               False positives      9 in 6 node-hours (a running node was declared dead)
                 a-18  by a-01 and a-02  at 50s, unresolved            seed 3
                 a-17  by all 63 nodes   at 22s for 84s                seed 2
@@ -99,7 +100,7 @@ fn the_verdict_tells_of_trouble_that_nobody_judges() {
             &[("detection.all", "max < 20s")],
             "PASS: 1 of 1 threshold met; warning: 2 unhealed partitions",
         ),
-        (&[("heal", "count == 2")], "PASS: 1 of 1 threshold met"),
+        (&[("heal", "count == 2")], "PASS: 1 of 1 threshold met; warning: 2 unhealed partitions"),
     ] {
         let never = |seed| {
             let mut outcome = outcome(seed, Some(9 * SECOND), 0);
@@ -147,7 +148,7 @@ fn lost_messages_to_one_member_are_trouble() {
         text.contains("Direct message        never   never   never  never arrived\n"),
         "{text}"
     );
-    assert!(text.ends_with("set; warning: 1 lost message\n"), "{text}");
+    assert!(text.ends_with("set; warning: 1 undelivered message, 1 lost message\n"), "{text}");
 }
 
 #[test]
@@ -171,11 +172,12 @@ fn a_share_is_found_in_percent() {
 }
 
 #[test]
-fn a_cut_is_told_of_where_nobody_was_declared_dead() {
-    // One by a loss of 100 %, which counts in no `packets.cut`.
-    let report = Report::new(scenario_info(), vec![run_with(&[], "heal", None)], &[]);
+fn partition_deaths_are_shown_next_to_false_positives() {
+    let report =
+        Report::new(scenario_info(), vec![run_with(&[("partition_deaths", 3)], "heal", None)], &[]);
     let text = render(&report, Format::Text, &RenderOptions::default());
     assert!(text.contains("  0 in 2 node-hours (excludes partitioned nodes)\n"), "{text}");
+    assert!(text.contains("  Partition deaths     3 ("), "{text}");
     // The threshold to begin with is one that does not pass over what was seen.
     assert!(text.contains("--require 'heal: max < 1m'"), "{text}");
 }
@@ -195,19 +197,11 @@ fn a_rollout_that_cuts_members_apart_is_trouble() {
 }
 
 #[test]
-fn who_was_declared_dead_behind_a_lasting_cut_is_not_denied() {
+fn post_partition_false_positives_are_shown_separately() {
     let said = |run: Outcome| {
         let report = Report::new(scenario_info(), vec![run], &[]);
         render(&report, Format::Text, &RenderOptions::default())
     };
-    let nobody = "  0 in 2 node-hours (reachable nodes only)";
-    // Cut by a label, for good and for a while: no packet is cut, and nothing heals.
-    let mut for_a_while = run_with(&[], "convergence", Some(SECOND));
-    for_a_while.counters[2] = Counter { metric: "resurrections", count: 9 };
-    for run in [run_with(&[], "convergence", None), for_a_while] {
-        let text = said(run);
-        assert!(text.contains(nobody), "{text}");
-    }
     // Accused by a member that was cut off itself.
     let text = said(run_with(&[("stale_deaths.records", 2)], "convergence", Some(SECOND)));
     assert!(text.contains("2 (false positives after a partition or restart)"), "{text}");
@@ -364,7 +358,7 @@ fn a_run_that_ended_early_passes_in_no_format() {
     assert!(
         text(Format::Github).starts_with("::error title=two <zones>%3A incomplete::1 of 2 runs")
     );
-    let said = "1 of 2 runs ended early (seed 1 at 62s): more than 2 messages queued at a node\n  on average\nFAIL: incomplete results\n";
+    let said = "1 of 2 runs ended early (seed 1 at 62s): more than 2 messages queued at a node\n  on average\nFAIL: incomplete results; warning: 1 incomplete detection\n";
     assert!(text(Format::Text).ends_with(said), "{}", text(Format::Text));
 }
 
@@ -399,7 +393,6 @@ fn a_wide_terminal_has_fewer_breaks_and_shapes() {
                                    median     p99     max
               Failure detection      7.2s    8.2s    8.2s  until one node detects a crash     6.2s █▄▄▄▄▄▄▄ 8.2s
               Full detection          10s   16.8s     17s  until all nodes detect a crash     8s █▂ ▂▂ ▂▂ 17s
-              Convergence time     no samples
               False positives      0 in 18 node-hours
               False-positive rate  0 per node-hour (95% upper bound: 0.205)
               Bandwidth            1 kB/s per node
@@ -433,13 +426,15 @@ fn a_suggested_trace_shows_what_led_to_the_trouble() {
 
 #[test]
 fn a_crash_shortly_before_the_end_is_said_to_have_too_little_time() {
-    // The last one was started again.
-    for (at, until, too_late) in [(85, None, true), (60, None, false), (85, Some(88), false)] {
+    let none = Tally { expected: 9, ..Tally::default() };
+    for (tally, too_late) in [
+        (Tally { pending: 9, ..none }, true),
+        (Tally { pending: 8, missed: 1, ..none }, false),
+        (Tally { superseded: 9, ..none }, false),
+    ] {
         let mut run = run_with(&[], "detection.all", None);
-        run.samples[0].time = at * SECOND;
-        run.troubles = vec![Incident { metric: "missed".into(), ..held("a-0", 9, at, until, 1) }];
-        let info = ScenarioInfo { longest_suspicion_ns: Some(25 * SECOND), ..scenario_info() };
-        let report = Report::new(info, vec![run], &[]);
+        run.add_expectations("detections", tally);
+        let report = Report::new(scenario_info(), vec![run], &[]);
         let text = render(&report, Format::Text, &RenderOptions::default());
         let said = "never reached all nodes (the run ended too soon)";
         assert_eq!(unwrapped(&text).contains(said), too_late, "{text}");
@@ -464,6 +459,34 @@ fn a_cut_that_ends_shortly_before_the_run_is_said_to_have_too_little_time() {
         let Headline { after, .. } = choose(&report, &PlanFacts::default());
         assert_eq!(after == " (the run ended too soon).", too_late, "{after}");
     }
+}
+
+#[test]
+fn excused_and_pending_counts_appear_in_every_summary() {
+    let tally = Tally {
+        expected: 21,
+        met: 6,
+        missed: 1,
+        pending: 2,
+        stopped: 3,
+        partitioned: 4,
+        superseded: 5,
+    };
+    let run =
+        |seed| Outcome { expectations: [("updates", tally)].into(), ..outcome(seed, None, 0) };
+    let report = Report::new(scenario_info(), vec![run(1), run(2)], &[]);
+    let options = RenderOptions::default();
+    let html = report.html(&[], &PlanFacts::default(), None);
+    let rendered = [Format::Text, Format::Markdown].map(|format| render(&report, format, &options));
+    for text in rendered.iter().chain([&html]).map(|text| unwrapped(text)) {
+        assert!(text.contains("deliveries: 6 stopped, 8 partitioned, 10 superseded"), "{text}");
+        assert!(text.contains("deliveries: 4 (not yet due at the end)"), "{text}");
+    }
+    let json = render(&report, Format::Json, &options);
+    let json: serde_json::Value = serde_json::from_str(&json).expect("JSON");
+    assert_eq!(json["expectations"]["updates"]["expected"], 42);
+    let full = render(&report, Format::Text, &RenderOptions { full: true, ..options });
+    assert!(unwrapped(&full).contains("update deliveries 42 12 2 24 4"), "{full}");
 }
 
 /// Metrics whose troubles have cases.
@@ -570,7 +593,7 @@ impl Random {
 }
 
 #[test]
-fn it_fits_a_small_terminal_whatever_there_is() {
+fn every_problem_is_shown_and_is_in_the_verdict() {
     for seed in 1..=50 {
         let mut random = Random(seed * 0x9E37_79B9);
         let runs = (1..=1 + random.below(12)).map(|seed| random.outcome(seed)).collect();
@@ -597,14 +620,22 @@ fn it_fits_a_small_terminal_whatever_there_is() {
             };
             let text = render(&report, Format::Text, &options);
             let lines: Vec<&str> = text.lines().collect();
-            assert!(lines.len() <= 22, "seed {seed}, {} lines:\n{text}", lines.len());
+            let verdict = unwrapped(text.rsplit("\nReport: ").next().expect("a verdict"));
+            for bad in answers::all(&report).iter().filter(|answer| answer.tone == Tone::Bad) {
+                assert!(text.contains(&format!("\n  {}  ", bad.subject)), "seed {seed}:\n{text}");
+                let problem = bad.problem.as_deref().expect(bad.subject);
+                let has_failed = wanted.iter().any(|t| t.metric.name == bad.metric);
+                let is_named =
+                    verdict.contains(problem) || has_failed && verdict.contains(bad.metric);
+                assert!(is_named, "seed {seed}, {problem}:\n{text}");
+            }
+            let failed = report.thresholds.iter().filter(|t| !t.passed).count();
+            assert_eq!(text.matches("\n  ✗ ").count(), failed, "seed {seed}:\n{text}");
             for line in &lines {
                 assert!(line.width() <= width, "seed {seed}, {} columns: {line}", line.width());
                 assert!(!line.contains(char::is_control), "seed {seed}: {line:?}");
             }
-            for label in ["  Convergence time  ", "  False-positive rate  "] {
-                assert!(lines.iter().any(|line| line.starts_with(label)), "seed {seed}:\n{text}");
-            }
+            assert!(text.contains("\n  False-positive rate  "), "seed {seed}:\n{text}");
             let last = lines.last().expect("a verdict");
             assert!(
                 ["PASS: ", "FAIL: ", "DONE: "].iter().any(|s| last.starts_with(s)),

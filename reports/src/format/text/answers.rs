@@ -6,7 +6,7 @@ use wavetank_sim_core::outcome::Unit;
 use super::{fit, screen::NO_LIMIT};
 use crate::{
     answers::{
-        Answer, CONVERGENCE_TIME, FALSE_POSITIVE_RATE, Times, TroubleCases,
+        Answer, CONVERGENCE_TIME, FALSE_POSITIVE_RATE, Times, TroubleCases, UNDECIDED,
         cases::{self, Case},
     },
     terminal::{
@@ -45,8 +45,8 @@ struct Row<'a> {
 }
 
 impl TextPage {
-    /// Formats the results in at most `limit` lines, or in the minimum that convergence time and
-    /// false-positive rate need. With `full`, each result includes its details.
+    /// Formats the results in at most `limit` lines, or in the minimum that the rows that are
+    /// never hidden need. With `full`, each result includes its details.
     pub(super) fn answers(&self, answers: &[Answer<'_>], limit: usize, full: bool) -> Vec<String> {
         let row = |answer| Row {
             answer,
@@ -54,9 +54,7 @@ impl TextPage {
             case_lines: answer.trouble.as_ref().map_or(0, case_lines),
         };
         let mut rows: Vec<Row<'_>> = answers.iter().map(row).collect();
-        rows.sort_by_key(|row| {
-            row.answer.times.is_none() && row.answer.subject != CONVERGENCE_TIME
-        });
+        rows.sort_by_key(|row| row.answer.times.is_none());
         let folded = fold(&mut rows, limit);
 
         // A few cases are enough on a small terminal. A wider one shows more.
@@ -94,7 +92,8 @@ impl TextPage {
 
     /// Formats the part of a result that follows its label.
     fn answer_text(&self, answer: &Answer<'_>, full: bool) -> Vec<String> {
-        let max_lines = if full { NO_LIMIT } else { SENTENCE_LINES };
+        let max_lines =
+            if full || UNDECIDED.contains(&answer.subject) { NO_LIMIT } else { SENTENCE_LINES };
         let wrap = |text: &String| wrap_to(&without_controls(text), self.text_width(), max_lines);
         let mut lines = match &answer.times {
             Some(times) => self.time_row(times, max_lines),
@@ -144,15 +143,15 @@ fn min_lines(rows: &[Row<'_>], folded: &[String]) -> usize {
 }
 
 /// Removes rows from the bottom until the rest fit in `limit` lines, and returns their labels.
-/// Problems are removed last. Convergence time and false-positive rate are never removed.
+/// Problems, excused and pending counts, convergence time and false-positive rate are never removed.
 fn fold(rows: &mut Vec<Row<'_>>, limit: usize) -> Vec<String> {
-    let is_optional =
-        |row: &Row<'_>| ![CONVERGENCE_TIME, FALSE_POSITIVE_RATE].contains(&row.answer.subject);
+    let is_optional = |row: &Row<'_>| {
+        let mut required = [CONVERGENCE_TIME, FALSE_POSITIVE_RATE].iter().chain(&UNDECIDED);
+        row.answer.tone != Tone::Bad && required.all(|&subject| subject != row.answer.subject)
+    };
     let mut folded = Vec::new();
     while min_lines(rows, &folded) > limit {
-        let harmless =
-            rows.iter().rposition(|row| is_optional(row) && row.answer.tone != Tone::Bad);
-        let Some(index) = harmless.or_else(|| rows.iter().rposition(is_optional)) else { break };
+        let Some(index) = rows.iter().rposition(is_optional) else { break };
         folded.insert(0, uncapitalized(rows.remove(index).answer.subject));
     }
     folded

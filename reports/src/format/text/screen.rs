@@ -1,7 +1,7 @@
 //! The terminal summary: header, results, thresholds, next steps and verdict.
 //!
 //! Unless `full` is set, the summary fits a small terminal, and rows that do not fit are named in a
-//! single line.
+//! single line. Problems and failed thresholds are never hidden, even if they do not fit.
 
 use wavetank_sim_core::outcome::Unit;
 
@@ -22,13 +22,11 @@ use crate::{
     units::{brief, plural},
 };
 
-/// The maximum height of a summary, in lines. This leaves room for the command and the next prompt
+/// The target height of a summary, in lines. This leaves room for the command and the next prompt
 /// on a 24-line terminal.
 pub const MAX_LINES: usize = 22;
 /// The maximum number of lines for suggested commands.
 const MAX_COMMAND_LINES: usize = 5;
-/// The maximum number of lines for the details of the verdict.
-const MAX_DETAIL_LINES: usize = 3;
 /// No limit.
 pub(super) const NO_LIMIT: usize = usize::MAX;
 
@@ -36,7 +34,7 @@ pub(super) fn write(page: &mut TextPage, report: &Report, options: &RenderOption
     let answers = answers::all(report);
     let title = vec![page.style(style::BOLD, &page.title(report))];
     let next = page.next_step_lines(report, &answers, options);
-    let end = page.verdict_lines(&Verdict::of(report, &answers));
+    let end = page.verdict_lines(report, &Verdict::of(report, &answers));
     // Formats the results and the thresholds within the given line limits.
     let blocks = |answer_limit, threshold_limit| {
         [
@@ -126,20 +124,35 @@ impl TextPage {
         out
     }
 
-    /// Formats the verdict. The last line always starts with the status, so details that do not fit
-    /// go above it.
-    fn verdict_lines(&self, verdict: &Verdict) -> Vec<String> {
+    /// Formats the verdict. The last line always starts with the status and has as many warnings as
+    /// fit. The rest go above it.
+    fn verdict_lines(&self, report: &Report, verdict: &Verdict) -> Vec<String> {
         let line = |text: &str| without_controls(&format!("{}: {text}", verdict.status()));
-        let (mut lines, last) = match &verdict.split {
-            Some([details, short]) if columns(&line(&verdict.text)) > self.width => {
-                let mut lines =
-                    wrap_to(&without_controls(details), self.width - 2, MAX_DETAIL_LINES);
-                lines.iter_mut().skip(1).for_each(|line| line.insert_str(0, "  "));
-                (lines, line(short))
+        let fits = |text: &String| columns(&line(text)) <= self.width;
+        let Verdict { outcome, cause, warnings, .. } = verdict;
+        let (mut details, mut last) = (Vec::new(), verdict.text());
+        if !fits(&last) {
+            let label = if report.unfinished.is_empty() { "Failed: " } else { "" };
+            details.extend(cause.iter().map(|why| answers::capitalized(&format!("{label}{why}"))));
+            let with = |shown: usize| match (warnings[..shown].join(", "), warnings.len() - shown) {
+                (_, 0) if shown == 0 => outcome.clone(),
+                (list, 0) => format!("{outcome}; warning: {list}"),
+                (_, more) if shown == 0 => format!("{outcome}; {} above", plural(more, "warning")),
+                (list, more) => format!("{outcome}; warning: {list} (+{more} above)"),
+            };
+            let shown = (0..=warnings.len()).rfind(|&shown| fits(&with(shown))).unwrap_or(0);
+            if shown < warnings.len() {
+                details.push(format!("Warning: {}", warnings[shown..].join(", ")));
             }
-            _ => (Vec::new(), line(&verdict.text)),
-        };
-        lines.push(self.style(verdict.tone.mark().1, &clip(&last, self.width)));
+            last = with(shown);
+        }
+        let mut lines = Vec::new();
+        for detail in details {
+            let wrapped = wrap_to(&without_controls(&detail), self.width - 2, NO_LIMIT);
+            let indented = |(i, text)| if i == 0 { text } else { format!("  {text}") };
+            lines.extend(wrapped.into_iter().enumerate().map(indented));
+        }
+        lines.push(self.style(verdict.tone.mark().1, &clip(&line(&last), self.width)));
         lines
     }
 

@@ -21,7 +21,7 @@ struct Row {
 }
 
 impl TextPage {
-    /// Formats the thresholds in at most `limit` lines, omitting passing ones first. With `full`,
+    /// Formats the thresholds and omits passing ones to fit in `limit` lines. With `full`,
     /// each threshold includes its note.
     pub(super) fn thresholds(&self, report: &Report, limit: usize, full: bool) -> Vec<String> {
         let all = &report.thresholds;
@@ -39,15 +39,11 @@ impl TextPage {
             row.lines
                 .extend(note.iter().map(|line| self.style(style::FAINT, &format!("      {line}"))));
         }
-        let [holding, failing] = fold(&mut rows, limit);
+        let hidden = fold(&mut rows, limit);
         let mut out: Vec<String> = rows.into_iter().flat_map(|row| row.lines).collect();
-        let words = match (holding, failing) {
-            (0, 0) => return out,
-            (holding, 0) => format!("  {holding} more passed"),
-            (0, failing) => format!("  {failing} more failed"),
-            (holding, failing) => format!("  {failing} more failed, {holding} more passed"),
-        };
-        out.push(self.style(style::FAINT, &words));
+        if hidden > 0 {
+            out.push(self.style(style::FAINT, &format!("  {hidden} more passed")));
+        }
         out
     }
 
@@ -70,23 +66,21 @@ impl TextPage {
         } else if columns(&why) <= beside {
             vec![format!("{line}  {why}")]
         } else {
-            let below = wrap_to(&why, self.width - 6, 2);
+            let below = wrap_to(&why, self.width - 6, 3);
             [line].into_iter().chain(below.iter().map(|why| format!("      {why}"))).collect()
         };
         Row { passed: *passed, lines }
     }
 }
 
-/// Removes thresholds from the bottom until the rest fit, passing ones first. Returns the number of
-/// passing and failing thresholds removed.
-fn fold(rows: &mut Vec<Row>, limit: usize) -> [usize; 2] {
-    let mut folded = [0, 0];
-    while !rows.is_empty()
-        && rows.iter().map(|row| row.lines.len()).sum::<usize>() + usize::from(folded != [0, 0])
-            > limit
+/// Removes passing thresholds from the bottom until the rest fit, and returns their number.
+fn fold(rows: &mut Vec<Row>, limit: usize) -> usize {
+    let mut hidden = 0;
+    while rows.iter().map(|row| row.lines.len()).sum::<usize>() + usize::from(hidden > 0) > limit
+        && let Some(index) = rows.iter().rposition(|row| row.passed)
     {
-        let row = rows.remove(rows.iter().rposition(|row| row.passed).unwrap_or(rows.len() - 1));
-        folded[usize::from(!row.passed)] += 1;
+        rows.remove(index);
+        hidden += 1;
     }
-    folded
+    hidden
 }

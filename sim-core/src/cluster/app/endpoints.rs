@@ -230,6 +230,7 @@ impl Endpoints {
         }
         self.closed.extend(std::mem::take(&mut self.open).into_values());
         self.closed.sort_by_key(|incident| (incident.from, incident.endpoint, incident.error));
+        outcome.add_precondition("container", !self.all.is_empty());
         let mut counts = [0; 2];
         for incident in &self.closed {
             let [counter, trend] = METRICS[incident.error as usize];

@@ -34,13 +34,15 @@ pub const METRICS: &[Metric] = metrics! {
 
 /// The applications' families of expectations.
 pub const FAMILIES: &[Family] = families! {
-    "broadcasts" "broadcast deliveries" "`broadcast`" "broadcast.missed" ["broadcast.pushpull"]
-    "direct" "direct messages" "`send`" "direct.missed" []
-    "silences" "silence deliveries" "`silence`" "silences.missed" ["silences.late"]
-    "notifications" "notifications" "`alert`" "notifications.missed" ["notifications.duplicates"]
-    "ring" "ring change deliveries" "`ring-change` or `forget`" "ring.missed" []
-    "endpoints" "container deliveries" "`start-container`" "endpoints.missed"
-        ["endpoints.stale" "endpoints.lost"]
+    "broadcasts" "broadcast deliveries" "`broadcast`" "broadcast.t"
+        "broadcast.missed" ["broadcast.pushpull"]
+    "direct" "direct messages" "`send`" "direct.t" "direct.missed" []
+    "silences" "silence deliveries" "`silence`" "silences.t" "silences.missed" ["silences.late"]
+    "notifications" "notifications" "`alert`" "notifications.time"
+        "notifications.missed" ["notifications.duplicates"]
+    "ring" "ring change deliveries" "`ring-change` or `forget`" "ring.t" "ring.missed" []
+    "endpoints" "container deliveries" "`start-container`" "endpoints.t"
+        "endpoints.missed" ["endpoints.lost"]
 };
 
 counters! {

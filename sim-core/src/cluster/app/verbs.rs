@@ -290,7 +290,7 @@ impl<W: Watch> Simulation<'_, W> {
             let within = alerts.over * u64::from(i) / u64::from(alerts.groups);
             let fires = self.kernel.now + within;
             let resolved = duration.map(|duration| fires + duration);
-            let is_needed = silence.is_none() && self.needs_notification(alerts, fires, resolved);
+            let is_needed = self.needs_notification(alerts, fires, resolved);
             let resolved = resolved.map(|at| (at, false));
             for (at, firing) in std::iter::once((fires, true)).chain(resolved) {
                 let notify_within = (firing && is_needed).then_some(notify_within);
@@ -322,8 +322,8 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Tells the watcher and the metrics to expect a notification that an alert group fired or
-    /// resolved at time `since`. If `notify_within` is `None`, the notification never counts as
-    /// missed.
+    /// resolved at time `since`. If `notify_within` is `None` or the alert is `silenced`, the
+    /// notification never counts as missed.
     fn begin_notification(
         &mut self,
         occurrence: Occurrence,
@@ -335,6 +335,7 @@ impl<W: Watch> Simulation<'_, W> {
     ) {
         if W::SPREADS {
             let occurrence = &self.kernel.metrics.occurrence_name(occurrence);
+            let notify_within = notify_within.filter(|_| !silenced);
             let step =
                 AppStep::Alerts { occurrence, group, firing, silenced, since, notify_within };
             self.watch.app(event_context!(self, Slot(0)), step);

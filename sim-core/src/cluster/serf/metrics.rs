@@ -38,9 +38,10 @@ pub const METRICS: &[Metric] = metrics! {
 
 /// Serf's families of expectations.
 pub const FAMILIES: &[Family] = families! {
-    "events" "user event deliveries" "`user-event`" "event.missed" ["event.pushpull"]
-    "queries" "query deliveries" "`query`" "query.missed" []
-    "acks" "query acks" "`query` with `ack: true`" "query.acks.missing" ["query.acks.late"]
-    "responses" "query responses" "`query` that nodes respond to" "query.responses.missing"
-        ["query.responses.late"]
+    "events" "user event deliveries" "`user-event`" "event.t" "event.missed" ["event.pushpull"]
+    "queries" "query deliveries" "`query`" "query.t" "query.missed" ["query.responses"]
+    "acks" "query acks" "`query` with `ack: true`" "query.ack.time"
+        "query.acks.missing" ["query.acks" "query.acks.late" "query.duplicates"]
+    "responses" "query responses" "`query` that nodes respond to" "query.response.time"
+        "query.responses.missing" ["query.responses.late" "query.duplicates"]
 };

@@ -1,0 +1,153 @@
+//! Scenarios whose verdict once passed, or reported no problems, although a failure occurred. The
+//! files are in `verdicts/`.
+
+use std::{fs, path::Path};
+
+use crate::{Shell, assert_fits};
+
+/// The command, its exit code, phrases in its output, and a phrase in its last line.
+type Case = (&'static str, i32, &'static [&'static str], &'static str);
+
+const CASES: [Case; 18] = [
+    (
+        "run convergence-under-loss.yaml",
+        99,
+        &["3 of 3 never converged: views are wrong", "✗ convergence max < 1s never"],
+        "failed: convergence",
+    ),
+    (
+        "run spare-hides-late-silences.yaml",
+        99,
+        &["✗ silences.late count == 0 12 "],
+        "silences.late",
+    ),
+    (
+        "run restart-erases-lost-event.yaml",
+        99,
+        &["✗ event.missed count == 0 114 ", "✗ event.t100 max < 5s never"],
+        "2 of 2 thresholds failed",
+    ),
+    (
+        "run stop-erases-unknown-container.yaml",
+        99,
+        &["312 of 350 never reached all nodes"],
+        "2 of 2 thresholds failed",
+    ),
+    ("run blip-before-broadcast.yaml", 99, &["✗ broadcast.missed count == 0 70 "], "FAIL"),
+    (
+        "run notification-time-of-lost-alerts.yaml",
+        99,
+        &["99 of 100 never went out", "✗ notifications.time max < 1m never"],
+        "99 lost alerts",
+    ),
+    ("run silence-minutes-late.yaml", 99, &["✗ silences.late count == 0 5 "], "FAIL"),
+    ("run newcomer-without-containers.yaml", 99, &["✗ endpoints.missed count == 0 2 "], "FAIL"),
+    (
+        "run no-alerts.yaml",
+        99,
+        &["✗ notifications.missed count == 0 no data the timeline has no `alert`"],
+        "2 of 2 thresholds failed",
+    ),
+    (
+        "run tune-hides-lost-alerts.yaml --set peer_timeout=60s",
+        99,
+        &["Pending notifications: 20", "no data everything was still pending", "`duration`"],
+        "FAIL",
+    ),
+    (
+        "tune tune-hides-lost-alerts.yaml --vary peer_timeout=15s,60s --seeds 4",
+        99,
+        &["no candidate passes", "still pending when the run ended (notifications: "],
+        "",
+    ),
+    (
+        "sweep tune-hides-lost-alerts.yaml --vary peer_timeout=15s,60s",
+        0,
+        &["no point passes", "no data for notifications.missed at peer_timeout 60s"],
+        "",
+    ),
+    (
+        "compare tune-hides-lost-alerts.yaml --with peer_timeout=60s --seeds 2",
+        0,
+        &["no data in B: everything was still pending"],
+        "",
+    ),
+    (
+        "sweep sweep-to-total-loss.yaml --vary network.loss=0%,50%,100% --seeds 6",
+        0,
+        &[
+            "the cluster fell apart at loss 100%",
+            "partition deaths at loss 100% are not counted as false positives",
+        ],
+        "",
+    ),
+    (
+        "run undetected-crash.yaml",
+        0,
+        &["Excused crash detections: 7 stopped"],
+        "1 undetected crash",
+    ),
+    ("run udp-closed-silences.yaml", 99, &["Late silences 100% "], "silences.late"),
+    ("run two-clusters.yaml", 0, &["Clusters merged 6 "], "warning: separate clusters merged"),
+    (
+        "run single-peer-queue.yaml",
+        0,
+        &["a single peer should turn clustering off"],
+        "2,194 dropped broadcasts",
+    ),
+];
+
+/// Returns a shell whose directory contains the scenario files.
+fn shell() -> Shell {
+    let shell = Shell::new();
+    let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/program/verdicts");
+    for file in fs::read_dir(files).expect("the scenarios") {
+        let file = file.expect("a scenario");
+        fs::copy(file.path(), shell.folder.join(file.file_name())).expect("a copy");
+    }
+    shell
+}
+
+#[test]
+fn failures_that_occurred_are_reported() {
+    let shell = shell();
+    for (command, code, phrases, last) in CASES {
+        let output = shell.run(&format!("{command} --quiet"));
+        let context = format!("{command}\n{}{}", output.out, output.err);
+        let text = output.out.split_whitespace().collect::<Vec<_>>().join(" ");
+        for phrase in phrases {
+            assert!(text.contains(phrase), "expected `{phrase}` from {context}");
+        }
+        assert!(output.out.lines().last().is_some_and(|line| line.contains(last)), "{context}");
+        assert_eq!(output.code, code, "{context}");
+        assert_fits(&output.out);
+    }
+}
+
+#[test]
+fn a_zero_passes_only_if_the_counter_could_have_increased() {
+    let shell = Shell::new();
+    for (metric, preset, events) in [
+        ("left_as_failed", "memberlist-lan", "{at: 1s, leave: node-0}"),
+        ("stuck_leaving", "serf-lan", "{at: 1s, leave: node-0}"),
+        ("query.duplicates", "serf-lan", "{at: 1s, query: {nodes: node-0, name: q, ack: true}}"),
+        ("ring.gone", "dskit", "{at: 1s, leave: node-0}"),
+        ("endpoints.stale", "docker-networkdb", "{at: 1s, start-container: {nodes: node-0}}"),
+        (
+            "notifications.silenced",
+            "alertmanager",
+            "{at: 1s, silence: node-0}, {at: 5s, alert: {groups: 1, silenced: true}}",
+        ),
+    ] {
+        for (events, code) in [(events, 0), ("", 99)] {
+            let scenario = format!(
+                "version: 1\nname: zero\nduration: 3m\ncluster: {{preset: {preset}, nodes: 3}}\n\
+                 timeline: [{events}]\nthresholds: {{{metric}: count == 0}}\n"
+            );
+            shell.write("zero.yaml", &scenario);
+            let output = shell.run("run zero.yaml --quiet");
+            let found = (output.code, output.out.contains("count == 0  no data"));
+            assert_eq!(found, (code, code != 0), "{scenario}{}{}", output.out, output.err);
+        }
+    }
+}

@@ -22,11 +22,11 @@ pub struct Expectations(pub Vec<(&'static Family, Tally)>);
 impl Expectations {
     /// Sums the expectations of all families.
     pub fn of(runs: &[Run]) -> Self {
-        Self::of_families(runs.iter(), FAMILIES.iter())
+        Self::of_families(&runs.iter(), FAMILIES.iter())
     }
 
     fn of_families<'a>(
-        runs: impl Iterator<Item = &'a Run> + Clone,
+        runs: &(impl Iterator<Item = &'a Run> + Clone),
         families: impl Iterator<Item = &'static Family>,
     ) -> Self {
         let sum = |family: &'static Family| {
@@ -110,7 +110,7 @@ impl MetricView<'_> {
 
     /// Returns the expectations behind this metric.
     pub(crate) fn expectations(&self) -> Expectations {
-        Expectations::of_families(self.runs(), self.families())
+        Expectations::of_families(&self.runs(), self.families())
     }
 
     fn families(&self) -> impl Iterator<Item = &'static Family> {

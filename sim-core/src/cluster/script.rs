@@ -14,7 +14,12 @@ use wavetank_protocol::{
     swim::ProcessStart,
 };
 
-use super::{Simulation, app::AlertTask, in_force::InForce, start::purpose};
+use super::{
+    Simulation,
+    app::{AlertGroup, AlertTask},
+    in_force::InForce,
+    start::purpose,
+};
 use crate::{
     Slot,
     host::SlowPathReason,
@@ -82,6 +87,8 @@ pub enum Task {
     },
     /// Sends a timeline event's alerts to the Alertmanagers.
     Alert(EntryIndex, AlertTask),
+    /// Starts waiting for the notification of an alert group that fires now.
+    ExpectNotification(Occurrence, AlertGroup),
     /// Stops a process that has left or whose node has decided to shut down.
     Stop {
         /// The slot.
@@ -98,6 +105,7 @@ impl Task {
             Self::Occur { entry, .. } | Self::Alert(entry, _) => Some(*entry),
             Self::EndFault { occurrence, .. }
             | Self::UpdateReachability(occurrence)
+            | Self::ExpectNotification(occurrence, _)
             | Self::Restart { occurrence, .. }
             | Self::RestartBatch { occurrence, .. } => Some(occurrence.entry),
             Self::Join { .. } | Self::JoinAtNewAddress { .. } | Self::Stop { .. } => None,
@@ -243,7 +251,10 @@ impl<W: Watch> Simulation<'_, W> {
                 self.changes_cluster(entry)
             }
             // A reachability update follows the end of a fault or new settings, which were the change.
-            Task::UpdateReachability(_) | Task::Stop { .. } | Task::Alert(..) => false,
+            Task::UpdateReachability(_)
+            | Task::Stop { .. }
+            | Task::Alert(..)
+            | Task::ExpectNotification(..) => false,
             Task::Join { slot, .. } => !self.is_running(slot),
             Task::Restart { slot, occurrence } => self.script.is_start_due(slot, occurrence),
             Task::RestartBatch { ref rest, .. } => rest.iter().any(|&slot| self.is_active(slot)),
@@ -276,6 +287,9 @@ impl<W: Watch> Simulation<'_, W> {
             }
             Task::RestartBatch { occurrence, rest } => self.restart_batch(occurrence, rest),
             Task::Alert(_, task) => self.send_alerts(task),
+            Task::ExpectNotification(occurrence, group) => {
+                self.expect_notifications(occurrence, group)
+            }
             Task::Stop { slot, generation } => {
                 if self.is_running(slot) && self.kernel.hosts[slot.index()].generation == generation
                 {
@@ -287,12 +301,20 @@ impl<W: Watch> Simulation<'_, W> {
         self.release_waiting_entries();
     }
 
-    /// Returns whether convergence time is measured from a timeline event. A fault that is shorter
-    /// than the probe timeout cannot fail a probe, so it is not a change.
+    /// Returns whether convergence time is measured from a timeline event.
     fn changes_cluster(&self, entry: EntryIndex) -> bool {
+        self.plan.timeline[entry as usize].action.changes_cluster() && !self.is_brief_fault(entry)
+    }
+
+    /// Returns whether a timeline event is a fault that cannot fail a probe, because it is shorter
+    /// than the probe timeout and does not repeat back to back. Metrics treat it as packet loss.
+    fn is_brief_fault(&self, entry: EntryIndex) -> bool {
         let entry = &self.plan.timeline[entry as usize];
-        let is_brief = entry.duration.is_some_and(|time| time < self.configs[0].probe_timeout);
-        entry.action.changes_cluster() && !(is_brief && entry.action.is_condition())
+        let interval = entry.repeat.map_or(Nanos::MAX, |repeat| match repeat.every {
+            RepeatInterval::Fixed(interval) | RepeatInterval::Poisson(interval) => interval,
+        });
+        let limit = interval.min(self.configs[0].probe_timeout);
+        entry.action.is_condition() && entry.duration.is_some_and(|time| time < limit)
     }
 
     /// Joins a node in a joining cluster through the scenario's seed nodes that are running. The
@@ -695,6 +717,9 @@ impl<W: Watch> Simulation<'_, W> {
         refusing: Vec<Slot>,
     ) {
         let id = self.kernel.net.apply(occurrence.entry, condition);
+        if self.is_brief_fault(occurrence.entry) {
+            self.kernel.net.mark_brief(id);
+        }
         self.begin_node_fault(occurrence, &refusing, NodeFault::Block, 1);
         self.update_reachability(None);
         self.schedule_end(occurrence, TemporaryFault::Condition(id, refusing));

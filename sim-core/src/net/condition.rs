@@ -89,6 +89,8 @@ pub(super) struct ActiveCondition {
     /// The rules for each ordered pair of classes.
     rules: Box<[Rules]>,
     pub(super) fault: Option<Fault>,
+    /// Whether the condition is too short to count as a partition.
+    pub(super) is_brief: bool,
 }
 
 /// A condition's path fault.
@@ -139,7 +141,8 @@ impl ActiveCondition {
             }
             Condition::Partition { .. } | Condition::Block { .. } => None,
         };
-        Self { id, entry, overlap_index, classes, class_count: memberships.len(), rules, fault }
+        let class_count = memberships.len();
+        Self { id, entry, overlap_index, classes, class_count, rules, fault, is_brief: false }
     }
 
     /// Returns the rules for traffic from one slot to another.
@@ -164,6 +167,12 @@ impl ActiveCondition {
     pub(super) fn loses_all(&self, rules: Rules) -> bool {
         let loses_all = |fault: &Fault| fault.impairment.segment_loss == Probability::ONE;
         rules & FAULTY != 0 && self.fault.as_ref().is_some_and(loses_all)
+    }
+
+    /// Returns whether the condition lets a slot open a TCP connection to another slot.
+    pub(super) fn allows_stream(&self, dialler: Slot, to: Slot) -> bool {
+        let (there, back) = (self.rules(dialler, to), self.rules(to, dialler));
+        (there | back) & CUT_TCP == 0 && there & CUT_DIALS == 0
     }
 
     /// Returns whether the condition blocks TCP for any pair of slots.

@@ -47,7 +47,7 @@ pub use condition::{Condition, ConditionId};
 pub use stream::Leg;
 pub use topology::{Edge, Zone};
 
-use condition::{ActiveCondition, CUT_DIALS, CUT_TCP, CUT_UDP, FAULTY};
+use condition::{ActiveCondition, CUT_UDP, FAULTY};
 use impairment::DatagramFate;
 use packet_rng::{PacketRng, RngPurpose};
 use topology::{Link, Route, Topology};
@@ -266,40 +266,56 @@ impl Net {
         self.can_send(a, b) && self.can_send(b, a)
     }
 
-    /// Returns whether two slots can reach each other in both directions, by UDP or by TCP.
-    pub fn can_communicate(&self, a: Slot, b: Slot) -> bool {
-        let can_connect = |from, to| {
+    /// Marks a condition as too short to count as a partition. It still drops packets.
+    pub fn mark_brief(&mut self, id: ConditionId) {
+        self.conditions.iter_mut().filter(|c| c.id == id).for_each(|c| c.is_brief = true);
+    }
+
+    /// Returns the conditions that can partition slots.
+    fn partitioning(&self) -> impl Iterator<Item = &ActiveCondition> {
+        self.conditions.iter().filter(|c| !c.is_brief && (c.can_stop() || c.can_stop_streams()))
+    }
+
+    /// Returns whether two slots can exchange data, ignoring brief conditions. They need a TCP
+    /// connection, which either of them can open, or UDP in both directions if they `use_udp`.
+    pub fn can_communicate(&self, a: Slot, b: Slot, use_udp: bool) -> bool {
+        let lasting = || self.conditions.iter().filter(|c| !c.is_brief);
+        let loses_all = |from, to| {
             let link = &self.topology.links[self.topology.route(from, to).link()];
-            link.impairment.segment_loss != Probability::ONE
-                && !self.conditions.iter().any(|c| c.loses_all(c.rules(from, to)))
-                && self.can_stream(from, to)
+            link.impairment.segment_loss == Probability::ONE
+                || lasting().any(|c| c.loses_all(c.rules(from, to)))
         };
-        self.can_exchange(a, b) || can_connect(a, b) && can_connect(b, a)
+        let by_udp = use_udp && !lasting().any(|c| c.stops(a, b) || c.stops(b, a));
+        let can_dial = |from, to| lasting().all(|c| c.allows_stream(from, to));
+        !loses_all(a, b) && !loses_all(b, a) && (by_udp || can_dial(a, b) || can_dial(b, a))
+    }
+
+    /// Returns `false` if [`Self::can_communicate`] is true for all pairs of slots.
+    pub fn may_partition(&self) -> bool {
+        self.has_dead_link() || self.partitioning().next().is_some()
+    }
+
+    fn has_dead_link(&self) -> bool {
+        let loses_all = |link: &Link| link.used && link.impairment.segment_loss == Probability::ONE;
+        self.topology.links.iter().any(loses_all)
     }
 
     /// Returns whether any pair of slots is unable to exchange datagrams.
     pub fn has_cuts(&self) -> bool {
-        let loses_all = |link: &Link| link.used && link.impairment.segment_loss == Probability::ONE;
-        self.topology.links.iter().any(loses_all)
-            || self.conditions.iter().any(ActiveCondition::can_stop)
+        self.has_dead_link() || self.conditions.iter().any(ActiveCondition::can_stop)
     }
 
     /// Appends a slot's reachability key to `key`. Slots with equal keys can communicate with the
     /// same slots ([`Self::can_communicate`]).
     pub fn reachability_key(&self, slot: Slot, key: &mut Vec<u16>) {
         key.push(self.topology.zones.class_of(slot));
-        let stopping = self.conditions.iter().filter(|c| c.can_stop() || c.can_stop_streams());
-        key.extend(stopping.map(|condition| condition.class_of(slot)));
+        key.extend(self.partitioning().map(|condition| condition.class_of(slot)));
     }
 
     /// Returns whether partitions and blocks allow a slot to open a TCP connection to another slot.
     /// Both directions must be open.
     pub fn can_stream(&self, dialler: Slot, to: Slot) -> bool {
-        let open = |c: &ActiveCondition| {
-            let (there, back) = (c.rules(dialler, to), c.rules(to, dialler));
-            (there | back) & CUT_TCP == 0 && there & CUT_DIALS == 0
-        };
-        self.conditions.iter().all(open)
+        self.conditions.iter().all(|c| c.allows_stream(dialler, to))
     }
 
     /// Returns the expected round-trip time between two slots, at least 1ns. It sums the median

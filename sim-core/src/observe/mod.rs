@@ -413,32 +413,23 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.sample_heals();
     }
 
-    /// Updates the pending heals after a reachability change. Newly partitioned pairs are excluded,
-    /// and a heal with no pairs left is recorded as never completing.
+    /// Updates the pending heals after a reachability change. Newly partitioned pairs are excluded.
     fn interrupt_heals(&mut self, cluster: &ClusterRef<'_>) {
         let belief = |observer, subject| cluster.belief_about(observer, subject);
         for heal in &mut self.heals {
             heal.count_pairs(&self.reachability, belief, cluster.now);
-            if !heal.has_pairs() {
-                let (began, occurrence) = (heal.began, Some(heal.occurrence));
-                let sample = RawSample { began, member: None, occurrence, value: None };
-                self.samples.push("heal", sample);
-            }
         }
         self.sample_heals();
     }
 
-    /// Adds a sample for each partition that has healed.
+    /// Adds a sample for each partition that has healed, and an infinite one for each that has no
+    /// pairs left to heal.
     fn sample_heals(&mut self) {
-        let samples = &mut self.samples;
-        self.heals.retain(|heal| {
-            if let Some(healed) = heal.healed_at {
-                let (began, value) = (heal.began, Some(healed - heal.began));
-                let occurrence = Some(heal.occurrence);
-                samples.push("heal", RawSample { began, member: None, occurrence, value });
-            }
-            heal.healed_at.is_none() && heal.has_pairs()
-        });
+        let is_over = |heal: &mut Heal| heal.healed_at.is_some() || !heal.has_pairs();
+        for Heal { occurrence, began, healed_at, .. } in self.heals.extract_if(.., is_over) {
+            let (occurrence, value) = (Some(occurrence), healed_at.map(|healed| healed - began));
+            self.samples.push("heal", RawSample { began, member: None, occurrence, value });
+        }
     }
 
     /// Records the end of a leave. `value` is the duration of the call, or `None` if the process
@@ -622,6 +613,12 @@ impl<M: MeasureSet> MetricsCollector<M> {
             // Refutations create no expectations and are timed only on their side of a partition.
             waiting.retain(|other| !cuts.is_cut(other, slot));
         }
+        if starts && cuts.has_cuts() {
+            // Across a partition, a record of the previous process is not a delivery.
+            let has_record =
+                |other| kind.is_known_by(cluster.belief(other, member), cluster.interner);
+            waiting.retain(|other| !(cuts.is_cut(other, slot) && has_record(other)));
+        }
         let is_down = matches!(kind, ChangeKind::Crashed | ChangeKind::Left);
         let is_news_to_all = self.levels.processes.all_active()
             && !self.has_duplicate_names
@@ -631,14 +628,13 @@ impl<M: MeasureSet> MetricsCollector<M> {
             waiting.retain(|other| cluster.belief(other, member).is_some());
         }
         let coverage = match kind {
-            ChangeKind::Refuted { .. } => Coverage::new(now, Deadline::NONE, None, waiting, cuts),
             ChangeKind::Crashed => {
                 let deadline = self.detection_deadline(&waiting, cluster);
                 let mut coverage = Coverage::new(now, deadline, None, waiting, cuts);
                 coverage.do_not_await(slot, cuts);
                 coverage
             }
-            ChangeKind::Left | ChangeKind::Alive { .. } => {
+            ChangeKind::Left | ChangeKind::Alive { .. } | ChangeKind::Refuted { .. } => {
                 let deadline =
                     self.gossip_deadline(slot, cluster.config(slot).retransmit_mult, cluster);
                 Coverage::new(now, deadline, Some(slot), waiting, cuts)

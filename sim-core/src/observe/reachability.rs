@@ -2,7 +2,7 @@
 //! (`docs/metrics.md`).
 //!
 //! A *side* is a set of slots with the same connectivity, as determined by the network, hosts and
-//! settings. Two sides are connected if UDP packets flow between them in both directions. Two slots
+//! settings. Two sides are connected if they can exchange data by UDP or by TCP. Two slots
 //! are partitioned if their sides are not connected and no third side with a running node is
 //! connected to both.
 //!
@@ -15,7 +15,7 @@ use std::{
 };
 
 use fixedbitset::FixedBitSet;
-use wavetank_protocol::{Config, Nanos, Time};
+use wavetank_protocol::{Config, Nanos, Time, app::Kind};
 
 use super::{ClusterRef, process_table::ProcessTable};
 use crate::{Slot, host::Host, plan::Plan};
@@ -39,7 +39,7 @@ struct Epoch {
     cut: Pairs,
 }
 
-/// Each slot's side, and the pairs of sides that can exchange UDP packets in both directions.
+/// Each slot's side, and the pairs of sides that can exchange data.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct SideMap {
     /// Each slot's side. If empty, all slots are on side 0.
@@ -81,8 +81,7 @@ impl SideMap {
         self.by_slot.get(slot.index()).copied().unwrap_or(0) as usize
     }
 
-    /// Returns the slots on each side, and the pairs of sides that cannot exchange UDP packets in
-    /// both directions.
+    /// Returns the slots on each side, and the pairs of sides that cannot exchange data.
     pub fn disconnected(&self) -> (Vec<Vec<Slot>>, Vec<(u32, u32)>) {
         let count = self.connected.0.len();
         let mut groups = vec![Vec::new(); count];
@@ -97,8 +96,7 @@ impl SideMap {
     /// Computes the sides from the network, the hosts and the settings.
     fn compute(cluster: &ClusterRef<'_>) -> Self {
         let incompatible = has_incompatible_settings(cluster);
-        let any_refuses = cluster.hosts.iter().any(Host::refuses_sends);
-        if !cluster.net.has_cuts() && !any_refuses && !incompatible {
+        if !cluster.net.may_partition() && !incompatible {
             return Self::default();
         }
         let mut side_numbers: BTreeMap<Vec<u16>, u16> = BTreeMap::new();
@@ -107,7 +105,7 @@ impl SideMap {
         let mut sides = Vec::with_capacity(cluster.hosts.len());
         for (slot, host) in (0..).map(Slot).zip(cluster.hosts) {
             key.clear();
-            key.push(u16::from(host.refuses_sends()));
+            key.push(u16::from(uses_udp(cluster, slot)));
             key.push(if incompatible { host.config() } else { 0 });
             cluster.net.reachability_key(slot, &mut key);
             let known = side_numbers.get(&key).copied();
@@ -145,14 +143,16 @@ fn has_incompatible_settings(cluster: &ClusterRef<'_>) -> bool {
     }
 }
 
-/// Returns whether two slots can exchange UDP packets in both directions.
+/// Returns whether two slots can exchange data.
 fn can_communicate(cluster: &ClusterRef<'_>, a: Slot, b: Slot) -> bool {
-    let [here, there] = [a, b].map(|slot| &cluster.hosts[slot.index()]);
-    let [ours, theirs] = [here, there].map(|host| &cluster.configs[host.config() as usize]);
-    !here.refuses_sends()
-        && !there.refuses_sends()
-        && accept_each_other(ours, theirs)
-        && cluster.net.can_communicate(a, b)
+    accept_each_other(cluster.config(a), cluster.config(b))
+        && cluster.net.can_communicate(a, b, uses_udp(cluster, a) && uses_udp(cluster, b))
+}
+
+/// Returns whether a slot sends UDP packets. dskit sends its packets over TCP.
+fn uses_udp(cluster: &ClusterRef<'_>, slot: Slot) -> bool {
+    !cluster.hosts[slot.index()].refuses_sends()
+        && cluster.config(slot).app.is_none_or(|app| app.kind != Kind::Ring)
 }
 
 /// Returns whether nodes with these settings accept each other's packets.

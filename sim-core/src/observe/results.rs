@@ -175,7 +175,7 @@ impl Results {
             unknown_to_all,
             ..
         } = change;
-        let (scripted, complete) = (change.is_scripted(), change.coverage.is_complete());
+        let scripted = change.is_scripted();
         let sample = |value| RawSample {
             began,
             member: Some(member),
@@ -185,7 +185,8 @@ impl Results {
         let CoverageResult { tally, missed, height, times, points, .. } =
             change.coverage.finish(why, now);
         if !scripted {
-            if let Some([.., all @ Some(_)]) = times.filter(|_| complete) {
+            // Refutations can happen at any time, so one that is not due yet is not a failure.
+            if let Some([.., all]) = times.filter(|[.., all]| all.is_some() || tally.missed > 0) {
                 samples.push("refutation.time", sample(all));
             }
             return;

@@ -417,11 +417,12 @@ impl Action {
     }
 
     /// Returns whether the action can change cluster membership or any node's view. Serf user
-    /// events, queries and application actions cannot.
+    /// events, queries, application actions and wall-clock steps cannot.
     pub const fn changes_cluster(&self) -> bool {
         let passes_on = matches!(
             self,
             Self::App { .. }
+                | Self::Clock { drift: None, .. }
                 | Self::Serf { what: SerfAction::UserEvent { .. } | SerfAction::Query(_), .. }
         );
         !passes_on

@@ -140,7 +140,7 @@ fn a_cut_excuses_deaths_also_of_those_who_had_crashed_before() {
 
 #[test]
 fn a_lasting_partition_prevents_convergence() {
-    for cut in ["partition: {groups: [odd-0, rest]}", "block: {nodes: odd-0, protocol: udp}"] {
+    for cut in ["partition: {groups: [odd-0, rest]}", "block: {nodes: odd-0, protocol: both}"] {
         let report = run(GROUPS, "{}", &format!("  - {{at: 10s, {cut}}}"));
         assert_eq!(report.metric("convergence").median(), None, "{cut}");
         let report = run(GROUPS, "{}", &format!("  - {{at: 10s, for: 100ms, {cut}}}"));
@@ -148,15 +148,12 @@ fn a_lasting_partition_prevents_convergence() {
     }
 }
 
-/// Pings by stream keep everybody alive.
+/// TCP fallback pings keep all nodes alive.
 #[test]
-fn lists_that_stay_true_behind_a_lasting_cut_are_not_called_untrue() {
+fn blocked_udp_does_not_prevent_convergence() {
     let report = run(GROUPS, "{}", "  - {at: 10s, block: {nodes: odd-0, protocol: udp}}");
-    assert_eq!(report.metric("convergence").count(), 0);
-    let text = report.render(Format::Text, &RenderOptions::default());
-    let said = "Convergence time     no samples (a partition lasted until the end)";
-    assert!(text.contains(said), "{text}");
-    assert!(text.ends_with("no problems found\n"), "{text}");
+    report.assert("convergence", "max <= 0s");
+    report.assert("partition_deaths", "count == 0");
 }
 
 #[test]

@@ -123,6 +123,18 @@ fn the_page_tells_the_length_of_a_cut_only_where_one_entry_makes_it() {
     assert!(!says_one(page("", ", {at: 2s, for: 1s, block: {nodes: node-1}}")));
 }
 
+/// TCP still works, so the node stays a member and gets the update late, by push/pull sync.
+#[test]
+fn dissemination_includes_a_node_whose_udp_is_blocked() {
+    let text = "{version: 1, name: deaf, duration: 40s, cluster: {nodes: 9}, timeline: [\
+                {at: 5s, for: 20s, block: {nodes: node-1}}, \
+                {at: 10s, update: {nodes: node-2, meta_bytes: 9}}]}";
+    let report = Scenario::parse(text).expect("a scenario").run().expect("a report");
+    report.assert("dissemination.t50", "max < 1s");
+    report.assert("dissemination.t100", "min > 5s");
+    assert_eq!(report.metric("heal").count(), 0);
+}
+
 #[test]
 fn a_failed_assertion_prints_scenario_and_command() {
     let report =

@@ -279,8 +279,11 @@ impl MetricsCollector {
         let Some(app) = &self.delegates.app else { return };
         let key = EntryKey(EntryKind::Endpoint, endpoint);
         let mut recipients = self.levels.processes.running().clone();
-        recipients
-            .retain(|other| other != slot && app.endpoints.attached.contains(&(network, other)));
+        let cluster_of = |slot| self.reachability.cluster_of(slot);
+        recipients.retain(|other| {
+            let is_attached = app.endpoints.attached.contains(&(network, other));
+            other != slot && is_attached && cluster_of(other) == cluster_of(slot)
+        });
         let spread = self.new_spread(occurrence, slot, key, recipients, cluster);
         let nobody = SlotBits::new(cluster.hosts.len());
         let new = ContainerEndpoint {
@@ -309,7 +312,8 @@ impl MetricsCollector {
         let Some(app) = &self.delegates.app else { return };
         let existing = app.endpoints.all.iter().filter(|(_, e)| {
             let is_advertised = e.is_running && e.listed_by.contains(e.slot);
-            e.network == network && is_advertised && !e.listed_by.contains(slot)
+            let is_own = self.reachability.cluster_of(e.slot) == self.reachability.cluster_of(slot);
+            e.network == network && is_own && is_advertised && !e.listed_by.contains(slot)
         });
         let mut newcomer = SlotBits::new(cluster.hosts.len());
         newcomer.insert(slot);

@@ -13,7 +13,7 @@ use super::{endpoints::Endpoints, metrics::AppCounts};
 use crate::{
     Slot,
     cluster::delegate::MetricsCollector,
-    expectation::{Excuse, State, Tally},
+    expectation::{Deadline, Excuse, State, Tally},
     observe::{
         ClusterRef, MAX_LISTED_NAMES, Occurrence,
         levels::{SlotLevels, gauge},
@@ -140,9 +140,10 @@ struct ExpectedNotification {
     occurrence: String,
     /// When the alerts started firing or resolved.
     since: Time,
-    /// The deadline after which an unsent notification counts as missed, or `None` if the
-    /// notification is optional.
-    due: Option<Time>,
+    /// The time limits, or `None` if the notification is optional.
+    deadline: Option<Deadline>,
+    /// When the notification was first sent.
+    first_sent: Option<Time>,
     /// Whether a silence mutes the notification.
     silenced: bool,
     /// When the notification was last sent, ignoring duplicates, or `None` if it has not been sent.
@@ -231,18 +232,20 @@ impl AppMeasures {
     fn tally_notifications(&mut self, end: Time) -> Tally {
         let mut tally = Tally::default();
         for (&(_, firing), notification) in &self.notifications {
-            if !firing || notification.silenced || notification.since > end {
+            if !firing || notification.silenced {
                 continue;
             }
-            let state = match (notification.last_sent, notification.due) {
+            let since = notification.since;
+            let state = match (notification.first_sent, notification.deadline) {
+                (Some(sent), Some(limit)) if sent > since + limit.expires => State::Missed,
                 (Some(_), _) => State::Met,
                 (None, None) => State::Excused(Excuse::Superseded),
-                (None, Some(due)) if due < end => State::Missed,
+                (None, Some(limit)) if end > since + limit.due => State::Missed,
                 (None, Some(_)) => State::Pending,
             };
             tally.expected += 1;
             tally.record(state);
-            if matches!(state, State::Missed | State::Pending) {
+            if notification.first_sent.is_none() && notification.deadline.is_some() {
                 self.samples.push(Sample {
                     metric: "notifications.time",
                     occurrence: notification.occurrence.clone(),
@@ -295,6 +298,7 @@ impl AppMeasures {
             sample("notifications.time", notification.since);
         }
         self.counts.notifications += 1;
+        notification.first_sent.get_or_insert(sent);
         (notification.last_sent, notification.sent_twice) = (Some(sent), false);
     }
 }
@@ -452,15 +456,6 @@ impl MetricsCollector {
         changed
     }
 
-    /// Returns the time allowed for the first notification of an alert that fires now: `group_wait`
-    /// plus one `peer_timeout` per running peer, by the slowest running peer's settings.
-    pub fn notify_within(&self, cluster: &ClusterRef<'_>) -> Nanos {
-        let running = self.levels.processes.running().iter();
-        let peers: Vec<_> = running.filter_map(|slot| cluster.config(slot).app).collect();
-        let within = peers.iter().map(|app| app.group_wait + peers.len() as u64 * app.peer_timeout);
-        within.max().unwrap_or(0)
-    }
-
     /// Starts measuring the dissemination of an entry that the timeline sends from a slot. The
     /// recipient is the slot `to`, or every node that runs the application if `to` is
     /// `None`. Results name the `subject`: the sender, or the ring instance that it removes.
@@ -494,22 +489,28 @@ impl MetricsCollector {
 
     /// Starts waiting for the notification that an alert group fired or resolved at time `since`.
     ///
-    /// `key` is the key in `notifications`. The notification is optional if `notify_within` is
+    /// `key` is the key in `notifications`. The notification is optional if `deadline` is
     /// `None`, and muted if `silenced` is set.
     pub fn begin_notification(
         &mut self,
         occurrence: Occurrence,
         key: (u32, bool),
         since: Time,
-        notify_within: Option<Nanos>,
+        deadline: Option<Deadline>,
         silenced: bool,
     ) {
-        let due = notify_within.map(|within| since + within);
         let occurrence = self.occurrence_name(occurrence);
         if let Some(app) = &mut self.delegates.app {
-            let (last_sent, sent_twice) = (None, false);
-            let notification =
-                ExpectedNotification { occurrence, since, due, silenced, last_sent, sent_twice };
+            let (first_sent, last_sent, sent_twice) = (None, None, false);
+            let notification = ExpectedNotification {
+                occurrence,
+                since,
+                deadline,
+                first_sent,
+                silenced,
+                last_sent,
+                sent_twice,
+            };
             app.notifications.insert(key, notification);
         }
     }

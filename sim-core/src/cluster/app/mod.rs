@@ -36,7 +36,7 @@ use crate::{
     watch::{AppStep, Watch},
 };
 pub use metrics::{AppCounts, FAMILIES, METRICS, SPREAD_TIMES};
-pub use verbs::AlertTask;
+pub use verbs::{AlertGroup, AlertTask};
 
 impl AppOutbox for NodeOutbox<'_> {
     #[inline]

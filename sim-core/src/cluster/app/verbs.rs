@@ -24,6 +24,7 @@ use crate::{
         script::{Task, TemporaryFault},
         start::purpose,
     },
+    expectation::Deadline,
     observe::Occurrence,
     plan::{Action, Alerts, AppAction, NetworkChange},
     watch::{AppStep, Watch},
@@ -40,6 +41,17 @@ pub struct AlertTask {
     /// The Prometheus server that sends the alerts, if servers are paired with peers (see
     /// [`server_of`]).
     server: Option<u32>,
+}
+
+/// An alert group that the timeline fires.
+#[derive(Clone, Copy, Debug)]
+pub struct AlertGroup {
+    key: u32,
+    alerts: Alerts,
+    /// When the alerts resolve, if ever.
+    resolved: Option<Time>,
+    /// Whether a silence mutes the group.
+    silenced: bool,
 }
 
 impl<W: Watch> Simulation<'_, W> {
@@ -279,9 +291,6 @@ impl<W: Watch> Simulation<'_, W> {
     /// only the first delivery has an effect.
     fn fire_alerts(&mut self, occurrence: Occurrence, alerts: Alerts) {
         let duration = self.plan.timeline[occurrence.entry as usize].duration;
-        // A server evaluates its rules at most one interval later.
-        let notify_within =
-            self.kernel.metrics.notify_within(&cluster_ref!(self)) + alerts.evaluation_interval;
         for i in 0..alerts.groups {
             let group = self.world.delegates.app.add_key(NOTIFICATIONS);
             let silence = self.script.last_silence.filter(|_| alerts.silenced);
@@ -290,12 +299,14 @@ impl<W: Watch> Simulation<'_, W> {
             let within = alerts.over * u64::from(i) / u64::from(alerts.groups);
             let fires = self.kernel.now + within;
             let resolved = duration.map(|duration| fires + duration);
-            let is_needed = self.needs_notification(alerts, fires, resolved);
+            let expected = AlertGroup { key: group, alerts, resolved, silenced: silence.is_some() };
+            if within == 0 {
+                self.expect_notifications(occurrence, expected);
+            } else {
+                self.schedule(fires, Task::ExpectNotification(occurrence, expected));
+            }
             let resolved = resolved.map(|at| (at, false));
             for (at, firing) in std::iter::once((fires, true)).chain(resolved) {
-                let notify_within = (firing && is_needed).then_some(notify_within);
-                let silenced = silence.is_some();
-                self.begin_notification(occurrence, group, firing, at, notify_within, silenced);
                 let peers = self.delegates.len() as u32;
                 let first_peers = 0..if alerts.paired { alerts.servers.min(peers) } else { 1 };
                 for server in first_peers.map(|peer| server_of(&alerts, Slot(peer))) {
@@ -307,22 +318,42 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Returns whether the alerts are still firing when the first peer's `group_wait` ends. If not,
-    /// no notification is sent.
-    fn needs_notification(&self, alerts: Alerts, fires: Time, resolved: Option<Time>) -> bool {
-        let Some(resolved) = resolved else { return true };
-        let running: Vec<Slot> =
-            Slot::all(self.delegates.len()).filter(|&s| self.is_running(s)).collect();
-        running.is_empty()
-            || running.into_iter().any(|slot| {
-                let told = |at| self.first_evaluation(at, &alerts, server_of(&alerts, slot));
-                let app = self.config(slot).app;
-                app.is_some_and(|app| told(fires) + app.group_wait < told(resolved))
-            })
+    /// Starts waiting for the notifications of an alert group that fires now. The running peers'
+    /// settings decide the deadline, or the cluster's settings if no peer is running.
+    pub(in crate::cluster) fn expect_notifications(
+        &mut self,
+        occurrence: Occurrence,
+        AlertGroup { key, alerts, resolved, silenced }: AlertGroup,
+    ) {
+        let now = self.kernel.now;
+        let running = Slot::all(self.delegates.len()).filter(|&slot| self.is_running(slot));
+        let mut peers: Vec<_> = running
+            .filter_map(|slot| Some((self.config(slot).app?, server_of(&alerts, slot))))
+            .collect();
+        if peers.is_empty() {
+            peers.extend(self.configs[0].app.map(|app| (app, None)));
+        }
+        // No notification is sent if the alerts resolve before any peer's `group_wait` ends.
+        let is_needed = resolved.is_none_or(|resolved| {
+            let told = |at, server| self.first_evaluation(at, &alerts, server);
+            peers.iter().any(|&(app, from)| told(now, from) + app.group_wait < told(resolved, from))
+        });
+        let deadlines = peers.iter().map(|(app, _)| {
+            // A server evaluates its rules at most one interval later.
+            let turns = peers.len() as u64 * app.peer_timeout;
+            let due = alerts.evaluation_interval + app.group_wait + turns;
+            // The next flush repairs a failed notification, and the next resend a lost alert.
+            Deadline { due, expires: due + 2 * app.group_interval.max(resend_interval(&alerts)) }
+        });
+        let deadline = deadlines.max().filter(|_| is_needed);
+        self.begin_notification(occurrence, key, true, now, deadline, silenced);
+        if let Some(resolved) = resolved {
+            self.begin_notification(occurrence, key, false, resolved, None, silenced);
+        }
     }
 
     /// Tells the watcher and the metrics to expect a notification that an alert group fired or
-    /// resolved at time `since`. If `notify_within` is `None` or the alert is `silenced`, the
+    /// resolved at time `since`. Without a `deadline`, or if the alert is `silenced`, the
     /// notification never counts as missed.
     fn begin_notification(
         &mut self,
@@ -330,18 +361,18 @@ impl<W: Watch> Simulation<'_, W> {
         group: u32,
         firing: bool,
         since: Time,
-        notify_within: Option<Nanos>,
+        deadline: Option<Deadline>,
         silenced: bool,
     ) {
         if W::SPREADS {
             let occurrence = &self.kernel.metrics.occurrence_name(occurrence);
-            let notify_within = notify_within.filter(|_| !silenced);
+            let notify_within = deadline.filter(|_| !silenced).map(|deadline| deadline.due);
             let step =
                 AppStep::Alerts { occurrence, group, firing, silenced, since, notify_within };
             self.watch.app(event_context!(self, Slot(0)), step);
         }
         let key = (group, firing);
-        self.kernel.metrics.begin_notification(occurrence, key, since, notify_within, silenced);
+        self.kernel.metrics.begin_notification(occurrence, key, since, deadline, silenced);
     }
 
     /// Returns a Prometheus server's first rule evaluation time at or after `at`. Each server's

@@ -33,8 +33,19 @@ pub struct Members {
     last_recovered: Option<(MemberId, bool, Time)>,
     /// The members that some node considers leaving.
     pub leaving: Incidents,
-    /// Reconnection samples, each with the member and the first node to mark it alive again.
-    samples: Vec<(MemberId, MemberId, Sample)>,
+    samples: Vec<Reconnection>,
+}
+
+/// A member, the first node to mark it alive again if any did, and the sample.
+type Reconnection = (MemberId, Option<MemberId>, Sample);
+
+impl Failed {
+    /// Ends the wait for a reconnection that has not happened. Returns an infinite sample if the
+    /// member was reachable before `now`.
+    fn give_up(&mut self, member: MemberId, now: Time) -> Option<Reconnection> {
+        let (since, _, occurrence) = self.reachable.take()?;
+        (since < now).then(|| (member, None, sample(occurrence, since, None)))
+    }
 }
 
 fn sample(occurrence: String, time: Time, value: Option<u64>) -> Sample {
@@ -74,10 +85,11 @@ impl Members {
                         && let Some((since, _, occurrence)) = failed.reachable.take()
                     {
                         let sample = sample(occurrence, since, Some(now - since));
-                        self.samples.push((member, observer, sample));
+                        self.samples.push((member, Some(observer), sample));
                     }
                     failed.observers.remove(slot);
                     if failed.observers.len() == 0 {
+                        self.samples.extend(failed.give_up(member, now));
                         self.last_recovered = Some((member, failed.has_flapped, now));
                         self.failed.remove(&member);
                     }
@@ -144,20 +156,23 @@ impl Members {
 
     /// Handles a reachability change. A member becomes unreachable if it is partitioned from every
     /// node that considers it failed.
-    pub fn cuts_changed(&mut self, is_cut: impl Fn(Slot, Slot) -> bool) {
-        for Failed { observers, reachable, .. } in self.failed.values_mut() {
-            reachable
-                .take_if(|(_, slot, _)| observers.iter().all(|observer| is_cut(observer, *slot)));
+    pub fn cuts_changed(&mut self, now: Time, is_cut: impl Fn(Slot, Slot) -> bool) {
+        for (&member, failed) in &mut self.failed {
+            if let Some((_, slot, _)) = failed.reachable
+                && failed.observers.iter().all(|observer| is_cut(observer, slot))
+            {
+                self.samples.extend(failed.give_up(member, now));
+            }
         }
     }
 
     /// Records that a process stopped. Its view no longer counts, and it is no longer reachable.
     pub fn stopped(&mut self, slot: Slot, member: MemberId, now: Time) {
-        if let Some(failed) = self.failed.get_mut(&member) {
-            failed.reachable = None;
-        }
-        self.failed.retain(|_, failed| {
+        self.failed.retain(|&other, failed| {
             failed.observers.remove(slot);
+            if other == member || failed.observers.len() == 0 {
+                self.samples.extend(failed.give_up(other, now));
+            }
             failed.observers.len() > 0
         });
         self.leaving.stopped(slot, now);
@@ -165,10 +180,8 @@ impl Members {
 
     /// Returns the reconnection samples, each with the member and the first node to mark it alive
     /// again. A sample has no value if the member was reachable but no node marked it alive.
-    pub fn finish(&mut self) -> Vec<(MemberId, Option<MemberId>, Sample)> {
-        let done = std::mem::take(&mut self.samples);
-        let mut all: Vec<_> =
-            done.into_iter().map(|(member, observer, s)| (member, Some(observer), s)).collect();
+    pub fn finish(&mut self) -> Vec<Reconnection> {
+        let mut all = std::mem::take(&mut self.samples);
         for (&member, failed) in &mut self.failed {
             if let Some((since, _, occurrence)) = failed.reachable.take() {
                 all.push((member, None, sample(occurrence, since, None)));
@@ -227,13 +240,15 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_nobody_holds_alive_is_missing_unless_it_is_cut_off_or_left() {
-        for (what, missing) in [(0, 1), (1, 0), (2, 0), (3, 0)] {
+    fn no_later_event_erases_a_reconnection_that_did_not_happen() {
+        for (what, missing) in [(0, 1), (1, 1), (2, 1), (3, 1), (4, 1), (5, 0)] {
             let mut members = Members::new(8);
             failed_at(&mut members, &[Slot(0)]);
             members.restarted(M, Slot(3), Time(100), |_, _| false);
             match what {
-                1 => members.cuts_changed(|observer, slot| (observer, slot) == (Slot(0), Slot(3))),
+                1 => members.cuts_changed(Time(110), |_, _| true),
+                4 => members.stopped(Slot(0), MemberId(0), Time(110)),
+                5 => members.stopped(Slot(3), M, Time(100)),
                 2 => members.stopped(Slot(3), M, Time(110)),
                 3 => members.change_status(
                     Slot(0),

@@ -206,7 +206,7 @@ impl Measures for SerfMeasures {
             let runs = host.is_running() && host.member() == member;
             (runs && cuts.are_reconnected(cuts.epoch(), observer, slot)).then_some(slot)
         });
-        self.members.cuts_changed(|observer, slot| cuts.is_cut(observer, slot));
+        self.members.cuts_changed(cluster.now, |observer, slot| cuts.is_cut(observer, slot));
         self.relays_changed(cuts, cluster.now);
     }
 

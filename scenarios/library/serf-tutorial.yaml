@@ -31,7 +31,8 @@ timeline:
     query: {nodes: node1, name: greet, payload: payload, filters: {tags: {role: ui}}, answer: {payload: "hello,node2"}}   # role: apiserver fails both query counts
   - {at: 35s, id: memresponse, user-event: {nodes: node1, name: memresponse, payload: xcxx}}
 thresholds:
-  convergence: ["max < 1s"]
+  # The lists stay incomplete for the 2s between the two joins.
+  convergence: ["max < 3s"]
   event.t100: ["max < 500ms"]
   event.missed: ["count == 0"]
   serf.handler.user: ["count == 6"]

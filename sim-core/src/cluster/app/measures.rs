@@ -353,8 +353,9 @@ impl Measures for AppMeasures {
             notifications_missed: notifications.missed,
             ..self.counts
         };
-        let is_muted =
-            |n: &ExpectedNotification| n.silenced && n.due.is_some_and(|due| due < end.cluster.now);
+        let is_muted = |n: &ExpectedNotification| {
+            n.silenced && n.deadline.is_some_and(|limit| n.since + limit.due < end.cluster.now)
+        };
         outcome.add_precondition("silenced alert", self.notifications.values().any(is_muted));
         // Prefixes of the counters that apply to this kind of application.
         let prefixes: &[&str] = match self.kind {

@@ -288,7 +288,7 @@ impl<W: Watch> Simulation<'_, W> {
             Task::RestartBatch { occurrence, rest } => self.restart_batch(occurrence, rest),
             Task::Alert(_, task) => self.send_alerts(task),
             Task::ExpectNotification(occurrence, group) => {
-                self.expect_notifications(occurrence, group)
+                self.expect_notifications(occurrence, group);
             }
             Task::Stop { slot, generation } => {
                 if self.is_running(slot) && self.kernel.hosts[slot.index()].generation == generation

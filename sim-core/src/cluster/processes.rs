@@ -465,6 +465,10 @@ impl<W: Watch> Simulation<'_, W> {
     /// The loops and the listener wake up together and may run in either order. Gossip about
     /// members whose probes failed during the pause is therefore sent either with the acks to
     /// queued pings or after them.
+    ///
+    /// The gossip handler becomes runnable only when the listener passes it a message. With a
+    /// single CPU, it is then behind the loops in the run queue, so the gossip round that was
+    /// blocked never carries the refutation.
     pub(super) fn thaw(&mut self, slot: Slot) {
         let i = slot.index();
         if !self.is_running(slot) || !self.kernel.hosts[i].is_frozen() {
@@ -479,9 +483,16 @@ impl<W: Watch> Simulation<'_, W> {
             self.call(slot, Input::Thaw);
         }
         self.read_from_socket(slot);
-        self.read_inbox(slot, &mut rng);
+        let handler_asleep = self.read_inbox(slot, &mut rng);
+        let handler_last = self.config(slot).processors == 1;
+        if handler_asleep && !handler_last {
+            self.wake_handler(slot);
+        }
         if !loops_first {
             self.call(slot, Input::Thaw);
+        }
+        if handler_asleep && handler_last {
+            self.wake_handler(slot);
         }
         self.schedule_machines(slot);
     }
@@ -490,14 +501,17 @@ impl<W: Watch> Simulation<'_, W> {
     ///
     /// In memberlist, one goroutine reads packets from the socket and answers pings, and another
     /// handles their gossip (`net.go: packetListen, packetHandler`). The first gossip message wakes
-    /// the second goroutine. With a single CPU, it runs once the socket is empty; otherwise it runs
-    /// after a random number of packets. Until then, acks go out without any refutation that the
-    /// gossip would trigger.
-    fn read_inbox(&mut self, slot: Slot, rng: &mut CounterRng) {
-        let i = slot.index();
-        let Some(faults) = &mut self.kernel.host_faults[i] else { return };
+    /// the second goroutine. With a single CPU, it cannot run until the socket is empty; otherwise
+    /// it runs after a random number of packets. Until then, acks go out without any refutation
+    /// that the gossip would trigger.
+    ///
+    /// Returns whether the handler has yet to run, in which case the caller must wake it.
+    #[must_use]
+    fn read_inbox(&mut self, slot: Slot, rng: &mut CounterRng) -> bool {
+        let (i, one_cpu) = (slot.index(), self.config(slot).processors == 1);
+        let Some(faults) = &mut self.kernel.host_faults[i] else { return false };
         let (slow, inbox) = (faults.service_time > 0, std::mem::take(&mut faults.inbox));
-        let mut handler_asleep = !slow && inbox.len() > 1;
+        let mut handler_asleep = !slow && (one_cpu || inbox.len() > 1);
         if handler_asleep && let Some(node) = &mut self.nodes[i] {
             node.set_handler_busy(true);
         }
@@ -508,7 +522,7 @@ impl<W: Watch> Simulation<'_, W> {
                         self.deliver(slot, block);
                     }
                     let has_gossip = self.nodes[i].as_ref().is_some_and(|n| n.handoff_depth() > 0);
-                    let wakes = handler_asleep && has_gossip && self.config(slot).processors > 1;
+                    let wakes = handler_asleep && has_gossip && !one_cpu;
                     if wakes && rng.below(READS_BEFORE_WAKE_UP) == 0 {
                         handler_asleep = false;
                         self.wake_handler(slot);
@@ -520,9 +534,7 @@ impl<W: Watch> Simulation<'_, W> {
                 }
             }
         }
-        if handler_asleep {
-            self.wake_handler(slot);
-        }
+        handler_asleep
     }
 
     /// Returns the RNG that decides which of a slot's goroutines wakes up first at the current
@@ -572,8 +584,10 @@ impl<W: Watch> Simulation<'_, W> {
             self.schedule_drain(slot);
         } else {
             self.wake_handler(slot);
-            if !self.kernel.hosts[i].is_frozen() {
-                self.read_inbox(slot, &mut self.wake_up_rng(slot));
+            if !self.kernel.hosts[i].is_frozen()
+                && self.read_inbox(slot, &mut self.wake_up_rng(slot))
+            {
+                self.wake_handler(slot);
             }
         }
     }

@@ -78,7 +78,7 @@ impl Default for Cell {
     }
 }
 
-/// Returns all named experiments, each in two cluster sizes.
+/// Returns all named experiments. All but the last run in two cluster sizes.
 pub fn all() -> Vec<(String, Cell)> {
     let lan = Cell::default();
     let plain = Cell { suspicion_max_timeout_mult: 1, awareness_max_multiplier: 1, ..lan.clone() };
@@ -88,6 +88,9 @@ pub fn all() -> Vec<(String, Cell)> {
     let freeze = Cell { kind: CellKind::Freeze, for_s: 8.0, times: 8, after_s: 15.0, ..plain };
     let lifeguard =
         Cell { suspicion_max_timeout_mult: 6, awareness_max_multiplier: 8, ..freeze.clone() };
+    // With 64 nodes, the first suspicions expire about 200ms after the nodes resume, so the result
+    // depends on how soon the refutations are sent.
+    let narrow = Cell { picked: 16, times: 14, processors: 1, ..lifeguard.clone() };
     let cut =
         Cell { kind: CellKind::Cut, loss: 0.01, latency_us: 500, after_s: 200.0, ..lan.clone() };
     let restart = Cell { kind: CellKind::Restart, times: 4, after_s: 10.0, ..lan };
@@ -116,5 +119,6 @@ pub fn all() -> Vec<(String, Cell)> {
             (format!("{name}, {nodes} nodes"), Cell { nodes, picked, ..cell.clone() })
         })
     };
-    experiments.iter().flat_map(sized).collect()
+    let narrow = ("25% paused for 8s, Lifeguard, one CPU, 64 nodes".to_owned(), narrow);
+    experiments.iter().flat_map(sized).chain([narrow]).collect()
 }

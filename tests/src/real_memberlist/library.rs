@@ -74,6 +74,8 @@ impl Library {
             // One thread, so that Go's run queue decides the order that the library leaves to the
             // scheduler.
             .envs([("GOMAXPROCS", "1"), ("GOGC", "800")])
+            // Without a `go.mod`, Go can default to its old timers, which `synctest` rejects.
+            .env("GODEBUG", "asynctimerchan=0")
             .stderr(Stdio::inherit())
             .output()
             .map_err(|e| e.to_string())?;

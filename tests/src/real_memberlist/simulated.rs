@@ -202,7 +202,58 @@ fn scenario(cell: &Cell, begin: u32) -> String {
 
 #[cfg(test)]
 mod tests {
+    use wavetank_protocol::{message::Packet, swim::Event};
+    use wavetank_sim_core::{
+        cluster::Simulation,
+        watch::{EventContext, Watch},
+    };
+
     use super::*;
+
+    /// Counts refutations, and the packets that a node sends right after one, at the same instant.
+    #[derive(Default)]
+    struct Refutations {
+        last: Option<(Time, Slot)>,
+        count: u32,
+        packets_after: u32,
+    }
+
+    impl Watch for Refutations {
+        const DETAILED: bool = true;
+
+        fn event(&mut self, context: EventContext<'_>, event: &Event) {
+            if matches!(event, Event::Refuted { .. }) {
+                self.last = Some((context.now, context.slot));
+                self.count += 1;
+            }
+        }
+
+        fn sent(&mut self, context: EventContext<'_>, _to: Slot, _packet: &Packet<'_>) {
+            self.packets_after += u32::from(self.last == Some((context.now, context.slot)));
+        }
+    }
+
+    #[test]
+    fn on_one_processor_a_resumed_node_refutes_after_its_loops_have_run() {
+        let packets_after = |processors| {
+            let cell = Cell {
+                kind: CellKind::Freeze,
+                picked: 16,
+                for_s: 8.0,
+                processors,
+                ..Cell::default()
+            };
+            let plan = Simulated::new(&cell).plan;
+            let mut simulation = Simulation::new(&plan, 1, Refutations::default());
+            // Stop before any reply to the resumed nodes arrives.
+            simulation.advance(Time(u64::from(BEGIN + 8) * SECOND + 1));
+            let (_, refutations) = simulation.finish();
+            assert!(refutations.count > 0);
+            refutations.packets_after
+        };
+        assert_eq!(packets_after(1), 0);
+        assert!(packets_after(2) > 0);
+    }
 
     /// On one processor a thawed member answers waiting pings before it handles gossip, so without
     /// its refutation.

@@ -292,6 +292,14 @@ fn print_notes(imported: &Imported, screen: &Screen) {
     }
 }
 
+/// Returns the cluster size: `--nodes` if given, or else the imported size, whose source is printed.
+pub fn cluster_size(imported: &Imported, nodes: Option<u32>, screen: &Screen) -> u32 {
+    nodes.unwrap_or_else(|| {
+        screen.note(&format!("{}; use `--nodes` to change the size", imported.describe_nodes()));
+        imported.nodes
+    })
+}
+
 /// Prints only the warnings about unknown and unread settings.
 pub fn warn_of_unread(imported: &Imported, screen: &Screen) {
     for note in &imported.notes {

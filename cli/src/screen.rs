@@ -152,7 +152,7 @@ impl Screen {
             Failure::Invalid(problems) => {
                 self.problems(problems);
                 let errors = plural(problems.0.len(), "error");
-                let _ = writeln!(io::stderr(), "\nfound {errors}; nothing was simulated");
+                let _ = writeln!(io::stderr(), "\nfound {errors}");
             }
             Failure::Usage(text) | Failure::Runtime(text) => {
                 self.write_labelled(style::BOLD_RED, "error", text);

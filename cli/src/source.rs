@@ -8,7 +8,7 @@ use crate::{
     args::{self, Changes, Seeds},
     exit::Failure,
     lookup,
-    product::{ConfigFiles, pool_name, warn_of_other_size},
+    product::{ConfigFiles, cluster_size, pool_name, warn_of_other_size},
     screen::Screen,
 };
 
@@ -95,9 +95,11 @@ impl Source {
             let imported = imported.as_ref();
             let preset = self.preset.as_deref().unwrap_or(DEFAULT_PRESET);
             let preset = imported.map_or(preset, |imported| imported.preset);
-            let default_nodes =
-                || imported.map_or_else(|| lookup::usual_nodes(preset), |i| i.nodes);
-            default(preset, changes.nodes.take().unwrap_or_else(default_nodes), imported)
+            let nodes = match (imported, changes.nodes.take()) {
+                (Some(imported), nodes) => cluster_size(imported, nodes, screen),
+                (None, nodes) => nodes.unwrap_or_else(|| lookup::usual_nodes(preset)),
+            };
+            default(preset, nodes, imported)
         };
         if let Some(imported) = &imported {
             scenario = scenario.with_config(imported);

@@ -14,12 +14,13 @@ use wavetank_scenarios::{ConfigKey, ConfigValue, Problems};
 
 use crate::{
     ExportOptions, Exported, File, Imported, Inexpressible, NoteKind, Origin, Pool, Product,
-    containers::containers,
+    containers::{Container, containers, processes},
     export::{export_settings, label_text},
     flags,
     import_builder::ImportBuilder,
     keys::{self, Key, KeyMeaning, UnknownKeys, key_of},
     preset_config,
+    size::{Size, is_single_host},
     source_files::{Node, NodeKind, Pair, SourceFiles, SourceSpan, span},
     writers, yaml,
 };
@@ -85,6 +86,8 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
         let has_routes = read_routes(file, &mut builder);
         if is_operator_yaml(text) {
             read_operator(file, &mut builder, &mut state);
+        } else if read_chart(file, &mut builder, &mut state) {
+            // The chart's values contain no command line.
         } else if !has_routes || !containers(files, file).is_empty() {
             read_flags(file, &mut builder, &mut state);
         }
@@ -94,8 +97,8 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     }
     let has_operator = state.pods.is_some();
     add_operator_peers(&mut builder, &mut state);
-    builder.nodes = state.members();
-    let names_each_peer_once = state.names_each_peer_once(has_operator);
+    builder.size = state.size(files);
+    let names_each_peer_once = state.names_each_peer_once(has_operator, builder.size.as_ref());
     let count = state.peers.len() as u64;
     let targets = (count / 2).max(MIN_GOSSIP_NODES);
     let rule = format!("max({count} peers / 2, {MIN_GOSSIP_NODES})");
@@ -121,10 +124,8 @@ struct ImportState {
     peers: Vec<(String, SourceSpan)>,
     /// This instance's cluster address.
     own_address: Option<SocketAddr>,
-    /// Number of pods in a manifest.
-    replicas: Option<u32>,
-    /// Number of command lines in a manifest or a compose file.
-    command_lines: u32,
+    /// The number of pods that the operator or the Helm chart starts.
+    replicas: Option<Size>,
     /// Flags that were given.
     seen_flags: BTreeMap<String, SourceSpan>,
     /// The pods that the operator starts, if an operator resource was found.
@@ -144,30 +145,33 @@ struct Pods {
 }
 
 impl ImportState {
-    /// Returns the cluster size: the distinct peers, plus this instance if it is not among them. A
-    /// single peer name may resolve to all nodes, as with a headless service.
-    fn members(&self) -> Option<u32> {
-        let mut names: Vec<&str> = self.peers.iter().map(|(name, _)| name.as_str()).collect();
-        names.sort_unstable();
-        names.dedup();
-        let command_lines = Some(self.command_lines).filter(|count| *count > 1);
-        let addresses: Result<Vec<SocketAddr>, _> = names.iter().map(|name| name.parse()).collect();
-        let is_unlisted = self
-            .own_address
-            .is_some_and(|own_address| addresses.is_ok_and(|peers| !peers.contains(&own_address)));
-        if names.is_empty() || names.len() == 1 && !is_unlisted {
-            return self.replicas.max(command_lines);
+    /// Returns the cluster size: the number of instances that the files start, or the number of
+    /// listed peers if that is larger.
+    fn size(&self, files: &[File<'_>]) -> Option<Size> {
+        let mut peers = self.peers.clone();
+        let addresses: Result<Vec<SocketAddr>, _> = peers.iter().map(|p| p.0.parse()).collect();
+        let mut key = "--cluster.peer";
+        // This instance also counts, if it is certainly not among the peers.
+        if let (Some(own), Ok(_), Some((_, at))) = (self.own_address, addresses, peers.first()) {
+            peers.push((own.to_string(), *at));
         }
-        Some(names.len() as u32 + u32::from(is_unlisted)).max(command_lines)
+        if self.replicas.is_some() {
+            peers.retain(|(name, _)| is_single_host(name));
+            key = "replicas` and `additionalPeers";
+        }
+        let is_member = |p: &Container| p.program == "alertmanager" || p.has_flag("cluster.");
+        let started = self.replicas.clone();
+        let started = started.or_else(|| Size::of_processes(files, "Alertmanager", is_member));
+        Size::larger(started, Size::of_members(&peers, key))
     }
 
     /// Returns whether the peer list names every node exactly once. The operator always lists all
     /// of its pods, even if the files do not give a replica count.
-    fn names_each_peer_once(&self, has_operator: bool) -> bool {
+    fn names_each_peer_once(&self, has_operator: bool, size: Option<&Size>) -> bool {
         let names: BTreeSet<&String> = self.peers.iter().map(|(name, _)| name).collect();
         names.len() == self.peers.len()
             && (has_operator || names.len() > 1)
-            && self.members().is_none_or(|members| members as usize == names.len())
+            && size.map_or(has_operator, |size| size.nodes as usize == names.len())
     }
 }
 
@@ -188,6 +192,30 @@ fn is_operator_yaml(text: &str) -> bool {
     text.lines().map(bare).any(|line| is_resource(&line) || is_field(&line))
 }
 
+/// Reads values of the `alertmanager` Helm chart, which the `prometheus` chart nests under
+/// `alertmanager`. Returns whether the file contains such values.
+fn read_chart(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportState) -> bool {
+    let roots = yaml::documents(&mut SourceFiles::new(builder.sources.files()), file);
+    let Some(root) = roots.iter().flatten().next() else { return false };
+    let values = root.get("alertmanager").unwrap_or(root);
+    let Some(replicas) = values.get("replicaCount") else { return false };
+    let Some(count) = replicas.text().and_then(|t| t.parse().ok()).filter(|n| *n <= 1000) else {
+        builder.wrong_type("replicaCount", replicas, "a number up to 1000");
+        return true;
+    };
+    state.replicas = Some(Size::new(count, "`replicaCount`", replicas.span));
+    // The chart lists every pod as a peer.
+    state.peers = (0..count).map(|i| (format!("alertmanager-{i}"), replicas.span)).collect();
+    let more = values.get("additionalPeers").into_iter().flat_map(Node::children);
+    state.peers.extend(more.filter_map(|peer| Some((peer.text()?.to_owned(), peer.span))));
+    if let Some(route) = values.get("config").and_then(|config| config.get("route")) {
+        read_route(route, true, builder);
+    }
+    let arguments = values.get("extraArgs").map_or(&[][..], Node::pairs);
+    apply_flags(arguments.to_vec(), builder, state);
+    true
+}
+
 fn read_flags(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportState) {
     let text = builder.sources.text(file);
     let takes_value = |flag: &str| match flag.strip_prefix("cluster.")? {
@@ -205,19 +233,18 @@ fn read_flags(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSt
         let message = "no flags found; `alertmanager.yml` does not configure gossip";
         builder.sources.problem(at, message, "here", Some(help));
     }
-    let flags = flags_of_first_container(file, flags, builder, state);
+    let flags = flags_of_first_process(file, flags, builder);
     apply_flags(flags, builder, state);
 }
 
-/// Returns the flags of the first Alertmanager in a manifest or Compose file, and adds a note for
+/// Returns the flags of the first Alertmanager in a manifest, Compose file or script, and adds a note for
 /// each other instance whose settings differ.
-fn flags_of_first_container(
+fn flags_of_first_process(
     file: usize,
     flags: Vec<Pair>,
     builder: &mut ImportBuilder<'_>,
-    state: &mut ImportState,
 ) -> Vec<Pair> {
-    let all = containers(builder.sources.files(), file);
+    let all = processes(builder.sources.files(), file);
     let with_settings = all.iter().filter_map(|container| {
         let ours = flags.iter().filter(|f| f.key.starts_with("cluster.") && container.has(f));
         let ours: Vec<&Pair> = ours.collect();
@@ -228,15 +255,25 @@ fn flags_of_first_container(
     let command_lines: Vec<_> = with_settings.collect();
     let Some(((first, settings), others)) = command_lines.split_first() else { return flags };
     for (other, _) in others.iter().filter(|(_, theirs)| theirs != settings) {
-        let place = builder.sources.place(first.command[0].span);
+        let place = builder.sources.place(first.at);
         let text = format!("settings differ from {place}; using those for all nodes");
-        builder.note(NoteKind::Quirk, "--cluster", other.command[0].span, text);
+        builder.note(NoteKind::Quirk, "--cluster", other.at, text);
     }
-    state.replicas = first.replicas.or(state.replicas);
-    state.command_lines = state.command_lines.max(command_lines.len() as u32);
+    // Several commands can expand the same variable.
+    let mut seen = BTreeSet::new();
     let is_kept =
         |flag: &&Pair| first.has(flag) || !others.iter().any(|(other, _)| other.has(flag));
-    flags.iter().filter(is_kept).cloned().collect()
+    let is_new = |flag: &&Pair| {
+        let at = flag.key_span;
+        others.is_empty()
+            || seen.insert((
+                at.text_index,
+                at.from,
+                flag.key.clone(),
+                flag.value.text().map(str::to_owned),
+            ))
+    };
+    flags.iter().filter(is_kept).filter(is_new).cloned().collect()
 }
 
 /// Applies flags, given without their leading dashes.
@@ -500,6 +537,7 @@ fn add_operator_peers(builder: &mut ImportBuilder<'_>, state: &mut ImportState) 
             format!("spec.replicas: the operator disables clustering when `replicas` is {count}");
         return builder.sources.problem(at, message, "gossip is disabled", Some(help));
     }
+    state.replicas = Some(Size::new(count, "`replicas`", at));
     let name = pods.name;
     let peer = |i| (format!("alertmanager-{name}-{i}.alertmanager-operated:9094"), at);
     state.peers.extend((0..count).map(peer));

@@ -5,10 +5,16 @@
 //! three keys proposed in grafana/dskit#1034 are accepted on import.
 
 mod chart;
+mod members;
 mod ring;
 mod store;
+mod template;
+mod values;
 
-use std::{collections::BTreeSet, sync::LazyLock};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::LazyLock,
+};
 
 use wavetank_protocol::{Config, formulas::suspicion_limits};
 use wavetank_scenarios::{ConfigValue, Problems};
@@ -27,6 +33,9 @@ use crate::{
     yaml,
 };
 use KeyMeaning::{Custom, Irrelevant, Label, NotModelledUnless, Secret, Setting};
+use values::{Chart, Values};
+
+pub use values::chart_evidence;
 
 // Notes for keys that are not simulated.
 const TOMBSTONES_NOTE: &str = "deleting keys from dskit's key-value store is not simulated";
@@ -56,7 +65,7 @@ const KEYS: &[Key] = &[
     ("suspicion_multiplier", Setting("suspicion_mult")),
     ("cluster_label", Label),
     ("tls_key_path", Secret),
-    ("randomize_node_name zone_aware_routing.role", Custom),
+    ("join_members randomize_node_name zone_aware_routing.role", Custom),
     ("compression_algorithm", NotModelledUnless("lzw", "only LZW is simulated; sizes will differ")),
     ("notify_interval", NotModelledUnless("0s", STORE_NOTE)),
     ("tombstone_timeout", NotModelledUnless("5m", TOMBSTONES_NOTE)),
@@ -69,7 +78,7 @@ const KEYS: &[Key] = &[
     ("acquire_writer_timeout", NotModelledUnless("250ms", TRANSPORT_NOTE)),
     ("tls_enabled", NotModelledUnless("false", "TLS is not simulated, so byte counts will differ")),
     (
-        "node_name advertise_addr advertise_port bind_addr bind_port join_members \
+        "node_name advertise_addr advertise_port bind_addr bind_port \
          abort_if_cluster_fast_join_fails abort_if_cluster_fast_join_fails_min_nodes \
          abort_if_cluster_join_fails rejoin_seed_nodes \
          message_history_buffer_bytes watch_prefix_buffer_size transport_debug tls_cert_path \
@@ -93,7 +102,7 @@ static FLAGS: LazyLock<Vec<Key>> = LazyLock::new(|| {
         };
         (&*flag.leak(), meaning)
     };
-    keys::each_key(KEYS).map(flag).chain([(TEMPO_JOIN, Irrelevant)]).collect()
+    keys::each_key(KEYS).map(flag).chain([(TEMPO_JOIN, Custom)]).collect()
 });
 
 /// Tempo's name for the `join` flag, one of its few memberlist flags (`cmd/tempo/app/config.go`).
@@ -119,7 +128,9 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     // dskit hardcodes this setting, although to the profile's value.
     let mult = ConfigValue::Number(builder.config.suspicion_mult.into());
     builder.set("suspicion_mult", "", mult, Origin::Fixed, None);
-    let holds_flags: Vec<bool> = files.iter().map(|f| is_flags(f.text)).collect();
+    let is_chart = |file| chart_evidence(files, file).is_some();
+    let holds_flags: Vec<bool> =
+        (0..files.len()).map(|i| is_flags(files[i].text) && !is_chart(i)).collect();
     let mut state = ImportState {
         ring: ring::Ring::default(),
         store: store::Store::default(),
@@ -128,6 +139,10 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
         sets_memberlist: files.iter().all(|f| f.text.trim().is_empty()),
         only_flags: holds_flags.iter().all(|flags| *flags),
         arguments: Vec::new(),
+        is_chart: (0..files.len()).any(is_chart),
+        roots: Vec::new(),
+        joined: members::JoinList::default(),
+        flag_values: BTreeMap::new(),
     };
     for (file, _) in holds_flags.iter().enumerate().filter(|(_, flags)| !**flags) {
         read_yaml(file, &mut builder, &mut state);
@@ -144,9 +159,28 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
             read_flag(&flag, &mut builder, &mut state);
         }
     }
-    let ImportState { ring, store, randomize_node_name, sets_memberlist, .. } = state;
-    let sets_memberlist = sets_memberlist || store.is_memberlist();
-    ring.finish(&mut builder);
+    let ImportState { ring, store, randomize_node_name, sets_memberlist, roots, joined, .. } =
+        state;
+    let values = Values::find(&roots);
+    let sets_memberlist = sets_memberlist
+        || store.is_memberlist()
+        || values.as_ref().is_some_and(Values::uses_memberlist);
+    builder.size = members::size(files, values.as_ref(), &joined);
+    if let Some(values) = &values {
+        let text = "only pods that run an ingester are simulated; other components also gossip";
+        builder.note_rule("", text);
+        if let Some(chosen) = values.chosen_dependency(&roots) {
+            let text = "these values deploy several applications; using the size and defaults of \
+                this one";
+            builder.note(NoteKind::Quirk, &chosen.key, chosen.key_span, text);
+        }
+        if values.chart == Chart::Other && !ring.knows_program() {
+            let text = "these values could belong to several charts, so the defaults of the Mimir \
+                application apply; add `mimir: {}`, `loki: {}` or `tempo: {}` to select a chart";
+            builder.note_rule("", text);
+        }
+    }
+    ring.finish(values.and_then(|values| values.program()), &mut builder);
     store.finish(&mut builder);
     if !sets_memberlist && !builder.sources.has_problems() {
         let help = "to simulate the defaults, run `wavetank run --preset dskit`; for a Helm chart, \
@@ -202,6 +236,13 @@ struct ImportState {
     only_flags: bool,
     /// Flags from Helm values and manifests, which override all config files.
     arguments: Vec<Pair>,
+    /// Whether any file contains Helm values, which the chart renders as templates.
+    is_chart: bool,
+    /// The YAML documents of all files, without embedded configurations.
+    roots: Vec<Node>,
+    joined: members::JoinList,
+    /// The last value of each flag that sets a setting.
+    flag_values: BTreeMap<String, Node>,
 }
 
 /// Returns whether `text` is a list of flags rather than a YAML config.
@@ -219,12 +260,17 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
     {
         return builder.wrong_type("the file", wrong, "a map with a `memberlist:` block");
     }
+    state.roots.extend(roots.iter().cloned());
+    let is_chart = Values::find(&roots).is_some();
     let mut template = None;
     let embedded = chart::embedded_configs(&roots);
     for &(_, at) in &embedded {
-        // Skip templates. Other embedded configs go first, so that the values override them.
+        // Embedded configs go first, so that the values override them.
         if builder.sources.text(file)[at.range()].contains("{{") {
-            template = Some(at);
+            match read_template(builder, at) {
+                Some(literal) => drop(roots.splice(0..0, literal)),
+                None => template = Some(at),
+            }
         } else {
             roots.splice(
                 0..0,
@@ -272,28 +318,18 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
         }
     }
     match template {
-        Some(at) if !state.sets_memberlist && arguments.is_empty() => {
+        Some(at) if !state.sets_memberlist && !is_chart && arguments.is_empty() => {
             let message = "the `memberlist:` block is inside an unrendered template";
             builder.sources.problem(at, message, "template starts here", Some(RENDER_HINT));
         }
         Some(at) => {
             let text = "skipped another `memberlist:` block inside a template in this file";
-            builder.note(NoteKind::Quirk, "memberlist", at, text);
+            builder.note(NoteKind::UnreadSource, "memberlist", at, text);
         }
         None => {}
     }
-    if chart::has_mimirs_own_config(&roots) {
-        state.sets_memberlist = true;
-        read.insert("mimir".to_owned());
-    }
-    if let Some((count, at)) = chart::ingester_replicas(&roots) {
-        builder.nodes = Some(count);
-        read.insert("ingester".to_owned());
-        let text = format!(
-            "used as the node count ({count}); pods of other components also gossip but are not \
-             counted"
-        );
-        builder.note(NoteKind::Quirk, "ingester.replicas", at, text);
+    if is_chart {
+        read.extend(values::READ_KEYS.split(' ').map(str::to_owned));
     }
     // Manifests repeat their keys.
     for other in roots.iter().flat_map(Node::pairs) {
@@ -310,6 +346,24 @@ fn read_yaml(file: usize, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
         state.sets_memberlist |= flag.key.starts_with("memberlist.");
         state.arguments.push(flag);
     }
+}
+
+/// Returns the literal parts of the templated config at `at`, and adds a note for each gossip
+/// setting that depends on a condition.
+fn read_template(builder: &mut ImportBuilder<'_>, at: SourceSpan) -> Option<Vec<Node>> {
+    let text = builder.sources.text(at.text_index);
+    let template = template::parse(text, at)?;
+    for line in template.conditional_lines {
+        let name = text[line.range()].split(':').next().unwrap_or_default();
+        let mut known = keys::each_key(KEYS).chain(keys::each_key(ring::KEYS));
+        if known.any(|(key, meaning)| key == name && matches!(meaning, Setting(_))) {
+            let text = format!("skipped because it is inside a template condition; {RENDER_HINT}");
+            builder.note(NoteKind::UnreadSource, name, line, text);
+        }
+    }
+    let text = "this configuration is a template; only its literal parts are read";
+    builder.note(NoteKind::Quirk, "", at, text);
+    Some(template.roots)
 }
 
 /// Flattens a nested map under `memberlist:` into dotted keys. Other entries are unchanged.
@@ -342,11 +396,29 @@ fn read_keys(
                     grafana/dskit#1034";
                 builder.note(NoteKind::Quirk, key, entry.value.span, text);
             }
-            let is_custom = matches!(meaning, Custom);
-            if is_custom {
-                read_custom(builder, key, &entry.value, state);
+            let value = &entry.value;
+            match meaning {
+                Custom if matches!(&*entry.key, "join_members" | "join" | TEMPO_JOIN) => {
+                    state.joined.read(key, entry.key_span, value);
+                }
+                Custom => read_custom(builder, key, value, state),
+                Label if state.is_chart && value.text().is_some_and(|text| text.contains("{{")) => {
+                    let text = "the chart renders this label; simulated packets have no label and \
+                        are smaller";
+                    builder.note(NoteKind::Quirk, key, value.span, text);
+                }
+                Setting(_) if key.starts_with('-') => {
+                    let before = state.flag_values.insert(key.to_owned(), value.clone());
+                    if let Some(before) = before.filter(|before| before.text() != value.text()) {
+                        let place = builder.sources.place(before.span);
+                        let text = format!("differs from {place}; using this value for all nodes");
+                        builder.note(NoteKind::Quirk, key, value.span, text);
+                    }
+                    return false;
+                }
+                _ => return false,
             }
-            is_custom
+            true
         },
     );
 }

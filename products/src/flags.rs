@@ -279,6 +279,12 @@ impl Lexer<'_> {
         Ok(())
     }
 
+    /// Returns whether the next word is `&`, `&&` or `;`, which ends a command.
+    fn at_separator(&self) -> bool {
+        let after = ["&&", "&", ";"].iter().find_map(|mark| self.rest().strip_prefix(mark));
+        after.is_some_and(|after| after.chars().next().is_none_or(char::is_whitespace))
+    }
+
     /// Lexes one word using shell rules.
     fn word(&mut self) -> Result<(), SyntaxError> {
         let from = self.pos;
@@ -287,6 +293,9 @@ impl Lexer<'_> {
             match c {
                 c if c.is_whitespace() => break,
                 ']' | ',' if self.depth > 0 => break,
+                '&' | ';' if self.pos > from && !word.ends_with('&') && self.at_separator() => {
+                    break;
+                }
                 '"' | '\'' => {
                     let open = self.pos;
                     self.pos += 1;
@@ -462,7 +471,9 @@ fn flags(
             let is_value = |next: &&Word| {
                 let text = &next.text;
                 let more = variable_reference(text).is_some() && !needs_value;
-                flag_body(text).is_none() && text != "--" && !more
+                flag_body(text).is_none()
+                    && !matches!(text.as_str(), "--" | "&" | "&&" | ";")
+                    && !more
             };
             if let Some(next) = rest.next_if(is_value) {
                 value = Some(&next.text);
@@ -489,7 +500,7 @@ pub(crate) fn flag(name: &str, value: Option<&str>, at: SourceSpan) -> Pair {
 
 /// Strips a flag's leading dashes. Returns `None` if the word is not a flag, such as a negative
 /// number.
-fn flag_body(word: &str) -> Option<&str> {
+pub(crate) fn flag_body(word: &str) -> Option<&str> {
     let body = word.strip_prefix("--").or_else(|| word.strip_prefix('-'))?;
     body.starts_with(|c: char| c.is_ascii_alphabetic()).then_some(body)
 }

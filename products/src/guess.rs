@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::{File, Note, NoteKind, Product};
+use crate::{File, Note, NoteKind, Product, dskit::chart_evidence};
 
 /// A detected product and the evidence for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,7 +54,8 @@ const PRODUCT_WORDS: [(Product, &str); 7] = [
          pull_push_interval, stream_timeout, cluster_label, rejoin_interval, \
          left_ingesters_timeout, abort_if_cluster_join_fails, -memberlist., memberlistConfig, \
          extraMemberlistConfig, memberlist.gossip-nodes, memberlist.gossip-interval, \
-         memberlist.pullpush-interval, store: memberlist, structuredConfig, num_tokens",
+         memberlist.pullpush-interval, store: memberlist, structuredConfig, num_tokens, \
+         schemaConfig, zoneAwareReplication",
     ),
     (
         Product::Alertmanager,
@@ -110,6 +111,9 @@ pub fn guess(files: &[File<'_>]) -> Result<Guess, String> {
         files.iter().map(|f| normalize_spaces(&without_comments(f.text))).collect();
     // Grafana's charts bundle Alloy, whose flags have the same prefix as Alertmanager's.
     let has_alloy = texts.iter().any(|text| text.contains("-cluster.enabled"));
+    // Values that only size a chart have no gossip keywords, so their structure identifies them.
+    let has_operator = texts.iter().any(|text| text.contains("alertmanagerSpec"));
+    let chart = (0..files.len()).filter(|_| !has_operator).find_map(|i| chart_evidence(files, i));
     let mut found: Vec<Guess> = PRODUCT_WORDS
         .iter()
         .map(|(product, words)| {
@@ -117,7 +121,9 @@ pub fn guess(files: &[File<'_>]) -> Result<Guess, String> {
                 !(has_alloy && *word == "-cluster.")
                     && texts.iter().any(|text| has_word(text, word))
             };
-            Guess { product: *product, evidence: words.split(", ").filter(is_in_texts).collect() }
+            let chart = chart.filter(|_| *product == Product::Dskit);
+            let evidence = words.split(", ").filter(is_in_texts).chain(chart).collect();
+            Guess { product: *product, evidence }
         })
         .filter(|guess| !guess.evidence.is_empty())
         .collect();
@@ -127,7 +133,7 @@ pub fn guess(files: &[File<'_>]) -> Result<Guess, String> {
     }
     let weight = |guess: &Guess| {
         let decisive = guess.evidence.iter().filter(|w| DECISIVE_WORDS.contains(w)).count();
-        (decisive > 0, guess.evidence.len())
+        (decisive > 0 || guess.product == Product::Dskit && chart.is_some(), guess.evidence.len())
     };
     found.sort_by_key(|guess| std::cmp::Reverse(weight(guess)));
     match found.as_slice() {

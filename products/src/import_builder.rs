@@ -10,11 +10,15 @@ use crate::{
     Form, Imported, Note, NoteKind, Origin, Pool, Product, Setting,
     placeholders::resolve_placeholders,
     preset_config,
+    size::Size,
     source_files::{Node, NodeKind, SourceFiles, SourceSpan},
 };
 
 /// Maximum number of notes to keep.
 const MAX_NOTES: usize = 1000;
+
+/// The size that replaces a single node, which has no peers to gossip with.
+const SMALL_CLUSTER: u32 = 3;
 
 /// Collects settings, notes and problems of an import.
 pub struct ImportBuilder<'a> {
@@ -25,13 +29,15 @@ pub struct ImportBuilder<'a> {
     /// The product's effective defaults. See [`Imported::defaults`].
     pub defaults: Config,
     /// Number of nodes, if the files specify it.
-    pub nodes: Option<u32>,
+    pub size: Option<Size>,
     /// The product whose files are read.
     pub product: Product,
     pool: Pool,
     preset: &'static str,
     /// The product's key and the value's origin, by setting name.
     origins: BTreeMap<&'static str, (String, Origin)>,
+    /// The location of each setting and `cluster` key that a file sets.
+    places: BTreeMap<&'static str, SourceSpan>,
     /// Additional `cluster` keys. See [`Imported::cluster`].
     cluster: Vec<(String, String)>,
     /// Notes, each with its file index, or `usize::MAX` if it has no location.
@@ -68,8 +74,20 @@ impl<'a> ImportBuilder<'a> {
         };
         let origins = CONFIG_KEYS.iter().filter_map(origin).collect();
         let (cluster, notes, defaults) = (Vec::new(), Vec::new(), config.clone());
-        let nodes = None;
-        Self { sources, config, defaults, nodes, product, pool, preset, origins, cluster, notes }
+        let (size, places) = (None, BTreeMap::from([("", SourceSpan::default())]));
+        Self {
+            sources,
+            config,
+            defaults,
+            size,
+            product,
+            pool,
+            preset,
+            origins,
+            places,
+            cluster,
+            notes,
+        }
     }
 
     /// Returns whether the product uses HCL or JSON, whose Go decoders check value types and ignore
@@ -125,6 +143,7 @@ impl<'a> ImportBuilder<'a> {
                     let _ = setting.set(&mut self.defaults, value);
                 }
                 self.origins.insert(name, (key.to_owned(), origin));
+                self.places.extend(at.map(|at| (name, at)));
             }
             Err(error) => {
                 let message = format!("{key}: {error}");
@@ -199,6 +218,7 @@ impl<'a> ImportBuilder<'a> {
     pub fn encrypt(&mut self, key: &str, at: SourceSpan) {
         self.config.encryption = Some(Encryption { version: 1, primary: 0, keys: 1 });
         self.set_cluster_key("encryption", "v1");
+        self.places.insert("encryption", at);
         self.note(NoteKind::Secret, key, at, "gossip is encrypted; the key is not read");
     }
 
@@ -210,6 +230,7 @@ impl<'a> ImportBuilder<'a> {
         };
         self.config.label = Label { id: u16::from(len > 0), len };
         self.set_cluster_key("label", text);
+        self.places.insert("label", at);
     }
 
     /// Sets an additional key under `cluster`, replacing any earlier value.
@@ -225,7 +246,7 @@ impl<'a> ImportBuilder<'a> {
 
     /// Adds a note that a flag refers to a file or directory that may contain gossip settings.
     pub fn note_unread_file(&mut self, flag: &str, value: &Node) {
-        let path = value.text().unwrap_or_default();
+        let path = self.sources.redacted(value.span, value.text().unwrap_or_default());
         let text = format!("may contain gossip settings; also import {path}");
         self.note(NoteKind::UnreadSource, flag, value.span, text);
     }
@@ -247,13 +268,29 @@ impl<'a> ImportBuilder<'a> {
         self.notes.push((usize::MAX, note));
     }
 
+    /// Returns the node count, whether it is assumed, and its source.
+    fn nodes(&self) -> (u32, bool, String) {
+        let Some(Size { nodes, counted, at }) = &self.size else {
+            let usual = presets::get(self.preset).map_or(1, presets::Preset::usual_nodes);
+            return (usual, true, "the files do not specify the cluster size".to_owned());
+        };
+        let place = at.map_or(String::new(), |at| format!(" ({})", self.sources.place(at)));
+        if *nodes < 2 {
+            let text =
+                format!("the size from {counted}{place} is {nodes}, which is too small to gossip");
+            return (SMALL_CLUSTER, true, text);
+        }
+        (*nodes, at.is_none(), format!("{counted}{place}"))
+    }
+
     /// Returns the finished import, or all problems found.
     pub fn finish(self) -> Result<Imported, Problems> {
         if self.sources.has_problems() {
             return Err(self.sources.into_problems());
         }
-        let preset = presets::get(self.preset);
-        let usual = preset.map_or(1, presets::Preset::usual_nodes);
+        let (nodes, nodes_assumed, nodes_source) = self.nodes();
+        let places =
+            self.places.iter().map(|(name, at)| (*name, self.sources.quote(*at))).collect();
         let mut notes = self.notes;
         notes.sort_by_key(|(file, note)| (*file, note.line));
         let settings = CONFIG_KEYS.iter().filter_map(|setting| {
@@ -268,7 +305,10 @@ impl<'a> ImportBuilder<'a> {
             form: Form::ProductDefault,
             settings: settings.collect(),
             cluster: self.cluster,
-            nodes: self.nodes.unwrap_or(usual),
+            nodes,
+            nodes_assumed,
+            nodes_source,
+            places,
             names_each_peer_once: false,
             notes: notes.into_iter().map(|(_, note)| note).collect(),
             config: self.config,

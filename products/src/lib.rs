@@ -33,6 +33,7 @@ mod release;
 mod remarks;
 mod scenario;
 mod serf;
+mod size;
 mod source_files;
 mod variables;
 mod writers;

@@ -3,9 +3,11 @@
 use std::fmt;
 
 use wavetank_protocol::Config;
+use wavetank_scenarios::Problem;
 
 use crate::{
     Form,
+    containers::commands,
     variables::{is_systemd_unit, is_uppercase_environment_file},
 };
 
@@ -82,11 +84,14 @@ pub struct File<'a> {
 
 impl File<'_> {
     /// Returns whether the file contains command-line flags: it is named `flags`, or it is a
-    /// systemd unit or environment file.
+    /// systemd unit, an environment file or a script that starts Consul agents.
     pub(crate) fn is_flags(&self) -> bool {
         self.name.rsplit(['/', '\\']).next() == Some("flags")
             || is_systemd_unit(self.text)
             || is_uppercase_environment_file(self.text)
+            || !matches!(self.name.rsplit('.').next(), Some("hcl" | "json" | "yaml" | "yml"))
+                && self.text.contains("consul agent")
+                && commands(self.text, 0).iter().any(|command| command.program == "consul")
     }
 
     /// Returns whether the file starts with a JSON object.
@@ -182,6 +187,10 @@ pub struct Imported {
     pub cluster: Vec<(String, String)>,
     /// The node count from the files, or the preset's typical size.
     pub nodes: u32,
+    /// Whether [`Self::nodes`] is an assumption rather than a count from the files.
+    pub nodes_assumed: bool,
+    /// The source of [`Self::nodes`], or the reason for the assumption.
+    pub nodes_source: String,
     /// Whether an Alertmanager peer list names every node exactly once, so that `gossip_nodes`
     /// scales with the cluster size.
     pub names_each_peer_once: bool,
@@ -191,6 +200,9 @@ pub struct Imported {
     pub defaults: Config,
     /// Notes, in file order.
     pub notes: Vec<Note>,
+    /// The redacted source line of each setting that a file sets, as a problem without a message.
+    /// The entry with an empty name is the start of the first file.
+    pub(crate) places: Vec<(&'static str, Problem)>,
 }
 
 /// A configuration file in a product's syntax.

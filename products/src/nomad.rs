@@ -11,6 +11,7 @@ use crate::{
     import_builder::ImportBuilder,
     keys::{self, JOIN, Key, KeyMeaning, LEAVE, SAME_NAME, UnknownKeys},
     preset_config,
+    size::Size,
     source_files::{Node, SourceFiles},
     writers::hcl_or_json,
 };
@@ -81,11 +82,12 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
             UnknownKeys::Noted,
             &mut |builder, key, _, entry| {
                 let servers: Option<u32> = entry.value.text().and_then(|text| text.parse().ok());
-                let is_cluster = key == "server.bootstrap_expect" && servers > Some(1);
-                if is_cluster {
-                    builder.nodes = servers;
+                let servers =
+                    servers.filter(|count| key == "server.bootstrap_expect" && *count > 0);
+                if let Some(servers) = servers {
+                    builder.size = Some(Size::new(servers, format!("`{key}`"), entry.key_span));
                 }
-                is_cluster
+                servers.is_some()
             },
         );
     }

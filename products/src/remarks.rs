@@ -70,7 +70,7 @@ pub(crate) fn append_remarks(
 }
 
 /// Replaces line breaks and other control characters, which would end a comment, with spaces.
-fn single_line(text: &str) -> String {
+pub(crate) fn single_line(text: &str) -> String {
     text.chars()
         .map(|c| if c.is_control() || matches!(c, '\u{2028}' | '\u{2029}') { ' ' } else { c })
         .collect()

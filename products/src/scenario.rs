@@ -3,11 +3,11 @@
 use std::fmt::Write;
 
 use wavetank_scenarios::{
-    CONFIG_KEYS, ConfigKey, Layer, canonical_key, default_text, presets,
+    CONFIG_KEYS, ConfigKey, Layer, Problem, canonical_key, default_text, presets,
     yaml::{Node, documents},
 };
 
-use crate::{Imported, Origin, Product, Setting, writers::flow_yaml};
+use crate::{Imported, Origin, Product, Setting, remarks::single_line, writers::flow_yaml};
 
 impl Imported {
     /// Returns the settings that a file sets explicitly or that differ from the preset.
@@ -30,7 +30,11 @@ impl Imported {
         let text = default_text(self.preset, nodes, loss, latency);
         let preset = format!("  preset: {}\n", self.preset);
         let (before, after) = text.split_once(&preset).unwrap_or((&text, ""));
-        let mut out = format!("# Settings imported from {}.\n{before}{preset}", self.title());
+        let mut out = format!("# Settings imported from {}.\n", self.title());
+        if nodes == self.nodes {
+            let _ = writeln!(out, "# Cluster size: {}.", single_line(&self.describe_nodes()));
+        }
+        out.extend([before, &preset]);
         for (key, value) in &self.cluster {
             let _ = writeln!(out, "  {key}: {}", scalar(key, value));
         }
@@ -79,6 +83,37 @@ impl Imported {
         }
         changes.extend(tags.iter().map(|(key, value)| (path(key), value.clone())));
         changes
+    }
+
+    /// Describes the node count and its source, such as ``3 nodes, from `replicas` (am.yaml:4)``.
+    pub fn describe_nodes(&self) -> String {
+        let link = if self.nodes_assumed { " (assumed):" } else { ", from" };
+        format!("{} nodes{link} {}", self.nodes, self.nodes_source)
+    }
+
+    /// Moves a problem in `change`, an override from [`Self::changes`] or [`Self::group_changes`]
+    /// in the form `PATH=VALUE`, to the line that the setting was imported from. Returns `None` if
+    /// the setting came from the scenario instead.
+    pub fn locate(&self, problem: &Problem, change: &str) -> Option<Problem> {
+        let is_separator = |c: char| !c.is_ascii_lowercase() && c != '_';
+        let place = |name: &str| self.places.iter().find(|(known, _)| *known == name);
+        // The highlight is on a key or its value.
+        let (path, _) = change.split_once('=')?;
+        let before = change.get(..problem.span.from)?;
+        let start = before.rfind([',', '{']).map(|at| at + 1);
+        let key = match start.filter(|_| path.ends_with(".config")) {
+            Some(start) => change[start..].trim_start().split(':').next()?,
+            None => path.rsplit('.').next()?,
+        };
+        if self.leaves_to_scenario(canonical_key(key)) && place(key).is_none() {
+            return None;
+        }
+        // If that setting is a default, the files set another one that the message mentions.
+        let mentioned = problem.message.split(is_separator).filter(|word| !word.is_empty());
+        let (_, place) = [key].into_iter().chain(mentioned).chain([""]).find_map(place)?;
+        let message = problem.message.strip_prefix("cluster: ").unwrap_or(&problem.message);
+        let Problem { severity, label, help, .. } = problem.clone();
+        Some(Problem { severity, message: message.to_owned(), label, help, ..place.clone() })
     }
 
     /// Returns whether a setting is simulation-only: the product neither exposes nor hardcodes it.

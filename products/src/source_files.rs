@@ -90,6 +90,11 @@ impl<'a> SourceFiles<'a> {
         }
     }
 
+    /// Returns a problem without a message that quotes the line at `at`.
+    pub fn quote(&self, at: SourceSpan) -> Problem {
+        Problem::new(&self.texts, Severity::Error, at, "", "", None)
+    }
+
     /// Adds a syntax error. An error inside a template is reported as an unrendered template.
     pub fn syntax_error(&mut self, file: usize, error: SyntaxError) {
         let SyntaxError { at, message, label, help } = error;

@@ -53,7 +53,11 @@ pub(crate) fn embedded_documents(
     sources: &mut SourceFiles<'_>,
     at: SourceSpan,
 ) -> Option<Vec<Node>> {
-    let text = sources.text(at.text_index);
+    read(sources, at.text_index, block_content(sources.text(at.text_index), at)?)
+}
+
+/// Returns the byte range of the lines in the block scalar at `at`.
+pub(crate) fn block_content(text: &str, at: SourceSpan) -> Option<Range<usize>> {
     let marked = text.get(at.range())?.starts_with(['|', '>']);
     let first = if marked {
         text[at.from..].find('\n').map_or(at.to, |end| at.from + end)
@@ -63,7 +67,7 @@ pub(crate) fn embedded_documents(
     // Start at the beginning of the first line, so that all lines have their indentation.
     let start = text[..first.min(at.to)].rfind('\n').map_or(0, |end| end + 1);
     let start = if marked { (first + 1).min(at.to) } else { start };
-    read(sources, at.text_index, start..at.to)
+    Some(start..at.to)
 }
 
 fn read(sources: &mut SourceFiles<'_>, file: usize, part: Range<usize>) -> Option<Vec<Node>> {

@@ -159,6 +159,8 @@ pub struct Problem {
     pub quoted: String,
     /// The highlighted byte range in [`Self::quoted`].
     pub marked: (usize, usize),
+    /// The location in the source texts.
+    pub span: SourceSpan,
 }
 
 impl Problem {
@@ -190,12 +192,17 @@ impl Problem {
             severity,
             message: without(message),
             label: without(label),
-            help: help.map(without),
+            // The help for a product's file never quotes the file.
+            help: match texts.kind {
+                SourceKind::Scenario => help.map(without),
+                SourceKind::Configuration => help.map(str::to_owned),
+            },
             source: source.clone(),
             line: texts.line(span),
             column,
             marked: (from_in_line, to.saturating_sub(start).max(from_in_line)),
             quoted: shown,
+            span,
         }
     }
 

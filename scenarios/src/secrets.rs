@@ -289,17 +289,19 @@ fn is_number(word: &str) -> bool {
 }
 
 /// Returns `message` on one line, without the words that were redacted from its source line. `line`
-/// is the source line and `shown` is its redacted form.
+/// is the source line and `shown` is its redacted form. Wavetank's own text is left intact.
 pub(crate) fn redact_message(message: &str, line: &str, shown: &str) -> String {
     let mut out = message.replace(char::is_control, " ");
-    let hidden = word_ranges(shown, |c| c != '*', |_| true).filter_map(|masked| line.get(masked));
+    // Messages never quote comments.
+    let code = &line[..comment_start(line).unwrap_or(line.len())];
+    let hidden = word_ranges(shown, |c| c != '*', |_| true).filter_map(|masked| code.get(masked));
     for word in hidden.filter(|word| word.chars().count() > 2 && !word.contains('*')) {
-        redact_word(&mut out, word);
+        redact_word(&mut out, word, code);
         // The message may quote only part of the word, such as a key without its prefix.
         let parts = word.split(|c: char| !c.is_alphanumeric());
         parts
             .filter(|part| part.len() > 2 && !is_common(part))
-            .for_each(|part| redact_word(&mut out, part));
+            .for_each(|part| redact_word(&mut out, part, code));
     }
     // Names from elsewhere in the file can also be URLs.
     let logins: Vec<_> = credentials(&out).filter(|login| !login.is_empty()).collect();
@@ -309,8 +311,39 @@ pub(crate) fn redact_message(message: &str, line: &str, shown: &str) -> String {
     out
 }
 
-/// Redacts a word in a message, even if the message truncates it.
-fn redact_word(message: &mut String, word: &str) {
+/// Returns the offset of the comment in `line`, if it is a single line that certainly has one.
+fn comment_start(line: &str) -> Option<usize> {
+    let is_mark = |at: &usize| line[..*at].chars().next_back().is_none_or(char::is_whitespace);
+    let marks = line.match_indices('#').chain(line.match_indices("//")).map(|(at, _)| at);
+    let at = marks.filter(is_mark).min()?;
+    (!line.contains('\n') && !line[..at].contains(['"', '\'', '`'])).then_some(at)
+}
+
+/// Returns whether the word at byte `at` of `message` was written by Wavetank, not quoted from
+/// `source`. Messages quote input only in backticks, as a leading key, or as a path or URL.
+fn is_own_text(message: &str, at: usize, source: &str) -> bool {
+    let (before, after) = message.split_at(at);
+    let around = |mark: char| {
+        let from = before.rfind(mark).map_or(0, |found| found + 1);
+        (from, &message[from..after.find(mark).map_or(message.len(), |found| at + found)])
+    };
+    let (from, token) = around(' ');
+    if before.matches('`').count() % 2 == 1 {
+        // A suggested command or snippet has words that the source does not.
+        let (_, quoted) = around('`');
+        let mut words = quoted.split(|c: char| !c.is_alphanumeric());
+        return after.contains('`') && quoted.contains(' ') && words.any(|w| !source.contains(w));
+    }
+    let is_key = from == 0 && (token.ends_with(':') || token.len() == message.len());
+    let word = token.trim_matches(['(', ')', ',', ';', ':', '.', '?']);
+    let is_acronym = word.len() <= 4 && word.bytes().all(|b| b.is_ascii_uppercase());
+    let is_prose = word.starts_with(|c: char| c.is_ascii_alphabetic())
+        && word.bytes().skip(1).all(|b| b.is_ascii_lowercase() || b"-'".contains(&b));
+    !is_key && (is_prose || is_acronym)
+}
+
+/// Redacts a word from `source` in a message, even if the message truncates it.
+fn redact_word(message: &mut String, word: &str, source: &str) {
     let start = word.char_indices().nth(20).map_or(word, |(at, _)| &word[..at]);
     let mut at = 0;
     while let Some(from) = message[at..].find(start).map(|found| at + found) {
@@ -318,10 +351,11 @@ fn redact_word(message: &mut String, word: &str) {
         let whole = rest.starts_with(word);
         let end = if whole { word.len() } else { rest.find([' ', '`']).unwrap_or(rest.len()) };
         let letter = |c: Option<char>| c.is_some_and(char::is_alphanumeric);
-        let within =
-            letter(message[..from].chars().next_back()) || letter(rest[end..].chars().next());
-        at = from + if within { start.len() } else { 3 };
-        if !within {
+        let is_kept = letter(message[..from].chars().next_back())
+            || letter(rest[end..].chars().next())
+            || is_own_text(message, from, source);
+        at = from + if is_kept { start.len() } else { 3 };
+        if !is_kept {
             message.replace_range(from..from + end, "***");
         }
     }
@@ -444,6 +478,17 @@ mod tests {
         let long = "k".repeat(60);
         let message = format!("x: found `{}...`", &long[..40]);
         assert_eq!(redact_message(&message, &long, &"*".repeat(60)), "x: found `***`");
+    }
+
+    #[test]
+    fn redaction_leaves_wavetanks_own_words() {
+        let message = "that: found `that`; run `helm template` on the manifest that holds it";
+        assert_eq!(
+            redact_message(message, "password: that helm", "password: **** ****"),
+            "***: found `***`; run `helm template` on the manifest that holds it"
+        );
+        let message = "use `envsubst`";
+        assert_eq!(redact_message(message, "a: $B # envsubst", "a: $B # ********"), message);
     }
 
     #[test]

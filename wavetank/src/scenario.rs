@@ -5,15 +5,16 @@
 
 use std::{
     fmt,
-    ops::{Bound, RangeBounds},
+    ops::{Bound, Range, RangeBounds},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use wavetank_products::Imported;
 use wavetank_protocol::formulas;
 use wavetank_reports::{ScenarioInfo, report::OrderedMap, units};
 use wavetank_scenarios::{
-    Overrides, Problems, Source,
+    Overrides, Problem, Problems, Source,
     files::{MAX_FILE_BYTES, files_in, read_text},
     library,
 };
@@ -50,6 +51,8 @@ pub struct Scenario {
     /// The base directory for referenced files, or `None` if file references are not allowed.
     folder: Option<PathBuf>,
     overrides: Overrides,
+    /// The imported configurations, each with the indices of its entries in `overrides.set`.
+    imports: Vec<(Range<usize>, Arc<Imported>)>,
 }
 
 impl Scenario {
@@ -111,6 +114,7 @@ impl Scenario {
             text: text.to_owned(),
             folder: None,
             overrides: Overrides::default(),
+            imports: Vec::new(),
         }
     }
 
@@ -150,15 +154,22 @@ impl Scenario {
     /// Simulation-only settings such as `processors` are kept, and later calls to [`Self::set`]
     /// take precedence.
     #[must_use]
-    pub fn with_config(mut self, imported: &Imported) -> Self {
-        self.overrides.set.extend(imported.changes(&self.text));
-        self
+    pub fn with_config(self, imported: &Imported) -> Self {
+        let changes = imported.changes(&self.text);
+        self.with_import(imported, changes)
     }
 
     /// Applies an imported product configuration to one group, leaving the other groups unchanged.
     #[must_use]
-    pub fn with_group_config(mut self, group: &str, imported: &Imported) -> Self {
-        self.overrides.set.extend(imported.group_changes(group, &self.text));
+    pub fn with_group_config(self, group: &str, imported: &Imported) -> Self {
+        let changes = imported.group_changes(group, &self.text);
+        self.with_import(imported, changes)
+    }
+
+    fn with_import(mut self, imported: &Imported, changes: Vec<(String, String)>) -> Self {
+        let first = self.overrides.set.len();
+        self.overrides.set.extend(changes);
+        self.imports.push((first..self.overrides.set.len(), Arc::new(imported.clone())));
         self
     }
 
@@ -207,12 +218,42 @@ impl Scenario {
     ///
     /// Returns all problems in the text and the overrides.
     pub fn check(&self) -> Result<wavetank_scenarios::CheckedScenario, Problems> {
+        let mut result = self.lower(&self.overrides);
+        let problems = match &mut result {
+            Ok(checked) => &mut checked.warnings,
+            Err(problems) => problems,
+        };
+        for problem in &mut problems.0 {
+            if let Some(located) = self.locate_imported(problem) {
+                *problem = located;
+            }
+        }
+        result
+    }
+
+    /// Returns `problem` at its original location, if it is in an override that an import added.
+    fn locate_imported(&self, problem: &Problem) -> Option<Problem> {
+        // Text 0 is the scenario, and the `set` overrides follow it.
+        let index = problem.span.text_index.checked_sub(1)?;
+        let (_, imported) = self.imports.iter().find(|(range, _)| range.contains(&index))?;
+        let (path, value) = &self.overrides.set[index];
+        imported.locate(problem, &format!("{path}={value}")).or_else(|| {
+            // The import carried this setting over from the scenario.
+            let own = self.lower(&Overrides::default()).map_or_else(|all| all, |ok| ok.warnings);
+            own.0.into_iter().find(|own| own.message == problem.message)
+        })
+    }
+
+    fn lower(
+        &self,
+        overrides: &Overrides,
+    ) -> Result<wavetank_scenarios::CheckedScenario, Problems> {
         let source = Source::new(&self.name, &self.text);
         match &self.folder {
-            None => wavetank_scenarios::load(source, &self.overrides),
+            None => wavetank_scenarios::load(source, overrides),
             Some(folder) => {
                 let files = files_in(folder);
-                wavetank_scenarios::load(source.with_files(&files), &self.overrides)
+                wavetank_scenarios::load(source.with_files(&files), overrides)
             }
         }
     }

@@ -84,8 +84,10 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         let text = "`formulas` does not support `--config GROUP=FILE`; use `--config FILE`";
         return Err(Failure::Usage(text.to_owned()));
     }
-    let usual = || lookup::usual_nodes(&args.preset);
-    let nodes = args.nodes.unwrap_or_else(|| imported.as_ref().map_or_else(usual, |i| i.nodes));
+    let nodes = match &imported {
+        Some(imported) => crate::product::cluster_size(imported, args.nodes, screen),
+        None => args.nodes.unwrap_or_else(|| lookup::usual_nodes(&args.preset)),
+    };
     let text = format!(
         "version: 1\nname: formulas\nduration: 1s\ncluster: {{preset: {}, nodes: {nodes}}}\n",
         args.preset

@@ -78,7 +78,10 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let nodes = args.nodes.unwrap_or(imported.nodes);
     let scenario = imported.scenario(nodes, args.loss.as_deref(), args.latency.as_deref());
     // Report an invalid scenario now rather than when the file is run.
-    let checked = wavetank::Scenario::raw("the imported scenario", &scenario).check()?;
+    let checked = wavetank::Scenario::raw("the imported scenario", &scenario)
+        .with_config(&imported)
+        .check()?;
+    screen.problems(&checked.warnings);
     product::warn_of_other_size(&imported, [&checked.plan.cluster], screen);
     if let Some(out) = &args.out {
         folder::write_new(out, scenario.as_bytes())?;
@@ -131,6 +134,8 @@ fn as_text(imported: &Imported, screen: &Screen) -> String {
             let _ = writeln!(out, "{}", line.trim_end());
         }
     }
+    let _ = writeln!(out, "\n{}", screen.style(style::BOLD, "CLUSTER SIZE"));
+    paragraph(&mut out, &imported.describe_nodes());
     if !imported.cluster.is_empty() {
         let _ = writeln!(out, "\n{}", screen.style(style::BOLD, "OTHER CLUSTER KEYS"));
         for (key, value) in &imported.cluster {
@@ -251,6 +256,10 @@ fn as_json(imported: &Imported) -> String {
     let object = json!({
         "schema": "wavetank.import/1", "product": imported.product.name(),
         "pool": pool_name(imported.pool),
+        "nodes": {
+            "count": imported.nodes, "assumed": imported.nodes_assumed,
+            "source": imported.nodes_source,
+        },
         "preset": imported.preset, "cluster": cluster, "settings": settings, "notes": notes,
     });
     pretty_json(&object)

@@ -4,6 +4,7 @@ mod commands;
 mod compare;
 mod folder;
 mod hostile;
+mod imports;
 #[cfg(unix)]
 mod interrupt;
 mod ownership;

@@ -7,6 +7,7 @@
 use crate::{
     File, NoteKind, Pool, hcl,
     import_builder::ImportBuilder,
+    size::Size,
     source_files::{Node, NodeKind, Pair, SourceFiles, SourceSpan},
     yaml,
 };
@@ -16,6 +17,10 @@ use crate::{
 pub struct Chart {
     /// Location of the key that enables gossip encryption.
     encryption: Option<SourceSpan>,
+    /// The number of servers.
+    servers: Option<Size>,
+    /// Whether the pool also contains a client agent on every Kubernetes node.
+    has_clients: bool,
     /// Whether any file contains Helm values.
     pub has_values: bool,
     /// Name and location of each section that is unrelated to gossip.
@@ -69,8 +74,18 @@ pub fn parse(
         |root: &Node| ["global", "server", "client"].iter().any(|key| root.get(key).is_some());
     let Some(tree) = documents.into_iter().find(is_values) else { return Vec::new() };
     chart.has_values = true;
+    if let Some(client) = tree.get("client").filter(|_| pool == Pool::Lan) {
+        chart.has_clients = client.get("enabled").and_then(Node::text) != Some("false");
+    }
+    if let Some(replicas) = tree.get("server").and_then(|server| server.get("replicas"))
+        && let Some(count) = replicas.text().and_then(|text| text.parse().ok())
+    {
+        let counted = "`server.replicas`, which counts only this datacenter's servers";
+        chart.servers = Some(Size::new(count, counted, replicas.span));
+    }
     let is_read = |e: &&Pair| {
         ["extraConfig", "gossipEncryption"].iter().any(|key| e.value.get(key).is_some())
+            || e.key == "server" && e.value.get("replicas").is_some()
     };
     let others = tree.pairs().iter().filter(|e| !is_read(e));
     chart.other_sections.extend(others.map(|e| (e.key.clone(), e.key_span)));
@@ -118,6 +133,7 @@ fn extra_config(sources: &mut SourceFiles<'_>, index: usize, value: &Node) -> Op
 impl Chart {
     /// Adds the settings and notes of the chart to an import.
     pub fn apply(self, builder: &mut ImportBuilder<'_>) {
+        builder.size = self.servers.filter(|_| !self.has_clients).or(builder.size.take());
         for (section, at) in self.other_sections {
             let text = "ignored chart value; only extraConfig and gossipEncryption are read";
             builder.note(NoteKind::Irrelevant, &section, at, text);

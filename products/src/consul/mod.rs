@@ -13,11 +13,12 @@ use wavetank_scenarios::{ConfigKey, ConfigValue, Problems, parse_duration};
 
 use crate::{
     File, Imported, NoteKind, Origin, Pool, Product,
-    containers::containers,
+    containers::{Container, containers},
     flags, hcl,
     import_builder::{ImportBuilder, normalize_go_bool},
     keys::{self, JOIN, Key, KeyMeaning, UnknownKeys},
     preset_config,
+    size::Size,
     source_files::{Node, Pair, SourceFiles, SourceSpan},
 };
 use KeyMeaning::{EncryptionKey, Setting};
@@ -86,15 +87,45 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
         builder.set("enable_name_conflict_resolution", "", off, Origin::Fixed, None);
     }
     for tree in &trees {
-        let custom = &mut read_reconnect_timeout;
+        let custom = &mut |builder: &mut ImportBuilder<'_>, key: &str, meaning, entry: &Pair| {
+            key == "bootstrap_expect" && read_servers(builder, key, entry, pool)
+                || read_reconnect_timeout(builder, key, meaning, entry)
+        };
         keys::read(&mut builder, tree.pairs(), "", &table, UnknownKeys::Noted, custom);
     }
     for (index, _) in files.iter().enumerate().filter(|(_, file)| has_flags(file)) {
-        read_flags(&mut builder, index, only_flags);
+        read_flags(&mut builder, index, only_flags, pool);
     }
+    builder.size = Size::larger(agents(files, pool), builder.size.take());
     chart.apply(&mut builder);
     note_rules(&mut builder, pool, dev);
     builder.finish()
+}
+
+/// Counts the agents that the files start. Only servers are in the WAN pool.
+fn agents(files: &[File<'_>], pool: Pool) -> Option<Size> {
+    let is_agent = |process: &Container| {
+        let runs = |word: &str| word.rsplit('/').next() == Some("consul");
+        (process.program == "consul" || process.words().any(runs))
+            && (process.command.is_empty() || process.words().any(|word| word == "agent"))
+    };
+    let is_server = |process: &Container| process.words().any(|word| word == "-server");
+    match pool {
+        Pool::Lan => Size::of_processes(files, "agent", is_agent),
+        Pool::Wan => Size::of_processes(files, "server", |p| is_agent(p) && is_server(p)),
+    }
+}
+
+/// Uses `bootstrap_expect` as the size of the WAN pool. The LAN pool also contains clients, which
+/// the key does not count. Returns whether the key was used.
+fn read_servers(builder: &mut ImportBuilder<'_>, key: &str, entry: &Pair, pool: Pool) -> bool {
+    let servers = entry.value.text().and_then(|text| text.parse().ok());
+    let Some(servers) = servers.filter(|count| *count > 0 && pool == Pool::Wan) else {
+        return false;
+    };
+    let counted = format!("`{key}`, which counts only this datacenter's servers");
+    builder.size = Some(Size::new(servers, counted, entry.key_span));
+    true
 }
 
 /// Settings that `-dev` changes in both pools. Config files override them.
@@ -134,7 +165,7 @@ fn takes_value(flag: &str) -> Option<bool> {
 }
 
 /// Reads agent flags. `only_flags` is true if no config file is imported with them.
-fn read_flags(builder: &mut ImportBuilder<'_>, file: usize, only_flags: bool) {
+fn read_flags(builder: &mut ImportBuilder<'_>, file: usize, only_flags: bool, pool: Pool) {
     for flag in flags::read(builder, file, &takes_value).unwrap_or_default() {
         let key = format!("-{}", flag.key);
         match flag.key.as_str() {
@@ -142,6 +173,7 @@ fn read_flags(builder: &mut ImportBuilder<'_>, file: usize, only_flags: bool) {
                 builder.note_unread_file(&key, &flag.value);
             }
             "config-file" | "config-dir" | "dev" | "hcl" => {}
+            "bootstrap-expect" if read_servers(builder, &key, &flag, pool) => {}
             name if keys::each_key(FLAGS).any(|(known, _)| known == name) => {
                 let custom = &mut |_: &mut ImportBuilder<'_>, _: &str, _, _: &Pair| false;
                 keys::read(builder, [&flag], "-", FLAGS, UnknownKeys::Noted, custom);

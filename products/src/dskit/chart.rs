@@ -57,7 +57,9 @@ pub fn blocks<'v>(roots: &'v [Node]) -> (Vec<Block<'v>>, Vec<Block<'v>>) {
         };
         // Skip blocks that only configure the Kubernetes service.
         let block = Block { entry, path: path.to_owned() };
-        if block.has_settings() || entry.value.pairs().is_empty() {
+        // Older Loki charts enable the service with `loki.memberlist: true`.
+        let is_switch = !path.is_empty() && matches!(entry.value.text(), Some("true" | "false"));
+        if block.has_settings() || entry.value.pairs().is_empty() && !is_switch {
             found.push((rank, block));
         }
     };
@@ -140,20 +142,6 @@ pub fn embedded_configs(roots: &[Node]) -> Vec<(String, SourceSpan)> {
         walk(root, "", 0, &mut visit);
     }
     found
-}
-
-/// Returns whether these are Mimir chart values that keep the chart's base configuration, which
-/// uses gossip for its rings.
-pub fn has_mimirs_own_config(roots: &[Node]) -> bool {
-    let mut values = roots.iter().filter_map(|root| root.get("mimir"));
-    values.any(|mimir| mimir.get("structuredConfig").is_some() && mimir.get("config").is_none())
-}
-
-/// Returns the ingester replica count and its location, if the count is greater than 1.
-pub fn ingester_replicas(roots: &[Node]) -> Option<(u32, SourceSpan)> {
-    let replicas = roots.iter().rev().find_map(|root| root.get("ingester")?.get("replicas"))?;
-    let count = replicas.text()?.parse().ok()?;
-    (count > 1).then_some((count, replicas.span))
 }
 
 /// Appends `key` to a dotted path.

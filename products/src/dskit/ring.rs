@@ -49,7 +49,7 @@ const TOKENS: (&str, ConfigValue) = ("tokens", Number(DEFAULT_TOKENS as u64));
 
 /// The application that the files configure. If several match, the last variant wins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-enum Program {
+pub enum Program {
     #[default]
     Mimir,
     /// Mimir's Helm chart, which has its own defaults.
@@ -170,6 +170,11 @@ impl Ring {
         found.into_iter().map(|(path, _)| path).collect()
     }
 
+    /// Returns whether any key or flag identified the application.
+    pub fn knows_program(&self) -> bool {
+        self.program != Program::default() || self.has_blocks_storage
+    }
+
     /// Detects the application from a flag name.
     pub fn infer_program_from_flag(&mut self, name: &str) {
         let program = match name.split_once('.') {
@@ -210,9 +215,9 @@ impl Ring {
         );
     }
 
-    /// Applies the detected application's defaults. Call this after reading all files.
-    pub fn finish(self, builder: &mut ImportBuilder<'_>) {
-        let program = match self.program {
+    /// Applies the detected application's defaults. Call this after reading all files. `chart` is the application that a Helm chart deploys.
+    pub fn finish(self, chart: Option<Program>, builder: &mut ImportBuilder<'_>) {
+        let program = match chart.unwrap_or(self.program) {
             Program::Loki if self.has_blocks_storage => Program::Cortex,
             // Loki's common ring has the same default heartbeat as Mimir.
             Program::Loki if self.has_common_block => Program::Mimir,

@@ -442,8 +442,8 @@ fn what_cannot_be_read_says_where_and_what_to_write() {
         ),
         (
             "config: |\n  memberlist:\n    gossip_nodes: {{ .Values.nodes }}\n",
-            "f:2:3: the `memberlist:` block is inside an unrendered template | template starts \
-             here | render the template first (`helm template`, consul-template, Ansible, \
+            "f:3:19: memberlist.gossip_nodes: the value is an unrendered template | expected a \
+             literal value | render the template first (`helm template`, consul-template, Ansible, \
              Terraform) and import the output",
         ),
         (
@@ -575,9 +575,10 @@ fn values_of_charts_are_read_where_they_stand() {
     assert_eq!(service.config.gossip_nodes, 2);
     let one = read(DSKIT, "ingester:\n  extraArgs: {memberlist.gossip-nodes: 7}\n");
     assert!(notes(&one, NoteKind::Quirk).contains("for one component (`ingester.extraArgs`)"));
-    let text = "loki: {memberlistConfig: {gossip_nodes: 4}}\nconfig: |\n  {{ x }}\n  memberlist:\n    gossip_nodes: 9\n";
+    let text = "loki: {memberlistConfig: {gossip_nodes: 4}}\nconfig: |\n  {{ x }}\n  memberlist:\n    gossip_nodes: [9\n";
     assert!(
-        notes(&read(DSKIT, text), NoteKind::Quirk).contains("skipped another `memberlist:` block")
+        notes(&read(DSKIT, text), NoteKind::UnreadSource)
+            .contains("skipped another `memberlist:` block")
     );
 }
 

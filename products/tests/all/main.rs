@@ -15,4 +15,5 @@ mod placeholders;
 mod remarks;
 mod scenario;
 mod serf;
+mod size;
 mod variables;

@@ -370,9 +370,14 @@ pub(crate) fn unusual_settings(
             "set `probe_timeout` to at most half of `probe_interval`",
         ),
         (
-            config.gossip_interval == 0 || config.gossip_nodes == 0,
-            "gossip is disabled, so updates spread only through probes and push/pull syncs",
-            "set `gossip_interval: 200ms` and `gossip_nodes: 3` to enable gossip",
+            config.gossip_interval == 0,
+            "`gossip_interval` is 0, so updates spread only through probes and push/pull syncs",
+            "set `gossip_interval: 200ms` to enable gossip",
+        ),
+        (
+            config.gossip_nodes == 0,
+            "`gossip_nodes` is 0, so updates spread only through probes and push/pull syncs",
+            "set `gossip_nodes: 3` to enable gossip",
         ),
         (
             config.suspicion_mult <= 2 && config.lifeguard.confirmations.is_none(),

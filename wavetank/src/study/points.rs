@@ -132,6 +132,7 @@ fn problem(text: &str, marked: (usize, usize), message: &str) -> Problem {
         column: marked.0 as u32 + 1,
         quoted: text.to_owned(),
         marked,
+        span: wavetank_scenarios::SourceSpan::default(),
     }
 }
 

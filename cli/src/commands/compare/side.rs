@@ -174,8 +174,8 @@ fn side(
             return Ok(Side { label, report: Some(*report), checked });
         }
         Input::Product(imported) => {
-            let nodes = args.nodes.unwrap_or(imported.nodes);
-            let default = || lookup::default_scenario(imported.preset, nodes, None, None);
+            let nodes = || crate::product::cluster_size(&imported, args.nodes, screen);
+            let default = || lookup::default_scenario(imported.preset, nodes(), None, None);
             (base.cloned().unwrap_or_else(default).with_config(&imported), Some(imported))
         }
         Input::Scenario(scenario) => (*scenario, None),

@@ -292,7 +292,7 @@ impl MetricsCollector {
         let asker = (slot, cluster.hosts[slot.index()].member());
         let name = self.occurrence_name(occurrence);
         if let Some(serf) = &mut self.delegates.serf {
-            let query = Query::new(name, asker, (ltime, id), receivers, cluster);
+            let query = Query::new(name, asker, (ltime, id), &receivers, cluster);
             serf.queries.begin(query, &self.reachability);
         }
         self.begin_spread(occurrence, slot, MessageKey::Query(ltime, id), cluster);

@@ -85,7 +85,7 @@ impl Query {
         occurrence: String,
         asker: (Slot, MemberId),
         key: (LTime, u32),
-        acking: SlotBits,
+        acking: &SlotBits,
         cluster: &ClusterRef<'_>,
     ) -> Self {
         let (sent, responded) = (cluster.now, acking.empty_like());

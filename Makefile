@@ -10,7 +10,7 @@ GOLDEN_TESTS = bad:: schema:: reference:: histories_are_those_written_down
 QUICK_TESTS = $(GOLDEN_TESTS) good:: architecture:: transitions::
 
 .PHONY: help demo test check bless documents lint fmt build engine page-test site screenshot dist alone bench fidelity \
-	real-memberlist real-serf real-alertmanager fuzz recount exactness scale slurm-demo clean
+	real-memberlist real-serf real-alertmanager fuzz recount calibration exactness scale slurm-demo clean
 
 help: ## List the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
@@ -122,6 +122,9 @@ fuzz: ## Fuzz the scenario parser and the CLI (30m)
 
 recount: ## Recompute the metrics of random scenarios from their traces (10m)
 	$(CARGO) run --quiet -p wavetank-tests --bin recount
+
+calibration: ## Check confidence intervals against a large-sample truth (10m)
+	$(CARGO) run --quiet -p wavetank-tests --bin calibration
 
 clean: ## Remove build output and results
 	$(CARGO) clean

@@ -14,6 +14,7 @@ mod keys;
 pub mod plots;
 pub mod replay;
 pub mod report;
+mod stability;
 pub mod stats;
 pub mod study;
 pub mod terminal;

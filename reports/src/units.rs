@@ -172,6 +172,12 @@ pub fn digits(value: f64) -> String {
     }
 }
 
+/// Describes how many runs could have an event that none of `runs` runs had: `at most 17% of runs`.
+pub(crate) fn at_most_of_runs(runs: u64) -> String {
+    let most = crate::stats::bounds::share_interval(0, runs)[1];
+    format!("at most {}% of runs", libm::ceil(100.0 * most))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,7 @@
 //! Test tools that span several crates: comparisons with real clusters, invariant checkers, fuzzers
 //! and an independent recount of all metrics.
 
+pub mod calibration;
 pub mod checkers;
 pub mod fidelity;
 pub mod fuzz;

@@ -172,6 +172,13 @@ impl ScenarioReport {
     }
 }
 
+impl ScenarioReport {
+    /// Fails every threshold whose verdict has low confidence, as `--strict` does.
+    pub fn make_strict(&mut self) {
+        self.inner.make_strict();
+    }
+}
+
 impl Deref for ScenarioReport {
     type Target = wavetank_reports::Report;
 

@@ -25,7 +25,7 @@ Exit codes:
   0   Success
   1   Runs are missing or conflict
   2   Usage error or invalid shard directory
-  99  A threshold failed (with --strict)")]
+  99  A threshold failed or has low confidence (with --strict)")]
 pub struct Args {
     /// Shard directories written by `wavetank sweep --out`
     #[arg(value_name = "DIR", required = true)]
@@ -36,7 +36,7 @@ pub struct Args {
     /// Also write plots as PNG
     #[arg(long)]
     png: bool,
-    /// Exit with code 99 if any combination fails a threshold
+    /// Exit with code 99 if any combination fails a threshold or passes it with low confidence
     #[arg(long)]
     strict: bool,
     #[command(flatten)]
@@ -51,5 +51,5 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let folder = merged.write(&args.out)?;
     let study = merged.sweep.study(merged.sweep_runs.runs);
     show_results(&study, args.print_options, Some((&folder, &args.out)), args.png, screen)?;
-    Ok(exit_status(&study, args.strict))
+    Ok(exit_status(&study, args.strict, screen))
 }

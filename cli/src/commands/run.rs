@@ -57,7 +57,7 @@ Exit codes:
   0    All thresholds passed
   1    Runtime error
   2    Usage error or invalid scenario
-  99   A threshold failed
+  99   A threshold failed, or has low confidence (with --strict)
   130  Interrupted (with --out, rerun the command to resume)")]
 pub struct Args {
     #[arg(value_name = "SCENARIO", help = args::SCENARIOS)]
@@ -78,6 +78,9 @@ pub struct Args {
     /// Show all metrics, events and findings in text output
     #[arg(long)]
     full: bool,
+    /// Fail thresholds whose verdict has low confidence
+    #[arg(long, conflicts_with = "view")]
+    strict: bool,
     #[command(flatten)]
     resources: Resources,
     /// Print this node's log, `serf members` and `serf info` for one seed instead of a report. Log
@@ -161,8 +164,11 @@ fn simulate(
         screen.note(&format!("{runs} at about {time} per run, {jobs} at a time"));
     }
     let store = claimed.as_ref().map(|(_, store)| store);
-    let report =
+    let mut report =
         progress::with_bar(screen, jobs, memory, |options| scenario.run_resumable(options, store))?;
+    if args.strict {
+        report.make_strict();
+    }
     let interrupted = stop.load(Ordering::Relaxed) && report.runs.len() < plan.seeds as usize;
     let written = claimed
         .filter(|_| !(interrupted && report.runs.is_empty()))

@@ -2,6 +2,7 @@
 
 mod commands;
 mod compare;
+mod confidence;
 mod folder;
 mod hostile;
 mod imports;

@@ -36,6 +36,12 @@ pub struct RunLocation {
 }
 
 impl Blame {
+    /// Returns the verdict's low-confidence label, if it has one, and the explanation.
+    pub fn with_confidence(&self, verdict: &ThresholdVerdict) -> String {
+        let words = Some(&self.words).filter(|words| !words.is_empty());
+        verdict.low_confidence.iter().chain(words).cloned().collect::<Vec<_>>().join("; ")
+    }
+
     /// Returns the explanation and the threshold's note, for formats that show no other details.
     pub fn in_full(self, verdict: &ThresholdVerdict) -> Vec<String> {
         let mut lines = vec![self.detail.unwrap_or(self.words), verdict.note.clone()];
@@ -51,6 +57,9 @@ pub fn find(report: &Report, verdict: &ThresholdVerdict) -> Blame {
         // Nothing was measured, and the note explains why.
         let words = verdict.note.trim_start_matches("no data: ").to_owned();
         return Blame { words, ..Blame::default() };
+    }
+    if verdict.fails_only_strictly() {
+        return Blame { words: "fails with --strict".to_owned(), ..Blame::default() };
     }
     let threshold = verdict.threshold();
     let wants_less = threshold.as_ref().is_none_or(|t| match t.op {

@@ -113,7 +113,7 @@ fn trouble(answer: &Answer<'_>) -> Vec<Block> {
 fn thresholds(report: &Report) -> Table {
     let rows = report.thresholds.iter().map(|v| {
         let why = if v.passed { blame::Blame::default() } else { blame::find(report, v) };
-        let words = why.words.clone();
+        let words = why.with_confidence(v);
         vec![
             Cell::passed(Some(v.passed)),
             v.metric.as_str().into(),
@@ -139,7 +139,7 @@ fn metrics(document: &mut Document, report: &Report) {
     ];
     // For each kind of metric: notes, with the metrics that have them.
     let mut notes: [Vec<(&str, Vec<&str>)>; 3] = Default::default();
-    let (mut zeros, mut unmeasured, mut bound) = (Vec::new(), Vec::new(), None);
+    let (mut zeros, mut unmeasured) = (Vec::new(), Vec::new());
     for (name, summary) in &report.metrics {
         let name = name.as_str();
         let whole = |n: u64| Cell::number(n.to_string(), n as f64);
@@ -162,7 +162,6 @@ fn metrics(document: &mut Document, report: &Report) {
                 if c.count == 0 && !["false_positives.episodes", "missed"].contains(&name) =>
             {
                 zeros.push(name);
-                bound = if c.unit == "B" { bound } else { c.rate_ci95[1] };
                 continue;
             }
             Summary::Counter(c) => (1, counter(c), &c.notes[..]),
@@ -187,10 +186,8 @@ fn metrics(document: &mut Document, report: &Report) {
         of_kind.into_iter().map(|(note, names)| format!("{}: {note}", names.join(", "))).collect()
     });
     if !zeros.is_empty() {
-        let most = bound
-            .map(|b| format!(" (95% upper bound: {} per node-hour each)", human(b, Unit::Count)))
-            .unwrap_or_default();
-        notes[1].push(format!("zero count: {}{most}", zeros.join(", ")));
+        let most = crate::units::at_most_of_runs(report.runs.len() as u64);
+        notes[1].push(format!("zero count: {} (95% CI: each in {most})", zeros.join(", ")));
     }
     if !unmeasured.is_empty() {
         notes[1].push(format!("{NO_DATA}: {}", unmeasured.join(", ")));

@@ -14,10 +14,9 @@ use super::{
 };
 use crate::{
     document::{Headline, MetricByRun},
-    judge::is_overdispersed,
     plots::PlanFacts,
     report::{Report, Run, RunMetric, Summary},
-    stats::rates::share_interval,
+    stats::bounds::share_interval,
     units::{brief, from_name},
 };
 
@@ -252,7 +251,6 @@ fn uncertainty(report: &Report, basis: &MetricByRun) -> String {
             // The finding is a percentage if the counter is a subset of another counter.
             let (interval, unit) = match parts_of_whole(view.metric()) {
                 Some(_) => (view.share_interval().map(|b| Some(b? * 100.0)), "%"),
-                None if is_overdispersed(&view) => (view.rate_interval_from_runs(), rate),
                 None => (counter.rate_ci95, rate),
             };
             if interval[1].is_none() {
@@ -270,7 +268,7 @@ mod tests {
     use wavetank_sim_core::outcome::{Counter, Outcome, Sample};
 
     use super::*;
-    use crate::{ScenarioInfo, judge::OVERDISPERSED};
+    use crate::ScenarioInfo;
 
     #[test]
     fn a_share_is_as_sure_as_its_own_interval() {
@@ -295,27 +293,7 @@ mod tests {
         let headline = choose(&report, &PlanFacts::default());
         assert_eq!(headline.finding, "10.0% of silences");
         assert_eq!(headline.after, " reach a peer late or never.");
-        assert_eq!(headline.uncertainty, "95% CI: 3.8 to 16.2%.");
-    }
-
-    #[test]
-    fn events_that_come_in_clumps_are_as_sure_as_the_runs_are_alike() {
-        let outcome = |(seed, count)| Outcome {
-            seed,
-            exposure: 3_600_000_000_000,
-            counters: vec![Counter { metric: "stale_deaths.records", count }],
-            ..Outcome::default()
-        };
-        let outcomes = [(1, 20), (2, 0), (3, 20), (4, 20)].map(outcome).to_vec();
-        let report = Report::new(ScenarioInfo::default(), outcomes, &[]);
-        // A mean of 15 and an error of 5, of which it takes 3.18. Independent ones would have 11.4
-        // to 19.3.
-        let headline = choose(&report, &PlanFacts::default());
-        assert_eq!(headline.uncertainty, "95% CI: 0 to 30.9 per node-hour.");
-        let Summary::Counter(counter) = &report.metrics["stale_deaths.records"] else {
-            panic!("a counter")
-        };
-        assert_eq!(counter.notes, [OVERDISPERSED]);
+        assert_eq!(headline.uncertainty, "95% CI: 3.9 to 70.2%.");
     }
 
     #[test]

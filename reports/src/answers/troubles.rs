@@ -7,9 +7,8 @@ use super::{
     times::{median_and_max, samples},
 };
 use crate::{
-    judge::is_overdispersed,
     report::Report,
-    units::{brief, plural},
+    units::{at_most_of_runs, brief, plural},
 };
 
 /// The wording for a counter of problems.
@@ -268,12 +267,9 @@ fn false_positive_rate(report: &Report) -> Answer<'_> {
     let Some(c) = counter(report, FALSE_POSITIVES).filter(|c| c.exposure_node_hours > 0.0) else {
         return answer("not measured".to_owned());
     };
-    let view = report.metric(FALSE_POSITIVES);
-    let interval =
-        if is_overdispersed(&view) { view.rate_interval_from_runs() } else { c.rate_ci95 };
     let rate = |rate: f64| brief(rate.max(0.0), Unit::Count);
-    let interval = match interval {
-        [_, Some(high)] if c.count == 0 => format!(" (95% upper bound: {})", rate(high)),
+    let interval = match c.rate_ci95 {
+        _ if c.count == 0 => format!(" (95% CI: in {})", at_most_of_runs(report.runs.len() as u64)),
         [Some(low), Some(high)] => format!(" (95% CI: {} to {})", rate(low), rate(high)),
         _ => String::new(),
     };

@@ -8,8 +8,8 @@ use wavetank_sim_core::outcome::{MetricKind, Unit};
 use super::{FigureComparison, Verdict, words};
 use crate::{
     report::Figure,
-    stats::{Interval, poisson},
-    units::brief,
+    stats::Interval,
+    units::{at_most_of_runs, brief},
     vocabulary::{metric_noun, noun},
 };
 
@@ -140,13 +140,8 @@ fn phrase_with_zero_side(row: &FigureComparison, noun: &str) -> Phrase {
         _ => words::value(row, [row.a, row.b][side]),
     };
     if row.b == Some(0.0) {
-        let most = row.relative_interval[1].map(|b| 1.0 + b).filter(|b| *b > 0.0 && *b < 1.0);
-        let least = most.map_or_else(String::new, |most| {
-            let [_, _, times_less, _] = comparatives(&row.spec);
-            format!(" (at least {} times {times_less})", format_factor(1.0 / most))
-        });
-        let clause = format!("no {noun} instead of {}{least}", value(0));
-        return Phrase { clause, cell: format!("none{least}") };
+        let clause = format!("no {noun} instead of {}", value(0));
+        return Phrase { clause, cell: "none".to_owned() };
     }
     let cell = format!("{} instead of none", value(1));
     Phrase { clause: format!("{} {noun} instead of none", value(1)), cell }
@@ -185,14 +180,14 @@ fn range(bounds: Interval<f64>, show: &dyn Fn(f64) -> String) -> String {
     }
 }
 
-/// Returns an upper bound on the rate of an event that neither side saw:
-/// `at most one in 5.7 node-hours`. Returns `None` if there were events or the metric does not
+/// Returns an upper bound on the frequency of an event that neither side saw:
+/// `in at most 17% of runs`. Returns `None` if there were events or the metric does not
 /// count events.
 pub(super) fn bound_without_events(row: &FigureComparison) -> Option<String> {
     let events = row.events?;
     let none = events.iter().all(|(count, hours)| *count == 0 && *hours > 0.0);
-    let hours = events.iter().map(|(_, hours)| *hours).fold(f64::INFINITY, f64::min);
-    none.then(|| format!("at most {}", rate_in_words(poisson::interval(0).1 / hours)))
+    let runs = row.runs[0].len().min(row.runs[1].len());
+    none.then(|| format!("in {}", at_most_of_runs(runs as u64)))
 }
 
 /// Formats a rate per node-hour. A rate below 1 is written as `one in N node-hours`.

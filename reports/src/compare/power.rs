@@ -5,10 +5,7 @@
 //! Holm.
 
 use super::test::{Sides, TestResult};
-use crate::stats::{
-    rates::{self, EventsAndExposure},
-    student::critical_value,
-};
+use crate::stats::student::critical_value;
 
 /// Beta for 80% power, doubled because [`critical_value`] is two-sided.
 const TWO_SIDED_BETA: f64 = 0.4;
@@ -32,9 +29,6 @@ pub(super) struct PowerAnalysis {
 pub(super) fn analyse(sides: &Sides<'_>, found: &TestResult, level: f64) -> PowerAnalysis {
     let [seeds_a, seeds_b] = sides.runs.map(|runs| runs.len() as f64);
     let seeds = seeds_a.min(seeds_b);
-    if let Some([a, b]) = found.counts {
-        return analyse_counts(a, b, found.a, seeds, level);
-    }
     let is_permutation_test =
         ["exchanged runs", "signed ranks", "rank sum", "share of missing"].contains(&found.test);
     let least = |runs| if is_permutation_test { least_p_value(sides.paired, runs) } else { 0.0 };
@@ -70,33 +64,4 @@ fn least_p_value(paired: bool, [a, b]: [u32; 2]) -> f64 {
     // swaps A and B is too.
     let choices = (1..=a).fold(1.0, |all, i| all * f64::from(b + i) / f64::from(i));
     if a == b { 2.0 / choices } else { 1.0 / choices }
-}
-
-/// Analyzes the power for rare events: the smallest count in B that differs significantly from A,
-/// and the additional runs needed if both rates stay constant. `value_a` is A's value.
-fn analyse_counts(
-    a: EventsAndExposure,
-    b: EventsAndExposure,
-    value_a: f64,
-    seeds: f64,
-    level: f64,
-) -> PowerAnalysis {
-    let expected = (a.0 as f64 * b.1 / a.1.max(f64::MIN_POSITIVE)) as u64;
-    let smallest = (expected..expected + 10_000).find(|&n| rates::p_value(a, (n, b.1)) <= level);
-    let times = |n: u64, hundredths: u64| libm::rint(n as f64 * hundredths as f64 / 100.0) as u64;
-    let decided = |hundredths: u64| {
-        let scale = hundredths as f64 / 100.0;
-        let a = (times(a.0, hundredths), a.1 * scale);
-        let b = (times(b.0, hundredths), b.1 * scale);
-        rates::p_value(a, b) <= level
-    };
-    let mut high = 100;
-    while !decided(high) && high as f64 <= MAX_SEEDS_FACTOR * 100.0 {
-        high += high / 20;
-    }
-    let more = decided(high).then(|| libm::ceil(seeds * (high as f64 / 100.0 - 1.0)) as u64);
-    // The metric may be a rate or a sum, so it is scaled.
-    let difference = |n: u64| value_a * (n as f64 / b.1 / (a.0 as f64 / a.1) - 1.0);
-    let more_seeds = more.map(|m| m.max(1));
-    PowerAnalysis { smallest: smallest.map(difference), more_seeds, enough_runs: true }
 }

@@ -2,39 +2,30 @@
 //!
 //! | metric | test |
 //! |---|---|
-//! | means of samples or gauges; bytes; large counts | t-test over runs ([`Difference`]) |
+//! | means, rates, counts and shares | t-test over runs ([`Difference`]) |
 //! | percentiles, min, max | permutation test over runs ([`PooledRuns`]) |
-//! | small counts and fractions of independent events | two Poisson rates ([`rates`]) |
-//! | other fractions | t-test on the ratio of sums |
 //! | means with missing samples | signed-rank test over runs |
 //! | infinite percentiles | permutation test on the fraction of missing samples |
 
 use wavetank_sim_core::{
-    outcome::{Metric, MetricKind, Unit},
+    outcome::{Metric, MetricKind},
     threshold::{Aggregate, Percent},
 };
 
 use crate::{
-    report::{Figure, MEDIAN, Run, RunMetric},
+    report::{Figure, MEDIAN, MetricView, Run, RunMetric},
     stats::{
         Interval,
-        paired::Difference,
+        bounds::{self, RunRatio},
+        paired::{self, Difference},
         permutations::Permutations,
-        poisson,
         ranks::{minus, rank_sum, share_test, signed_rank},
-        rates,
         shift::PooledRuns,
         student::critical_value,
     },
     units,
 };
 
-/// With more events per run than this, a count is treated as a sum, not as a number of rare events.
-const MAX_POISSON_EVENTS: f64 = 20.0;
-/// At or above this fraction, events are too frequent for the Poisson approximation.
-const MAX_POISSON_SHARE: f64 = 0.1;
-/// The p-value below which the runs vary too much for the events to be independent.
-const OVERDISPERSION_LEVEL: f64 = 0.05;
 /// The minimum and maximum are treated as percentiles.
 const LEAST: Percent = Percent::thousandths(0);
 const GREATEST: Percent = Percent::thousandths(100_000);
@@ -86,8 +77,6 @@ pub(super) struct TestResult {
     pub test: &'static str,
     /// Standard error and degrees of freedom, for tests that have them.
     pub standard_error: Option<(f64, f64)>,
-    /// Events and exposure of A and B, where they were tested.
-    pub counts: Option<[(u64, f64); 2]>,
     /// The number of missing samples and the total number of samples, for A and for B.
     pub missing: Option<[[u64; 2]; 2]>,
     /// Caveats about the result.
@@ -117,11 +106,21 @@ fn mean(sides: &Sides<'_>, part: impl Fn(&Run) -> (f64, f64), base: TestResult) 
     let Some(found) = found else {
         return TestResult { test, notes: vec![ONE_RUN.to_owned()], ..base };
     };
+    let [interval, ratio] = if sides.paired {
+        paired::intervals(&a, &b).unwrap_or_default()
+    } else {
+        let estimates = [a, b].map(|runs| {
+            let [sum, weight] = runs.iter().fold([0.0; 2], |s, run| [s[0] + run.0, s[1] + run.1]);
+            (sum / weight, RunRatio::mean(runs, 0.0).interval())
+        });
+        [bounds::difference(estimates, 0.0), bounds::ratio(estimates, 0.0)]
+    };
     // The pooled mean of samples is rounded to whole nanoseconds; the difference need not be.
     TestResult {
         difference: found.value,
         direction: found.value,
-        interval: found.interval(),
+        interval,
+        ratio: Some(ratio),
         p_value: found.p_value(),
         standard_error: Some((found.standard_error, found.degrees_of_freedom)),
         test,
@@ -160,71 +159,21 @@ fn counter(sides: &Sides<'_>, figure: &Figure, base: TestResult) -> TestResult {
         };
         Some((count_of(run, figure.metric)?, weight))
     };
-    let [a, b] = sides
-        .runs
-        .map(|runs| -> Vec<(u64, f64)> { runs.iter().filter_map(|r| counted(r)).collect() });
-    let total = |runs: &[(u64, f64)]| {
-        (runs.iter().map(|r| r.0).sum::<u64>(), runs.iter().map(|r| r.1).sum::<f64>())
-    };
-    let (sum_a, sum_b) = (total(&a), total(&b));
-    if sum_a.0 + sum_b.0 == 0 {
-        let note = zero_count_note(figure.aggregate, [sum_a.1, sum_b.1]);
-        return TestResult { test: "two Poisson rates", notes: vec![note], ..base };
-    }
-    let per_run = |(n, _): (u64, f64), runs: usize| n as f64 / runs.max(1) as f64;
-    let is_share = figure.aggregate == Aggregate::Share;
-    let few = per_run(sum_a, a.len()).max(per_run(sum_b, b.len())) < MAX_POISSON_EVENTS
-        && !(is_share && base.a.max(base.b) >= MAX_POISSON_SHARE);
-    let overdispersed = [&a, &b]
-        .into_iter()
-        .any(|runs| poisson::overdispersion(runs, OVERDISPERSION_LEVEL).is_some());
-    let enough = a.len() >= 2 && b.len() >= 2;
-    if figure.metric.unit == Unit::Count && few && !overdispersed && enough {
-        return TestResult {
-            ratio: Some(rates::ratio_interval(sum_a, sum_b)),
-            p_value: rates::p_value(sum_a, sum_b),
-            counts: Some([sum_a, sum_b]),
-            test: "two Poisson rates",
-            ..base
-        };
+    let has_events = sides.runs.map(|runs| runs.iter().filter_map(|r| counted(r)).any(|c| c.0 > 0));
+    if has_events == [false; 2] {
+        let runs = sides.runs[0].len().min(sides.runs[1].len()) as u64;
+        let note = format!("none in A or B; each in {} (95% CI)", units::at_most_of_runs(runs));
+        return TestResult { test: "none", notes: vec![note], ..base };
     }
     let floats =
         |run: &Run| counted(run).map_or((0.0, 0.0), |(count, weight)| (count as f64, weight));
     let is_sum = figure.aggregate == Aggregate::Count;
-    let mut found = if is_sum { count(sides, floats, base) } else { mean(sides, floats, base) };
-    if figure.metric.unit == Unit::Count && (sum_a.0 == 0 || sum_b.0 == 0) {
-        // Runs without events have no variance, so it cannot bound the event rate. Clustered events
-        // carry less information than independent ones.
-        let [a, b] = [(&a, sum_a), (&b, sum_b)].map(|(runs, (events, weight))| {
-            let dispersion = poisson::overdispersion(runs, OVERDISPERSION_LEVEL).unwrap_or(1.0);
-            (libm::rint(events as f64 / dispersion) as u64, weight)
-        });
-        found.ratio = Some(rates::ratio_interval(a, b));
+    let found = if is_sum { count(sides, floats, base) } else { mean(sides, floats, base) };
+    if has_events == [true; 2] {
+        return found;
     }
-    if figure.metric.unit == Unit::Count && few && overdispersed {
-        found.notes.push("events are clustered, so per-run totals were compared".to_owned());
-    }
-    found
-}
-
-/// Returns a note with the upper bound of a counter that is zero on both sides. `weights` are the
-/// node-hours, cases or runs of A and B.
-fn zero_count_note(aggregate: Aggregate, weights: [f64; 2]) -> String {
-    let per = match aggregate {
-        Aggregate::Rate => " per node-hour",
-        Aggregate::Share => "%",
-        _ => " per run",
-    };
-    let bounds = weights.map(|weight| {
-        units::digits(match aggregate {
-            Aggregate::Share => 100.0 * rates::share_interval(0, weight as u64)[1],
-            _ => poisson::interval(0).1 / weight.max(f64::MIN_POSITIVE),
-        })
-    });
-    match bounds {
-        [a, b] if a == b => format!("none in A or B; each is at most {a}{per} (95% CI)"),
-        [a, b] => format!("none in A or B; at most {a}{per} in A and {b}{per} in B (95% CI)"),
-    }
+    // Runs without events do not bound the rate of their side.
+    TestResult { interval: [None, None], ratio: None, ..found }
 }
 
 fn trend(sides: &Sides<'_>, figure: &Figure, mut base: TestResult) -> TestResult {
@@ -256,7 +205,7 @@ fn trend(sides: &Sides<'_>, figure: &Figure, mut base: TestResult) -> TestResult
     };
     let found = permutation_test(sides, &a, &b, base, percentile);
     if !found.test.is_empty() {
-        return found;
+        return with_intervals(sides, figure, found);
     }
     // The percentile is infinite on one side, so compare the fractions of missing samples.
     let part = |run: &Vec<Option<f64>>| {
@@ -313,21 +262,27 @@ fn permutation_test(
     base: TestResult,
     p: Percent,
 ) -> TestResult {
-    let Some(found) = PooledRuns::new(a, b).test(sides.permutations, p) else { return base };
-    let degrees_of_freedom =
-        if sides.paired { a.len() } else { a.len() + b.len() - 1 }.max(2) as f64 - 1.0;
-    let standard_error = match found.interval {
-        [Some(low), Some(high)] => Some((
-            (high - low) / 2.0 / critical_value(0.05, degrees_of_freedom),
-            degrees_of_freedom,
-        )),
-        _ => None,
-    };
-    TestResult {
-        interval: found.interval,
-        p_value: found.p_value,
-        standard_error,
-        test: "exchanged runs",
-        ..base
-    }
+    let Some(p_value) = PooledRuns::new(a, b).test(sides.permutations, p) else { return base };
+    TestResult { p_value, test: "exchanged runs", ..base }
+}
+
+/// Adds the intervals of a difference between finite percentiles, from the interval of each side.
+fn with_intervals(sides: &Sides<'_>, figure: &Figure, found: TestResult) -> TestResult {
+    let [a, b] = sides.runs.map(|runs| MetricView::new(runs.iter().copied(), figure.metric));
+    let both = [(found.a, &a), (found.b, &b)];
+    let estimates = both.map(|(value, view)| (value, figure.interval_of(view)));
+    // The fraction of each run's samples at or below its side's percentile.
+    let [of_a, of_b] = both.map(|(value, view)| -> Vec<f64> {
+        let by_run = view.samples_by_run();
+        by_run.counts(|v| v as f64 <= value).map(|(low, all)| low / all.max(1.0)).collect()
+    });
+    let correlation = if sides.paired { bounds::correlation(&of_a, &of_b) } else { 0.0 };
+    let interval = bounds::difference(estimates, correlation);
+    let runs = if sides.paired { of_a.len() } else { of_a.len() + of_b.len() - 1 };
+    let degrees_of_freedom = runs.max(2) as f64 - 1.0;
+    let standard_error = interval[0].zip(interval[1]).map(|(low, high)| {
+        ((high - low) / 2.0 / critical_value(0.05, degrees_of_freedom), degrees_of_freedom)
+    });
+    let ratio = Some(bounds::ratio(estimates, correlation));
+    TestResult { interval, ratio, standard_error, ..found }
 }

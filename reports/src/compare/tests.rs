@@ -151,8 +151,7 @@ fn clumped_events_are_not_taken_for_independent_ones() {
 
 #[test]
 fn events_in_clumps_do_not_tell_how_much_rarer_they_are() {
-    // Eight of 20 runs have ten events each, the others none. By the spread of the runs that is
-    // worth 13 independent events, of which at most 24.7% are B's.
+    // Eight of 20 runs have ten events each. B could have rarer but larger bursts.
     let side = |each: u64, digest| {
         let made = |i| Made {
             detection: vec![],
@@ -163,13 +162,12 @@ fn events_in_clumps_do_not_tell_how_much_rarer_they_are() {
     };
     let figures = options(&["false_positives.episodes:rate"]);
     let said = Comparison::new(&side(10, ""), &side(0, "b"), figures).summary;
-    assert!(said.contains("no false positives instead of 80 (at least 3 times fewer)"), "{said}");
+    assert!(said.contains("no false positives instead of 80 (20 seeds"), "{said}");
 }
 
 #[test]
 fn an_estimate_of_more_seeds_is_no_lower_bound() {
-    // No events against three. Six would decide, since heads six times in a row have p = 2 / 64:
-    // 5.5 / 3 times as many seeds and up to a twentieth more.
+    // A mean of 0.15 with an error of 0.082: (2.8 * 0.082 / 0.15)^2 times 20 seeds is 47.
     let side = |events: u64, digest| {
         let made =
             |i| Made { detection: vec![], false_positives: u64::from(i < events), bandwidth: 1.0 };
@@ -177,7 +175,7 @@ fn an_estimate_of_more_seeds_is_no_lower_bound() {
     };
     let figures = options(&["false_positives.episodes:rate"]);
     let c = Comparison::new(&side(0, ""), &side(3, "b"), figures);
-    assert_eq!(words::notes(&c.figures[0]), "needs about 18 more seeds");
+    assert_eq!(words::notes(&c.figures[0]), "needs about 27 more seeds");
 }
 
 #[test]
@@ -358,7 +356,7 @@ fn what_never_happened_is_compared_by_rank_and_share() {
 }
 
 #[test]
-fn rare_events_have_a_ratio_and_zero_has_a_bound() {
+fn zero_counts_bound_the_fraction_of_runs_but_not_the_rate() {
     let made = |n: u64| Made { detection: vec![1.0], false_positives: n, bandwidth: 1.0 };
     let side =
         |counts: &[u64]| report("x", 1, &counts.iter().map(|&n| made(n)).collect::<Vec<_>>(), "");
@@ -368,21 +366,15 @@ fn rare_events_have_a_ratio_and_zero_has_a_bound() {
             .remove(0)
     };
     let zero = compare(&[0; 4], &[0; 4]);
-    // 3.689 over four node-hours.
-    assert!(zero.note.contains("each is at most 0.922 per node-hour"), "{}", zero.note);
+    assert!(zero.note.contains("each in at most 61% of runs"), "{}", zero.note);
     assert_eq!(zero.verdict, Verdict::Equal);
     let few = compare(&[0, 0, 0, 0], &[1, 0, 1, 1]);
-    assert_eq!((few.verdict, few.p_value, few.relative), (Verdict::None, 0.25, None));
-    // 6 events of one side are the fewest that count; four seeds gave 3.
-    assert_eq!((few.more_seeds, few.test), (Some(4), "two Poisson rates"));
-    let many = compare(&[0, 1, 0, 1], &[4, 3, 5, 4]);
+    assert_eq!((few.verdict, few.relative), (Verdict::None, None));
+    let many = compare(&[0, 1, 1, 1].repeat(5), &[4, 3, 5, 4].repeat(5));
     assert_eq!(many.verdict, Verdict::Worse);
-    let [Some(low), Some(_)] = many.relative_interval else { panic!("bounds") };
-    assert!(low > 0.0);
-    // Zero in four node-hours supports no more than 3.689 of 3000.
-    let none = compare(&[700, 800, 900, 600], &[0; 4]);
-    let [_, Some(high)] = none.relative_interval else { panic!("a bound") };
-    assert!((1.0 + high) > 3.6 / 3000.0 && none.verdict == Verdict::Better, "{none:?}");
+    assert!(many.relative_interval[0].is_some_and(|low| low > 0.0), "{many:?}");
+    let none = compare(&[700, 800, 900, 600].repeat(5), &[0; 20]);
+    assert_eq!((none.verdict, none.relative_interval), (Verdict::Better, [None, None]));
 }
 
 #[test]

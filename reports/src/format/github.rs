@@ -38,6 +38,12 @@ pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
             writeln!(out, "failed: {metric} {expression}: {}", one_line(&message))
         };
     }
+    for verdict in report.thresholds.iter().filter(|v| v.passed) {
+        if let ThresholdVerdict { metric, expression, low_confidence: Some(label), .. } = verdict {
+            let _ =
+                writeln!(out, "passed: {}", one_line(&format!("{metric} {expression}: {label}")));
+        }
+    }
     let (all, bad) = (report.thresholds.len(), failed.len());
     if bad > 0 {
         for step in next_steps::steps(report, &answers::all(report), options.scenario.as_deref()) {

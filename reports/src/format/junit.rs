@@ -17,7 +17,7 @@ use crate::{
 /// A `<testcase>` element.
 struct TestCase {
     name: String,
-    /// The `<failure>` or `<skipped>` element. Empty if the threshold passes.
+    /// The `<failure>` or `<skipped>` element, a low-confidence label, or nothing.
     body: String,
 }
 
@@ -113,6 +113,8 @@ fn cases(report: &Report, verdict: &ThresholdVerdict) -> Vec<TestCase> {
         let notes = blame::find(report, verdict).in_full(verdict);
         failure(&verdict.found(), &notes.join("; "))
     });
+    let label = verdict.low_confidence.as_deref().map(escape);
+    let pooled = pooled.or(label.map(|label| format!("<system-out>{label}</system-out>")));
     let mut cases = vec![case("all seeds".to_owned(), pooled)];
     cases.extend(verdict.by_seed.iter().map(|seed| {
         let found = units::human_or_never(seed.actual.map(Number::value), verdict.unit());

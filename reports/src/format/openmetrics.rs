@@ -39,12 +39,17 @@ pub(super) fn render(report: &Report) -> String {
         }
     }
     if !report.thresholds.is_empty() {
-        let help = "whether the threshold passes over all runs";
-        let family = head(&mut out, "threshold_passed", "gauge", "", help);
-        for t in &report.thresholds {
-            let labels = label(",metric", &t.metric) + &label(",expression", &t.expression);
-            let _ = writeln!(out, "{family}{{{scenario}{labels}}} {} {end}", u8::from(t.passed));
-        }
+        let mut flag = |name, help, is_set: fn(&crate::report::ThresholdVerdict) -> bool| {
+            let family = head(&mut out, name, "gauge", "", help);
+            for t in &report.thresholds {
+                let labels = label(",metric", &t.metric) + &label(",expression", &t.expression);
+                let _ =
+                    writeln!(out, "{family}{{{scenario}{labels}}} {} {end}", u8::from(is_set(t)));
+            }
+        };
+        flag("threshold_passed", "whether the threshold passes over all runs", |t| t.passed);
+        let help = "whether more data could change the verdict";
+        flag("threshold_low_confidence", help, |t| t.low_confidence.is_some());
     }
     for (name, curves) in &report.curves {
         let family = format!("{}_over_time", name.replace('.', "_"));

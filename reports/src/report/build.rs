@@ -16,11 +16,7 @@ use super::{
     Run, RunCurve, RunMetric, RunWithCurves, SCHEMA, ScenarioInfo, Summary, TrendIntervals,
     TrendSummary,
 };
-use crate::{
-    judge::{OVERDISPERSED, is_overdispersed, judge},
-    stats::order,
-    units,
-};
+use crate::{judge::judge, stats::percentile::min_runs, units};
 
 /// The percentiles of a [`TrendSummary`].
 pub(crate) const MEDIAN: Percent = Percent::thousandths(50_000);
@@ -180,7 +176,7 @@ fn summary(report: &Report, metric: &'static Metric) -> Option<Summary> {
 }
 
 fn trend(view: &MetricView<'_>) -> TrendSummary {
-    let samples = view.sorted();
+    let (samples, by_run) = (view.sorted(), view.samples_by_run());
     let to_ns = |bound: Option<f64>| bound.map(|b| libm::rint(b.max(0.0)) as u64);
     TrendSummary {
         unit: units::name(view.metric().unit).to_owned(),
@@ -195,12 +191,12 @@ fn trend(view: &MetricView<'_>) -> TrendSummary {
         p999: samples.percentile(P999),
         max: samples.max(),
         ci95: TrendIntervals {
-            med: order::interval(samples, MEDIAN),
+            med: by_run.interval(samples, MEDIAN),
             mean: view.mean_interval().map(to_ns),
-            p90: order::interval(samples, P90),
-            p95: order::interval(samples, P95),
-            p99: order::interval(samples, P99),
-            p999: order::interval(samples, P999),
+            p90: by_run.interval(samples, P90),
+            p95: by_run.interval(samples, P95),
+            p99: by_run.interval(samples, P99),
+            p999: by_run.interval(samples, P999),
         },
         notes: trend_notes(view),
     }
@@ -223,13 +219,12 @@ fn trend_notes(view: &MetricView<'_>) -> Vec<String> {
         });
     }
     let few: Vec<Percent> =
-        [P90, P95, P99, P999].into_iter().filter(|&p| depends_on_maximum(n, p)).collect();
-    if let Some((first, needed)) = few.first().and_then(|&p| Some((p, order::min_samples(p)?))) {
+        [P90, P95, P99, P999].into_iter().filter(|&p| view.run_count() < min_runs(p)).collect();
+    if let Some(&first) = few.first() {
         let names: Vec<String> = few.iter().map(|p| format!("p{p}")).collect();
-        notes.push(format!(
-            "too few samples to estimate {} (p{first} needs {needed})",
-            names.join(", ")
-        ));
+        let (names, needed) = (names.join(", "), min_runs(first));
+        notes
+            .push(format!("too few seeds for an upper bound on {names} (p{first} needs {needed})"));
     }
     notes
 }
@@ -242,19 +237,16 @@ pub(crate) fn depends_on_maximum(n: u64, p: Percent) -> bool {
 }
 
 fn counter(view: &MetricView<'_>) -> CounterSummary {
-    // Only membership errors are expected to be independent events. Machine and network counters
-    // are not.
-    const BELIEFS: [&str; 6] =
-        ["false_positives", "stale_deaths", "suspicions", "refutations", "resurrections", "missed"];
-    let of_beliefs = BELIEFS.iter().any(|name| view.metric().name.starts_with(name));
-    let overdispersed = of_beliefs && is_overdispersed(view);
     CounterSummary {
         unit: units::name(view.metric().unit).to_owned(),
         count: view.count(),
         exposure_node_hours: view.exposure_node_hours(),
         rate_per_node_hour: view.rate(),
         rate_ci95: view.rate_interval(),
-        notes: overdispersed.then(|| OVERDISPERSED.to_owned()).into_iter().collect(),
+        notes: (view.count() == 0)
+            .then(|| format!("in {} (95% CI)", units::at_most_of_runs(view.run_count())))
+            .into_iter()
+            .collect(),
     }
 }
 

@@ -12,10 +12,7 @@ use wavetank_sim_core::{
 };
 
 use super::{MetricView, Report, Run, build::MEDIAN};
-use crate::{
-    judge::measure,
-    stats::{Interval, order},
-};
+use crate::{judge::measure, stats::Interval};
 
 /// A metric and an aggregation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -116,9 +113,13 @@ impl Figure {
 
     /// Returns the 95% confidence interval of [`Self::value`]. `min` and `max` have no interval.
     pub fn interval(&self, report: &Report) -> Interval<f64> {
-        let view = MetricView::new(&report.runs, self.metric);
+        self.interval_of(&MetricView::new(&report.runs, self.metric))
+    }
+
+    /// Returns the interval for a view of this metric. See [`Self::interval`].
+    pub(crate) fn interval_of(&self, view: &MetricView<'_>) -> Interval<f64> {
         let percentile =
-            |p| order::interval(view.sorted(), p).map(|bound| bound.map(|ns| ns as f64));
+            |p| view.samples_by_run().interval(view.sorted(), p).map(|b| b.map(|ns| ns as f64));
         match (self.metric.kind, self.aggregate) {
             (MetricKind::Trend, Aggregate::Percentile(p)) => percentile(p),
             (MetricKind::Trend, Aggregate::Median) => percentile(MEDIAN),
@@ -256,13 +257,10 @@ mod tests {
 
     #[test]
     fn a_count_has_the_interval_of_its_rate() {
-        let report = report();
-        let [low, high] =
-            Figure::parse("false_positives.episodes:count").expect("a figure").interval(&report);
-        // Exact Poisson bounds of 6 events.
-        assert!(
-            (low.expect("low") - 2.202).abs() < 1e-3 && (high.expect("high") - 13.06).abs() < 1e-2
-        );
+        let run = report().runs.remove(0);
+        let report = Report::from_runs(ScenarioInfo::default(), vec![run; 10], &[]);
+        let count = Figure::parse("false_positives.episodes:count").expect("a figure");
+        assert_eq!(count.interval(&report), [Some(30.0); 2]);
         assert_eq!(Figure::parse("heal:max").expect("a figure").interval(&report), [None, None]);
     }
 
@@ -289,11 +287,12 @@ mod tests {
             troubles: vec![],
             ..Outcome::default()
         };
-        let outcomes = [(1, 0.0), (2, 0.1), (3, 90.0)].map(outcome).into();
+        let outcomes =
+            (1..=10).map(|seed| outcome((seed, if seed == 3 { 90.0 } else { 0.0 }))).collect();
         let report = Report::new(ScenarioInfo::default(), outcomes, &[]);
         let figure = Figure::parse("queue.depth:avg").expect("a figure");
         let [low, high] = figure.interval(&report);
-        assert_eq!(low, Some(0.0));
+        assert!(low.is_some_and(|low| low >= 0.0), "{low:?}");
         assert!(high > figure.value(&report), "{high:?}");
     }
 

@@ -204,12 +204,23 @@ pub struct ThresholdVerdict {
     /// The estimated number of additional seeds needed to settle the verdict, if known.
     #[serde(default)]
     pub more_seeds: Option<u64>,
+    /// The label of a verdict that more data could change, such as `low confidence: needs 72 seeds`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub low_confidence: Option<String>,
     /// The verdict for each run that has the metric.
     #[serde(default)]
     pub by_seed: Vec<SeedVerdict>,
 }
 
 impl ThresholdVerdict {
+    /// Returns whether the threshold fails only because of [`Report::make_strict`].
+    pub fn fails_only_strictly(&self) -> bool {
+        let actual = self.actual.map_or(f64::INFINITY, Number::value);
+        !self.passed
+            && self.low_confidence.is_some()
+            && self.threshold().is_some_and(|t| t.op.holds(actual, t.value))
+    }
+
     /// Formats the measured value: `12.3s`, `never` or `no data`.
     pub fn found(&self) -> String {
         match self.actual {
@@ -457,6 +468,14 @@ impl Report {
     /// Returns whether all runs completed and all thresholds passed.
     pub fn passed(&self) -> bool {
         self.unfinished.is_empty() && self.thresholds.iter().all(|t| t.passed)
+    }
+
+    /// Fails every threshold whose verdict has low confidence, as `--strict` does.
+    pub fn make_strict(&mut self) {
+        for verdict in &mut self.thresholds {
+            verdict.passed &= verdict.low_confidence.is_none();
+        }
+        self.passed = self.passed();
     }
 
     /// Marks the report as incomplete, which makes it fail. `missing` describes what is missing.

@@ -3,14 +3,18 @@
 
 use wavetank_sim_core::{
     metrics::{metric, suggestion},
-    outcome::{Metric, MetricKind, Unit},
+    outcome::{Metric, MetricKind},
     threshold::{Percent, Threshold},
 };
 
 use super::{Level, Origin, Report, Run, RunMetric, ThresholdVerdict};
 use crate::{
     judge::judge,
-    stats::{Interval, percentile::Samples, poisson, pooled_mean, rates},
+    stats::{
+        Interval,
+        bounds::RunRatio,
+        percentile::{Samples, SamplesByRun},
+    },
 };
 
 /// One metric across a set of runs.
@@ -177,8 +181,20 @@ impl<'a> MetricView<'a> {
         if self.samples.missing() > 0 {
             return [None, None];
         }
-        // Metrics are never negative, so neither is a mean.
-        pooled_mean::interval(&self.parts_of_mean()).map(|bound| bound.map(|b| b.max(0.0)))
+        self.mean_by_run().interval()
+    }
+
+    /// Returns the runs behind [`MetricView::mean`].
+    pub(crate) fn mean_by_run(&self) -> RunRatio {
+        RunRatio::mean(self.parts_of_mean(), 0.0)
+    }
+
+    /// Returns the samples of each run.
+    pub(crate) fn samples_by_run(&self) -> SamplesByRun {
+        let of = |run: &&Run| {
+            Samples::new(run.metrics.get(self.metric.name).into_iter().flat_map(RunMetric::samples))
+        };
+        SamplesByRun(self.runs.iter().map(of).collect())
     }
 
     /// Returns the sum and weight of each run. See [`Run::part_of_mean`].
@@ -197,43 +213,51 @@ impl<'a> MetricView<'a> {
         if exposure > 0.0 { self.count() as f64 / exposure } else { 0.0 }
     }
 
-    /// Returns the 95% confidence interval of [`MetricView::rate`]. It is an exact Poisson interval
-    /// for events, and is based on the variation between runs for bytes.
+    /// Returns the 95% confidence interval of [`MetricView::rate`]. Without events there is none,
+    /// because the runs do not show how many events come at once.
     pub fn rate_interval(&self) -> Interval<f64> {
-        let exposure = self.exposure_node_hours();
-        if exposure <= 0.0 {
-            return [None, None];
-        }
-        if self.metric.unit == Unit::Count {
-            let (low, high) = poisson::interval(self.count());
-            return [Some(low / exposure), Some(high / exposure)];
-        }
-        let [low, high] = self.rate_interval_from_runs();
-        [low.map(|low| low.max(0.0)), high]
+        if self.count() == 0 { [None, None] } else { self.rate_by_run().interval() }
     }
 
-    /// Returns the 95% confidence interval of the rate, based on the variation between runs.
-    pub(crate) fn rate_interval_from_runs(&self) -> Interval<f64> {
-        let runs: Vec<_> =
-            self.counts().iter().map(|&(count, hours)| (count as f64, hours)).collect();
-        pooled_mean::interval(&runs)
+    /// Returns the runs behind [`MetricView::rate`].
+    pub(crate) fn rate_by_run(&self) -> RunRatio {
+        RunRatio::mean(self.counts().into_iter().map(|(count, hours)| (count as f64, hours)), 0.0)
+    }
+
+    /// Returns the number of runs in which a counter is not zero.
+    pub fn runs_with_events(&self) -> u64 {
+        self.counts().iter().filter(|run| run.0 > 0).count() as u64
     }
 
     /// Returns the count as a fraction of its total, or `None` if the total is zero.
     pub fn share(&self) -> Option<f64> {
-        let whole: f64 = self.parts_and_wholes().iter().map(|part| part.1).sum();
+        let whole = self.whole();
         (whole > 0.0).then(|| self.count() as f64 / whole)
     }
 
-    /// Returns the 95% confidence interval of [`MetricView::share`], based on the variation between
-    /// runs. At 0% and 100% the runs do not vary, so the cases are treated as independent instead.
+    /// Returns the total that the count is a fraction of.
+    pub(crate) fn whole(&self) -> f64 {
+        self.parts_and_wholes().iter().map(|part| part.1).sum()
+    }
+
+    /// Returns the 95% confidence interval of [`MetricView::share`].
     pub(crate) fn share_interval(&self) -> Interval<f64> {
-        let runs = self.parts_and_wholes();
-        let (part, whole) = runs.iter().fold((0.0, 0.0), |sum, run| (sum.0 + run.0, sum.1 + run.1));
-        if whole > 0.0 && (part == 0.0 || part == whole) {
-            return rates::share_interval(part as u64, whole as u64).map(Some);
-        }
-        pooled_mean::interval(&runs).map(|bound| Some(bound?.clamp(0.0, 1.0)))
+        self.share_by_run().interval()
+    }
+
+    /// Returns the runs behind [`MetricView::share`].
+    pub(crate) fn share_by_run(&self) -> RunRatio {
+        RunRatio::fraction(self.parts_and_wholes())
+    }
+
+    /// Returns the number of runs, including those without this metric.
+    pub(crate) fn seeds(&self) -> u64 {
+        self.runs.len() as u64
+    }
+
+    /// Returns the number of expectations of a family that were pending at the end of their run.
+    pub(crate) fn pending(&self, family: &str) -> u64 {
+        self.runs.iter().filter_map(|run| run.expectations.get(family)).map(|t| t.pending).sum()
     }
 
     /// Returns the count and its total for each run.

@@ -4,15 +4,13 @@
 //! Percentiles and means of nanosecond values are exact integers. The gamma and beta functions use
 //! `libm` and a fixed order of operations, so results are identical on every platform.
 
+pub mod bounds;
 pub mod holm;
-pub mod order;
 pub mod paired;
 pub mod percentile;
 pub mod permutations;
 pub mod poisson;
-pub mod pooled_mean;
 pub mod ranks;
-pub mod rates;
 pub mod shift;
 pub mod special;
 pub mod student;

@@ -1,16 +1,13 @@
 //! Differences of means and rates, with their uncertainty from the runs.
 //!
 //! Each side is a ratio of two sums over its runs (values, and how many or how long), as in
-//! [`super::pooled_mean`]. Paired by seed, the residuals of B and A are subtracted seed by seed, so
+//! [`super::bounds`]. Paired by seed, the residuals of B and A are subtracted seed by seed, so
 //! that the effect of the seed, which both sides share, cancels out; with equal weights this is the
 //! paired t interval over the run means. Unpaired, the variances add up and the degrees of freedom
 //! are Welch's ("The generalization of Student's problem when several different population
 //! variances are involved", Biometrika 34, 1947).
 
-use super::{
-    Interval, TAIL,
-    student::{critical_value, two_sided_p_value},
-};
+use super::{Interval, bounds::RunRatio, student::two_sided_p_value};
 
 /// A difference B - A and its uncertainty.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -76,12 +73,21 @@ impl Difference {
             }
         }
     }
+}
 
-    /// Returns the 95% CI of the difference.
-    pub fn interval(&self) -> Interval<f64> {
-        let half_width = critical_value(2.0 * TAIL, self.degrees_of_freedom) * self.standard_error;
-        [Some(self.value - half_width), Some(self.value + half_width)]
-    }
+/// Returns the 95% CIs of B - A and of B / A, given the `(value, weight)` of runs that are paired
+/// by seed. Each pair contributes its linearized effect on the difference, or on the log ratio.
+pub fn intervals(a: &[(f64, f64)], b: &[(f64, f64)]) -> Option<[Interval<f64>; 2]> {
+    let (of_a, of_b) = (PooledMean::of(a)?, PooledMean::of(b)?);
+    let around = |center: f64, [unit_a, unit_b]: [f64; 2]| {
+        let pairs = a.iter().zip(b).filter(|(a, b)| a.1 + b.1 > 0.0);
+        let effects = pairs.map(|(&a, &b)| of_b.residual(b) / unit_b - of_a.residual(a) / unit_a);
+        let bounds = RunRatio::mean(effects.map(|e| (e, 1.0)), f64::NEG_INFINITY).interval();
+        bounds.map(|bound| Some(center + bound?).filter(|bound| bound.is_finite()))
+    };
+    let (a, b) = (of_a.value, of_b.value);
+    let log_ratio = around(libm::log(b / a), [a, b]);
+    Some([around(b - a, [1.0; 2]), log_ratio.map(|bound| bound.map(libm::exp))])
 }
 
 /// Returns the variance of a mean over `runs` runs, given the sum of squared residuals. Only
@@ -127,7 +133,7 @@ mod tests {
     #[test]
     fn equal_weights_give_the_paired_t_test() {
         // Student's own: extra sleep under two drugs. R: t.test(sleep2 - sleep1): t = 4.0621, df =
-        // 9, p = 0.002833, interval 0.7001 to 2.4599.
+        // 9, p = 0.002833.
         let first = [0.7, -1.6, -0.2, -1.2, -0.1, 3.4, 3.7, 0.8, 0.0, 2.0];
         let second = [1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4];
         let [a, b] = [first, second].map(|v| v.map(|x| (5.0 * x, 5.0)));
@@ -135,9 +141,6 @@ mod tests {
         close(d.value, 1.58);
         close(d.value / d.standard_error, 4.0621);
         close(d.p_value(), 0.002833);
-        let [Some(low), Some(high)] = d.interval() else { panic!("no interval") };
-        close(low, 0.7001);
-        close(high, 2.4599);
         // Welch: t = 1.8608, df = 17.776, p = 0.07939.
         let d = Difference::unpaired(&a, &b).expect("ten each");
         close(d.degrees_of_freedom, 17.776);

@@ -1,6 +1,10 @@
 //! Samples of a trend, with exact percentiles and means in whole nanoseconds.
 
+use std::cmp::Ordering;
+
 use wavetank_sim_core::threshold::Percent;
+
+use super::{Interval, TAIL, bounds::RunRatio};
 
 /// Samples in ascending order. Missing samples count as infinite and sort last.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -82,6 +86,54 @@ impl Samples {
     }
 }
 
+/// The samples of each run.
+#[derive(Clone, Debug)]
+pub struct SamplesByRun(pub Vec<Samples>);
+
+impl SamplesByRun {
+    /// Returns, for each run, the number of samples that are `low` and the number of all samples.
+    /// `low` must hold for all values below one for which it holds.
+    pub fn counts(&self, low: impl Fn(u64) -> bool) -> impl Iterator<Item = (f64, f64)> {
+        self.0.iter().map(move |run| {
+            (run.finite.partition_point(|&value| low(value)) as f64, run.count() as f64)
+        })
+    }
+
+    /// Returns the fraction of samples that are `low`. See [`Self::counts`].
+    pub fn fraction(&self, low: impl Fn(u64) -> bool) -> RunRatio {
+        RunRatio::fraction(self.counts(low))
+    }
+
+    /// Returns the 95% CI of a percentile of the `pooled` samples. A bound is `None` if it is
+    /// infinite or unknown.
+    ///
+    /// The interval holds the values for which the fraction of samples at or below them could be
+    /// `p` (Woodruff, "Confidence intervals for medians and other position measures", JASA 47,
+    /// 1952). It is widened to include the interpolated estimate.
+    pub fn interval(&self, pooled: &Samples, p: Percent) -> Interval<u64> {
+        let side = |fraction: RunRatio| fraction.compare(share(p), fraction.run_count());
+        let values = pooled.finite();
+        let low =
+            values.partition_point(|&x| side(self.fraction(|v| v < x)) == Some(Ordering::Less));
+        let high =
+            values.partition_point(|&x| side(self.fraction(|v| v <= x)) != Some(Ordering::Greater));
+        let low = low.checked_sub(1).map(|i| values[i]);
+        let Some(value) = pooled.percentile(p) else { return [low, None] };
+        [low.map(|low| low.min(value)), values.get(high).map(|&high| high.max(value))]
+    }
+}
+
+/// Converts a percentage to a fraction from 0 to 1.
+pub fn share(p: Percent) -> f64 {
+    p.numerator() as f64 / Percent::WHOLE as f64
+}
+
+/// Returns the fewest runs that give a percentile below the 100th an upper bound: the smallest n
+/// with p^n at most 2.5%.
+pub fn min_runs(p: Percent) -> u64 {
+    libm::ceil(libm::log(TAIL) / libm::log(share(p))) as u64
+}
+
 /// The quotient rounded to a whole number, ties to even.
 fn divide_rounded(numerator: u128, denominator: u128) -> u128 {
     let (quotient, rest) = (numerator / denominator, numerator % denominator);
@@ -130,6 +182,23 @@ mod tests {
         assert_eq!(samples.percentile(Percent::parse("66.666666666").expect("p")), Some(30));
         assert_eq!(samples.percentile(p("67")), None);
         assert_eq!(Samples::new([None]).percentile(p("0")), None);
+    }
+
+    #[test]
+    fn one_sample_per_run_gives_the_published_order_statistics() {
+        // Hahn and Meeker, "Statistical Intervals".
+        for (n, percent, wanted) in [
+            (5, "50", [None, None]),
+            (6, "50", [Some(1), Some(6)]),
+            (20, "50", [Some(6), Some(15)]),
+            (100, "50", [Some(40), Some(61)]),
+            (367, "99", [Some(359), None]),
+            (368, "99", [Some(360), Some(368)]),
+        ] {
+            let runs = SamplesByRun((1..=n).map(|i| Samples::new([Some(i)])).collect());
+            assert_eq!(runs.interval(&Samples::new((1..=n).map(Some)), p(percent)), wanted, "{n}");
+        }
+        assert_eq!(min_runs(p("99")), 368);
     }
 
     #[test]

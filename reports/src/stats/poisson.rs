@@ -1,4 +1,4 @@
-//! Exact Poisson intervals for counts of events, and a test for overdispersion between runs.
+//! Exact Poisson intervals for counts of independent events, such as runs with a failure.
 
 use super::{
     TAIL,
@@ -32,30 +32,6 @@ fn gamma_quantile(shape: u64, level: f64, z: f64) -> f64 {
     invert(level, 0.0, a + 10.0 * libm::sqrt(a) + 10.0, |x| gamma_p(a, x))
 }
 
-/// Tests the `(count, exposure)` of each run for overdispersion. Returns the dispersion index if
-/// the p-value is below `level`. Returns `None` otherwise, or if there are no events or fewer than
-/// two runs.
-pub fn overdispersion(runs: &[(u64, f64)], level: f64) -> Option<f64> {
-    let count: u64 = runs.iter().map(|r| r.0).sum();
-    let exposure: f64 = runs.iter().map(|r| r.1).sum();
-    if runs.len() < 2 || count == 0 || exposure <= 0.0 {
-        return None;
-    }
-    let rate = count as f64 / exposure;
-    let squares: f64 = runs
-        .iter()
-        .filter(|r| r.1 > 0.0)
-        .map(|&(c, e)| {
-            let expected = rate * e;
-            (c as f64 - expected) * (c as f64 - expected) / expected
-        })
-        .sum();
-    let degrees_of_freedom = runs.len() as f64 - 1.0;
-    let dispersion = squares / degrees_of_freedom;
-    (dispersion > 1.0 && 1.0 - gamma_p(degrees_of_freedom / 2.0, squares / 2.0) < level)
-        .then_some(dispersion)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -86,13 +62,5 @@ mod tests {
         let exact = gamma_quantile(a, 1.0 - TAIL, Z);
         let beyond = gamma_quantile(a + 1, 1.0 - TAIL, Z);
         assert!((beyond - exact - 1.0).abs() < 0.01, "{exact} {beyond}");
-    }
-
-    #[test]
-    fn clumps_are_noticed() {
-        let even: Vec<_> = (0..20).map(|i| (9 + i % 3, 1.0)).collect();
-        assert_eq!(overdispersion(&even, 0.001), None);
-        let clumped: Vec<_> = (0..20).map(|i| (if i == 7 { 200 } else { 0 }, 1.0)).collect();
-        assert_eq!(overdispersion(&clumped, 0.001), Some(200.0));
     }
 }

@@ -112,21 +112,6 @@ pub fn invert(level: f64, low: f64, high: f64, f: impl Fn(f64) -> f64) -> f64 {
     }
 }
 
-/// Probability of at most `k` successes in `n` trials with chance `p` each: I_{1-p}(n - k, k + 1)
-/// (DLMF 8.17.5).
-pub fn binomial_at_most(k: u64, n: u64, p: f64) -> f64 {
-    if k >= n { 1.0 } else { beta_i((n - k) as f64, k as f64 + 1.0, 1.0 - p) }
-}
-
-/// Probability of at least `k` successes in `n` trials: I_p(k, n - k + 1).
-pub fn binomial_at_least(k: u64, n: u64, p: f64) -> f64 {
-    match k {
-        0 => 1.0,
-        _ if k > n => 0.0,
-        _ => beta_i(k as f64, (n - k) as f64 + 1.0, p),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -155,8 +140,6 @@ mod tests {
             close(beta_i(0.5, 0.5, x), 2.0 / std::f64::consts::PI * libm::asin(libm::sqrt(x)));
         }
         // 20 fair coins: at most 5 heads is 21700 of 2^20.
-        close(binomial_at_most(5, 20, 0.5), 21_700.0 / 1_048_576.0);
-        close(binomial_at_least(15, 20, 0.5), 21_700.0 / 1_048_576.0);
-        close(binomial_at_least(20, 20, 0.9), 0.121_576_654_590_569_3);
+        close(beta_i(15.0, 6.0, 0.5), 21_700.0 / 1_048_576.0);
     }
 }

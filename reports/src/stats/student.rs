@@ -1,16 +1,6 @@
 //! Critical values of Student's t, for means over a few runs.
 
-use super::{
-    TAIL,
-    special::{beta_i, invert},
-};
-
-/// The t with P(|T| < t) = 95% for these degrees of freedom (at least 1). P(|T| < t) is
-/// 1 - I_{f / (f + t^2)}(f / 2, 1 / 2) (Abramowitz and Stegun, 26.7.1 and 26.5.27).
-pub fn critical_value_95(degrees_of_freedom: u64) -> f64 {
-    let f = degrees_of_freedom as f64;
-    invert(1.0 - 2.0 * TAIL, 0.0, 16.0, |t| 1.0 - beta_i(f / 2.0, 0.5, f / (f + t * t)))
-}
+use super::special::{beta_i, invert};
 
 /// The t with P(|T| > t) = `alpha`, at degrees of freedom that need not be whole (at least 1).
 pub fn critical_value(alpha: f64, degrees_of_freedom: f64) -> f64 {
@@ -46,27 +36,5 @@ mod tests {
             assert!((two_sided_p_value(t, degrees_of_freedom) - chance).abs() < 1e-9);
         }
         assert!((critical_value(0.05, 17.5) - 2.105).abs() < 0.001, "between 2.110 and 2.101");
-    }
-
-    #[test]
-    fn quantiles_are_those_of_published_tables() {
-        // NIST/SEMATECH e-Handbook of Statistical Methods, section 1.3.6.7.2, column 0.975.
-        for (degrees_of_freedom, wanted) in [
-            (1, 12.706),
-            (2, 4.303),
-            (3, 3.182),
-            (5, 2.571),
-            (10, 2.228),
-            (19, 2.093),
-            (30, 2.042),
-            (100, 1.984),
-        ] {
-            assert!(
-                (critical_value_95(degrees_of_freedom) - wanted).abs() < 0.0006,
-                "{degrees_of_freedom}: {}",
-                critical_value_95(degrees_of_freedom)
-            );
-        }
-        assert!((critical_value_95(1_000_000) - 1.959_966).abs() < 1e-5);
     }
 }

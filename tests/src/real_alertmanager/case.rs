@@ -1,6 +1,6 @@
 //! The Alertmanager test cases and their statistics. Times are in milliseconds.
 
-use wavetank_reports::stats::rates::share_interval;
+use wavetank_reports::stats::bounds::share_interval;
 
 use crate::{
     fidelity::{stats, table::Row},

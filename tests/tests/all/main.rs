@@ -4,6 +4,7 @@
 
 mod accounting;
 mod architecture;
+mod calibration;
 mod common;
 mod determinism;
 mod engine;

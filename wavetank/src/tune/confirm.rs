@@ -55,6 +55,8 @@ pub(super) struct Validation<'a> {
     pub runner: Runner<'a>,
     /// The first fresh seed.
     pub first_seed: u64,
+    /// The maximum number of fresh runs that are spent on settling a percentile, mean or rate.
+    pub budget: usize,
     /// How many trials ran with fresh seeds.
     pub attempts: usize,
 }
@@ -111,7 +113,12 @@ impl Validation<'_> {
                 .all(|rate| rate.interval[1] <= criteria.max_event_rate);
             let failed = !evaluation.holds();
             let is_last = wanted_runs >= needed.saturating_mul(MAX_RUNS_FACTOR).min(MAX_RUNS);
-            if stopped || failed || (wanted_runs >= needed && bounded) || is_last {
+            let is_bounding = !is_last && (wanted_runs < needed || !bounded);
+            let mut results = evaluation.threshold_results.iter();
+            let is_settling = bounded
+                && wanted_runs < self.budget.min(MAX_RUNS)
+                && results.any(|r| r.is_unconfirmed() && is_estimate(&r.threshold));
+            if stopped || failed || !(is_bounding || is_settling) {
                 let confirmation = Confirmation {
                     passed: !failed && bounded && !stopped,
                     evaluation,
@@ -124,8 +131,10 @@ impl Validation<'_> {
             progress(TuneProgress::Fresh { runs_done: runs.len() });
             let next = if wanted_runs < needed {
                 (wanted_runs * 2).min(needed)
-            } else {
+            } else if is_bounding {
                 wanted_runs + needed
+            } else {
+                (wanted_runs * 2).min(self.budget)
             };
             wanted_runs = next.min(wanted_runs + BATCH);
         }
@@ -161,11 +170,16 @@ fn keep_judged_metrics(mut run: Run, criteria: &Criteria<'_>) -> Run {
     run
 }
 
+/// Returns whether a threshold limits a value that more runs estimate more precisely.
+fn is_estimate(threshold: &Threshold) -> bool {
+    !matches!(threshold.aggregate, Aggregate::Count | Aggregate::Min | Aggregate::Max)
+}
+
 /// Evaluates fresh runs.
 ///
-/// Zero-event thresholds use all runs. Counts use `seeds` runs, because they grow with the number
-/// of seeds. Other thresholds use [`FRESH_SEEDS_FACTOR`] times `seeds` runs, because a maximum over
-/// ever more seeds eventually exceeds any limit.
+/// Counts use `seeds` runs, because they grow with the number of seeds. Minima and maxima use
+/// [`FRESH_SEEDS_FACTOR`] times `seeds` runs, because a maximum over ever more seeds eventually
+/// exceeds any limit. Zero-event thresholds and all others use all runs.
 pub(super) fn evaluate_fresh(
     checked: &wavetank_scenarios::CheckedScenario,
     runs: &[Run],
@@ -179,7 +193,7 @@ pub(super) fn evaluate_fresh(
     evaluation.ended_early = all.ended_early;
     let others = counts.into_iter().zip(all.threshold_results);
     for (result, (count, of_all)) in evaluation.threshold_results.iter_mut().zip(others) {
-        if of_all.event_rate.is_some() {
+        if of_all.event_rate.is_some() || is_estimate(&result.threshold) {
             *result = of_all;
         } else if result.threshold.aggregate == Aggregate::Count {
             *result = count;

@@ -40,7 +40,7 @@ pub struct EventRate {
     pub count: u64,
     /// Observed time, in node-hours.
     pub exposure: f64,
-    /// 95% CI of the rate per node-hour.
+    /// 95% CI of the rate per node-hour. Without events, it bounds the rate of bursts of events.
     pub interval: [f64; 2],
 }
 
@@ -48,6 +48,11 @@ impl ThresholdResult {
     /// Returns the threshold's metric and aggregation.
     pub fn figure(&self) -> Figure {
         Figure::from(&self.threshold)
+    }
+
+    /// Returns whether the threshold passed, but more runs could make it fail.
+    pub fn is_unconfirmed(&self) -> bool {
+        self.passed && !self.is_settled
     }
 
     /// Returns the headroom as a fraction of the limit. Returns `None` for zero-event thresholds, a
@@ -178,7 +183,11 @@ fn judge_zero_events(
 ) -> ThresholdResult {
     let view = report.metric(threshold.metric.name);
     let (count, exposure) = (view.count(), view.exposure_node_hours());
-    let (low, high) = poisson::interval(count);
+    // The events of one run count as one burst, because only runs are independent.
+    let bursts = view.runs_with_events();
+    let burst_size = count.max(1) as f64 / bursts.max(1) as f64;
+    let (low, high) = poisson::interval(bursts);
+    let (low, high) = (low * burst_size, high * burst_size);
     let rate = |n: f64| if exposure > 0.0 { n / exposure } else { f64::INFINITY };
     let low = if count == 0 { 0.0 } else { rate(low) };
     let event_rate = EventRate { count, exposure, interval: [low, rate(high)] };

@@ -316,6 +316,7 @@ pub fn tune(
         criteria: search.criteria,
         runner: runner(),
         first_seed: first.wrapping_add(confirm::FRESH_SEED_OFFSET),
+        budget: request.budget,
         attempts: 0,
     };
     while rejections < MAX_REJECTIONS && cheaper_attempts < MAX_CHEAPER_ATTEMPTS {
@@ -359,14 +360,25 @@ pub fn tune(
     }
     let stopped = || options.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
     let mut ended = ended.unwrap_or(EndReason::Exhausted);
-    let front = search.front();
     let mut nearest = None;
     if winner.is_none() {
         nearest = search.nearest()?;
-        if stopped() {
+        // The nearest settings may pass all search seeds without having been a finalist.
+        if let Some(untried) = nearest.filter(|&trial| search.has_passed(trial) && !stopped()) {
+            let (found, runs) = validation.confirm(&search.evaluator.trials[untried], progress)?;
+            if found.passed {
+                search.evaluator.trials[untried].fresh = runs;
+                (winner, nearest) = (Some(untried), None);
+            } else if !found.stopped {
+                search.reject(untried, &found, runs);
+            }
+            confirmation = Some(found);
+        }
+        if winner.is_none() && stopped() {
             nearest = search.best_so_far();
         }
     }
+    let front = search.front();
     let mut effects = None;
     if let Some(best) = winner.filter(|best| *best != today && !stopped()) {
         progress(TuneProgress::MeasuringChanges);

@@ -49,7 +49,7 @@ Exit codes:
   0    Sweep finished (without --strict, even if a threshold failed)
   1    Runtime error
   2    Usage error or invalid scenario
-  99   A threshold failed (with --strict)
+  99   A threshold failed or has low confidence (with --strict)
   130  Interrupted")]
 pub struct Args {
     #[arg(help = args::SCENARIO, required_unless_present_any = ["preset", "config"])]
@@ -74,7 +74,7 @@ pub struct Args {
     print_options: PrintOptions,
     #[command(flatten)]
     resources: Resources,
-    /// Exit with code 99 if any combination fails a threshold. For a sharded sweep, pass this to
+    /// Exit with code 99 if any combination fails a threshold or passes it with low confidence. For a sharded sweep, pass this to
     /// `merge` instead
     #[arg(long)]
     strict: bool,
@@ -191,13 +191,20 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         args.png,
         screen,
     )?;
-    Ok(exit_status(&study, args.strict))
+    Ok(exit_status(&study, args.strict, screen))
 }
 
 /// Returns the outcome of a finished sweep. Thresholds affect it only with `--strict`.
-pub(super) fn exit_status(study: &Study, strict: bool) -> Exit {
+pub(super) fn exit_status(study: &Study, strict: bool, screen: &Screen) -> Exit {
     let failed = study.points.iter().any(|p| p.passed == Some(false));
-    if strict && failed { Exit::Failed } else { Exit::Passed }
+    let verdicts = study.points.iter().flat_map(|point| &point.report.thresholds);
+    let doubt =
+        verdicts.filter(|v| v.passed && v.low_confidence.is_some()).max_by_key(|v| v.more_seeds);
+    if let Some(v) = doubt.filter(|_| strict) {
+        let label = v.low_confidence.as_deref().unwrap_or_default();
+        screen.warning(&format!("`{}: {}` fails with --strict ({label})", v.metric, v.expression));
+    }
+    if strict && (failed || doubt.is_some()) { Exit::Failed } else { Exit::Passed }
 }
 
 /// Validates the scenario for every combination and returns the sweep.

@@ -89,7 +89,9 @@ pub fn sentence(answer: &Answer<'_>) -> (Tone, String) {
         },
     );
     match (tuned.winner, tuned.ended) {
-        (Some(_), _) => (Tone::Good, summary + &rare_events(answer) + &pending(answer)),
+        (Some(_), _) => {
+            (Tone::Good, summary + &rare_events(answer) + &pending(answer) + &unconfirmed(answer))
+        }
         (None, EndReason::Stopped) if answer.effect.is_none() => (
             Tone::Plain,
             format!(
@@ -124,6 +126,16 @@ fn without_data(answer: &Answer<'_>) -> String {
     })
 }
 
+/// Names the thresholds that passed on fresh seeds, but that more runs could still fail.
+fn unconfirmed(answer: &Answer<'_>) -> String {
+    let fresh = answer.thresholds.iter().filter_map(|threshold| threshold.fresh.as_ref());
+    let names: Vec<String> = fresh.filter(|r| r.is_unconfirmed()).map(threshold_text).collect();
+    if names.is_empty() {
+        return String::new();
+    }
+    format!("; unconfirmed (low confidence): {}", names.join(", "))
+}
+
 /// Describes the rate bound for the first zero-event threshold: `; no false positives in 3000 runs,
 /// fewer than one in 57 node-hours`. If any events occurred, reports their rate instead.
 fn rare_events(answer: &Answer<'_>) -> String {
@@ -147,8 +159,10 @@ fn worst_threshold(answer: &Answer<'_>) -> String {
         return format!("for the closest candidate, {why}");
     }
     let thresholds = answer.thresholds.iter().map(|t| t.fresh.as_ref().unwrap_or(&t.after));
-    let worst = thresholds.max_by(|a, b| a.shortfall.total_cmp(&b.shortfall));
-    worst.map_or_else(String::new, |worst| {
+    let worst = thresholds.filter(|t| !t.passed).max_by(|a, b| a.shortfall.total_cmp(&b.shortfall));
+    let unconfirmed =
+        || format!("the closest was not confirmed on fresh seeds{}", unconfirmed(answer));
+    worst.map_or_else(unconfirmed, |worst| {
         format!("the closest has {} for {}", judged_value(worst), threshold_text(worst))
     })
 }

@@ -35,7 +35,13 @@ impl TextPage {
         ];
         let mut rows: Vec<Row> = all.iter().map(|v| self.row(report, v, widths)).collect();
         for (row, verdict) in rows.iter_mut().zip(all).filter(|_| full) {
-            let note = wrap_to(&without_controls(&verdict.note), self.width - 8, NO_LIMIT);
+            // The row already has the low-confidence label.
+            let label = verdict.low_confidence.as_deref().unwrap_or_default();
+            let note = verdict.note.trim_end_matches(label).trim_end_matches("; ");
+            if note.is_empty() {
+                continue;
+            }
+            let note = wrap_to(&without_controls(note), self.width - 8, NO_LIMIT);
             row.lines
                 .extend(note.iter().map(|line| self.style(style::FAINT, &format!("      {line}"))));
         }
@@ -54,11 +60,8 @@ impl TextPage {
         let cells = cells.iter().zip(widths).map(|(cell, width)| pad(&clip(cell, width), width));
         let line =
             format!("  {} {}", self.style(color, mark), cells.collect::<Vec<_>>().join("  "));
-        let why = if *passed {
-            String::new()
-        } else {
-            without_controls(&blame::find(report, verdict).words)
-        };
+        let why = if *passed { blame::Blame::default() } else { blame::find(report, verdict) };
+        let why = without_controls(&why.with_confidence(verdict));
         // The room after the mark and the three cells with their gaps.
         let beside = self.width.saturating_sub(4 + widths.iter().sum::<usize>() + 6);
         let lines = if why.is_empty() {

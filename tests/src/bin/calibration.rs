@@ -1,0 +1,26 @@
+//! `make calibration`: checks confidence claims against a large-sample truth.
+
+use wavetank_tests::calibration::{Population, Row};
+
+fn main() -> Result<(), wavetank::Error> {
+    let Ok(trials) = std::env::args().nth(1).map_or(Ok(1000), |n| n.parse::<u64>()) else {
+        eprintln!("usage: calibration [TRIALS]");
+        std::process::exit(2);
+    };
+    let mut populations = Population::synthetic(20_000);
+    populations.push(Population::simulated(1000)?);
+    println!("{}", Row::HEAD);
+    let mut failed = 0;
+    for population in &populations {
+        for row in [3, 10, 50].into_iter().flat_map(|seeds| population.check(seeds, trials)) {
+            println!("{row}");
+            failed += usize::from(!row.passed());
+        }
+    }
+    if failed > 0 {
+        println!("FAIL: {failed} claims are not calibrated");
+        std::process::exit(99);
+    }
+    println!("PASS: all claims are calibrated");
+    Ok(())
+}

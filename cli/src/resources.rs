@@ -1,9 +1,9 @@
-//! Decides how many parallel runs fit in memory.
+//! Decides how many parallel runs fit in memory, and enforces `--memory`.
 
-use std::path::Path;
+use std::{path::Path, sync::Once, time::Duration};
 
 use wavetank::{
-    Plan, Scenario, estimate_memory, estimate_time, nodes_that_fit, plan_memory,
+    BASE_MEMORY, Plan, Scenario, estimate_memory, estimate_time, nodes_that_fit, plan_memory,
     reports::units::{brief, human},
     sim_core::outcome::Unit,
 };
@@ -13,11 +13,44 @@ use crate::{args, exit::Failure, screen::Screen};
 /// Returns the memory available to this process in bytes, respecting container and batch job
 /// limits. Linux only.
 fn available_memory() -> Option<u64> {
+    let available = read_size("/proc/meminfo", "MemAvailable:")?;
     let read = |path: &str| std::fs::read_to_string(path).ok();
-    let text = read("/proc/meminfo")?;
-    let line = text.lines().find_map(|l| l.strip_prefix("MemAvailable:"))?;
+    Some(cgroup_memory_left(read).map_or(available, |left| left.min(available)))
+}
+
+/// Reads a size from a file in `/proc` and returns it in bytes.
+fn read_size(path: &str, key: &str) -> Option<u64> {
+    let text = std::fs::read_to_string(path).ok()?;
+    let line = text.lines().find_map(|line| line.strip_prefix(key))?;
     let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-    Some(cgroup_memory_left(read).map_or(kib * 1024, |left| left.min(kib * 1024)))
+    Some(kib * 1024)
+}
+
+/// Starts a thread that ends the process before its memory exceeds `limit` by 50%. Linux only.
+///
+/// A run normally stops itself at the limit and reports partial results. The thread catches
+/// everything else, such as the memory for building the report.
+fn start_watchdog(limit: u64) {
+    static STARTED: Once = Once::new();
+    // The count excludes the binary's code.
+    let max = limit.saturating_add((limit / 3).saturating_sub(BASE_MEMORY));
+    let watch = move || {
+        while let Some(used) = read_size("/proc/self/status", "RssAnon:") {
+            if used > max {
+                eprintln!(
+                    "error: memory limit of {} exceeded; raise `--memory`, or use fewer\n\
+                     nodes, events or seeds",
+                    bytes(limit)
+                );
+                std::process::exit(1);
+            }
+            // A process takes at least this long to fill the remaining memory, at 4 GB/s.
+            let interval = Duration::from_nanos((max - used) / 4);
+            std::thread::sleep(interval.max(Duration::from_millis(1)));
+        }
+    };
+    // If the thread cannot start, runs still stop themselves.
+    STARTED.call_once(|| _ = std::thread::Builder::new().spawn(watch));
 }
 
 /// Returns the bytes left under this process's cgroup v2 limits, if any. The page cache is not
@@ -111,6 +144,9 @@ impl Resources {
             return Err(Failure::Runtime(format!(
                 "one run needs about {need} of memory{parts}, {remark}"
             )));
+        }
+        if self.memory.is_some() {
+            start_watchdog(limit);
         }
         let jobs = wanted.min((limit / need.max(1)) as usize).max(1);
         if self.jobs.is_some() && jobs < wanted.min(runs) {

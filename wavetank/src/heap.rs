@@ -1,7 +1,7 @@
 //! Per-thread heap usage tracking.
 //!
 //! Each run executes on a single thread, so the growth in that thread's count is the run's memory
-//! usage. The count is in requested bytes rather than pages, so a run always reaches its memory
+//! usage. The count is in heap blocks rather than pages, so a run always reaches its memory
 //! limit at the same simulated time.
 
 #![expect(unsafe_code, reason = "`GlobalAlloc` is an unsafe trait")]
@@ -26,6 +26,11 @@ thread_local! {
     static HELD: Cell<i64> = const { Cell::new(0) };
 }
 
+/// Returns the bytes that a typical allocator uses for a block, including its header and padding.
+const fn footprint(size: usize) -> usize {
+    if size <= 24 { 32 } else { (size + 8).next_multiple_of(16) }
+}
+
 fn count_bytes(allocated: usize, freed: usize) {
     // A thread may allocate during teardown, after its counter is destroyed.
     let _ = HELD.try_with(|held| held.set(held.get() + allocated as i64 - freed as i64));
@@ -34,22 +39,22 @@ fn count_bytes(allocated: usize, freed: usize) {
 // SAFETY: every call is passed unchanged to the system's allocator.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        count_bytes(layout.size(), 0);
+        count_bytes(footprint(layout.size()), 0);
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        count_bytes(layout.size(), 0);
+        count_bytes(footprint(layout.size()), 0);
         unsafe { System.alloc_zeroed(layout) }
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        count_bytes(size, layout.size());
+        count_bytes(footprint(size), footprint(layout.size()));
         unsafe { System.realloc(block, layout, size) }
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        count_bytes(0, layout.size());
+        count_bytes(0, footprint(layout.size()));
         unsafe { System.dealloc(block, layout) }
     }
 }

@@ -79,7 +79,10 @@ pub use wavetank_reports::{Format, RenderOptions, report::MetricView};
 pub use wavetank_scenarios::{Overrides, Problem, Problems};
 pub use wavetank_sim_core::{Slot, plan::Plan, watch};
 
-pub use memory::{MemoryPart, estimate_memory, estimate_time, nodes_that_fit, plan_memory};
+pub use memory::{
+    BASE_MEMORY, MemoryPart, Unmodeled, estimate_memory, estimate_time, nodes_that_fit,
+    plan_memory, unmodeled,
+};
 pub use report::ScenarioReport;
 pub use run::{Options, Progress, TOO_MANY_QUEUED};
 pub use scenario::{Error, Scenario};

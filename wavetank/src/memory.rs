@@ -2,9 +2,11 @@
 //!
 //! The estimate aims to be within a factor of two, so that an oversized run can be rejected up
 //! front. `make scale` measures the constants, and `docs/scale.md` lists the results.
+//! [`unmodeled`] reports the workloads that the estimates do not cover.
 
 mod in_flight;
 mod run_time;
+mod unmodeled;
 
 use wavetank_protocol::{
     Config, Nanos,
@@ -20,6 +22,7 @@ use wavetank_sim_core::plan::{
 use crate::{Scenario, scenario::Error};
 use in_flight::InFlight;
 pub use run_time::estimate_time;
+pub use unmodeled::{Unmodeled, unmodeled};
 
 /// An idle node, including its slot, name and event queue entries. All `PER_` constants are in
 /// bytes.
@@ -46,8 +49,11 @@ const PER_SERF_BROADCAST: u64 = 40;
 const PER_SERF_RECEIVER: u64 = 600;
 /// A query response: its payload, packet and metrics.
 const PER_ANSWER: u64 = 500;
-/// Memory of a run without nodes.
-const BASE: u64 = 4 << 20;
+/// The measurement of an application message: its recipients and arrivals while it is open, and
+/// its samples in the outcome and the report.
+const PER_MEASUREMENT: u64 = 1500;
+/// Memory of a process that simulates no nodes, in bytes. Most of it is the binary's code.
+pub const BASE_MEMORY: u64 = 10_000_000;
 /// State updates per change: suspect, dead and alive again.
 const BELIEFS_PER_CHANGE: u64 = 3;
 
@@ -96,12 +102,17 @@ pub fn plan_memory(plan: &Plan) -> Vec<MemoryPart> {
         ),
         part("Serf state", 1, serf_memory(plan, failures)),
         part("application entries", kept_entries(plan), PER_APP_ENTRY),
+        part(
+            "measured messages",
+            announced_entries(plan).saturating_add(existing_endpoints(plan)),
+            PER_MEASUREMENT,
+        ),
         MemoryPart {
             what: "packets in flight",
             count: in_flight.packets as u64,
             bytes: in_flight.bytes as u64,
         },
-        part("fixed overhead", 1, BASE),
+        part("fixed overhead", 1, BASE_MEMORY),
     ];
     parts.retain(|part| part.bytes > 0 && part.count > 0);
     parts.sort_by_key(|part| std::cmp::Reverse(part.bytes));
@@ -271,7 +282,8 @@ fn repicks(action: &Action) -> bool {
 }
 
 /// Returns the total number of application entries. Each node stores every announced entry and, in
-/// a ring or networkdb, one entry per node.
+/// a ring or networkdb, one entry per node. A bulk sync's request and response each copy the
+/// announced entries.
 fn kept_entries(plan: &Plan) -> u64 {
     let members = |has: fn(Kind) -> bool| -> u64 {
         let kind = |config: u16| plan.cluster.configs[usize::from(config)].app.map(|app| app.kind);
@@ -279,24 +291,41 @@ fn kept_entries(plan: &Plan) -> u64 {
         groups.map(|group| u64::from(group.nodes)).sum()
     };
     let with_own_entry = members(|kind| matches!(kind, Kind::Ring | Kind::NetworkDb));
-    with_own_entry.pow(2).saturating_add(members(|_| true).saturating_mul(announced_entries(plan)))
+    let copies = members(|_| true) + 2 * members(|kind| kind == Kind::NetworkDb);
+    with_own_entry.pow(2).saturating_add(copies.saturating_mul(announced_entries(plan)))
 }
 
 /// Returns the number of application entries that the timeline announces.
 fn announced_entries(plan: &Plan) -> u64 {
     let of_entry = plan.timeline.iter().map(|entry| {
         let Action::App { who, what } = &entry.action else { return 0 };
-        let who = max_selected(who, plan.cluster.slots());
+        let count = |who| u64::from(max_selected(who, plan.cluster.slots()));
+        let who = count(who);
         let each = match what {
-            AppAction::Alert(alerts) => alerts.groups,
+            AppAction::Alert(alerts) => alerts.groups.into(),
             AppAction::Broadcast { .. } | AppAction::Silence { .. } => who,
+            AppAction::Send { to, .. } => who * count(to),
             // In two tables.
             AppAction::Network { change: NetworkChange::Start, .. } => 2 * who,
             _ => 0,
         };
-        occurrences(plan, entry).saturating_mul(each.into())
+        occurrences(plan, entry).saturating_mul(each)
     });
     of_entry.fold(0, u64::saturating_add)
+}
+
+/// Estimates the endpoints that nodes must learn about when they join a Docker network to start
+/// their first container: one for each node that joined earlier.
+fn existing_endpoints(plan: &Plan) -> u64 {
+    let slots = plan.cluster.slots();
+    let joiners = plan.timeline.iter().map(|entry| match &entry.action {
+        Action::App { who, what: AppAction::Network { change: NetworkChange::Start, .. } } => {
+            let picks = if who.repick { occurrences(plan, entry) } else { 1 };
+            picks.saturating_mul(max_selected(who, slots).into())
+        }
+        _ => 0,
+    });
+    joiners.fold(0, u64::saturating_add).min(slots.into()).pow(2) / 2
 }
 
 /// Returns the bytes that Serf adds for nodes, coordinates, latency samples, per-observer records
@@ -343,10 +372,12 @@ fn serf_memory(plan: &Plan, failures: u64) -> u64 {
 fn occurrences(plan: &Plan, entry: &Entry) -> u64 {
     let Some(repeat) = entry.repeat else { return 1 };
     let (RepeatInterval::Fixed(every) | RepeatInterval::Poisson(every)) = repeat.every;
+    let (start, _) = first_times(plan, entry);
+    let until = |end: Nanos| end.min(plan.duration).saturating_sub(start) / every.max(1) + 1;
     match repeat.limit {
-        RepeatLimit::Times(n) => u64::from(n),
-        RepeatLimit::Until(end) => end / every.max(1) + 1,
-        RepeatLimit::End => plan.duration / every.max(1) + 1,
+        RepeatLimit::Times(n) => until(plan.duration).min(n.into()),
+        RepeatLimit::Until(end) => until(end),
+        RepeatLimit::End => until(plan.duration),
     }
 }
 
@@ -457,7 +488,7 @@ mod tests {
             super::estimate_memory(&checked.plan)
         };
         let usual = of("latency: 50ms", "");
-        assert!(usual < 10_000_000, "{usual}");
+        assert!(usual < 16_000_000, "{usual}");
         for (network, entry) in [
             ("latency: 10h", ""),
             ("latency: {distribution: uniform, min: 1h, max: 9h}", ""),
@@ -475,7 +506,7 @@ mod tests {
     #[test]
     fn without_probes_nothing_waits_for_an_answer() {
         let quiet = estimate("nodes: 1000, config: {probe_interval: 0s}", "");
-        assert!(quiet < 10_000_000, "{quiet}");
+        assert!(quiet < 16_000_000, "{quiet}");
     }
 
     #[test]
@@ -486,7 +517,7 @@ mod tests {
         };
         let (heavy, light) = (loss("25%"), loss("10%"));
         assert!((50_000_000..150_000_000).contains(&heavy), "{heavy}");
-        assert!(light < 15_000_000, "{light}");
+        assert!(light < 21_000_000, "{light}");
     }
 
     #[test]

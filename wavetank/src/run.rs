@@ -19,7 +19,7 @@ use wavetank_sim_core::{
     watch::NoWatch,
 };
 
-use crate::heap;
+use crate::{BASE_MEMORY, heap};
 
 /// Number of steps in which a run reports its progress and checks whether it should stop.
 const PROGRESS_STEPS: u64 = 200;
@@ -49,7 +49,7 @@ pub struct Options<'a> {
     /// Cancellation flag. Once it is set, runs in progress are discarded and no new runs start.
     /// Finished runs are still reported.
     pub stop: Option<&'a AtomicBool>,
-    /// Memory limit per run in bytes, or 0 for no limit.
+    /// Memory limit per run in bytes, including [`BASE_MEMORY`], or 0 for no limit.
     ///
     /// A run that reaches the limit ends early with partial results. No new runs start once a
     /// thread's results use a quarter of the limit. Requires
@@ -187,7 +187,8 @@ fn run_one(
     let before = heap::held();
     let mut sim = Simulation::new(plan, seed, NoWatch);
     if memory > 0 {
-        let most = before.saturating_add(i64::try_from(memory).unwrap_or(i64::MAX));
+        let for_heap = memory - BASE_MEMORY.min(memory / 2);
+        let most = before.saturating_add(i64::try_from(for_heap).unwrap_or(i64::MAX));
         sim.limit_memory(MemoryLimit { in_use: heap::held, max: most });
     }
     let mut memory_limit_message = None;

@@ -8,6 +8,7 @@ use wavetank::{
     protocol::formulas::{push_pull_scale, retransmit_limit, suspicion_limits},
     reports::{terminal::style, units::plural},
     sim_core::plan::{Group, Start},
+    unmodeled,
 };
 
 use crate::{
@@ -146,15 +147,27 @@ fn as_text(
             line(if i == 0 { key } else { "" }, text);
         }
     }
-    line("time", &format!("about {} per run", resources::run_time(plan)));
+    let unmodeled = unmodeled(plan);
+    let time = unmodeled.time.as_deref().map(cannot_estimate);
+    line("time", &time.unwrap_or_else(|| format!("about {} per run", resources::run_time(plan))));
     let memory = estimate_memory(plan);
     let too_much = resources::memory_warning(Some(scenario), plan, limit);
     let remark = too_much.map_or_else(String::new, |r| format!(", {r}"));
     let parts = resources::largest_parts(plan);
     let parts = if parts.is_empty() { parts } else { format!("; {parts}") };
-    line("memory", &format!("about {} per run{remark}{parts}", resources::bytes(memory)));
+    let estimate = format!("about {} per run{remark}{parts}", resources::bytes(memory));
+    let memory = match unmodeled.memory.as_deref().map(cannot_estimate) {
+        None => estimate,
+        Some(why) if remark.is_empty() => why,
+        Some(why) => format!("{why}; a rough guess is {estimate}"),
+    };
+    line("memory", &memory);
     line("blake3", checked.hash.trim_start_matches("blake3:"));
     out
+}
+
+fn cannot_estimate(part: &str) -> String {
+    format!("cannot estimate (no cost model for {part})")
 }
 
 fn start(start: &Start) -> &'static str {
@@ -240,11 +253,15 @@ fn as_json(source: &str, checked: &wavetank::scenarios::CheckedScenario) -> Valu
         .iter()
         .map(|part| json!({"what": part.what, "count": part.count, "bytes": part.bytes}))
         .collect();
+    let unmodeled = unmodeled(plan);
+    let time_ns = unmodeled.time.is_none().then(|| estimate_time(plan).as_nanos() as u64);
+    let memory_bytes = unmodeled.memory.is_none().then(|| estimate_memory(plan));
     json!({
         "source": source, "valid": true, "name": plan.name, "hash": checked.hash,
         "nodes": plan.cluster.slots(), "groups": groups, "duration_ns": plan.duration,
         "seed": plan.seed, "seeds": plan.seeds, "timeline": timeline, "thresholds": thresholds,
-        "time_ns": estimate_time(plan).as_nanos() as u64, "memory_bytes": estimate_memory(plan), "memory": memory, "warnings": warnings,
+        "time_ns": time_ns, "memory_bytes": memory_bytes, "memory": memory_bytes.map(|_| memory),
+        "unmodeled": {"time": unmodeled.time, "memory": unmodeled.memory}, "warnings": warnings,
     })
 }
 

@@ -17,6 +17,7 @@ use wavetank::{
     reports::units::plural,
     scenarios::CheckedScenario,
     study::Store,
+    unmodeled,
 };
 
 use crate::{
@@ -158,7 +159,7 @@ fn simulate(
 ) -> Result<Simulated, Failure> {
     let (plan, stop) = (&checked.plan, interrupt::listen());
     let claimed = out.map(|out| claim(out, checked, screen)).transpose()?;
-    let is_slow = estimate_time(plan) > ANNOUNCE_ABOVE;
+    let is_slow = estimate_time(plan) > ANNOUNCE_ABOVE && unmodeled(plan).time.is_none();
     if screen.shows_progress() && is_slow && !stop.load(Ordering::Relaxed) {
         let (runs, time) = (plural(plan.seeds, "run"), resources::run_time(plan));
         screen.note(&format!("{runs} at about {time} per run, {jobs} at a time"));

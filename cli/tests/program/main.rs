@@ -3,6 +3,7 @@
 mod commands;
 mod compare;
 mod confidence;
+mod estimates;
 mod folder;
 mod hostile;
 mod imports;

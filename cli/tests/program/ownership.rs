@@ -153,15 +153,16 @@ fn a_run_with_too_many_queued_messages_ends_as_a_failure() {
 #[test]
 fn a_run_without_enough_memory_ends_as_a_failure() {
     let shell = Shell::new();
-    // The estimate does not know the length of queues; here they take a hundred times as much.
+    // The estimate does not cover the packets that wait at slow nodes.
     shell.write(
         "flood.yaml",
-        "version: 1\nname: flood\nduration: 1h\ncluster: {preset: serf-local, nodes: 40}\ntimeline:\n  \
-         - {at: 1s, every: 1ms, user-event: {nodes: {pick: 1, repick: true}, name: news, coalesce: false}}\n",
+        "version: 1\nname: flood\nduration: 1h\n\
+         cluster: {nodes: 300, config: {probe_interval: 10ms, probe_timeout: 5ms}}\n\
+         timeline: [{at: 1s, slow: {nodes: {pick: 100}, service: 1h}}]\n",
     );
-    let done = shell.run("run flood.yaml --memory 12MB --format junit --out out");
+    let done = shell.run("run flood.yaml --memory 20MB --format junit --out out");
     assert_eq!(done.code, 1, "{}", done.err);
-    assert!(done.err.contains("memory limit of 12.0 MB exceeded"), "{}", done.err);
+    assert!(done.err.contains("memory limit of 20.0 MB exceeded"), "{}", done.err);
     assert!(
         done.out.contains("errors=\"1\"") && done.out.contains("<error type=\"unfinished\""),
         "{}",

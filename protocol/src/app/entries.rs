@@ -33,6 +33,8 @@ pub type Entries = SmallVec<[Entry; 1]>;
 
 /// Message count that triggers the first sweep of unused messages.
 const FIRST_SWEEP: usize = 1 << 12;
+/// Entry count that triggers the first sweep. A bulk sync can contain thousands of entries.
+const FIRST_SWEEP_ENTRIES: usize = 1 << 17;
 
 /// All messages in use, indexed by their interner ID.
 #[derive(Debug, Default)]
@@ -44,6 +46,10 @@ pub struct Messages {
     live: usize,
     /// Message count above which the next sweep is due.
     sweep_at: usize,
+    /// Number of entries in the messages that have not been released.
+    live_entries: usize,
+    /// Entry count above which the next sweep is due.
+    sweep_at_entries: usize,
 }
 
 impl Messages {
@@ -53,6 +59,7 @@ impl Messages {
         if self.contents.len() <= id as usize {
             self.contents.resize(id as usize + 1, Entries::new());
         }
+        self.live_entries += entries.len();
         self.contents[id as usize] = entries;
         self.live += 1;
         id
@@ -69,10 +76,12 @@ impl Messages {
         self.live
     }
 
-    /// Returns whether a sweep is due because the message count has doubled since the last one.
+    /// Returns whether a sweep is due because the number of messages or entries has doubled since
+    /// the last one.
     #[inline]
     pub fn wants_sweep(&self) -> bool {
         self.live > self.sweep_at.max(FIRST_SWEEP)
+            || self.live_entries > self.sweep_at_entries.max(FIRST_SWEEP_ENTRIES)
     }
 
     /// Releases all unused messages.
@@ -88,12 +97,13 @@ impl Messages {
         });
         for (id, entries) in self.contents.iter_mut().enumerate() {
             if !used[id] && !entries.is_empty() {
-                *entries = Entries::new();
+                self.live_entries -= std::mem::take(entries).len();
                 interner.release_user_message(id as u32);
                 self.live -= 1;
             }
         }
         self.sweep_at = 2 * self.live;
+        self.sweep_at_entries = 2 * self.live_entries;
     }
 }
 
@@ -135,6 +145,17 @@ mod tests {
     use smallvec::smallvec;
 
     use super::*;
+
+    #[test]
+    fn a_few_large_messages_trigger_a_sweep() {
+        let (mut interner, mut messages) = (Interner::new(4), Messages::default());
+        for _ in 0..100 {
+            messages.add(&mut interner, smallvec![Entry::default(); 2000], 50);
+        }
+        assert!(messages.wants_sweep());
+        messages.sweep(&mut interner, |_| ());
+        assert!(!messages.wants_sweep());
+    }
 
     #[test]
     fn unused_messages_are_released_and_their_numbers_used_again() {

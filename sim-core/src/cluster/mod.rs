@@ -88,6 +88,8 @@ use script::Script;
 
 /// Simulated time between view compactions.
 const COMPACTION_INTERVAL: Nanos = 100 * MILLISECOND;
+/// Number of events between two checks of the memory limit.
+const MEMORY_CHECK_INTERVAL: u32 = 32;
 /// Timer payload (low half) for the next wakeup of a node and its delegate.
 const WAKE: u64 = 0;
 /// Timer payload for the next message in a slow node's handoff queues. `DRAIN + port` is the wakeup
@@ -190,19 +192,25 @@ impl<'p, W: Watch> Simulation<'p, W> {
         self.memory_limit = Some(limit);
     }
 
-    /// Returns whether the run exceeds its memory limit.
-    pub fn exceeds_memory(&self) -> bool {
-        self.memory_limit.is_some_and(|limit| (limit.in_use)() > limit.max)
+    /// Returns whether the run has exceeded its memory limit. Once it has, the result stays `true`,
+    /// because a timeline action may have been cut short.
+    pub fn exceeds_memory(&mut self) -> bool {
+        let Some(limit) = &mut self.memory_limit else { return false };
+        let is_exceeded = (limit.in_use)() > limit.max;
+        if is_exceeded {
+            limit.max = i64::MIN;
+        }
+        is_exceeded
     }
 
     /// Handles all events before `until`. Stops early if the run exceeds its memory limit.
     pub fn advance(&mut self, until: Time) {
+        let mut unchecked = 0;
         while let Some(event) = self.next_event(until) {
             if event.time >= self.next_sample {
                 self.sample_delegates(event.time);
             }
-            let compacts = event.time >= self.next_compaction;
-            if compacts {
+            if event.time >= self.next_compaction {
                 self.views.compact(Some(&self.world.interner));
                 self.kernel.delegates.compact();
                 self.next_compaction = event.time + COMPACTION_INTERVAL;
@@ -216,8 +224,12 @@ impl<'p, W: Watch> Simulation<'p, W> {
             if W::DETAILED {
                 self.report_log();
             }
-            if (compacts || event.class == Class::Script) && self.exceeds_memory() {
-                return;
+            unchecked += 1;
+            if unchecked == MEMORY_CHECK_INTERVAL || event.class == Class::Script {
+                unchecked = 0;
+                if self.exceeds_memory() {
+                    return;
+                }
             }
         }
         if self.next_sample < until {

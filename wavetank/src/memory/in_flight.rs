@@ -119,6 +119,13 @@ fn failing_probes(loss: f64) -> f64 {
 }
 
 impl PathShare {
+    /// Estimates how many probes become indirect probes because the ping or the ack is lost.
+    pub fn indirect_probes(&self, config: &Config, nodes: f64) -> f64 {
+        let seconds = self.duration as f64 / SECOND as f64;
+        let probes = nodes * self.share * per_second(config.probe_interval) * seconds;
+        probes * (1.0 - (1.0 - self.loss) * (1.0 - self.loss))
+    }
+
     /// Estimates how many probes of healthy nodes fail because packets are lost or late.
     pub fn failed_probes(&self, config: &Config, nodes: f64) -> f64 {
         let affected_nodes = nodes * self.share;

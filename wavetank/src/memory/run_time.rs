@@ -1,52 +1,61 @@
 //! Estimates a run's wall-clock time from its plan, without simulating it.
 //!
-//! The cost has two parts: idle nodes and gossip. Gossip is limited both by the number of
+//! The cost has two parts: periodic tasks and gossip. Gossip is limited both by the number of
 //! broadcasts and by packet capacity.
 
 use std::time::Duration;
 
-use wavetank_protocol::{Config, Nanos, app::Kind, formulas::retransmit_limit, time::SECOND};
+use wavetank_protocol::{
+    Config, Nanos,
+    app::Kind,
+    formulas::{push_pull_scale, retransmit_limit},
+    time::SECOND,
+};
 use wavetank_sim_core::plan::{Action, Entry, Plan, Start};
 
 use super::{
-    affected_pairs, announced_entries, causes_suspicions, first_times,
+    affected_pairs, causes_suspicions, first_times,
     in_flight::{path_shares, per_second},
     max_selected, occurrences,
 };
 
 /// Nanoseconds to create a node and to collect its metrics.
 const PER_NODE: f64 = 25_000.0;
-/// Nanoseconds per simulated second of an idle node, multiplied by log10 of the node count.
-const PER_NODE_SECOND: f64 = 55.0;
-/// Extra idle cost of a Serf agent, as a fraction of the memberlist cost.
-const SERF_SHARE: f64 = 0.5;
+/// Nanoseconds per probe between idle nodes, if all nodes fit in the CPU cache.
+const PER_PROBE: f64 = 150.0;
+/// Extra nanoseconds per probe for each power of ten above 100 nodes, because of cache misses.
+const PER_PROBE_AND_DECADE: f64 = 40.0;
+/// Nanoseconds per indirect probe, including the TCP fallback ping.
+const PER_INDIRECT_PROBE: f64 = 10_000.0;
+/// Nanoseconds per push/pull sync between nodes whose views agree.
+const PER_PUSH_PULL: f64 = 1800.0;
+/// Cost of a Serf agent's probes and syncs, relative to memberlist's.
+const SERF_PERIODIC: f64 = 2.0;
+/// Cost of a Serf agent's gossip, relative to memberlist's.
+const SERF_GOSSIP: f64 = 1.3;
 /// Nanoseconds per gossiped message, from the sender's queue to the receiver's.
 const PER_MESSAGE: f64 = 180.0;
-/// Nanoseconds per application message, including the merge into the store.
-const PER_APP_MESSAGE: f64 = 300.0;
 /// Nanoseconds per ring heartbeat and receiver, including retransmissions.
 const PER_HEARTBEAT: f64 = 1800.0;
-/// Nanoseconds to measure and report an announced application entry, excluding retransmissions.
-const PER_ANNOUNCEMENT: f64 = 26_000.0;
-/// Messages per full packet, fitted to measured run times. Real packets hold fewer.
-const MESSAGES_PER_PACKET: f64 = 42.0;
-/// How long the gossip about one change lasts.
+/// Bytes of packet capacity per message, derived from measured run times. Real messages are longer.
+const BYTES_PER_MESSAGE: f64 = 33.0;
+/// How long a restarted node gossips about the members that it has learned about.
 const GOSSIP_DURATION: Nanos = 25 * SECOND;
 
 /// Estimates the wall-clock time of one run on one core.
 ///
 /// The estimate is within a factor of two for the runs in `docs/scale.md`, given a release build
-/// and similar hardware.
+/// and similar hardware. It omits the workloads that [`unmodeled`](super::unmodeled()) reports.
 pub fn estimate_time(plan: &Plan) -> Duration {
-    // Use the cluster's settings for all groups.
+    // Use the cluster's gossip settings for all groups.
     let lan = Config::lan();
     let config = plan.cluster.configs.first().unwrap_or(&lan);
     let slots = plan.cluster.slots();
     let (nodes, copies) =
         (f64::from(slots), f64::from(retransmit_limit(config.retransmit_mult, slots)));
     let seconds = |span: Nanos| span as f64 / SECOND as f64;
-    let rate =
-        f64::from(config.gossip_nodes) * per_second(config.gossip_interval) * MESSAGES_PER_PACKET;
+    let packets = f64::from(config.gossip_nodes) * per_second(config.gossip_interval);
+    let rate = packets * f64::from(config.udp_buffer_size) / BYTES_PER_MESSAGE;
     // Messages sent for `broadcasts` within `duration`, limited by the senders' capacity.
     let sent_by = |senders: f64, broadcasts: f64, duration: Nanos| {
         let wanted = broadcasts * copies;
@@ -55,7 +64,9 @@ pub fn estimate_time(plan: &Plan) -> Duration {
     };
     let sent = |broadcasts: f64, duration: Nanos| sent_by(nodes, broadcasts, duration);
     // Suspicions because of lost and late packets, and their refutations.
-    let mut messages: f64 = path_shares(plan)
+    let paths = path_shares(plan);
+    let indirect: f64 = paths.iter().map(|path| path.indirect_probes(config, nodes)).sum();
+    let mut messages: f64 = paths
         .iter()
         .map(|path| sent(3.0 * nodes * path.failed_probes(config, nodes), path.duration))
         .sum();
@@ -67,27 +78,42 @@ pub fn estimate_time(plan: &Plan) -> Duration {
             messages += sent_by(pairs / nodes, 2.0 * pairs, GOSSIP_DURATION);
             continue;
         }
-        // Broadcasts per (observer, member) pair, and the number of gossip waves. A failure causes
-        // suspect messages, confirmations and a dead message. A partition also causes refutations
-        // when it heals. The numbers are fitted to the runs in the test below.
-        let (broadcasts, waves) = match &entry.action {
-            Action::Partition { .. } => (7.0, 2),
-            action if causes_suspicions(action) => (3.0, 1),
-            _ => (1.0, 1),
+        // Broadcasts per (observer, member) pair. A failure causes suspect messages, confirmations
+        // and a dead message. A partition also causes refutations when it heals.
+        let broadcasts = match &entry.action {
+            Action::Partition { .. } if entry.duration.is_some() => 7.0,
+            // Crashed nodes do not gossip.
+            Action::Crash { who, .. } => 3.0 * (1.0 - f64::from(max_selected(who, slots)) / nodes),
+            action if causes_suspicions(action) => 3.0,
+            _ => 1.0,
         };
-        messages += sent(broadcasts * pairs, GOSSIP_DURATION.saturating_mul(waves * times));
+        // Nodes keep sending full packets until their queues are empty or the run ends.
+        let (start, _) = first_times(plan, entry);
+        messages += sent(broadcasts * pairs, plan.duration.saturating_sub(start));
     }
     if !matches!(plan.cluster.start, Start::Converged { .. }) {
         messages += sent(nodes * nodes, plan.duration);
     }
-    let serf = if config.serf.is_some() { 1.0 + SERF_SHARE } else { 1.0 };
-    // Below 100 nodes, the cost per node is constant.
-    let powers_of_ten = f64::from(slots.max(100).ilog10());
+    let gossip = messages * PER_MESSAGE * if config.serf.is_some() { SERF_GOSSIP } else { 1.0 };
+    let periodic = plan.cluster.groups.iter().map(|group| {
+        let config = &plan.cluster.configs[usize::from(group.config)];
+        f64::from(group.nodes) * seconds(plan.duration) * periodic_nanos(config, slots)
+    });
+    Duration::from_nanos(
+        (nodes * PER_NODE + periodic.sum::<f64>() + indirect * PER_INDIRECT_PROBE + gossip) as u64,
+    )
+}
+
+/// Estimates the nanoseconds that one node's probes, push/pull syncs and heartbeats take per
+/// simulated second.
+fn periodic_nanos(config: &Config, slots: u32) -> f64 {
+    let decades = f64::from(slots.max(100).ilog10() - 2);
+    let probes = per_second(config.probe_interval) * (PER_PROBE + decades * PER_PROBE_AND_DECADE);
+    let syncs = per_second(config.push_pull_interval.saturating_mul(push_pull_scale(slots)));
+    let serf = if config.serf.is_some() { SERF_PERIODIC } else { 1.0 };
     let ring = config.app.filter(|app| app.kind == Kind::Ring);
-    let heartbeats = nodes * ring.map_or(0.0, |app| per_second(app.heartbeat_period));
-    let node_second = PER_NODE_SECOND * powers_of_ten * serf + heartbeats * PER_HEARTBEAT;
-    let idle = nodes * (PER_NODE + seconds(plan.duration) * node_second);
-    Duration::from_nanos((idle + messages * PER_MESSAGE + announcement_nanos(plan, config)) as u64)
+    let heartbeats = f64::from(slots) * ring.map_or(0.0, |app| per_second(app.heartbeat_period));
+    (probes + syncs * PER_PUSH_PULL) * serf + heartbeats * PER_HEARTBEAT
 }
 
 /// Returns the number of batches in a rolling restart, or 1 for any other action.
@@ -96,22 +122,6 @@ fn batches(plan: &Plan, entry: &Entry) -> u64 {
     let all = max_selected(who, plan.cluster.slots()).div_ceil((*parallel).max(1));
     let (start, _) = first_times(plan, entry);
     (plan.duration.saturating_sub(start) / (*every).max(1) + 1).min(all.into())
-}
-
-/// Estimates the nanoseconds spent on application announcements and their retransmissions.
-fn announcement_nanos(plan: &Plan, config: &Config) -> f64 {
-    let Some(app) = config.app else { return 0.0 };
-    let slots = plan.cluster.slots();
-    let (senders, mult) = match app.kind {
-        Kind::UserProgram if !app.pass_on => (1, app.broadcast_mult),
-        Kind::UserProgram => (slots, app.broadcast_mult),
-        Kind::Alertmanager => (slots, config.gossip_nodes),
-        Kind::Ring => (slots, config.retransmit_mult),
-        // Each round of gossip goes to three members.
-        Kind::NetworkDb => (slots, 3 * config.retransmit_mult),
-    };
-    let copies = f64::from(senders) * f64::from(retransmit_limit(mult, slots));
-    announced_entries(plan) as f64 * (PER_ANNOUNCEMENT + copies * PER_APP_MESSAGE)
 }
 
 #[cfg(test)]
@@ -159,22 +169,6 @@ mod tests {
             let plan = Scenario::parse(&text).expect("a scenario").check().expect("a plan").plan;
             let ratio = super::estimate_time(&plan).as_secs_f64() / took;
             assert!((0.5..2.0).contains(&ratio), "{nodes}: {ratio}");
-        }
-    }
-
-    #[test]
-    fn what_applications_announce_takes_time() {
-        for (cluster, duration, verb, took) in [
-            ("alertmanager, nodes: 30", "10m", "silence", 0.29),
-            ("docker-networkdb, nodes: 100", "2m", "start-container", 0.26),
-        ] {
-            let text = format!(
-                "version: 1\nname: x\nduration: {duration}\ncluster: {{preset: {cluster}}}\n\
-                 timeline: [{{at: 1s, every: 1s, {verb}: {{nodes: {{pick: 1, repick: true}}}}}}]\n"
-            );
-            let plan = Scenario::parse(&text).expect("a scenario").check().expect("a plan").plan;
-            let ratio = super::estimate_time(&plan).as_secs_f64() / took;
-            assert!((0.5..2.0).contains(&ratio), "{verb}: {ratio}");
         }
     }
 }

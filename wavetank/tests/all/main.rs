@@ -2,6 +2,7 @@
 
 mod applications;
 mod false_positives;
+mod memory_limit;
 mod operator;
 #[cfg(feature = "proptest")]
 mod own_settings;

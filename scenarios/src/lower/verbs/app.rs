@@ -6,7 +6,7 @@ use wavetank_sim_core::plan::{Action, Alerts, AppAction, NetworkChange, Selector
 use super::{CHANGE, CONDITION, Verb, VerbReader, WHO};
 use crate::{
     config_keys::Layer,
-    keys::{COUNT, DURATION, Key, SHARE, ValueType, keys},
+    keys::{DURATION, Key, SHARE, ValueType, keys},
     lower::selector::PickRules,
     read::{Duration, Share},
 };
@@ -79,7 +79,7 @@ pub(super) static VERBS: &[Verb] = &[
             "alerts" default "1": ValueType::Number(1, 100_000), "Alerts per group. At about 60 or more, the notification log entry is sent over TCP.";
             "entry_bytes" otherwise "86; with multiple groups, 96 plus the number of digits in `groups`": BYTES, "Size of a group's notification log entry with one alert. Long labels and routes increase it.";
             "over" default "0s": DURATION, "Period over which the groups fire, one after another.";
-            "servers" default "1": COUNT, "Number of Prometheus servers. Each sends alerts to all Alertmanagers.";
+            "servers" default "1": ValueType::Number(1, 1000), "Number of Prometheus servers. Each sends alerts to all Alertmanagers.";
             "paired" default "false": ValueType::Flag, "Each Alertmanager receives alerts from only one server, assigned round-robin, as with a load balancer or per-zone servers.";
             "evaluation_interval" default "0s": DURATION, "Rule evaluation interval. Each server has its own phase. With 0, all Alertmanagers receive an alert simultaneously.";
             "silenced" default "false": ValueType::Flag, "The most recent silence mutes these alerts on the peers that have received it.";

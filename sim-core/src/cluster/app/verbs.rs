@@ -79,6 +79,9 @@ impl<W: Watch> Simulation<'_, W> {
         match what {
             AppAction::Broadcast { bytes, replaces } => {
                 for slot in slots {
+                    if self.exceeds_memory() {
+                        return;
+                    }
                     let entry = if *replaces {
                         self.next_state(slot, *bytes)
                     } else {
@@ -92,6 +95,9 @@ impl<W: Watch> Simulation<'_, W> {
                 let to = self.select(occurrence, 1, to);
                 for slot in slots {
                     for &to in to.iter().filter(|&&to| to != slot) {
+                        if self.exceeds_memory() {
+                            return;
+                        }
                         let entry = self.new_entry(*bytes);
                         self.begin_entry(occurrence, slot, Some(to), EntryKind::Direct, entry);
                         let address = self.kernel.hosts[to.index()].address;
@@ -101,6 +107,9 @@ impl<W: Watch> Simulation<'_, W> {
             }
             AppAction::Silence { bytes } => {
                 for slot in slots {
+                    if self.exceeds_memory() {
+                        return;
+                    }
                     let entry = self.new_entry(*bytes);
                     self.script.last_silence = Some(entry.key);
                     self.begin_entry(occurrence, slot, None, EntryKind::Silence, entry);
@@ -199,6 +208,9 @@ impl<W: Watch> Simulation<'_, W> {
         let duration = self.plan.timeline[occurrence.entry as usize].duration.unwrap_or(0);
         let network = self.world.delegates.app.network(name);
         for &slot in slots {
+            if self.exceeds_memory() {
+                return;
+            }
             let member = self.kernel.hosts[slot.index()].member();
             let mut endpoint = 0;
             if change == NetworkChange::Start {
@@ -292,6 +304,9 @@ impl<W: Watch> Simulation<'_, W> {
     fn fire_alerts(&mut self, occurrence: Occurrence, alerts: Alerts) {
         let duration = self.plan.timeline[occurrence.entry as usize].duration;
         for i in 0..alerts.groups {
+            if self.exceeds_memory() {
+                return;
+            }
             let group = self.world.delegates.app.add_key(NOTIFICATIONS);
             let silence = self.script.last_silence.filter(|_| alerts.silenced);
             let silence_of_group = &mut self.world.delegates.app.silence_of_group;

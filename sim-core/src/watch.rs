@@ -3,7 +3,7 @@
 //! A run without a watcher has no overhead from this mechanism.
 
 use wavetank_protocol::{
-    Config, Nanos, Time, app,
+    Config, Time, app,
     belief::{AddressId, AttributesId, Interner, MemberId},
     config::RejectReason,
     message::Packet,
@@ -127,8 +127,8 @@ pub enum AppStep<'a> {
         silenced: bool,
         /// When the group started firing or resolved.
         since: Time,
-        /// The time allowed for the notification after `since`, or `None` if it is optional.
-        notify_within: Option<Nanos>,
+        /// The time limits, counted from `since`, or `None` if no notification is required.
+        deadline: Option<crate::expectation::Deadline>,
     },
 }
 

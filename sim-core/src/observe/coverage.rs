@@ -45,7 +45,7 @@ pub struct Coverage {
     /// The waiting recipients that were partitioned from the sender at the start. Timeline events
     /// that run once a message is known do not wait for them.
     not_awaited: SlotBits,
-    /// Number of recipients that are partitioned from the message, as of the last network change.
+    /// Number of recipients that are partitioned from the message, for choosing the ranks to log.
     blocked: u32,
     latest: Progress,
     /// Earlier values of `latest`.
@@ -121,7 +121,9 @@ impl Coverage {
         }
         self.latest.at = now - self.recipients.began();
         self.latest.arrived += 1;
-        if self.latest.arrived >= self.next_logged {
+        if self.recipients.add_holders(slot, 1, now) {
+            self.blocked_changed();
+        } else if self.latest.arrived >= self.next_logged {
             self.log_progress();
         }
         true
@@ -129,7 +131,9 @@ impl Coverage {
 
     /// Records that a slot has stopped or left the group that the message is for.
     pub fn stopped(&mut self, slot: Slot, now: Time) {
-        self.reached.remove(slot);
+        if self.reached.remove(slot) && self.recipients.add_holders(slot, -1, now) {
+            self.blocked_changed();
+        }
         self.not_awaited.remove(slot);
         if self.recipients.end(slot, Ending::Stopped, now) == Some(State::Excused(Excuse::Stopped))
         {
@@ -144,6 +148,10 @@ impl Coverage {
     pub fn update_partitions(&mut self, cuts: &Reachability, now: Time) {
         let Some(origin) = self.origin else { return };
         self.recipients.update_partitions(self.reached.iter().chain([origin]), cuts, now);
+        self.blocked_changed();
+    }
+
+    fn blocked_changed(&mut self) {
         self.blocked = self.recipients.blocked_now();
         self.log_progress();
     }

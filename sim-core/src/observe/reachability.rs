@@ -36,7 +36,43 @@ struct Epoch {
     /// Number of running nodes, by side.
     running: Vec<u32>,
     /// The pairs of sides that are partitioned from each other.
-    cut: Pairs,
+    cut: Arc<Pairs>,
+}
+
+/// The slots that are partitioned from every holder of a message, within one epoch.
+#[derive(Clone, Debug)]
+pub struct Isolation {
+    sides: Arc<SideMap>,
+    cut: Arc<Pairs>,
+    /// Number of holders, by side.
+    holders: Vec<u32>,
+    /// The sides that are partitioned from all holders.
+    isolated: FixedBitSet,
+}
+
+impl Isolation {
+    /// Returns whether a slot is partitioned from all holders.
+    pub fn contains(&self, slot: Slot) -> bool {
+        self.isolated.contains(self.sides.side(slot))
+    }
+
+    /// Adds `change` to the number of holders on a slot's side. Returns whether this changes which
+    /// slots are isolated.
+    pub fn add_holders(&mut self, slot: Slot, change: i32) -> bool {
+        let count = &mut self.holders[self.sides.side(slot)];
+        let had_any = *count > 0;
+        *count = count.wrapping_add_signed(change);
+        had_any != (*count > 0) && self.update()
+    }
+
+    /// Recomputes the isolated sides. Returns whether they changed.
+    fn update(&mut self) -> bool {
+        let mut isolated: FixedBitSet = (0..self.holders.len()).collect();
+        for (cut, _) in self.cut.0.iter().zip(&self.holders).filter(|(_, count)| **count > 0) {
+            isolated.intersect_with(cut);
+        }
+        std::mem::replace(&mut self.isolated, isolated) != self.isolated
+    }
 }
 
 /// Each slot's side, and the pairs of sides that can exchange data.
@@ -169,8 +205,8 @@ impl Epoch {
                 running[sides.side(slot)] += 1;
             }
         }
-        let mut epoch = Self { from, sides, running, cut: Pairs::default() };
-        epoch.cut = epoch.cuts();
+        let mut epoch = Self { from, sides, running, cut: Arc::default() };
+        epoch.cut = Arc::new(epoch.cuts());
         epoch
     }
 
@@ -222,14 +258,16 @@ impl Reachability {
         !self.clusters.is_empty()
     }
 
-    /// Returns the sides that are partitioned from all of these slots.
-    pub fn sides_cut_from(&self, slots: impl Iterator<Item = Slot>) -> FixedBitSet {
-        let Epoch { sides, cut, .. } = self.current();
-        let mut isolated: FixedBitSet = (0..cut.0.len()).collect();
-        for side in slots.map(|slot| sides.side(slot)).collect::<FixedBitSet>().ones() {
-            isolated.intersect_with(&cut.0[side]);
-        }
-        isolated
+    /// Returns the slots that are partitioned from all of these `holders`, or `None` if there are no
+    /// partitions.
+    pub fn isolation(&self, holders: impl Iterator<Item = Slot>) -> Option<Box<Isolation>> {
+        let Epoch { sides, cut, .. } = Some(self.current()).filter(|_| self.has_cuts())?;
+        let mut counts = vec![0; cut.0.len()];
+        holders.for_each(|slot| counts[sides.side(slot)] += 1);
+        let (sides, cut, isolated) = (Arc::clone(sides), Arc::clone(cut), FixedBitSet::new());
+        let mut isolation = Isolation { sides, cut, holders: counts, isolated };
+        isolation.update();
+        Some(Box::new(isolation))
     }
 
     fn current(&self) -> &Epoch {
@@ -257,7 +295,7 @@ impl Reachability {
         let before = last.running[side] > 0;
         last.running[side] = last.running[side].wrapping_add_signed(running);
         if before != (last.running[side] > 0) {
-            let cut = last.cuts();
+            let cut = Arc::new(last.cuts());
             if cut != last.cut {
                 let next = Epoch { from: now, cut, ..last.clone() };
                 self.epochs.push(next);
@@ -381,8 +419,8 @@ mod tests {
             pairs.insert(a, b);
         }
         let sides = Arc::new(SideMap { by_slot: vec![0, 1, 2, 3], connected: pairs });
-        let mut epoch = Epoch { from, sides, running: runs.to_vec(), cut: Pairs::default() };
-        epoch.cut = epoch.cuts();
+        let mut epoch = Epoch { from, sides, running: runs.to_vec(), cut: Arc::default() };
+        epoch.cut = Arc::new(epoch.cuts());
         epoch
     }
 

@@ -7,7 +7,10 @@ use std::collections::BTreeMap;
 
 use wavetank_protocol::{Nanos, Time};
 
-use super::{reachability::Reachability, slot_bits::SlotBits};
+use super::{
+    reachability::{Isolation, Reachability},
+    slot_bits::SlotBits,
+};
 use crate::{
     Slot,
     expectation::{Deadline, Excuse, State, Tally},
@@ -31,13 +34,13 @@ pub enum Ending {
 struct Blocked {
     /// The total length of the periods that have ended.
     before: Nanos,
-    /// The start of the current period and the recipient's side of the partition.
-    since: Option<(Time, usize)>,
+    /// The start of the current period.
+    since: Option<Time>,
 }
 
 impl Blocked {
     fn total(self, now: Time) -> Nanos {
-        self.before + self.since.map_or(0, |(since, _)| now - since)
+        self.before + self.since.map_or(0, |since| now - since)
     }
 
     fn end(&mut self, now: Time) {
@@ -54,6 +57,8 @@ pub struct Recipients {
     waiting: SlotBits,
     /// The waiting recipients that have been partitioned from the message.
     blocked: BTreeMap<Slot, Blocked>,
+    /// The slots that are partitioned from the message now, if there are any partitions.
+    isolation: Option<Box<Isolation>>,
     /// The recipients that missed the message.
     missed: Vec<Slot>,
     /// Whether the message was overdue at any recipient.
@@ -66,7 +71,7 @@ impl Recipients {
     pub fn new(began: Time, deadline: Deadline, waiting: SlotBits) -> Self {
         let tally = Tally { expected: waiting.len().into(), ..Tally::default() };
         let (blocked, missed) = Default::default();
-        Self { began, deadline, waiting, blocked, missed, is_late: false, tally }
+        Self { began, deadline, waiting, blocked, isolation: None, missed, is_late: false, tally }
     }
 
     /// Adds an expectation for a slot, unless it has an open one.
@@ -82,16 +87,26 @@ impl Recipients {
         cuts: &Reachability,
         now: Time,
     ) {
-        self.blocked.values_mut().for_each(|blocked| blocked.end(now));
-        if !cuts.has_cuts() {
-            return;
+        self.isolation = cuts.isolation(holders);
+        self.update_blocked(now);
+    }
+
+    /// Records that a slot has become a holder of the message (`change` is 1) or is no longer one
+    /// (-1). Returns whether this may change which recipients are partitioned from the message.
+    #[inline]
+    pub fn add_holders(&mut self, slot: Slot, change: i32, now: Time) -> bool {
+        let has_changed = self.isolation.as_mut().is_some_and(|i| i.add_holders(slot, change));
+        if has_changed {
+            self.update_blocked(now);
         }
-        let isolated = cuts.sides_cut_from(holders);
-        for slot in self.waiting.iter() {
-            let side = cuts.sides().side(slot);
-            if isolated.contains(side) {
-                self.blocked.entry(slot).or_default().since = Some((now, side));
-            }
+        has_changed
+    }
+
+    fn update_blocked(&mut self, now: Time) {
+        self.blocked.values_mut().for_each(|blocked| blocked.end(now));
+        let Some(isolation) = &self.isolation else { return };
+        for slot in self.waiting.iter().filter(|&slot| isolation.contains(slot)) {
+            self.blocked.entry(slot).or_default().since = Some(now);
         }
     }
 
@@ -101,23 +116,11 @@ impl Recipients {
         if !self.waiting.remove(slot) {
             return false;
         }
-        let blocked = if self.blocked.is_empty() { 0 } else { self.unblock(slot, now) };
+        let blocked = self.blocked.remove(&slot).map_or(0, |blocked| blocked.total(now));
         let waited = now - self.began - blocked;
         self.is_late |= waited > self.deadline.due;
         self.record(slot, if waited > self.deadline.expires { State::Missed } else { State::Met });
         true
-    }
-
-    /// Returns how long a slot that has just received the message was partitioned from it. If the
-    /// message crossed a partition, the rest of that side can now get it too.
-    #[cold]
-    fn unblock(&mut self, slot: Slot, now: Time) -> Nanos {
-        let own = self.blocked.remove(&slot).unwrap_or_default();
-        if let Some((_, side)) = own.since {
-            let on_side = |other: &&mut Blocked| other.since.is_some_and(|since| since.1 == side);
-            self.blocked.values_mut().filter(on_side).for_each(|other| other.end(now));
-        }
-        own.total(now)
     }
 
     /// Ends a slot's expectation without an arrival. Returns its state, or `None` if the slot was

@@ -106,11 +106,22 @@ const APPLICATIONS: [Application; 4] = [
     },
 ];
 
+/// Events that start group `c` as a separate cluster and later merge it with the first by mistake.
+const SECOND_CLUSTER: [&str; 2] = [
+    "{at: 4s, join: {nodes: {group: c}, via: [c-0]}}",
+    "{at: 35s, join: {nodes: c-1, via: [a-0]}}",
+];
+
 /// Returns a strategy for scenarios with at least one fault. `number` cycles through the
-/// applications.
+/// applications, and every third scenario has two separate clusters.
 pub fn application(number: usize) -> impl Strategy<Value = Scenario> {
     let Application { preset, settings, always, sometimes } =
         &APPLICATIONS[number % APPLICATIONS.len()];
+    let (second_cluster, [first, second]) = if number.is_multiple_of(3) {
+        (&SECOND_CLUSTER[..], [", labels: {service: first}", ", labels: {service: second}"])
+    } else {
+        (&[][..], ["", ""])
+    };
     let cluster = (3_u32..=5, 1_u32..=3, select(vec!["converged", "converged", "joining"]));
     let own = (select(sometimes.to_vec()), 0..LATEST, select(&ANY_NODES[..]));
     let own =
@@ -122,13 +133,13 @@ pub fn application(number: usize) -> impl Strategy<Value = Scenario> {
         let (a, b, start) = cluster;
         let join = if start == "joining" { "join: {via: [a-0], every: 300ms}, " } else { "" };
         let faults = others.into_iter().chain([failure]).map(|(_, entry)| entry);
-        let always = always.iter().map(|&entry| entry.to_owned());
+        let always = always.iter().chain(second_cluster).map(|&entry| entry.to_owned());
         let timeline: Vec<_> = always.chain(own).chain(faults).collect();
         let timeline = timeline.join("\n  - ");
         let text = format!(
             "version: 1\nname: application\nseed: {seed}\nduration: {DURATION}ms\n\
-             cluster: {{preset: {preset}, start: {start}, {join}groups: [{{name: a, nodes: {a}}}, \
-             {{name: b, nodes: {b}}}, {{name: c, nodes: 2, start: stopped}}], config: {{{settings}}}}}\n\
+             cluster: {{preset: {preset}, start: {start}, {join}groups: [{{name: a, nodes: {a}{first}}}, \
+             {{name: b, nodes: {b}{first}}}, {{name: c, nodes: 2, start: stopped{second}}}], config: {{{settings}}}}}\n\
              network: {network}\ntimeline:\n  - {timeline}\n"
         );
         Scenario::raw("application", &text)

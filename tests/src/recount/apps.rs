@@ -2,32 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Curve, Line, MetricFamily, Recount, Sample, World, spread::Spread};
+use super::{
+    Line, MetricFamily, Recount, Sample, World,
+    deadlines::Deadline,
+    spread::{Kind, OpenSpreads, State, eligible, kind},
+};
 
-/// Kinds of entries: curve, times, and counter of the nodes that never got one.
-const KINDS: [(&str, [&str; 5], &str); 5] = [
-    (
-        "broadcast",
-        ["broadcast.t50", "broadcast.t90", "broadcast.t99", "broadcast.t999", "broadcast.t100"],
-        "broadcast.missed",
-    ),
-    (
-        "silence",
-        ["silences.t50", "silences.t90", "silences.t99", "silences.t999", "silences.t100"],
-        "silences.missed",
-    ),
-    ("direct", ["", "", "", "", "direct.t100"], "direct.missed"),
-    ("ring", ["ring.t50", "ring.t90", "ring.t99", "ring.t999", "ring.t100"], "ring.missed"),
-    (
-        "endpoint",
-        ["endpoints.t50", "endpoints.t90", "endpoints.t99", "endpoints.t999", "endpoints.t100"],
-        "endpoints.missed",
-    ),
+/// The kinds of messages, except for containers.
+static KINDS: [Kind; 4] = [
+    kind!("broadcasts", "broadcast", "broadcast"),
+    kind!("silences", "silence", "silences"),
+    kind!("ring", "ring", "ring"),
+    Kind { times: ["", "", "", "", "direct.t100"], ..kind!("direct", "direct", "direct") },
 ];
-
-/// Maximum number of curves kept per kind, and the minimum kept per timeline event.
-const CURVES: usize = 256;
-const CURVES_OF_ENTRY: usize = 16;
 
 /// The counters for each application. `own` is a custom application whose broadcasts and messages
 /// are defined in the scenario.
@@ -51,20 +38,12 @@ const COUNTERS: [(&str, &[&str]); 4] = [
 /// Counters that all applications have.
 const MESSAGES: [&str; 3] = ["messages.dropped", "messages.pruned", "messages.unsent"];
 
-/// An entry whose spread is being measured.
+/// Identifies a message.
 #[derive(Debug)]
 struct Message {
-    /// The index of its kind in [`KINDS`].
-    kind: usize,
+    is_broadcast: bool,
     number: u64,
     version: u64,
-    /// The Docker network of a container; only its nodes are expected to learn of it.
-    network: Option<u64>,
-    /// End of the gossip phase. A node that receives the entry afterward by push/pull sync is late.
-    gossiped_until: u64,
-    spread: Spread,
-    heard: BTreeSet<String>,
-    heard_late: BTreeSet<String>,
 }
 
 /// An alert group that requires a notification.
@@ -74,8 +53,10 @@ struct Alerts {
     silenced: bool,
     /// When the alerts began to fire, or were resolved.
     since: u64,
-    /// Deadline after which the notification counts as missed, or `None` if none is required.
-    due: Option<u64>,
+    /// The time limits, counted from `since`, or `None` if no notification is required.
+    deadline: Option<Deadline>,
+    /// Time of the first notification.
+    first: Option<u64>,
     /// Time of the last notification that was not a duplicate.
     notified: Option<u64>,
     /// Whether that notification was duplicated.
@@ -96,7 +77,7 @@ struct Taken {
 /// The state of all applications.
 #[derive(Debug, Default)]
 pub struct Apps {
-    messages: Vec<Message>,
+    messages: OpenSpreads<Message>,
     /// By group, and whether it fires.
     alerts: BTreeMap<(u64, bool), Alerts>,
     /// Accepted notifications, in response order.
@@ -110,73 +91,37 @@ pub struct Apps {
 }
 
 impl Apps {
-    fn update_spreads(&mut self, world: &World, recount: &mut Recount) {
-        let mut messages = std::mem::take(&mut self.messages);
-        messages.retain_mut(|message| {
-            message.spread.update(world.now, |slot| message.heard.contains(slot));
-            let is_complete = message.spread.is_complete();
-            if is_complete {
-                Self::close(world, message, recount);
-            }
-            !is_complete
-        });
-        self.messages = messages;
-    }
-
-    fn close(world: &World, message: &Message, recount: &mut Recount) {
-        let (curve, times, missed) = KINDS[message.kind];
-        let spread = &message.spread;
-        spread.add_share_samples(times, recount);
-        let new = spread.curve(curve, 1);
-        let entry = |curve: &Curve| curve.event.split('#').next().map(str::to_owned);
-        let of_kind: Vec<_> = recount.curves.iter().filter(|c| c.name == curve).collect();
-        let of_entry = of_kind.iter().filter(|c| entry(c) == entry(&new)).count();
-        if spread.expected() > 0 && (of_kind.len() < CURVES || of_entry < CURVES_OF_ENTRY) {
-            recount.curves.push(new);
-        }
-        recount.count(missed, spread.missed());
-        recount.incidents.missed(missed, spread, world);
-        let reached = spread.reached().iter().filter(|(_, reached)| reached.is_some());
-        let late = reached.filter(|(slot, _)| message.heard_late.contains(*slot)).count() as u64;
-        match curve {
-            "broadcast" => recount.count("broadcast.pushpull", late),
-            "silence" => {
-                recount.count("silences", 1);
-                recount.count("silences.late", u64::from(late + spread.missed() > 0));
-            }
-            _ => {}
-        }
-    }
-
     fn begin(&mut self, world: &World, line: &Line) {
-        let to = line.has("to").then(|| line.to_slot());
-        let network = line.has("network").then(|| line.number("network"));
-        let fits = |slot: &str, node: &super::Node| {
-            to.is_none_or(|to| to == slot) && network.is_none_or(|n| node.networks.contains(&n))
-        };
-        let mut spread = Spread::begin(world, line.text("event"), line.slot(), fits);
-        spread.subject = self.forgotten.take().unwrap_or(spread.subject);
-        self.messages.push(Message {
-            kind: KINDS.iter().position(|kind| kind.0 == line.text("message")).expect("a kind"),
+        let kind = KINDS.iter().find(|kind| kind.curve == line.text("message")).expect("a kind");
+        let message = Message {
+            is_broadcast: kind.curve == "broadcast",
             number: line.number("number"),
             version: line.number("version"),
-            network,
-            gossiped_until: line.time + line.number("gossiped_ns"),
-            spread,
-            heard: BTreeSet::new(),
-            heard_late: BTreeSet::new(),
-        });
+        };
+        let recipients =
+            eligible(world, line.slot(), |slot, _| !line.has("to") || line.to_slot() == slot);
+        let spread = self.messages.begin(
+            world,
+            (message, kind),
+            (line.text("event"), line.slot()),
+            recipients,
+        );
+        if let Some(forgotten) = self.forgotten.take() {
+            spread.subject = forgotten;
+        }
     }
 
-    fn learned(&mut self, line: &Line) {
-        for message in &mut self.messages {
-            let says = message.number == line.number("number")
-                && line.number("version") >= message.version;
-            if says && message.heard.insert(line.slot().to_owned()) {
-                let late = line.text("via") == "push/pull" && line.time >= message.gossiped_until;
-                message.heard_late.extend(late.then(|| line.slot().to_owned()));
-            }
+    fn learned(&mut self, line: &Line, recount: &mut Recount) {
+        let has = |message: &Message, slot: &str| {
+            slot == line.slot()
+                && message.number == line.number("number")
+                && message.version <= line.number("version")
+        };
+        let broadcasts = self.messages.update(line.time, |m, slot| m.is_broadcast && has(m, slot));
+        if broadcasts > 0 && line.text("via") == "push/pull" {
+            recount.count("broadcast.pushpull", broadcasts);
         }
+        self.messages.update(line.time, has);
     }
 
     fn judge(&mut self, taken: &Taken, recount: &mut Recount) {
@@ -207,6 +152,7 @@ impl Apps {
             _ => {}
         }
         recount.count("notifications", 1);
+        alerts.first.get_or_insert(sent);
         (alerts.notified, alerts.twice) = (Some(sent), false);
     }
 }
@@ -221,32 +167,17 @@ impl MetricFamily for Apps {
             }
             ("process", "stopped") => {
                 self.stopped.insert(line.text("node").to_owned(), line.time);
-                let slot = line.slot();
-                self.messages.retain(|m| m.network.is_none() || m.spread.origin != slot);
-                self.messages.iter_mut().for_each(|message| message.spread.exclude(slot));
-                self.update_spreads(world, recount);
+                self.messages.stop(line.slot(), line.time, |_| true);
+                self.messages.close_complete(world, recount);
             }
             ("other", "forgets") => self.forgotten = Some(line.text("about").to_owned()),
-            ("other", "spreads") => {
+            ("other", "spreads") if !line.has("network") => {
                 self.begin(world, line);
-                self.update_spreads(world, recount);
+                self.messages.close_complete(world, recount);
             }
             ("other", "learned") => {
-                self.learned(line);
-                self.update_spreads(world, recount);
-            }
-            ("other", "endpoint") if line.flag("given") => {
-                self.learned(line);
-                self.update_spreads(world, recount);
-            }
-            ("other", "container gone") => {
-                self.messages.retain(|m| m.network.is_none() || m.number != line.number("number"));
-            }
-            ("other", "network left") => {
-                let network = Some(line.number("number"));
-                let of_network = self.messages.iter_mut().filter(|m| m.network == network);
-                of_network.for_each(|message| message.spread.exclude(line.slot()));
-                self.update_spreads(world, recount);
+                self.learned(line, recount);
+                self.messages.close_complete(world, recount);
             }
             ("other", "endpoints synced") => recount.count("bulk_sync.bytes", line.number("bytes")),
             ("other", "alerts fire" | "alerts resolved") => {
@@ -255,7 +186,11 @@ impl MetricFamily for Apps {
                     event: line.text("event").to_owned(),
                     silenced: line.flag("silenced"),
                     since,
-                    due: line.has("patience_ns").then(|| since + line.number("patience_ns")),
+                    deadline: line.has("patience_ns").then(|| Deadline {
+                        due: line.number("patience_ns"),
+                        expires: line.number("expiry_ns"),
+                    }),
+                    first: None,
                     notified: None,
                     twice: false,
                 };
@@ -287,18 +222,33 @@ impl MetricFamily for Apps {
     }
 
     fn end(&mut self, world: &World, recount: &mut Recount) {
-        self.messages.iter().for_each(|message| Self::close(world, message, recount));
+        self.messages.close_complete(world, recount);
         let mut taken = std::mem::take(&mut self.taken);
         taken.sort_by_key(|one| one.sent);
         for one in &taken {
             self.judge(one, recount);
         }
-        let missed = self.alerts.values().filter(|alerts| {
-            alerts.notified.is_none() && alerts.due.is_some_and(|due| world.now > due)
-        });
-        let missed = missed.count() as u64;
-        if missed > 0 {
-            recount.count("notifications.missed", missed);
+        let firing = self.alerts.iter().filter(|((_, fires), _)| *fires).map(|(_, alerts)| alerts);
+        for alerts in firing.filter(|alerts| !alerts.silenced) {
+            let state = match (alerts.first, alerts.deadline) {
+                (Some(at), Some(limit)) if at > alerts.since + limit.expires => State::Missed,
+                (Some(_), _) => State::Met,
+                (None, None) => State::Superseded,
+                (None, Some(limit)) if world.now > alerts.since + limit.due => State::Missed,
+                (None, Some(_)) => State::Pending,
+            };
+            recount.expectation("notifications", state);
+            recount.count("notifications.missed", u64::from(state == State::Missed));
+            if alerts.first.is_none() && state != State::Superseded {
+                recount.samples.push(Sample {
+                    metric: "notifications.time",
+                    time: alerts.since,
+                    subject: String::new(),
+                    observer: String::new(),
+                    event: alerts.event.clone(),
+                    value: None,
+                });
+            }
         }
     }
 }

@@ -1,8 +1,14 @@
-//! Metrics for resurrected members, refutations and leaves.
+//! Metrics for resurrected and foreign members, refutations and leaves.
 
 use std::collections::BTreeSet;
 
-use super::{Line, MetricFamily, Recount, Sample, World, spread::Spread};
+use super::{
+    Line, MetricFamily, Recount, Sample, World,
+    deadlines::Deadline,
+    spread::{Source, Spread, State, eligible},
+};
+
+const FOREIGN: &str = "foreign_members";
 
 /// A refutation that is still spreading.
 #[derive(Debug)]
@@ -50,6 +56,16 @@ impl Beliefs {
             }
             believes_again(slot, about, recount, line.time);
         }
+        let is_foreign =
+            world.owner(about).is_some_and(|owner| !world.is_same_cluster(slot, owner));
+        if matches!(new, "alive" | "suspect") && is_foreign && line.text("node") != about {
+            let begins = recount.incidents.add_observer(FOREIGN, about, slot, line.time);
+            recount.count(FOREIGN, u64::from(begins));
+        } else {
+            recount
+                .incidents
+                .remove_observer(slot, line.time, |of, member| (of, member) == (FOREIGN, about));
+        }
         // A Serf node decides by its own table.
         if new == "dead" && !world.node(slot).has_serf {
             self.left_as_failed(world, slot, about, recount);
@@ -68,8 +84,8 @@ impl Beliefs {
         }
     }
 
-    /// Completes refutations that have reached all live, reachable nodes. A node counts if it has
-    /// the new incarnation or no entry for the member.
+    /// Ends the refutations that no node is waiting for or whose origin has stopped. A node has a
+    /// refutation if it has the new incarnation or no entry for the member.
     fn refuted(&mut self, world: &World, recount: &mut Recount) {
         self.refutations.retain_mut(|refutation| {
             let Refutation { spread, incarnation } = refutation;
@@ -77,10 +93,15 @@ impl Beliefs {
             spread.update(world.now, |slot| {
                 world.record(slot, &subject).is_none_or(|r| r.incarnation >= *incarnation)
             });
-            if spread.is_complete() && spread.expected() > 0 {
-                recount.samples.push(spread.sample("refutation.time", spread.last()));
+            let is_over =
+                spread.is_complete() || world.has_ended || !world.node(&spread.origin).runs;
+            if is_over {
+                let states = spread.states(world, world.now, State::Pending);
+                let is_missed = states.iter().any(|(_, state, _)| *state == State::Missed);
+                let time = spread.time_to(&states, 1000).filter(|time| time.is_some() || is_missed);
+                recount.samples.extend(time.map(|time| spread.sample("refutation.time", time)));
             }
-            !spread.is_complete()
+            !is_over
         });
     }
 }
@@ -91,6 +112,7 @@ impl MetricFamily for Beliefs {
             ("run", _) => {
                 recount.count("resurrections", 0);
                 recount.count("left_as_failed", 0);
+                recount.count(FOREIGN, 0);
             }
             ("state", "") => {
                 self.changed(world, line, recount);
@@ -103,7 +125,10 @@ impl MetricFamily for Beliefs {
                 self.left_as_failed(world, line.slot(), line.text("about"), recount);
             }
             ("suspicion", "refuted") => {
-                let spread = Spread::begin(world, "", line.slot(), |_, _| true);
+                let slot = line.slot();
+                let side = eligible(world, slot, |other, _| !world.is_cut(slot, other));
+                let rules = (Deadline::of_update(world, slot), Source::Holders);
+                let spread = Spread::begin(world, "", slot, rules, side);
                 let incarnation = line.number("incarnation");
                 self.refutations.push(Refutation { spread, incarnation });
                 self.refuted(world, recount);
@@ -130,9 +155,8 @@ impl MetricFamily for Beliefs {
                 for slot in world.nodes.keys().filter(|slot| !world.has_rival(slot, name)) {
                     end_clash(slot, name, recount, line.time);
                 }
-                self.refutations.retain(|refutation| refutation.spread.origin != line.slot());
                 for refutation in &mut self.refutations {
-                    refutation.spread.exclude(line.slot());
+                    refutation.spread.stop(line.slot(), line.time);
                 }
                 self.refuted(world, recount);
             }
@@ -147,7 +171,8 @@ impl MetricFamily for Beliefs {
         }
     }
 
-    fn end(&mut self, _world: &World, recount: &mut Recount) {
+    fn end(&mut self, world: &World, recount: &mut Recount) {
+        self.refuted(world, recount);
         for leave in &self.leaves {
             recount.samples.push(Sample {
                 metric: "leave.time",

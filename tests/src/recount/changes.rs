@@ -1,8 +1,10 @@
 //! Failure detection and dissemination metrics.
 
-use std::collections::BTreeSet;
-
-use super::{Line, MetricFamily, Node, Recount, World, spread::Spread};
+use super::{
+    Line, MetricFamily, Node, Recount, World,
+    deadlines::Deadline,
+    spread::{Kind, Source, Spread, State, eligible, kind},
+};
 
 /// A change to a node that other nodes are expected to learn about.
 #[derive(Clone, Debug)]
@@ -30,44 +32,36 @@ struct Change {
     is_over: bool,
 }
 
-const SHARES: [&str; 5] = [
-    "dissemination.t50",
-    "dissemination.t90",
-    "dissemination.t99",
-    "dissemination.t999",
-    "dissemination.t100",
-];
+const UPDATE: Kind =
+    Kind { missed: "missed", ..kind!("updates", "dissemination", "dissemination") };
+const CRASH: Kind = Kind {
+    family: "detections",
+    curve: "detection",
+    times: ["", "", "", "", "detection.all"],
+    missed: "missed",
+};
 
-impl Change {
-    /// Whether a node knows the change.
-    fn is_known(&self, world: &World, slot: &str) -> bool {
-        let record = world.record(slot, &self.spread.subject);
-        match &self.kind {
-            NodeChange::Crash | NodeChange::Leave => {
-                record.is_none_or(super::Record::is_dead_or_left)
-            }
-            NodeChange::Update(incarnation) => {
+impl NodeChange {
+    /// Returns whether a node with this record of the member knows the change.
+    fn is_known(&self, record: Option<&super::Record>) -> bool {
+        match self {
+            Self::Crash | Self::Leave => record.is_none_or(super::Record::is_dead_or_left),
+            Self::Update(incarnation) => {
                 record.is_some_and(|r| !r.is_dead_or_left() && r.incarnation >= *incarnation)
             }
-            NodeChange::Start(address) => {
-                record.is_some_and(|r| r.is_alive() && r.address == *address)
-            }
+            Self::Start(address) => record.is_some_and(|r| r.is_alive() && r.address == *address),
         }
     }
+}
 
+impl Change {
     /// Records which nodes know it by now.
     fn update(&mut self, world: &World) {
         let now = world.now;
         // Nodes that crash simultaneously cannot detect each other.
         self.unknown |= now == self.spread.began && world.running().count() == 0;
-        let known: BTreeSet<String> = self
-            .spread
-            .reached()
-            .keys()
-            .filter(|slot| self.is_known(world, slot))
-            .cloned()
-            .collect();
-        self.spread.update(now, |slot| known.contains(slot));
+        let subject = self.spread.subject.clone();
+        self.spread.update(now, |slot| self.kind.is_known(world.record(slot, &subject)));
         let holds = |fits: fn(&super::Record) -> bool| {
             let mut all = world.running();
             all.any(|(_, node)| node.records.get(&self.spread.subject).is_some_and(fits))
@@ -87,21 +81,13 @@ impl Change {
     fn end(&mut self, world: &World, recount: &mut Recount) {
         self.is_over = true;
         let spread = &self.spread;
-        recount.count("missed", spread.missed());
-        recount.incidents.missed("missed", spread, world);
-        if matches!(self.kind, NodeChange::Crash) {
-            if !self.unknown {
-                recount.samples.push(spread.sample("detection.suspect", self.suspected));
-                recount.samples.push(spread.sample("detection.first", self.died));
-            }
-            if spread.expected() > 0 {
-                recount.samples.push(spread.sample("detection.all", spread.last()));
-                recount.curves.push(spread.curve("detection", 0));
-            }
-        } else if spread.expected() > 0 {
-            spread.add_share_samples(SHARES, recount);
-            recount.curves.push(spread.curve("dissemination", 1));
+        let is_crash = matches!(self.kind, NodeChange::Crash);
+        if is_crash && !self.unknown {
+            recount.samples.push(spread.sample("detection.suspect", self.suspected));
+            recount.samples.push(spread.sample("detection.first", self.died));
         }
+        let otherwise = if world.has_ended { State::Pending } else { State::Superseded };
+        spread.finish(if is_crash { &CRASH } else { &UPDATE }, otherwise, world, recount);
     }
 
     /// Whether the measurement has ended.
@@ -118,8 +104,6 @@ pub struct Changes {
     open: Vec<Change>,
     /// The node that has just started, and the occurrence that started it.
     started: Option<(String, Line)>,
-    /// Started nodes whose reachability under their new settings is not yet in the trace.
-    moved: Vec<(String, Line)>,
 }
 
 impl Changes {
@@ -133,9 +117,15 @@ impl Changes {
             let entry = world.entry(other, &["restart", "set-config"]);
             entry.is_some_and(|entry| entry.text("event") == event.text("event"))
         };
-        let spread = Spread::begin(world, event.text("event"), slot, |other, node| {
+        let recipients = eligible(world, slot, |other, node| {
             (!goes || node.records.contains_key(member)) && !(starts && restarts_too(other))
         });
+        let rules = if matches!(kind, NodeChange::Crash) {
+            (Deadline::of_crash(world, &recipients), Source::Itself)
+        } else {
+            (Deadline::of_update(world, slot), Source::Holders)
+        };
+        let spread = Spread::begin(world, event.text("event"), slot, rules, recipients);
         let unknown = !world.running().any(|(_, node)| node.records.contains_key(member));
         let change = Change { kind, spread, suspected: None, died: None, unknown, is_over: false };
         self.open.push(change);
@@ -165,7 +155,7 @@ impl Changes {
                 self.end_undone(world, slot, recount, |kind| {
                     !matches!(kind, NodeChange::Leave | NodeChange::Crash)
                 });
-                self.open.iter_mut().for_each(|change| change.spread.exclude(slot));
+                self.open.iter_mut().for_each(|change| change.spread.stop(slot, world.now));
                 if let Some(event) = world.entry(slot, &["crash"]) {
                     self.begin(world, slot, event, NodeChange::Crash);
                 }
@@ -193,10 +183,6 @@ impl Changes {
                 let borrowed = world.owner(&node.name) != Some(slot);
                 let started = self.started.take_if(|(started, _)| started == slot);
                 if let Some((_, event)) = started.filter(|_| !borrowed) {
-                    if event.what() == "set-config" && world.changes_cuts {
-                        self.moved.push((slot.to_owned(), event));
-                        return;
-                    }
                     let address = world.node(slot).address.clone();
                     self.begin(world, slot, &event, NodeChange::Start(address));
                 }
@@ -225,12 +211,6 @@ impl MetricFamily for Changes {
             "run" => recount.count("missed", 0),
             "process" => self.process(world, line, recount),
             "state" if line.what().is_empty() => self.announced(world, line),
-            "reach" if line.has("apart") => {
-                for (slot, event) in std::mem::take(&mut self.moved) {
-                    let address = world.node(&slot).address.clone();
-                    self.begin(world, &slot, &event, NodeChange::Start(address));
-                }
-            }
             // Nodes that run already join again, unless they are leaving.
             "script" if line.what() == "join" => {
                 for slot in line.names("nodes") {

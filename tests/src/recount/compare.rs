@@ -3,11 +3,12 @@
 use std::{collections::BTreeMap, fmt::Write as _};
 
 use wavetank_sim_core::{
+    expectation::Tally,
     metrics::metric,
     outcome::{self, Outcome},
 };
 
-use super::{Curve, Recount, Sample, incidents::Incident};
+use super::{Curve, Recount, Sample, State, incidents::Incident};
 
 /// Relative tolerance for floating-point summation order.
 const ROUNDING: f64 = 1e-9;
@@ -22,6 +23,7 @@ pub fn differences(recount: &Recount, outcome: &Outcome) -> BTreeMap<&'static st
     }
     samples(recount, outcome, &mut all);
     counters(recount, outcome, &mut all);
+    expectations(recount, outcome, &mut all);
     gauges(recount, outcome, &mut all);
     curves(recount, outcome, &mut all);
     incidents(recount, outcome, &mut all);
@@ -78,6 +80,28 @@ fn counters(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
     }
     for (metric, count) in left {
         all.insert(metric, format!("{count} in the trace, not in the outcome"));
+    }
+}
+
+fn expectations(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
+    let families = recount.expectations.keys().map(|(family, _)| family);
+    for &family in families.chain(outcome.expectations.keys()) {
+        let count = |state| recount.expectations.get(&(family, state)).copied().unwrap_or_default();
+        let of_family = recount.expectations.iter().filter(|((of, _), _)| *of == family);
+        let mine = Tally {
+            expected: of_family.map(|(_, count)| count).sum(),
+            met: count(State::Met),
+            missed: count(State::Missed),
+            pending: count(State::Pending),
+            stopped: count(State::Stopped),
+            partitioned: count(State::Partitioned),
+            superseded: count(State::Superseded),
+        };
+        let theirs = outcome.expectations.get(family).copied().unwrap_or_default();
+        if mine != theirs {
+            let text = format!("{family}: {mine:?} in the trace, {theirs:?} in the outcome");
+            all.insert("expectations", text);
+        }
     }
 }
 

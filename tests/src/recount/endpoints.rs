@@ -1,9 +1,17 @@
-//! Container DNS metrics: stale records for stopped or unreachable containers, and missing records
-//! for running ones.
+//! Container DNS metrics: the delivery of new records, stale records for stopped or unreachable
+//! containers, and missing records for running ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Line, MetricFamily, Recount, Sample, World};
+use super::{
+    Line, MetricFamily, Recount, Sample, World,
+    spread::{Kind, OpenSpreads, State, kind},
+};
+
+/// A container that starts while the recipients are in its network.
+const NEW: Kind = kind!("endpoints", "endpoint", "endpoints");
+/// A container that is already there when the recipient joins its network.
+const EXISTING: Kind = Kind { curve: "", times: ["", "", "", "", "endpoints.sync.time"], ..NEW };
 
 /// Counters, each with the metric of its durations.
 const METRICS: [(&str, &str); 2] =
@@ -23,13 +31,67 @@ struct Container {
     dns: BTreeMap<String, bool>,
 }
 
-/// All containers, keyed by number.
+/// All containers and their expected deliveries.
 #[derive(Debug, Default)]
-pub struct Endpoints(BTreeMap<u64, Container>);
+pub struct Endpoints {
+    /// The containers, by number.
+    all: BTreeMap<u64, Container>,
+    /// The deliveries of [`NEW`] containers, by number.
+    new: OpenSpreads<u64>,
+    /// The deliveries of [`EXISTING`] containers, by number.
+    existing: OpenSpreads<u64>,
+}
 
 impl Endpoints {
+    /// Tracks the expected deliveries. The line has already been applied to the containers.
+    fn deliver(&mut self, world: &World, line: &Line, recount: &mut Recount) {
+        let (slot, number, all) = (line.slot(), line.number("number"), &self.all);
+        match line.what() {
+            "spreads" => {
+                let members = world.running().filter(|(other, node)| {
+                    *other != slot
+                        && world.is_same_cluster(slot, other)
+                        && node.networks.contains(&line.number("network"))
+                });
+                let members = members.map(|(other, _)| other.clone()).collect();
+                self.new.begin(world, (number, &NEW), (line.text("event"), slot), members);
+            }
+            "network joined" => {
+                for (&key, container) in
+                    all.iter().filter(|(_, c)| c.network == number && c.is_there)
+                {
+                    let Container { event, slot: own, dns, .. } = container;
+                    let lists = |slot: &str| dns.get(slot) == Some(&true);
+                    if lists(own) && !lists(slot) && world.is_same_cluster(own, slot) {
+                        self.existing.begin(
+                            world,
+                            (key, &EXISTING),
+                            (event, own),
+                            vec![slot.to_owned()],
+                        );
+                    }
+                }
+            }
+            _ => {}
+        }
+        // A container that the timeline stops is missed by the nodes that saw none of its life.
+        let stopped =
+            if line.what() == "container gone" { State::Missed } else { State::Superseded };
+        for (spreads, gone) in [(&mut self.new, stopped), (&mut self.existing, State::Superseded)] {
+            match line.what() {
+                "endpoint" if line.flag("given") => {
+                    spreads.update(line.time, |key, at| (*key, at) == (number, slot));
+                }
+                "stopped" => spreads.stop(slot, line.time, |_| true),
+                "network left" => spreads.stop(slot, line.time, |key| all[key].network == number),
+                _ => {}
+            }
+            spreads.close(world, recount, |key| (!all[key].is_there).then_some(gone));
+        }
+    }
+
     fn judge(&self, world: &World, recount: &mut Recount) {
-        for (number, container) in &self.0 {
+        for (number, container) in &self.all {
             let Container { slot: own, is_there, dns, .. } = container;
             let is_wanted = dns.get(own) == Some(&true);
             let (mut stale, mut lost) = (BTreeSet::new(), BTreeSet::new());
@@ -51,9 +113,9 @@ impl MetricFamily for Endpoints {
     fn line(&mut self, world: &World, line: &Line, recount: &mut Recount) {
         let number = line.number("number");
         match (line.kind(), line.what()) {
-            ("reach", _) | ("process", "started") => {}
+            ("reach", _) | ("process", "started") | ("other", "network joined") => {}
             ("process", "stopped") => {
-                for container in self.0.values_mut() {
+                for container in self.all.values_mut() {
                     container.dns.remove(line.slot());
                     container.is_there &= container.slot != line.slot();
                 }
@@ -67,10 +129,10 @@ impl MetricFamily for Endpoints {
                     is_there: true,
                     dns: BTreeMap::new(),
                 };
-                self.0.insert(number, container);
+                self.all.insert(number, container);
             }
             ("other", "endpoint") => {
-                let dns = &mut self.0.get_mut(&number).expect("a container").dns;
+                let dns = &mut self.all.get_mut(&number).expect("a container").dns;
                 if line.flag("given") {
                     dns.insert(line.slot().to_owned(), true);
                 } else if let Some(given) = dns.get_mut(line.slot()) {
@@ -78,25 +140,28 @@ impl MetricFamily for Endpoints {
                 }
             }
             ("other", "container gone") => {
-                self.0.get_mut(&number).expect("a container").is_there = false;
+                self.all.get_mut(&number).expect("a container").is_there = false;
             }
             ("other", "network left") => {
-                let of_network = self.0.values_mut().filter(|c| c.network == number);
+                let of_network = self.all.values_mut().filter(|c| c.network == number);
                 of_network.for_each(|container| _ = container.dns.remove(line.slot()));
             }
             _ => return,
         }
+        self.deliver(world, line, recount);
         self.judge(world, recount);
     }
 
-    fn end(&mut self, _world: &World, recount: &mut Recount) {
+    fn end(&mut self, world: &World, recount: &mut Recount) {
+        self.new.close_complete(world, recount);
+        self.existing.close_complete(world, recount);
         let mut incidents = std::mem::take(&mut recount.incidents);
         for incident in incidents.all_mut() {
             let Some((counter, time)) = METRICS.iter().find(|metric| metric.0 == incident.metric)
             else {
                 continue;
             };
-            let container = &self.0[&incident.subject.parse().expect("a number")];
+            let container = &self.all[&incident.subject.parse().expect("a number")];
             incident.subject.clone_from(&container.subject);
             incident.event.clone_from(&container.event);
             recount.count(counter, incident.observers.len() as u64);

@@ -11,6 +11,7 @@ type Pair = (String, String);
 /// Metrics with incidents.
 const FALSE: &str = "false_positives.episodes";
 const STALE: &str = "stale_deaths.records";
+const PARTITION: &str = "partition_deaths";
 
 /// The state needed to classify false positives.
 #[derive(Debug, Default)]
@@ -89,7 +90,11 @@ impl FalsePositives {
         let accused =
             accused.is_some_and(|at| *at >= node.started || declared_since <= node.started);
         if self.explains_death(world, &observer, subject, since) || !accused {
-            if !world.is_cut(&observer, subject) {
+            if world.is_cut(&observer, subject) {
+                let begins =
+                    recount.incidents.add_observer(PARTITION, &member, &observer, line.time);
+                recount.count(PARTITION, u64::from(begins));
+            } else {
                 recount.count(STALE, 1);
                 recount.incidents.add_observer(STALE, &member, &observer, line.time);
             }
@@ -120,6 +125,7 @@ impl MetricFamily for FalsePositives {
                     "false_positives.records.healthy_member",
                     "false_positives.records.unimpaired",
                     STALE,
+                    PARTITION,
                 ] {
                     recount.count(metric, 0);
                 }
@@ -131,7 +137,7 @@ impl MetricFamily for FalsePositives {
                     self.impaired.insert(slot.to_owned(), line.time);
                 }
                 if what == "stopped" || what == "leaves" {
-                    for metric in [FALSE, STALE] {
+                    for metric in [FALSE, STALE, PARTITION] {
                         recount.incidents.close(metric, line.text("node"), line.time);
                     }
                 }
@@ -157,7 +163,8 @@ impl MetricFamily for FalsePositives {
                     ("alive" | "suspect", "dead" | "left") => self.died(world, line, recount),
                     (_, "alive") => {
                         recount.incidents.remove_observer(slot, line.time, |metric, member| {
-                            member == line.text("about") && [FALSE, STALE].contains(&metric)
+                            member == line.text("about")
+                                && [FALSE, STALE, PARTITION].contains(&metric)
                         });
                     }
                     _ => {}

@@ -113,10 +113,14 @@ impl Incidents {
         }
     }
 
-    /// Adds an incident for the members that a spread did not reach before its measurement ended.
-    pub fn missed(&mut self, metric: &'static str, spread: &Spread, world: &World) {
-        let missed = spread.reached().iter().filter(|(_, reached)| reached.is_none());
-        let observers: BTreeSet<String> = missed.map(|(slot, _)| slot.clone()).collect();
+    /// Adds an incident for the nodes that missed a message whose measurement ends now.
+    pub fn missed(
+        &mut self,
+        metric: &'static str,
+        spread: &Spread,
+        observers: BTreeSet<String>,
+        world: &World,
+    ) {
         if !observers.is_empty() {
             self.ended.push(Incident {
                 metric,

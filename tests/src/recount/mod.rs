@@ -15,7 +15,9 @@ mod beliefs;
 pub mod campaign;
 mod changes;
 mod compare;
+mod convergence;
 mod counts;
+mod deadlines;
 mod endpoints;
 mod events;
 mod false_positives;
@@ -33,6 +35,7 @@ mod world;
 
 pub use compare::differences;
 pub use line::Line;
+pub use spread::State;
 pub use world::{Node, Record, World};
 
 use std::collections::BTreeMap;
@@ -86,6 +89,8 @@ pub struct Recount {
     pub series: BTreeMap<&'static str, Vec<(u64, f64)>>,
     /// Bytes sent by traffic type, as pairs of a time and a byte count.
     pub loads: BTreeMap<&'static str, Vec<(u64, u64)>>,
+    /// The number of expectations, by family and final state.
+    pub expectations: BTreeMap<(&'static str, State), u64>,
     /// Incidents.
     pub incidents: incidents::Incidents,
     /// Total uptime of all nodes, in nanoseconds.
@@ -95,6 +100,10 @@ pub struct Recount {
 impl Recount {
     fn count(&mut self, metric: &'static str, more: u64) {
         *self.counters.entry(metric).or_default() += more;
+    }
+
+    fn expectation(&mut self, family: &'static str, state: State) {
+        *self.expectations.entry((family, state)).or_default() += 1;
     }
 }
 
@@ -128,6 +137,7 @@ pub fn recount(trace: &str) -> Recount {
         Box::<beliefs::Beliefs>::default(),
         Box::<false_positives::FalsePositives>::default(),
         Box::<changes::Changes>::default(),
+        Box::<convergence::Convergence>::default(),
         Box::<recovery::Recovery>::default(),
         Box::<members::Members>::default(),
         Box::<events::Events>::default(),
@@ -137,8 +147,7 @@ pub fn recount(trace: &str) -> Recount {
         Box::<periodic::PeriodicSamples>::default(),
         Box::<time_series::TimeSeries>::default(),
     ];
-    let mut lines = trace.lines();
-    while let Some(line) = lines.next().map(Line::read) {
+    for line in trace.lines().map(Line::read) {
         // Nearly all lines are traffic, which only these two need.
         if matches!(line.kind(), "sent" | "lost" | "stream") {
             families[..TRAFFIC_FAMILIES]
@@ -152,11 +161,6 @@ pub fn recount(trace: &str) -> Recount {
             }
         }
         world.apply(&line);
-        if line.is("script", "set-config") {
-            let is_caused = |next: &Line| next.time == line.time && next.kind() != "script";
-            let mut caused = lines.clone().map(Line::read).take_while(is_caused);
-            world.changes_cuts = caused.any(|next| next.has("apart"));
-        }
         if line.is("process", "stopped") {
             recount.incidents.remove_observer(line.slot(), line.time, |_, _| true);
         }

@@ -1,38 +1,37 @@
 //! Delivery and response metrics for queries in the timeline.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use regex_lite::Regex;
 
-use super::{Curve, Line, MetricFamily, Node, Recount, Sample, World, line::names, spread::Spread};
+use super::{
+    Line, MetricFamily, Node, Recount, Sample, World,
+    deadlines::Deadline,
+    line::names,
+    spread::{Kind, OpenSpreads, Source, Spread, State, eligible, kind},
+};
+
+/// A query's Lamport time and ID.
+type Key = (u64, u64);
 
 /// Acks or responses of one query.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Answers {
-    /// The nodes that are expected to answer.
-    expected: BTreeSet<String>,
-    /// Time until each node's first reply reached the querying node, if it arrived before the
-    /// timeout.
-    in_time: BTreeMap<String, u64>,
+    /// The expected answers, by the node that owns the answering member's name.
+    expected: Spread,
+    /// The members whose first answer arrived before the timeout, and how long each took.
+    in_time: Vec<(String, u64)>,
     /// The nodes whose answer came too late.
     late: BTreeSet<String>,
-    /// Number of repeated answers.
-    duplicates: u64,
 }
 
 /// A query.
 #[derive(Debug)]
 struct Query {
     asker: String,
-    /// Lamport time and number.
-    key: (u64, u64),
-    /// Whether the query has not timed out yet.
-    is_open: bool,
-    /// Whether the querying process is still running.
-    asker_runs: bool,
-    heard: BTreeSet<String>,
-    spread: Spread,
-    is_spread_over: bool,
+    key: Key,
+    /// When the query timed out or its sender stopped, and the state of the absent answers.
+    closed: Option<(u64, State)>,
     acks: Answers,
     responses: Answers,
 }
@@ -41,9 +40,21 @@ struct Query {
 #[derive(Debug, Default)]
 pub struct Queries {
     all: Vec<Query>,
+    spreads: OpenSpreads<Key>,
 }
 
-const SHARES: [&str; 5] = ["query.t50", "query.t90", "query.t99", "query.t999", "query.t100"];
+const QUERY: Kind = kind!("queries", "query", "query");
+
+/// The family of the answers, their counters (in time, late and missing) and their time metric.
+const ACKS: [&str; 5] =
+    ["acks", "query.acks", "query.acks.late", "query.acks.missing", "query.ack.time"];
+const RESPONSES: [&str; 5] = [
+    "responses",
+    "query.responses",
+    "query.responses.late",
+    "query.responses.missing",
+    "query.response.time",
+];
 
 const ALL: [&str; 8] = [
     "query.missed",
@@ -70,73 +81,76 @@ fn is_addressed(query: &Line, node: &Node) -> bool {
 }
 
 impl Answers {
-    fn receive(&mut self, by: &str, receipt: &str, after: u64) {
-        match receipt {
-            "in time" => drop(self.in_time.insert(by.to_owned(), after)),
-            "late" => drop(self.late.insert(by.to_owned())),
-            _ => self.duplicates += 1,
-        }
-    }
-
-    /// The curve of answers in time, of those expected.
-    fn curve(&self, query: &Spread) -> Option<Curve> {
-        let lacking = self.expected.iter().filter(|by| !self.in_time.contains_key(*by)).count();
-        let mut times: Vec<u64> = self.in_time.values().copied().collect();
-        times.sort_unstable();
-        let heights = times.into_iter().zip(1..).map(|(time, height)| (time, f64::from(height)));
-        let points = std::iter::once((0, 0.0)).chain(heights).collect();
-        let members = (self.in_time.len() + lacking) as u64;
-        let curve = query.curve("query.acks", 0);
-        (members > 0).then_some(Curve { members, points, ..curve })
-    }
-
-    /// Adds counts and samples to the metrics `[in time, late, missing, time]`.
-    fn end(&self, query: &Query, metrics: [&'static str; 4], recount: &mut Recount) {
-        let [in_time, late, missing, time] = metrics;
+    /// Adds the metrics of these answers to a query that closed at `closed`.
+    fn end(
+        &self,
+        metrics: [&'static str; 5],
+        (closed, otherwise): (u64, State),
+        world: &World,
+        recount: &mut Recount,
+    ) {
+        let [family, in_time, late, missing, time] = metrics;
+        let spread = &self.expected;
         recount.count(in_time, self.in_time.len() as u64);
-        let lacks = self.expected.iter().filter(|by| !self.in_time.contains_key(*by));
-        let (too_late, never): (Vec<&String>, Vec<&String>) =
-            lacks.partition(|by| self.late.contains(*by));
-        recount.count(late, too_late.len() as u64);
-        recount.count(missing, never.len() as u64);
-        recount.count("query.duplicates", self.duplicates);
-        let came = self.in_time.iter().map(|(by, after)| (by, Some(*after)));
-        let lacking = too_late.into_iter().chain(never).map(|by| (by, None));
-        for (by, value) in came.chain(lacking) {
-            let sample = query.spread.sample(time, value);
-            let observer = sample.subject.clone();
-            recount.samples.push(Sample { subject: by.clone(), observer, ..sample });
+        let mut samples: Vec<_> =
+            self.in_time.iter().map(|(by, after)| (by.clone(), Some(*after))).collect();
+        for (slot, state, _) in spread.states(world, closed, otherwise) {
+            recount.expectation(family, state);
+            if state == State::Missed {
+                recount.count(if self.late.contains(slot) { late } else { missing }, 1);
+            }
+            if matches!(state, State::Missed | State::Pending) {
+                samples.push((world.name_at(slot, spread.began), None));
+            }
+        }
+        if family == "acks" && !samples.is_empty() {
+            let times = self.in_time.iter().map(|(_, after)| *after).collect();
+            recount.curves.push(spread.curve("query.acks", 0, samples.len() as u64, times));
+        }
+        for (subject, value) in samples {
+            let observer = spread.subject.clone();
+            recount.samples.push(Sample { subject, observer, ..spread.sample(time, value) });
         }
     }
 }
 
-impl Queries {
-    fn begin(&mut self, world: &World, line: &Line, entry: &str) {
-        let asker = line.slot().to_owned();
-        let spread = Spread::begin(world, entry, &asker, |_, node| node.has_serf);
-        let mut acks = Answers::default();
-        if line.flag("ack") {
-            let asked = spread.reached().keys().chain([&asker]).map(|slot| world.node(slot));
-            let meant = asked.filter(|node| is_addressed(line, node));
-            acks.expected = meant.map(|node| node.name.clone()).collect();
-        }
-        self.all.push(Query {
-            key: (line.number("ltime"), line.number("id")),
-            is_open: true,
-            asker_runs: true,
-            heard: BTreeSet::new(),
-            is_spread_over: false,
-            responses: Answers::default(),
-            asker,
-            spread,
-            acks,
-        });
-    }
+/// Returns the node that owns a member's name. A query accepts only one answer per name.
+fn owner<'a>(world: &'a World, member: &str) -> &'a str {
+    world.owner(member).expect("a member that has started")
+}
 
-    fn update_spreads(&mut self, now: u64) {
-        for query in self.all.iter_mut().filter(|query| !query.is_spread_over) {
-            query.spread.update(now, |slot| query.heard.contains(slot));
-            query.is_spread_over = query.spread.is_complete();
+impl Queries {
+    fn begin(&mut self, world: &World, line: &Line, key: Key, event: &str) {
+        let asker = line.slot().to_owned();
+        let recipients = eligible(world, &asker, |_, node| node.has_serf);
+        let asked = recipients.iter().chain([&asker]).map(|slot| world.node(slot));
+        let acking = asked.filter(|node| line.flag("ack") && is_addressed(line, node));
+        let acking = acking.map(|node| owner(world, &node.name).to_owned()).collect();
+        let [acks, responses] = [acking, Vec::new()].map(|nodes| Answers {
+            expected: Spread::begin(world, event, &asker, (Deadline::NONE, Source::Origin), nodes),
+            in_time: Vec::new(),
+            late: BTreeSet::new(),
+        });
+        self.spreads.begin(world, (key, &QUERY), (event, &asker), recipients);
+        self.all.push(Query { asker, key, closed: None, acks, responses });
+    }
+}
+
+impl Query {
+    /// Handles an ack or response that reached the sender.
+    fn receive(&mut self, world: &World, line: &Line, recount: &mut Recount) {
+        let answers = if line.what() == "ack" { &mut self.acks } else { &mut self.responses };
+        let (by, now) = (line.text("by"), line.time);
+        match line.text("receipt") {
+            "in time" => {
+                answers.expected.update(now, |slot| slot == owner(world, by));
+                answers.in_time.push((by.to_owned(), now - answers.expected.began));
+            }
+            "late" => {
+                answers.late.insert(owner(world, by).to_owned());
+                self.closed.get_or_insert((now, State::Missed));
+            }
+            _ => recount.count("query.duplicates", 1),
         }
     }
 }
@@ -145,6 +159,7 @@ impl MetricFamily for Queries {
     fn line(&mut self, world: &World, line: &Line, recount: &mut Recount) {
         let slot = line.slot();
         let key = (line.number("ltime"), line.number("id"));
+        let ours = |query: &&mut Query| query.key == key && query.asker == slot;
         match (line.kind(), line.what()) {
             ("run", _) if line.flag("serf") => {
                 for metric in ALL {
@@ -155,79 +170,46 @@ impl MetricFamily for Queries {
                 let is_internal =
                     line.text("name") != "_serf_ping" && line.text("name").starts_with("_serf_");
                 if let Some(entry) = world.entry(slot, &["query"]).filter(|_| !is_internal) {
-                    let event = entry.text("event").to_owned();
-                    self.begin(world, line, &event);
+                    self.begin(world, line, key, entry.text("event"));
+                    self.spreads.close_complete(world, recount);
                 }
             }
             ("serf", "query") => {
-                for query in self.all.iter_mut().filter(|query| query.key == key) {
-                    query.heard.insert(slot.to_owned());
-                }
-                self.update_spreads(line.time);
+                self.spreads.update(line.time, |query, at| (*query, at) == (key, slot));
+                self.spreads.close_complete(world, recount);
             }
             ("serf", "responded") => {
-                for query in
-                    self.all.iter_mut().filter(|query| query.key == key && query.asker_runs)
-                {
-                    query.responses.expected.insert(line.text("node").to_owned());
+                for query in self.all.iter_mut().filter(|query| query.key == key) {
+                    query.responses.expected.expect(owner(world, line.text("node")), line.time);
                 }
             }
             ("serf", "query closed") => {
-                let ours = |query: &&mut Query| query.key == key && query.asker == slot;
-                self.all.iter_mut().filter(ours).for_each(|query| query.is_open = false);
+                for query in self.all.iter_mut().filter(ours) {
+                    query.closed.get_or_insert((line.time, State::Missed));
+                }
             }
             ("serf", "ack" | "response") => {
-                let ours = |query: &&mut Query| query.key == key && query.asker == slot;
-                for query in self.all.iter_mut().filter(ours) {
-                    let after = line.time - query.spread.began;
-                    let acks = line.what() == "ack";
-                    let answers = if acks { &mut query.acks } else { &mut query.responses };
-                    answers.receive(line.text("by"), line.text("receipt"), after);
-                }
+                self.all.iter_mut().filter(ours).for_each(|q| q.receive(world, line, recount));
             }
             ("process", "stopped") => {
-                for query in &mut self.all {
-                    if !query.is_spread_over {
-                        query.spread.exclude(slot);
-                    }
-                    if !query.is_open {
-                        continue;
-                    }
-                    for answers in [&mut query.acks, &mut query.responses] {
-                        if query.asker == slot {
-                            query.asker_runs = false;
-                            answers.expected.clear();
-                        }
-                        answers.expected.remove(line.text("node"));
-                    }
+                for query in self.all.iter_mut().filter(|query| query.closed.is_none()) {
+                    query.closed = (query.asker == slot).then_some((line.time, State::Stopped));
+                    query.acks.expected.stop(slot, line.time);
+                    query.responses.expected.stop(slot, line.time);
                 }
-                self.update_spreads(line.time);
+                self.spreads.stop(slot, line.time, |_| true);
+                self.spreads.close_complete(world, recount);
             }
             _ => {}
         }
     }
 
     fn end(&mut self, world: &World, recount: &mut Recount) {
+        self.spreads.close_complete(world, recount);
         for query in &self.all {
-            query.spread.add_share_samples(SHARES, recount);
-            if query.spread.expected() > 0 {
-                recount.curves.push(query.spread.curve("query", 1));
-            }
-            recount.curves.extend(query.acks.curve(&query.spread));
-            recount.count("query.missed", query.spread.missed());
-            recount.incidents.missed("query.missed", &query.spread, world);
-            let acks = ["query.acks", "query.acks.late", "query.acks.missing", "query.ack.time"];
-            query.acks.end(query, acks, recount);
-            query.responses.end(
-                query,
-                [
-                    "query.responses",
-                    "query.responses.late",
-                    "query.responses.missing",
-                    "query.response.time",
-                ],
-                recount,
-            );
+            let closed = query.closed.unwrap_or((world.now, State::Pending));
+            query.acks.end(ACKS, closed, world, recount);
+            query.responses.end(RESPONSES, closed, world, recount);
         }
     }
 }

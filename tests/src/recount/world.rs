@@ -44,6 +44,8 @@ pub struct Node {
     pub called_leave: bool,
     /// The probe timeout, in nanoseconds. Shorter partitions cannot fail this node's probes.
     pub probe_timeout: u64,
+    /// The last `says` line, which has the settings in force.
+    says: Option<Line>,
     /// Whether the node runs Serf.
     pub has_serf: bool,
     /// The node's address.
@@ -73,6 +75,8 @@ pub struct World {
     pub has_ended: bool,
     /// The run's duration, in nanoseconds.
     pub duration: u64,
+    /// The cluster's configured probe timeout, in nanoseconds.
+    pub probe_timeout: u64,
     /// How the cluster starts.
     pub start: String,
     /// Whether some node of the scenario runs Serf.
@@ -85,13 +89,14 @@ pub struct World {
     names: BTreeMap<String, String>,
     /// The names of all processes that started, by node and time.
     started: BTreeMap<(String, u64), String>,
-    /// Pairs of nodes that cannot exchange UDP packets directly.
+    /// Pairs of nodes that cannot communicate directly by UDP or TCP.
     apart: BTreeSet<(String, String)>,
+    /// The nodes that each node is partitioned from, and the time from which that applies.
+    cuts: Vec<(u64, BTreeMap<String, BTreeSet<String>>)>,
+    /// The number of each node's cluster. Empty if there is only one cluster.
+    clusters: BTreeMap<String, usize>,
     /// Expected round trips, in nanoseconds.
     pub round_trips: BTreeMap<(String, String), u64>,
-    /// Whether the last settings change affects connectivity. The trace reports the new
-    /// connectivity after the restarts.
-    pub changes_cuts: bool,
     /// The timeline events at the current time.
     script: Vec<Line>,
 }
@@ -149,17 +154,47 @@ impl World {
         self.running().any(|(_, node)| is_rival(node))
     }
 
-    /// Returns whether two nodes can exchange UDP packets directly.
-    pub fn can_exchange(&self, a: &str, b: &str) -> bool {
-        !self.apart.contains(&(a.to_owned(), b.to_owned()))
+    /// Returns the `says` line with a node's current settings.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the node has never started.
+    pub fn settings(&self, slot: &str) -> &Line {
+        self.node(slot).says.as_ref().expect("a started node reports its settings")
+    }
+
+    /// Returns whether two nodes are meant to be in the same cluster.
+    pub fn is_same_cluster(&self, a: &str, b: &str) -> bool {
+        self.clusters.get(a) == self.clusters.get(b)
     }
 
     /// Returns whether two nodes are partitioned: they cannot communicate directly or through a
     /// third running node.
     pub fn is_cut(&self, a: &str, b: &str) -> bool {
-        let through =
-            |c: &String| c != a && c != b && self.can_exchange(a, c) && self.can_exchange(c, b);
-        !self.can_exchange(a, b) && !self.running().any(|(c, _)| through(c))
+        self.was_cut(a, b, self.now)
+    }
+
+    /// Returns whether two nodes were partitioned after all changes at `time`.
+    pub fn was_cut(&self, a: &str, b: &str, time: u64) -> bool {
+        let cuts = self.cuts.iter().rfind(|(from, _)| *from <= time);
+        cuts.and_then(|(_, cuts)| cuts.get(a)).is_some_and(|others| others.contains(b))
+    }
+
+    /// Returns the times at which partitions may have started or ended.
+    pub fn cut_changes(&self) -> impl Iterator<Item = u64> {
+        self.cuts.iter().map(|(from, _)| *from)
+    }
+
+    /// Records the partitions after a change to the network or to the running nodes.
+    fn update_cuts(&mut self) {
+        let direct = |a: &String, b: &String| !self.apart.contains(&(a.clone(), b.clone()));
+        let mut cuts: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for (a, b) in self.apart.iter().filter(|(a, b)| a != b) {
+            if !self.running().any(|(c, _)| c != a && c != b && direct(a, c) && direct(c, b)) {
+                cuts.entry(a.clone()).or_default().insert(b.clone());
+            }
+        }
+        self.cuts.push((self.now, cuts));
     }
 
     /// Returns the last timeline event that applied one of these actions to a node at the current
@@ -180,9 +215,14 @@ impl World {
         match line.kind() {
             "run" => {
                 self.duration = line.number("duration_ns");
+                self.probe_timeout = line.number("probe_timeout_ns");
                 line.text("start").clone_into(&mut self.start);
                 self.has_serf = line.flag("serf");
                 line.text("application").clone_into(&mut self.application);
+                for (number, cluster) in line.list("clusters").iter().enumerate() {
+                    let nodes = names(cluster.as_array().map_or(&[], Vec::as_slice));
+                    self.clusters.extend(nodes.into_iter().map(|slot| (slot, number)));
+                }
             }
             "process" => self.process(line),
             "state" => self.state(line),
@@ -203,6 +243,9 @@ impl World {
                 networks.extend((line.what() == "network joined").then(|| line.number("number")));
             }
             _ => {}
+        }
+        if line.has("apart") || line.is("process", "started") || line.is("process", "stopped") {
+            self.update_cuts();
         }
     }
 
@@ -227,6 +270,7 @@ impl World {
                 node.has_serf = line.flag("serf");
                 node.tags = line.text_map("tags");
                 node.labels = line.text_map("labels");
+                node.says = Some(line.clone());
             }
             "leaves" => node.called_leave = true,
             "suffers" => drop(node.faults.insert(line.text("fault").to_owned())),

@@ -24,9 +24,11 @@ const APPLICATIONS: u64 = 8;
 
 /// Metrics that have incidents, but for `event.missed`, which is rare and made as `query.missed`
 /// is.
-const INCIDENTS: [&str; 9] = [
+const INCIDENTS: [&str; 11] = [
     "false_positives.episodes",
     "stale_deaths.records",
+    "partition_deaths",
+    "foreign_members",
     "missed",
     "query.missed",
     "left_as_failed",
@@ -92,6 +94,12 @@ fn falsify_curve(outcome: &mut Outcome, name: &str) -> bool {
     })
 }
 
+/// Adds one to the expectations that a partition excused, if there are any.
+fn falsify_expectations(outcome: &mut Outcome, _: &str) -> bool {
+    let tally = outcome.expectations.values_mut().find(|tally| tally.partitioned > 0);
+    tally.map(|tally| tally.partitioned += 1).is_some()
+}
+
 #[test]
 fn a_wrong_number_of_any_metric_incident_or_curve_is_caught() {
     type Falsify = fn(&mut Outcome, &str) -> bool;
@@ -99,6 +107,7 @@ fn a_wrong_number_of_any_metric_incident_or_curve_is_caught() {
     let incidents = INCIDENTS.map(|metric| (metric, falsify_incident as Falsify));
     let curves = CURVES.map(|curve| (curve, falsify_curve as Falsify));
     let mut left: Vec<(&str, Falsify)> = metrics.chain(incidents).chain(curves).collect();
+    left.push(("expectations", falsify_expectations));
     let campaign = Campaign { scenarios: SCENARIOS, seed: 1 };
     let applications = (0..APPLICATIONS).map(|number| campaign.application(number));
     for scenario in applications.chain((0..SCENARIOS).map(|number| campaign.scenario(number))) {
@@ -138,6 +147,20 @@ fn members_that_settings_cut_apart_are_no_converged_cluster() {
     };
     assert_eq!(counted(&rollout, "heal"), [true; 3]);
     assert_eq!(counted(labels, "convergence"), [false]);
+}
+
+/// A node that has a message cannot pass it on during an outage, even to nodes with the same faults.
+#[test]
+fn an_outage_excuses_a_node_although_other_nodes_have_the_message() {
+    // `node-1` still lists `node-0` when it restarts. `node-2` has restarted with an empty list.
+    let text = "version: 1\nname: outage\nduration: 10s\ncluster: {nodes: 3}\ntimeline:\n\
+                - {at: 1s, loss: {probability: 100%}}\n\
+                - {at: 1100ms, restart: node-2}\n\
+                - {at: 1200ms, restart: node-0}\n";
+    let (found, outcome, _) = count_twice(&Scenario::parse(text).expect("a scenario"));
+    assert_eq!(differences(&found, &outcome), BTreeMap::default());
+    let updates = outcome.expectations["updates"];
+    assert_eq!((updates.met, updates.missed, updates.partitioned), (3, 0, 1));
 }
 
 /// The words between backticks of a document.

@@ -38,14 +38,16 @@ impl<O: Write> TraceWriter<'_, O> {
                     None => self,
                 }
             }
-            AppStep::Alerts { occurrence, group, firing, silenced, since, notify_within } => {
+            AppStep::Alerts { occurrence, group, firing, silenced, since, deadline } => {
                 self.what(if firing { "alerts fire" } else { "alerts resolved" })
                     .put("event", occurrence)
                     .put("number", group)
                     .put("silenced", silenced)
                     .put("since_ns", since.since_start());
-                match notify_within {
-                    Some(span) => self.put("patience_ns", span),
+                match deadline {
+                    Some(limit) => {
+                        self.put("patience_ns", limit.due).put("expiry_ns", limit.expires)
+                    }
                     None => self,
                 }
             }

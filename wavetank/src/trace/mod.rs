@@ -7,6 +7,7 @@ mod app;
 mod date;
 mod network;
 mod serf;
+mod settings;
 mod writer;
 
 use std::cell::Cell;

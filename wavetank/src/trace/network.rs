@@ -24,15 +24,15 @@ impl<O: Write> TraceWriter<'_, O> {
             return;
         }
         if self.begin(now, LineKind::Reach) {
-            self.groups(&round_trips.0);
+            self.groups("groups", &round_trips.0);
             self.put("round_trips_ns", &round_trips.1).end();
         }
         self.round_trips = Some(round_trips);
     }
 
-    /// Writes groups of slots.
-    pub(super) fn groups(&mut self, groups: &[Vec<Slot>]) {
-        self.key("groups");
+    /// Writes a key with groups of slots.
+    pub(super) fn groups(&mut self, key: &str, groups: &[Vec<Slot>]) {
+        self.key(key);
         self.line.push('[');
         for group in groups {
             self.comma();

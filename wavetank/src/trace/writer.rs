@@ -106,7 +106,8 @@ impl<'a, O: Write> TraceWriter<'a, O> {
         self.put("scenario", &plan.name)
             .put("seed", seed)
             .put("duration_ns", plan.duration)
-            .put("nodes", plan.cluster.slots());
+            .put("nodes", plan.cluster.slots())
+            .put("probe_timeout_ns", plan.cluster.configs[0].probe_timeout);
         let start = match plan.cluster.start {
             Start::Converged { .. } => "converged",
             Start::Empty => "empty",
@@ -116,6 +117,13 @@ impl<'a, O: Write> TraceWriter<'a, O> {
             .put("serf", plan.cluster.configs.iter().any(|config| config.serf.is_some()));
         if let Some(app) = plan.cluster.configs.iter().find_map(|config| config.app) {
             self.put("application", super::app::app_name(app.kind));
+        }
+        let mut clusters: BTreeMap<u16, Vec<Slot>> = BTreeMap::new();
+        for (slot, cluster) in plan.cluster.all_slots().zip(plan.cluster.separate_clusters()) {
+            clusters.entry(cluster).or_default().push(slot);
+        }
+        if !clusters.is_empty() {
+            self.groups("clusters", &clusters.into_values().collect::<Vec<_>>());
         }
         self.end();
     }
@@ -525,9 +533,7 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
             return;
         }
         self.what("says");
-        self.attributes(context.interner, attributes)
-            .put("probe_timeout_ns", config.probe_timeout)
-            .put("serf", config.serf.is_some());
+        self.attributes(context.interner, attributes).settings(config);
         let pairs = |list: &[(String, String)]| -> Value {
             let pair = |(key, value): &(String, String)| (key.clone(), Value::from(value.as_str()));
             list.iter().map(pair).collect::<Map<_, _>>().into()
@@ -587,8 +593,8 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
 
     fn reachability(&mut self, now: Time, sides: &[Vec<Slot>], apart: &[(u32, u32)]) {
         if self.begin(now, LineKind::Reach) {
-            self.groups(sides);
-            // Index pairs into `sides` between which UDP is blocked in at least one direction.
+            self.groups("groups", sides);
+            // Index pairs into `sides` that cannot exchange data directly by UDP or TCP.
             self.put("apart", apart).end();
         }
     }
@@ -621,6 +627,7 @@ impl<O: Write> TraceWriter<'_, O> {
                 n => self.put("event", format!("{entry}#{n}")),
             };
             self.what(what);
+            self.fault_times(entry);
             self.key("nodes");
             self.slots(slots);
             self.end();

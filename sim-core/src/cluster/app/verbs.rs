@@ -381,9 +381,8 @@ impl<W: Watch> Simulation<'_, W> {
     ) {
         if W::SPREADS {
             let occurrence = &self.kernel.metrics.occurrence_name(occurrence);
-            let notify_within = deadline.filter(|_| !silenced).map(|deadline| deadline.due);
-            let step =
-                AppStep::Alerts { occurrence, group, firing, silenced, since, notify_within };
+            let deadline = deadline.filter(|_| !silenced);
+            let step = AppStep::Alerts { occurrence, group, firing, silenced, since, deadline };
             self.watch.app(event_context!(self, Slot(0)), step);
         }
         let key = (group, firing);

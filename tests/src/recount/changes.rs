@@ -104,6 +104,8 @@ pub struct Changes {
     open: Vec<Change>,
     /// The node that has just started, and the occurrence that started it.
     started: Option<(String, Line)>,
+    /// Started nodes whose reachability under their new settings is not yet in the trace.
+    moved: Vec<(String, Line)>,
 }
 
 impl Changes {
@@ -117,8 +119,12 @@ impl Changes {
             let entry = world.entry(other, &["restart", "set-config"]);
             entry.is_some_and(|entry| entry.text("event") == event.text("event"))
         };
+        // Across a partition, a matching record of the previous process is not a delivery.
+        let only_seems_to_know =
+            |other: &str| world.is_cut(slot, other) && kind.is_known(world.record(other, member));
         let recipients = eligible(world, slot, |other, node| {
-            (!goes || node.records.contains_key(member)) && !(starts && restarts_too(other))
+            (!goes || node.records.contains_key(member))
+                && !(starts && (restarts_too(other) || only_seems_to_know(other)))
         });
         let rules = if matches!(kind, NodeChange::Crash) {
             (Deadline::of_crash(world, &recipients), Source::Itself)
@@ -183,6 +189,10 @@ impl Changes {
                 let borrowed = world.owner(&node.name) != Some(slot);
                 let started = self.started.take_if(|(started, _)| started == slot);
                 if let Some((_, event)) = started.filter(|_| !borrowed) {
+                    if event.what() == "set-config" && world.changes_cuts {
+                        self.moved.push((slot.to_owned(), event));
+                        return;
+                    }
                     let address = world.node(slot).address.clone();
                     self.begin(world, slot, &event, NodeChange::Start(address));
                 }
@@ -211,6 +221,12 @@ impl MetricFamily for Changes {
             "run" => recount.count("missed", 0),
             "process" => self.process(world, line, recount),
             "state" if line.what().is_empty() => self.announced(world, line),
+            "reach" if line.has("apart") => {
+                for (slot, event) in std::mem::take(&mut self.moved) {
+                    let address = world.node(&slot).address.clone();
+                    self.begin(world, &slot, &event, NodeChange::Start(address));
+                }
+            }
             // Nodes that run already join again, unless they are leaving.
             "script" if line.what() == "join" => {
                 for slot in line.names("nodes") {

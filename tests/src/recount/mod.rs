@@ -147,7 +147,8 @@ pub fn recount(trace: &str) -> Recount {
         Box::<periodic::PeriodicSamples>::default(),
         Box::<time_series::TimeSeries>::default(),
     ];
-    for line in trace.lines().map(Line::read) {
+    let mut lines = trace.lines();
+    while let Some(line) = lines.next().map(Line::read) {
         // Nearly all lines are traffic, which only these two need.
         if matches!(line.kind(), "sent" | "lost" | "stream") {
             families[..TRAFFIC_FAMILIES]
@@ -161,6 +162,11 @@ pub fn recount(trace: &str) -> Recount {
             }
         }
         world.apply(&line);
+        if line.is("script", "set-config") {
+            let is_caused = |next: &Line| next.time == line.time && next.kind() != "script";
+            let mut caused = lines.clone().map(Line::read).take_while(is_caused);
+            world.changes_cuts = caused.any(|next| next.has("apart"));
+        }
         if line.is("process", "stopped") {
             recount.incidents.remove_observer(line.slot(), line.time, |_, _| true);
         }

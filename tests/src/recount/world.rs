@@ -97,6 +97,9 @@ pub struct World {
     clusters: BTreeMap<String, usize>,
     /// Expected round trips, in nanoseconds.
     pub round_trips: BTreeMap<(String, String), u64>,
+    /// Whether the last settings change affects connectivity. The trace reports the new
+    /// connectivity after the restarts.
+    pub changes_cuts: bool,
     /// The timeline events at the current time.
     script: Vec<Line>,
 }

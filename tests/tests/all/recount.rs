@@ -151,16 +151,17 @@ fn members_that_settings_cut_apart_are_no_converged_cluster() {
 
 /// A node that has a message cannot pass it on during an outage, even to nodes with the same faults.
 #[test]
-fn an_outage_excuses_a_node_although_other_nodes_have_the_message() {
-    // `node-1` still lists `node-0` when it restarts. `node-2` has restarted with an empty list.
-    let text = "version: 1\nname: outage\nduration: 10s\ncluster: {nodes: 3}\ntimeline:\n\
+fn an_outage_excuses_a_node_although_another_node_has_the_message() {
+    // `node-1` has already declared `node-0` dead, so it knows about the leave from the start.
+    // `node-2` is paused and still lists `node-0` as alive.
+    let text = "version: 1\nname: outage\nduration: 70s\ncluster: {nodes: 3}\ntimeline:\n\
+                - {at: 1s, pause: node-2}\n\
                 - {at: 1s, loss: {probability: 100%}}\n\
-                - {at: 1100ms, restart: node-2}\n\
-                - {at: 1200ms, restart: node-0}\n";
+                - {at: 30s, leave: node-0}\n";
     let (found, outcome, _) = count_twice(&Scenario::parse(text).expect("a scenario"));
     assert_eq!(differences(&found, &outcome), BTreeMap::default());
     let updates = outcome.expectations["updates"];
-    assert_eq!((updates.met, updates.missed, updates.partitioned), (3, 0, 1));
+    assert_eq!((updates.met, updates.missed, updates.partitioned), (1, 0, 1));
 }
 
 /// The words between backticks of a document.

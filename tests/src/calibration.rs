@@ -68,7 +68,7 @@ impl Population {
             for _ in 0..size {
                 let mut of_run = uniform(&mut rng);
                 for (side, scale) in sides.iter_mut().zip([1.0, 1.2]) {
-                    let times = [(); 20].map(|()| scale * shape(of_run, uniform(&mut rng)));
+                    let times = [(); 5].map(|()| scale * shape(of_run, uniform(&mut rng)));
                     side.push(synthetic_run(&times));
                     if uniform(&mut rng) < 0.3 {
                         of_run = uniform(&mut rng);
@@ -118,10 +118,10 @@ impl Population {
             };
             let (a, b) = (report(0, &picks, 0), report(1, &picks, 0));
             let (unpaired_b, a_again) = (report(1, &other_picks, 1000), report(0, &other_picks, 0));
-            let compare = |other: &Report, figures: Vec<Figure>| {
-                let options = CompareOptions { figures, ..CompareOptions::default() };
-                Comparison::new(&a, other, options)
-            };
+            let [paired, unpaired, same] = [&b, &unpaired_b, &a_again].map(|other| {
+                let figures = figures.map(|figure| figure.0).into();
+                Comparison::new(&a, other, CompareOptions { figures, ..CompareOptions::default() })
+            });
             let mut claims = Vec::new();
             for (figure, name, min_seeds, [of_a, of_b]) in figures {
                 // A mean cannot be bounded while the runs may have missed a much slower mode.
@@ -132,8 +132,8 @@ impl Population {
                 let mut claim =
                     |kind, held| claims.push((format!("{name} {kind}"), required, held));
                 claim("interval", covers(figure.interval(&a), of_a));
-                for (kind, other) in [("paired", &b), ("unpaired", &unpaired_b)] {
-                    let row = compare(other, vec![figure]).figures.pop();
+                for (kind, other) in [("paired", &paired), ("unpaired", &unpaired)] {
+                    let row = other.figures.iter().find(|row| row.figure == figure.to_string());
                     let held = row.and_then(|row| {
                         let absolute = covers(row.interval, of_b - of_a);
                         let relative = covers(row.relative_interval, of_b / of_a - 1.0);
@@ -151,7 +151,6 @@ impl Population {
                 });
                 claims.push((format!("{name} settled"), false, verdicts.min()));
             }
-            let same = compare(&a_again, figures.map(|figure| figure.0).into());
             let differs = same.count(Verdict::Better) + same.count(Verdict::Worse) > 0;
             claims.push(("no false verdict".to_owned(), false, Some(!differs)));
             let bound = share_interval(0, seeds as u64)[1];

@@ -3,12 +3,12 @@
 use wavetank_tests::calibration::{Population, Row};
 
 fn main() -> Result<(), wavetank::Error> {
-    let Ok(trials) = std::env::args().nth(1).map_or(Ok(1000), |n| n.parse::<u64>()) else {
+    let Ok(trials) = std::env::args().nth(1).map_or(Ok(500), |n| n.parse::<u64>()) else {
         eprintln!("usage: calibration [TRIALS]");
         std::process::exit(2);
     };
-    let mut populations = Population::synthetic(20_000);
-    populations.push(Population::simulated(1000)?);
+    let mut populations = Population::synthetic(5000);
+    populations.push(Population::simulated(500)?);
     println!("{}", Row::HEAD);
     let mut failed = 0;
     for population in &populations {

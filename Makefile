@@ -123,8 +123,8 @@ fuzz: ## Fuzz the scenario parser and the CLI (30m)
 recount: ## Recompute the metrics of random scenarios from their traces (10m)
 	$(CARGO) run --quiet -p wavetank-tests --bin recount
 
-calibration: ## Check confidence intervals against a large-sample truth (15m)
-	$(CARGO) run --quiet -p wavetank-tests --bin calibration
+calibration: ## Check confidence intervals against a large-sample truth
+	$(CARGO) run --quiet --release -p wavetank-tests --bin calibration
 
 clean: ## Remove build output and results
 	$(CARGO) clean

@@ -1,7 +1,7 @@
 //! Describes differences in words, such as `7 times fewer false positives`.
 //!
-//! Large differences are given as a factor. A metric gets a phrase only if both its adjusted
-//! verdict and its own confidence interval show a significant difference.
+//! Large differences are given as a factor. A metric gets a phrase only if its adjusted verdict
+//! shows a significant difference.
 
 use wavetank_sim_core::outcome::{MetricKind, Unit};
 
@@ -50,8 +50,13 @@ pub(super) struct Phrase {
 
 /// Describes a metric's difference, or returns `None` if it is not significant.
 pub(super) fn phrase(row: &FigureComparison) -> Option<Phrase> {
-    if !matches!(row.verdict, Verdict::Better | Verdict::Worse) || interval_contains_zero(row) {
+    if !matches!(row.verdict, Verdict::Better | Verdict::Worse) {
         return None;
+    }
+    if interval_contains_zero(row) {
+        // The test shows the direction, but the runs are too few to bound the size.
+        let (interval, relative_interval) = ([None, None], [None, None]);
+        return phrase(&FigureComparison { interval, relative_interval, ..row.clone() });
     }
     let noun = noun(&row.spec);
     if let (true, Some([[ma, na], [mb, nb]])) = (row.a.is_none() || row.b.is_none(), row.missing) {

@@ -16,7 +16,7 @@ use crate::{
     report::{Figure, MEDIAN, MetricView, Run, RunMetric},
     stats::{
         Interval,
-        bounds::{self, RunRatio},
+        bounds,
         paired::{self, Difference},
         permutations::Permutations,
         ranks::{minus, rank_sum, share_test, signed_rank},
@@ -106,15 +106,7 @@ fn mean(sides: &Sides<'_>, part: impl Fn(&Run) -> (f64, f64), base: TestResult) 
     let Some(found) = found else {
         return TestResult { test, notes: vec![ONE_RUN.to_owned()], ..base };
     };
-    let [interval, ratio] = if sides.paired {
-        paired::intervals(&a, &b).unwrap_or_default()
-    } else {
-        let estimates = [a, b].map(|runs| {
-            let [sum, weight] = runs.iter().fold([0.0; 2], |s, run| [s[0] + run.0, s[1] + run.1]);
-            (sum / weight, RunRatio::mean(runs, 0.0).interval())
-        });
-        [bounds::difference(estimates, 0.0), bounds::ratio(estimates, 0.0)]
-    };
+    let [interval, ratio] = paired::intervals([&a, &b], sides.paired).unwrap_or_default();
     // The pooled mean of samples is rounded to whole nanoseconds; the difference need not be.
     TestResult {
         difference: found.value,

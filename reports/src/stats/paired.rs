@@ -7,7 +7,7 @@
 //! are Welch's ("The generalization of Student's problem when several different population
 //! variances are involved", Biometrika 34, 1947).
 
-use super::{Interval, bounds::RunRatio, student::two_sided_p_value};
+use super::{Interval, bounds::{self, RunRatio}, student::two_sided_p_value};
 
 /// A difference B - A and its uncertainty.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -75,19 +75,19 @@ impl Difference {
     }
 }
 
-/// Returns the 95% CIs of B - A and of B / A, given the `(value, weight)` of runs that are paired
-/// by seed. Each pair contributes its linearized effect on the difference, or on the log ratio.
-pub fn intervals(a: &[(f64, f64)], b: &[(f64, f64)]) -> Option<[Interval<f64>; 2]> {
-    let (of_a, of_b) = (PooledMean::of(a)?, PooledMean::of(b)?);
-    let around = |center: f64, [unit_a, unit_b]: [f64; 2]| {
-        let pairs = a.iter().zip(b).filter(|(a, b)| a.1 + b.1 > 0.0);
-        let effects = pairs.map(|(&a, &b)| of_b.residual(b) / unit_b - of_a.residual(a) / unit_a);
-        let bounds = RunRatio::mean(effects.map(|e| (e, 1.0)), f64::NEG_INFINITY).interval();
-        bounds.map(|bound| Some(center + bound?).filter(|bound| bound.is_finite()))
-    };
-    let (a, b) = (of_a.value, of_b.value);
-    let log_ratio = around(libm::log(b / a), [a, b]);
-    Some([around(b - a, [1.0; 2]), log_ratio.map(|bound| bound.map(libm::exp))])
+/// Returns the 95% CIs of B - A and of B / A, given the `(value, weight)` of each run.
+///
+/// The intervals combine those of the two sides. The differences within pairs are not enough,
+/// because a few pairs can miss the seeds that put A and B in different modes.
+pub fn intervals(sides: [&[(f64, f64)]; 2], paired: bool) -> Option<[Interval<f64>; 2]> {
+    let [a, b] = sides.map(|runs| {
+        let mean = PooledMean::of(runs)?;
+        let residuals: Vec<f64> = runs.iter().map(|&run| mean.residual(run)).collect();
+        Some(((mean.value, RunRatio::mean(runs.iter().copied(), 0.0).interval()), residuals))
+    });
+    let ((a, of_a), (b, of_b)) = (a?, b?);
+    let correlation = if paired { bounds::correlation(&of_a, &of_b) } else { 0.0 };
+    Some([bounds::difference([a, b], correlation), bounds::ratio([a, b], correlation)])
 }
 
 /// Returns the variance of a mean over `runs` runs, given the sum of squared residuals. Only

@@ -430,12 +430,13 @@ mod tests {
                 let metrics = [("probes.sent".to_owned(), RunMetric::Count(each + seed))];
                 Run { seed, metrics: metrics.into_iter().collect(), ..Run::default() }
             };
-            (1..=8).map(run).collect()
+            (1..=10).map(run).collect()
         };
         let figure = Figure::parse("probes.sent:count").expect("a figure");
-        // Each run has 500 fewer: 4000 of the 8036 that they have together.
+        // Each run has 500 fewer: 5000 of the 10,055 that they have together.
         let (share, [low, high]) =
             goal_change(figure, &runs(1000), &runs(500)).change.expect("a change");
-        assert_eq!((share, low, high), (-4000.0 / 8036.0, Some(share), Some(share)));
+        assert_eq!(share, -5000.0 / 10_055.0);
+        assert!([low, high].iter().all(|b| b.is_some_and(|b| (b - share).abs() < 0.01)));
     }
 }

@@ -33,7 +33,9 @@ fn a_run_folder_is_complete_and_reproducible() {
     let plots = names(&shell, "deep/out/plots");
     assert!(plots.contains(&"detection.svg".to_owned()), "{plots:?}");
     assert!(!plots.iter().any(|p| p.contains(".png")), "{plots:?}");
-    assert_eq!(shell.read("deep/out/report.json"), shell.run("run small.yaml --format json").out);
+    // Commands in a results directory refer to its own copy of the scenario.
+    let printed = shell.run("run small.yaml --format json").out;
+    assert_eq!(shell.read("deep/out/report.json"), printed.replace("small.yaml", "scenario.yaml"));
 
     // Written again into the same folder, with PNGs; from the resolved scenario; and rendered
     // again.

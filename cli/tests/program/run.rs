@@ -69,7 +69,7 @@ fn every_format_goes_to_standard_output_alone() {
         ("markdown", "#"),
         ("csv", "metric,seed"),
         ("junit", "<?xml"),
-        ("github", "wavetank small"),
+        ("github", "passed: detection.all max < 25s: low confidence"),
         ("openmetrics", "#"),
     ] {
         let done = shell.run(&format!("run small.yaml --format {format}"));

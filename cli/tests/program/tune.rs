@@ -26,10 +26,9 @@ fn the_answer_names_each_change_and_the_ranges_to_widen() {
     let sentence = said.split("✓ ").last().expect("a sentence");
     assert!(sentence.contains("probe_interval 1250ms instead of 1s"), "{sentence}");
     assert!(sentence.contains("less bandwidth (12 seeds, 95% confidence)"), "{sentence}");
-    assert!(
-        sentence.contains("no false positives in ") && sentence.ends_with("node-hour."),
-        "{sentence}"
-    );
+    assert!(sentence.contains("no false positives in "), "{sentence}");
+    // So few runs cannot settle a limit on a maximum.
+    assert!(sentence.ends_with("(low confidence): detection.all: max < 25s."), "{sentence}");
     assert!(said.contains("1250ms is at the top of the searched range"), "{said}");
     let json: Value = serde_json::from_str(&shell.read("t/answer.json")).expect("JSON");
     assert_eq!(json["edges"][0]["key"], "cluster.config.probe_interval");

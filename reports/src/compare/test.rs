@@ -15,8 +15,7 @@ use wavetank_sim_core::{
 use crate::{
     report::{Figure, MEDIAN, MetricView, Run, RunMetric},
     stats::{
-        Interval,
-        bounds,
+        Interval, bounds,
         paired::{self, Difference},
         permutations::Permutations,
         ranks::{minus, rank_sum, share_test, signed_rank},

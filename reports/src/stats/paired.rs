@@ -7,7 +7,11 @@
 //! are Welch's ("The generalization of Student's problem when several different population
 //! variances are involved", Biometrika 34, 1947).
 
-use super::{Interval, bounds::{self, RunRatio}, student::two_sided_p_value};
+use super::{
+    Interval,
+    bounds::{self, RunRatio},
+    student::two_sided_p_value,
+};
 
 /// A difference B - A and its uncertainty.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -136,10 +136,10 @@ fn the_short_text_ends_with_what_the_keys_do() {
           ~ detection.all: p(99) < 20s passes at 4 of 6 points
 
         * = best. All metrics: --full. Report: --out DIR
-        ○ gossip_interval 2s instead of 50ms: no false positives instead of 55 (at
-          least 14 times fewer), 9.5 times slower p99 failure detection, 857 times
-          slower dissemination to 99.9% and 1 more (20 seeds, 95% confidence);
-          thresholds pass with 50ms, 100ms, 200ms, 500ms and fail with 1s, 2s.
+        ○ gossip_interval 2s instead of 50ms: no false positives instead of 55, 9.5
+          times slower p99 failure detection, 857 times slower dissemination to 99.9%
+          and 1 more (20 seeds, 95% confidence); thresholds pass with 50ms, 100ms,
+          200ms, 500ms and fail with 1s, 2s.
     "#]]
     .assert_eq(&one);
     expect![[r#"
@@ -162,9 +162,9 @@ fn the_short_text_ends_with_what_the_keys_do() {
           and 8 more points
 
         * = best. All metrics: --full. Report: --out DIR
-        ○ loss 10% instead of 0%: 3.9 to 625 times less bandwidth; suspicion_mult 6
-          instead of 2: 2.4 times as much bandwidth (5 seeds, 95% confidence); too few
-          seeds to compare failure detection, dissemination.
+        ○ loss 10% instead of 0%: 7.8 times less bandwidth; suspicion_mult 6 instead
+          of 2: 2.4 times as much bandwidth (5 seeds, 95% confidence); too few seeds to
+          compare failure detection, dissemination.
     "#]]
     .assert_eq(&two);
 }

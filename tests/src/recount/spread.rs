@@ -128,7 +128,9 @@ impl Spread {
             source,
             recipients: BTreeMap::new(),
         };
-        recipients.iter().for_each(|slot| spread.expect(slot, world.now));
+        for slot in recipients {
+            spread.expect(&slot, world.now);
+        }
         spread
     }
 
@@ -231,7 +233,9 @@ impl Spread {
     /// Ends the measurement now and adds its metrics. `otherwise` is as for [`Self::states`].
     pub fn finish(&self, kind: &Kind, otherwise: State, world: &World, recount: &mut Recount) {
         let states = self.states(world, world.now, otherwise);
-        states.iter().for_each(|(_, state, _)| recount.expectation(kind.family, *state));
+        for (_, state, _) in &states {
+            recount.expectation(kind.family, *state);
+        }
         let having = |wanted| states.iter().filter(move |(_, state, _)| *state == wanted);
         let missed: BTreeSet<String> = having(State::Missed).map(|s| s.0.clone()).collect();
         recount.count(kind.missed, missed.len() as u64);

@@ -58,7 +58,9 @@ fn assert_property(
         assert!(families.contains(&family), "no scenario has {family}");
     }
     assert!(families.contains(&"events") || families.contains(&"queries"), "no scenario has Serf");
-    pairs.iter_mut().for_each(|pair| bug(&mut pair.after));
+    for pair in &mut pairs {
+        bug(&mut pair.after);
+    }
     assert!(pairs.iter().any(|pair| violation(pair).is_some()), "the planted bug went unnoticed");
 }
 
@@ -174,10 +176,10 @@ fn a_node_that_never_starts_changes_nothing() {
             .replace("to: all}", "to: [{group: a}, {group: b}, {group: c}]}")
             .replace("config: {group_wait", "config: {gossip_nodes: 3, group_wait")
             // Compressed sizes are estimated from all names in the scenario.
-            .replace("stopped}], config: {", "stopped}], config: {enable_compression: false, ");
+            .replace("}], config: {", "}], config: {enable_compression: false, ");
         let own = OWN_SETTINGS[index / 8 % 2];
-        let spare = format!("stopped}}, {{name: spare, nodes: 1, start: stopped{own}}}]");
-        let with_spare = text.replace("stopped}]", &spare);
+        let spare = format!("}}, {{name: spare, nodes: 1, start: stopped{own}}}], config: {{");
+        let with_spare = text.replacen("}], config: {", &spare, 1);
         assert_ne!(text, with_spare);
         Pair { before: run(&text), after: run(&with_spare), text: with_spare }
     };
@@ -226,7 +228,7 @@ fn a_brief_partition_that_drops_no_packet_changes_nothing() {
             });
         let mut runs = blips.map(|text| (run(&text), text));
         let (after, text) = runs.find(|(after, _)| after.digest == before.digest)?;
-        Some(Pair { before, after, text })
+        Some(Pair { text, before, after })
     };
     let excuse_one = |outcome: &mut Outcome| {
         if let Some(tally) = outcome.expectations.values_mut().find(|tally| tally.missed > 0) {

@@ -95,9 +95,9 @@ fn of_event(plan: &Plan, entry: &Entry) -> Modeled {
         | Action::Leave { .. }
         | Action::Update { .. }
         | Action::Pause { .. }
-        | Action::Partition { .. } => Modeled::Neither,
-        // The number of suspicions that these cause is unknown before the run.
-        Action::Fault { .. }
+        | Action::Partition { .. }
+        // The number of suspicions that the following actions cause is unknown before the run.
+        | Action::Fault { .. }
         | Action::Block { .. }
         | Action::Slow { .. }
         | Action::Clock { .. }

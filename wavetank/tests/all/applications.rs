@@ -313,7 +313,8 @@ fn nobody_misses_a_notification_before_prometheus_has_looked_at_its_rules() {
     let config = "{group_wait: 1s, group_interval: 10s, peer_timeout: 1s}";
     let cluster = format!("{{preset: alertmanager, nodes: 3, config: {config}}}");
     let alerts = "  - {at: 10s, alert: {evaluation_interval: 10h}}\n";
-    run(&cluster, "1m", alerts).assert("notifications.missed", "count == 0");
+    let tally = run(&cluster, "1m", alerts).runs[0].expectations["notifications"];
+    assert_eq!((tally.missed, tally.pending), (0, 1));
 }
 
 /// Alerts begin at every even second of a minute, and the only Alertmanager waits for 30 s. One

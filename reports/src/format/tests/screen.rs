@@ -78,7 +78,7 @@ fn the_worst_cases_are_named_and_the_others_summed_up() {
                 a-17  by all 63 nodes   at 22s for 84s                seed 2
                 a-20  by all 63 nodes   at 22s for 84s (3s per node)  seed 2
                 6 more, each on a single node
-              False-positive rate  1.5 per node-hour (95% CI: 0.686 to 2.8)
+              False-positive rate  1.5 per node-hour
               Bandwidth            1 kB/s per node
 
               ✗ false_positives.episodes  count == 0  9  a-18 in seed 3 (+8 more)
@@ -394,7 +394,7 @@ fn a_wide_terminal_has_fewer_breaks_and_shapes() {
               Failure detection      7.2s    8.2s    8.2s  until one node detects a crash     6.2s █▄▄▄▄▄▄▄ 8.2s
               Full detection          10s   16.8s     17s  until all nodes detect a crash     8s █▂ ▂▂ ▂▂ 17s
               False positives      0 in 18 node-hours
-              False-positive rate  0 per node-hour (95% upper bound: 0.205)
+              False-positive rate  0 per node-hour (95% CI: in at most 34% of runs)
               Bandwidth            1 kB/s per node
 
             Add a threshold: wavetank run scenario.yaml --require 'false_positives.episodes: count == 0' --seeds 9

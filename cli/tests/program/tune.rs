@@ -37,9 +37,10 @@ fn the_answer_names_each_change_and_the_ranges_to_widen() {
     assert!(fresh["standing"]["seeds"].as_u64() > Some(8), "{fresh}");
     assert_eq!(fresh["today"]["seeds"], fresh["standing"]["seeds"]);
     let summary = json["summary"].as_str().expect("a sentence");
-    let escaped = summary.replace('_', "\\_");
+    let html = summary.replace('<', "&lt;");
+    let escaped = html.replace('_', "\\_");
     assert!(sentence.starts_with(summary) && shell.read("t/answer.md").contains(&escaped));
-    assert!(shell.read("t/answer.html").contains(summary));
+    assert!(shell.read("t/answer.html").contains(&html));
     // The configuration has the summary and the command as comments.
     let file = shell.read("t/configuration.go");
     assert!(file.starts_with("// probe_interval 1250ms instead of 1s: "), "{file}");

@@ -26,10 +26,10 @@ build: ## Build the optimized binary, target/release/wavetank (5m)
 
 # Memory limit per worker, in bytes, so that a shared link cannot exhaust the browser's memory.
 engine: ENGINE_MEMORY = 268435456
-engine: ## Rebuild the playground's WebAssembly engine (needs the wasm32 target)
+engine: ## Rebuild the playground's WebAssembly engine (needs wasm32 and zopfli)
 	RUSTFLAGS='--remap-path-prefix=$(CURDIR)=. --remap-path-prefix=$(or $(CARGO_HOME),$(HOME)/.cargo)=cargo --remap-path-prefix=$(shell rustc --print sysroot)=rust -C link-arg=--max-memory=$(ENGINE_MEMORY)' \
 	$(CARGO) rustc --profile page --target wasm32-unknown-unknown --crate-type cdylib -p wavetank-engine
-	gzip -9nc $(TARGET)/wasm32-unknown-unknown/page/wavetank_engine.wasm > page/engine.wasm.gz
+	zopfli --i5 -c $(TARGET)/wasm32-unknown-unknown/page/wavetank_engine.wasm > page/engine.wasm.gz
 	@ls -l page/engine.wasm.gz
 
 page-test: build ## Test the playground and reports in Chromium (needs Node.js)

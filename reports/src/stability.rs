@@ -39,8 +39,13 @@ pub(crate) fn stability(view: &MetricView<'_>, t: &Threshold, actual: f64) -> St
     }
     // Whether the verdict is the same for every value that compares with the limit like this.
     let agrees = |side: Ordering| t.op.holds(f64::from(side as i8), 0.0) == passed;
+    // A single sample that never completes makes the mean of a trend infinite.
+    let is_fragile =
+        view.metric().kind == MetricKind::Trend && t.op.holds(f64::INFINITY, t.value) != passed;
     let by_interval = |ratio: RunRatio| {
-        let decides = |runs| ratio.compare(t.value, runs).is_some_and(agrees);
+        let decides = |runs| {
+            ratio.compare(t.value, runs).is_some_and(agrees) && (!is_fragile || runs >= CLEAN_RUNS)
+        };
         seeds_needed(view, ratio.run_count(), decides)
     };
     let no_events = view.metric().kind == MetricKind::Counter && view.count() == 0;

@@ -267,7 +267,22 @@ fn with_intervals(sides: &Sides<'_>, figure: &Figure, found: TestResult) -> Test
         let by_run = view.samples_by_run();
         by_run.counts(|v| v as f64 <= value).map(|(low, all)| low / all.max(1.0)).collect()
     });
-    let correlation = if sides.paired { bounds::correlation(&of_a, &of_b) } else { 0.0 };
+    // A percentile jumps across a gap between two modes, so the errors may add up in full.
+    let has_gap = |view: &MetricView<'_>, [low, high]: Interval<f64>| {
+        let (low, high) = (low.unwrap_or(0.0), high.unwrap_or(f64::INFINITY));
+        let is_gap = |pair: &[u64]| {
+            let [from, to] = [pair[0], pair[1]].map(|value| value as f64);
+            low <= from && to <= high && to - from > (high - low) / 2.0
+        };
+        view.sorted().finite().windows(2).any(is_gap)
+    };
+    let correlation = if has_gap(&a, estimates[0].1) || has_gap(&b, estimates[1].1) {
+        -1.0
+    } else if sides.paired {
+        bounds::correlation(&of_a, &of_b)
+    } else {
+        0.0
+    };
     let interval = bounds::difference(estimates, correlation);
     let runs = if sides.paired { of_a.len() } else { of_a.len() + of_b.len() - 1 };
     let degrees_of_freedom = runs.max(2) as f64 - 1.0;

@@ -205,7 +205,7 @@ fn a_sentence_claims_no_more_than_the_runs_carry() {
         .collect();
     expect![[r#"
         suspicion_mult 6 instead of 4: 7 times fewer false positives, 1.4s to 2.6s later failure detection (10 seeds, 95% confidence)
-        suspicion_mult 6 instead of 4: 2 to 31 times fewer false positives, 1.4s to 2.6s later failure detection (10 seeds, 95% confidence)
+        suspicion_mult 6 instead of 4: 1.5 to 27 times fewer false positives, 1.4s to 2.6s later failure detection (10 seeds, 95% confidence)
         suspicion_mult 6 instead of 4: 1.4s to 2.6s later failure detection (10 seeds, 95% confidence); no significant difference in false positives
         suspicion_mult 6 instead of 4: 1.4s to 2.6s later failure detection (10 seeds, 95% confidence); no false positives on either side
         suspicion_mult 6 instead of 4: no false positives instead of 8, 1.4s to 2.6s later failure detection (10 seeds, 95% confidence)
@@ -242,8 +242,8 @@ fn an_effect_is_found_and_has_its_direction() {
     let turned = Comparison::new(&b, &a, CompareOptions::default());
     assert_eq!(turned.figures.last().map(|r| r.verdict), Some(Verdict::Better));
     expect![[r#"
-        x vs. itself: 3.2 to 17 times as many false positives, 722ms to 1.7s later failure detection, 30% more bandwidth (20 seeds, 95% confidence)
-        x vs. itself: 3.2 to 17 times fewer false positives, 722ms to 1.7s earlier failure detection, 23% less bandwidth (20 seeds, 95% confidence)
+        x vs. itself: 2.6 to 17 times as many false positives, 722ms to 1.7s later failure detection, 30% more bandwidth (20 seeds, 95% confidence)
+        x vs. itself: 2.6 to 17 times fewer false positives, 722ms to 1.7s earlier failure detection, 23% less bandwidth (20 seeds, 95% confidence)
     "#]].assert_eq(&format!("{}\n{}\n", c.summary, turned.summary));
     // Below the margin nothing counts.
     let wide =

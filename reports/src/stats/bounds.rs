@@ -38,13 +38,14 @@ impl RunRatio {
     }
 
     /// A mean of at least `floor`, given the sum and the weight of each run. A mean has no natural
-    /// worst case, so the next run may exceed the observed range by the width of that range.
+    /// worst case, so the next run may exceed the observed range by the width of that range
+    /// downward, and by twice that upward, where times and counts have their long tail.
     pub fn mean(runs: impl IntoIterator<Item = (f64, f64)>, floor: f64) -> Self {
         let runs: Vec<_> = runs.into_iter().filter(|run| run.1 > 0.0).collect();
         let means = || runs.iter().map(|run| run.0 / run.1);
         let low = means().fold(f64::INFINITY, f64::min);
         let high = means().fold(f64::NEG_INFINITY, f64::max);
-        let range = [(low - (high - low)).max(floor), high + (high - low)];
+        let range = [(low - (high - low)).max(floor), high + 2.0 * (high - low)];
         Self { runs, range, min_runs: MIN_RUNS }
     }
 

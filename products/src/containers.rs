@@ -14,6 +14,8 @@ pub struct Container {
     pub at: SourceSpan,
     /// The name of the image or executable, without its path and tag.
     pub program: String,
+    /// The name of the Compose service, or empty for other kinds of processes.
+    pub service: String,
     /// Parts of the command line, such as the values of `command` and `args`.
     pub command: Vec<Node>,
     /// Environment variables, as a list or a map.
@@ -104,6 +106,7 @@ fn collect<'n>(node: &'n Node, parent: Parent<'n>, found: &mut Vec<Container>) {
         found.push(Container {
             at,
             program: program_name(image.and_then(Node::text).unwrap_or_default()),
+            service: if parent.collection == "services" { parent.key } else { "" }.to_owned(),
             command,
             variables: part("environment").or_else(|| part("env")),
             replicas,
@@ -156,6 +159,7 @@ pub fn commands(text: &str, file: usize) -> Vec<Container> {
         words.iter().any(|word| is_flag(word)).then(|| Container {
             at: span(file, program.at.clone()),
             program: program_name(&program.text),
+            service: String::new(),
             command: words.iter().map(node).collect(),
             variables: None,
             replicas: None,

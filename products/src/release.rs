@@ -33,6 +33,8 @@ fn collect_fields(node: &Node, versions: &mut Vec<String>) {
     let found = [
         text(&["spec", "version"]).filter(|_| is_resource),
         text(&["tag"]).filter(|_| is_image),
+        text(&["image", "tag"]).filter(|_| node.get("replicaCount").is_some()),
+        text(&["alertmanager", "image", "tag"]),
         text(&["alertmanagerSpec", "version"]),
         text(&["alertmanagerSpec", "image", "tag"]),
     ];

@@ -47,7 +47,15 @@ impl Size {
         is_member: impl Fn(&Container) -> bool,
     ) -> Option<Self> {
         let all = (0..files.len()).flat_map(|file| processes(files, file));
-        let members: Vec<Container> = all.filter(is_member).collect();
+        let mut members: Vec<Container> = Vec::new();
+        for mut member in all.filter(is_member) {
+            // A later Compose file overrides a service instead of adding one.
+            let is_same = |m: &Container| !m.service.is_empty() && m.service == member.service;
+            if let Some(earlier) = members.iter().position(is_same) {
+                member.replicas = member.replicas.or(members.remove(earlier).replicas);
+            }
+            members.push(member);
+        }
         if members.iter().any(|member| member.is_daemon) {
             return None;
         }

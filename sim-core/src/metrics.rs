@@ -71,7 +71,7 @@ pub const PRECONDITIONS: &[Precondition] = &[
     },
     Precondition {
         name: "stop",
-        unmet: "no node stopped; add a `crash`, `leave` or `restart`",
+        unmet: "no node stopped, or none is left; add a `crash` or `leave` of some nodes",
         metrics: &["ring.gone"],
     },
     Precondition {

@@ -8,7 +8,19 @@ use crate::{Shell, assert_fits};
 /// The command, its exit code, phrases in its output, and a phrase in its last line.
 type Case = (&'static str, i32, &'static [&'static str], &'static str);
 
-const CASES: [Case; 18] = [
+const CASES: [Case; 26] = [
+    ("run updates-hide-split.yaml", 99, &["✗ convergence max < 30s 7m"], "FAIL"),
+    ("run delay-hides-detection.yaml", 99, &["✗ convergence max < 20s 10"], "FAIL"),
+    ("run restart-excuses-lost-acks.yaml", 99, &["✗ query.acks.missing count == 0 7 "], "FAIL"),
+    ("run partition-excuses-lost-packet.yaml", 99, &["✗ direct.missed count == 0 1 "], "FAIL"),
+    ("run query-reaches-no-node.yaml", 99, &["✗ query.responses.missing count == 0 7 "], "FAIL"),
+    (
+        "run lost-resolved-notifications.yaml",
+        99,
+        &["✗ notifications.missed count == 0 20 "],
+        "FAIL",
+    ),
+    ("run no-ring-left.yaml", 99, &["✗ ring.gone count == 0 no data"], "FAIL"),
     (
         "run convergence-under-loss.yaml",
         99,
@@ -60,6 +72,7 @@ const CASES: [Case; 18] = [
         &["no candidate passes", "still pending when the run ended (notifications: "],
         "",
     ),
+    ("tune tune-nearest.yaml --runs 100 --fp-rate 1", 0, &["peer_timeout"], ""),
     (
         "sweep tune-hides-lost-alerts.yaml --vary peer_timeout=15s,60s",
         0,

@@ -49,6 +49,13 @@ pub struct QueryParam {
     pub internal: Option<InternalQuery>,
 }
 
+impl QueryParam {
+    /// Returns the longest time that an application takes to answer, or `None` if none does.
+    pub fn answers_within(&self) -> Option<Nanos> {
+        self.answer.as_ref().filter(|_| self.internal.is_none()).map(|answer| answer.after.1)
+    }
+}
+
 /// How an application answers a query.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Answer {

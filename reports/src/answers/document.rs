@@ -114,12 +114,15 @@ fn thresholds(report: &Report) -> Table {
     let rows = report.thresholds.iter().map(|v| {
         let why = if v.passed { blame::Blame::default() } else { blame::find(report, v) };
         let words = why.with_confidence(v);
+        // The cell already has the low-confidence label.
+        let label = v.low_confidence.as_deref().unwrap_or_default();
+        let help = why.in_full(v).join("; ");
         vec![
             Cell::passed(Some(v.passed)),
             v.metric.as_str().into(),
             v.expression.as_str().into(),
             v.found().into(),
-            Cell::from(words).help(why.in_full(v).join("; ")),
+            Cell::from(words).help(help.trim_end_matches(label).trim_end_matches("; ")),
         ]
     });
     Table::new(&["", "metric", "threshold", ">actual", "details"], rows)

@@ -269,7 +269,9 @@ fn false_positive_rate(report: &Report) -> Answer<'_> {
     };
     let rate = |rate: f64| brief(rate.max(0.0), Unit::Count);
     let interval = match c.rate_ci95 {
-        _ if c.count == 0 => format!(" (95% CI: in {})", at_most_of_runs(report.runs.len() as u64)),
+        _ if c.count == 0 => {
+            format!(" (95% CI: {} have any)", at_most_of_runs(report.runs.len() as u64))
+        }
         [Some(low), Some(high)] => format!(" (95% CI: {} to {})", rate(low), rate(high)),
         _ => String::new(),
     };

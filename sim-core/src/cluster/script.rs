@@ -24,6 +24,7 @@ use crate::{
     Slot,
     host::SlowPathReason,
     net::{Condition, ConditionId},
+    observe::ClusterChange,
     observe::{ChangeKind, Occurrence, reachability::accept_each_other},
     plan::{
         Action, Alerts, CPU_TIME_PER_MESSAGE, CrashKind, EntryIndex, RepeatInterval, RepeatLimit,
@@ -261,8 +262,13 @@ impl<W: Watch> Simulation<'_, W> {
             Task::JoinAtNewAddress { .. } => true,
         };
         if changes_cluster {
-            let ends_fault = matches!(task, Task::EndFault { .. });
-            self.kernel.metrics.cluster_changing(ends_fault, self.kernel.now);
+            let starts_fault = |entry| self.plan.timeline[usize::from(entry)].action.is_condition();
+            let change = match task {
+                Task::EndFault { .. } => ClusterChange::FaultEnd,
+                Task::Occur { entry, .. } if starts_fault(entry) => ClusterChange::FaultStart,
+                _ => ClusterChange::Other,
+            };
+            self.kernel.metrics.cluster_changing(change, self.kernel.now);
         }
         self.kernel.metrics.set_running_task(true);
         match task {

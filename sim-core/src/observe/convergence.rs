@@ -222,14 +222,29 @@ impl Convergence {
     }
 }
 
+/// The kinds of change that convergence time distinguishes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClusterChange {
+    /// A fault starts.
+    FaultStart,
+    /// A temporary fault ends.
+    FaultEnd,
+    /// Any other change, such as a crash or an update.
+    Other,
+}
+
 /// Measures `convergence`: the longest time that the member lists took, after any change, to become
 /// correct and stay correct until the next change.
 #[derive(Debug, Default)]
 pub struct ConvergenceTime {
     /// When the timeline last changed the cluster.
     last_change: Option<Time>,
+    /// Whether that change only started faults.
+    only_started_faults: bool,
     /// When the member lists last became correct, or `None` if they are incorrect.
     correct_since: Option<Time>,
+    /// The earliest change that was overtaken by another before the lists became correct.
+    overtaken: Option<Time>,
     /// The longest time measured for an earlier change, and when that change happened.
     longest: Option<(Nanos, Time)>,
 }
@@ -238,18 +253,31 @@ impl ConvergenceTime {
     /// Records whether the member lists are correct now.
     #[inline]
     pub fn update(&mut self, are_correct: bool, now: Time) {
+        // Lists that are correct only for an instant do not stop the clock.
+        if let Some(since) = self.correct_since.filter(|&since| since < now)
+            && let Some(began) = self.overtaken.take()
+        {
+            self.longest = self.longest.max(Some((since.saturating_since(began), began)));
+        }
         self.correct_since = are_correct.then(|| self.correct_since.unwrap_or(now));
     }
 
-    /// Records that the timeline is about to change the cluster. If the lists are still incorrect,
-    /// the previous change took at least until now.
+    /// Records that the timeline is about to change the cluster.
     ///
-    /// `is_disrupted` means that a fault has kept the cluster from converging. The measurement then
-    /// starts over.
-    pub fn changing(&mut self, is_disrupted: bool, now: Time) {
-        if let Some(began) = self.last_change.replace(now).filter(|_| !is_disrupted) {
+    /// If the lists are still incorrect, the previous change's clock keeps running. The time from
+    /// the start of a fault to the end of one does not count, and a partition stops all clocks.
+    pub fn changing(&mut self, change: ClusterChange, is_partitioned: bool, now: Time) {
+        let is_fault_length = self.only_started_faults && change == ClusterChange::FaultEnd;
+        let is_new_instant = self.last_change != Some(now);
+        self.only_started_faults =
+            change == ClusterChange::FaultStart && (is_new_instant || self.only_started_faults);
+        let previous = self.last_change.replace(now).filter(|_| is_new_instant && !is_fault_length);
+        if is_partitioned {
+            self.overtaken = None;
+        } else if let Some(began) = self.overtaken.or(previous) {
             let time = self.correct_since.unwrap_or(now).saturating_since(began);
             self.longest = self.longest.max(Some((time, began)));
+            self.overtaken = self.correct_since.is_none_or(|since| since == now).then_some(began);
         }
     }
 
@@ -260,6 +288,7 @@ impl ConvergenceTime {
         let Some(correct_since) = self.correct_since.filter(|_| !is_partitioned) else {
             return (began, None);
         };
+        let began = self.overtaken.unwrap_or(began);
         let last = (correct_since.saturating_since(began), began);
         let (time, began) = self.longest.map_or(last, |longest| longest.max(last));
         (began, Some(time))

@@ -75,10 +75,11 @@ impl<M: MeasureSet> MetricsCollector<M> {
         };
         let left = outcome.samples.iter().any(|sample| sample.metric == "leave.time")
             || outcome.histograms.iter().any(|histogram| histogram.metric == "leave.time");
+        let stopped = left || ran(&["crash", "restart", "rolling-restart", "set-config"]);
         for (name, occurred) in [
             ("leave", left),
             ("leave intent", left || ran(&["force-leave"])),
-            ("stop", left || ran(&["crash", "restart", "rolling-restart", "set-config"])),
+            ("stop", stopped && self.convergence.active_nodes > 0),
             ("key operation", ran(&["rotate-key"])),
             ("separate clusters", self.reachability.has_separate_clusters()),
         ] {

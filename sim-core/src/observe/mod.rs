@@ -33,6 +33,8 @@ use wavetank_protocol::{
     swim::Node,
 };
 
+pub use convergence::ClusterChange;
+
 use crate::{
     Slot,
     expectation::Deadline,
@@ -554,10 +556,10 @@ impl<M: MeasureSet> MetricsCollector<M> {
         });
     }
 
-    /// Records that the timeline is about to change the cluster, or to end a fault if `ends_fault`.
-    pub fn cluster_changing(&mut self, ends_fault: bool, now: Time) {
+    /// Records that the timeline is about to change the cluster.
+    pub fn cluster_changing(&mut self, change: ClusterChange, now: Time) {
         self.check_convergence(now);
-        self.convergence_time.changing(ends_fault || self.is_partitioned(), now);
+        self.convergence_time.changing(change, self.is_partitioned(), now);
     }
 
     /// Returns whether a partition separates two active nodes of the same cluster.

@@ -91,6 +91,11 @@ impl Recipients {
         self.update_blocked(now);
     }
 
+    /// Records that a slot has never been partitioned from the message.
+    pub fn unblock(&mut self, slot: Slot) {
+        self.blocked.remove(&slot);
+    }
+
     /// Records that a slot has become a holder of the message (`change` is 1) or is no longer one
     /// (-1). Returns whether this may change which recipients are partitioned from the message.
     #[inline]

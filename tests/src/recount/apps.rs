@@ -106,6 +106,9 @@ impl Apps {
             (line.text("event"), line.slot()),
             recipients,
         );
+        if line.has("to") {
+            spread.deadline.due = world.settings(line.slot()).number("probe_timeout_ns");
+        }
         if let Some(forgotten) = self.forgotten.take() {
             spread.subject = forgotten;
         }
@@ -228,8 +231,10 @@ impl MetricFamily for Apps {
         for one in &taken {
             self.judge(one, recount);
         }
-        let firing = self.alerts.iter().filter(|((_, fires), _)| *fires).map(|(_, alerts)| alerts);
-        for alerts in firing.filter(|alerts| !alerts.silenced) {
+        for (&(group, fires), alerts) in self.alerts.iter().filter(|(_, alerts)| !alerts.silenced) {
+            if !fires && (alerts.since > world.now || self.alerts[&(group, true)].first.is_none()) {
+                continue;
+            }
             let state = match (alerts.first, alerts.deadline) {
                 (Some(at), Some(limit)) if at > alerts.since + limit.expires => State::Missed,
                 (Some(_), _) => State::Met,
@@ -239,7 +244,7 @@ impl MetricFamily for Apps {
             };
             recount.expectation("notifications", state);
             recount.count("notifications.missed", u64::from(state == State::Missed));
-            if alerts.first.is_none() && state != State::Superseded {
+            if fires && alerts.first.is_none() && state != State::Superseded {
                 recount.samples.push(Sample {
                     metric: "notifications.time",
                     time: alerts.since,

@@ -231,7 +231,11 @@ impl MetricFamily for Changes {
             "script" if line.what() == "join" => {
                 for slot in line.names("nodes") {
                     let own = |node: &Node| world.owner(&node.name) == Some(&slot);
-                    let stays = |node: &Node| node.runs && !node.called_leave;
+                    // A running node cannot take another name, so that join is refused.
+                    let lender = world.nodes.get(line.text("name_of")).map(|node| &node.name);
+                    let is_refused =
+                        |node: &Node| line.has("name_of") && lender != Some(&node.name);
+                    let stays = |node: &Node| node.runs && !node.called_leave && !is_refused(node);
                     if world.nodes.get(&slot).is_some_and(|node| stays(node) && own(node)) {
                         self.end_undone(world, &slot, recount, |kind| {
                             matches!(kind, NodeChange::Leave)

@@ -19,15 +19,23 @@ const MESSAGES: [&str; 13] = [
     "leave-network",
 ];
 
+/// Actions that start a fault.
+const FAULTS: &str =
+    "pause slow clock delay loss duplicate reorder corrupt bandwidth partition block";
+
 /// The history of the cluster's changes and of its member lists.
 #[derive(Debug, Default)]
 pub struct Convergence {
     /// The time of the last change.
     changed: Option<u64>,
+    /// The time of the last change that was not the start of a fault.
+    not_a_fault: Option<u64>,
     /// When the member lists last became correct, or `None` if they are incorrect.
     correct_since: Option<u64>,
     /// Whether a partition separates active nodes of the same cluster.
     is_partitioned: bool,
+    /// The changes that were followed by another while the lists were incorrect, and still are.
+    unsettled: Vec<u64>,
     /// The convergence time and start time of each earlier change that was not skipped.
     times: Vec<(u64, u64)>,
 }
@@ -65,17 +73,41 @@ fn are_lists_correct(world: &World) -> bool {
     })
 }
 
+impl Convergence {
+    /// Records that the unsettled changes took at least until `until`.
+    fn measure(&mut self, until: u64) {
+        let time = |&began: &u64| (until.saturating_sub(began), began);
+        self.times.extend(self.unsettled.iter().map(time));
+    }
+
+    /// Ends the measurement of the unsettled changes if the lists were correct before `now`.
+    fn settle(&mut self, now: u64) {
+        if let Some(since) = self.correct_since.filter(|&since| since < now) {
+            self.measure(since);
+            self.unsettled.clear();
+        }
+    }
+}
+
 impl MetricFamily for Convergence {
     fn line(&mut self, world: &World, line: &Line, _recount: &mut Recount) {
         if !matches!(line.kind(), "run" | "script" | "process" | "state" | "reach") {
             return;
         }
+        self.settle(line.time);
         if is_change(world, line) {
-            let is_skipped = line.what() == "end" || self.is_partitioned;
-            if let Some(began) = self.changed.replace(line.time).filter(|_| !is_skipped) {
-                let until = self.correct_since.unwrap_or(line.time);
-                self.times.push((until.saturating_sub(began), began));
+            let is_fault_length = line.what() == "end" && self.not_a_fault != self.changed;
+            let previous = self.changed.replace(line.time);
+            let previous = previous.filter(|&at| at < line.time && !is_fault_length);
+            if !FAULTS.split(' ').any(|fault| fault == line.what()) {
+                self.not_a_fault = Some(line.time);
             }
+            self.unsettled.extend(previous);
+            if self.is_partitioned {
+                self.unsettled.clear();
+            }
+            self.measure(self.correct_since.unwrap_or(line.time));
+            self.settle(line.time);
         }
         self.correct_since =
             are_lists_correct(world).then(|| self.correct_since.unwrap_or(line.time));
@@ -87,6 +119,7 @@ impl MetricFamily for Convergence {
     }
 
     fn end(&mut self, _world: &World, recount: &mut Recount) {
+        self.settle(u64::MAX);
         let changed = self.changed.unwrap_or(0);
         let slowest = self.correct_since.filter(|_| !self.is_partitioned).and_then(|since| {
             self.times.iter().copied().chain([(since.saturating_sub(changed), changed)]).max()

@@ -124,13 +124,19 @@ impl Queries {
         let asker = line.slot().to_owned();
         let recipients = eligible(world, &asker, |_, node| node.has_serf);
         let asked = recipients.iter().chain([&asker]).map(|slot| world.node(slot));
-        let acking = asked.filter(|node| line.flag("ack") && is_addressed(line, node));
-        let acking = acking.map(|node| owner(world, &node.name).to_owned()).collect();
-        let [acks, responses] = [acking, Vec::new()].map(|nodes| Answers {
-            expected: Spread::begin(world, event, &asker, (Deadline::NONE, Source::Origin), nodes),
-            in_time: Vec::new(),
-            late: BTreeSet::new(),
-        });
+        let addressed = asked.filter(|node| is_addressed(line, node));
+        let addressed: Vec<_> = addressed.map(|node| owner(world, &node.name).to_owned()).collect();
+        let spread = Deadline::of_message(world, &asker).due;
+        let answers = |(flag, handling): (&str, u64)| {
+            let (deadline, nodes) = if line.flag(flag) {
+                (Deadline { due: spread + handling, ..Deadline::NONE }, addressed.clone())
+            } else {
+                (Deadline::NONE, Vec::new())
+            };
+            let expected = Spread::begin(world, event, &asker, (deadline, Source::Origin), nodes);
+            Answers { expected, in_time: Vec::new(), late: BTreeSet::new() }
+        };
+        let [acks, responses] = [("ack", 0), ("answers", line.number("answer_ns"))].map(answers);
         self.spreads.begin(world, (key, &QUERY), (event, &asker), recipients);
         self.all.push(Query { asker, key, closed: None, acks, responses });
     }

@@ -92,7 +92,8 @@ pub struct Spread {
     pub subject: String,
     /// The start time, in nanoseconds.
     pub began: u64,
-    deadline: Deadline,
+    /// The time limits of every recipient.
+    pub deadline: Deadline,
     source: Source,
     recipients: BTreeMap<String, Recipient>,
 }

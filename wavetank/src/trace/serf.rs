@@ -63,6 +63,8 @@ impl<O: Write> TraceWriter<'_, O> {
                 .put("timeout_ns", timeout)
                 .put("members", members)
                 .put("ack", payloads.query_param(params).ack)
+                .put("answers", payloads.query_param(params).answers_within().is_some())
+                .put("answer_ns", payloads.query_param(params).answers_within().unwrap_or(0))
                 .filters(&payloads.query_param(params).filters),
             Event::Responded { ltime, id, sent } => {
                 self.with_query_id("responded", (ltime, id)).put("sent", sent)

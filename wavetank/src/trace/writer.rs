@@ -19,7 +19,7 @@ use wavetank_protocol::{
 use wavetank_sim_core::{
     Slot,
     net::{DropReason, Net},
-    plan::{Plan, Start},
+    plan::{Action, Plan, Start},
     sanitize::sanitize_json,
     watch::{AppStep, EventContext, NodeFault, SerfStep, StreamStep, Watch},
 };
@@ -628,6 +628,10 @@ impl<O: Write> TraceWriter<'_, O> {
             };
             self.what(what);
             self.fault_times(entry);
+            let action = self.plan.timeline.iter().find(|e| e.id == entry).map(|e| &e.action);
+            if let Some(&Action::Join { name_of: Some(owner), .. }) = action {
+                self.put("name_of", self.plan.cluster.name(owner));
+            }
             self.key("nodes");
             self.slots(slots);
             self.end();

@@ -394,7 +394,7 @@ fn a_wide_terminal_has_fewer_breaks_and_shapes() {
               Failure detection      7.2s    8.2s    8.2s  until one node detects a crash     6.2s █▄▄▄▄▄▄▄ 8.2s
               Full detection          10s   16.8s     17s  until all nodes detect a crash     8s █▂ ▂▂ ▂▂ 17s
               False positives      0 in 18 node-hours
-              False-positive rate  0 per node-hour (95% CI: in at most 34% of runs)
+              False-positive rate  0 per node-hour (95% CI: at most 34% of runs have any)
               Bandwidth            1 kB/s per node
 
             Add a threshold: wavetank run scenario.yaml --require 'false_positives.episodes: count == 0' --seeds 9

@@ -16,6 +16,7 @@ use crate::{
     expectation::{Deadline, Excuse, State, Tally},
     observe::{
         ClusterRef, MAX_LISTED_NAMES, Occurrence,
+        coverage::Coverage,
         levels::{SlotLevels, gauge},
         measures::{Measures, RunEnd},
         reachability::Reachability,
@@ -227,12 +228,15 @@ impl AppMeasures {
         }
     }
 
-    /// Decides the state of each notification for a firing alert group, and adds an infinite sample
-    /// for those that were needed but not sent.
+    /// Decides the state of each notification, and adds an infinite sample for each firing alert
+    /// group whose notification was needed but not sent.
     fn tally_notifications(&mut self, end: Time) -> Tally {
         let mut tally = Tally::default();
-        for (&(_, firing), notification) in &self.notifications {
-            if !firing || notification.silenced {
+        for (&(group, firing), notification) in &self.notifications {
+            // Only alerts that were reported as firing are reported as resolved.
+            let was_reported = || self.notifications[&(group, true)].first_sent.is_some();
+            let is_expected = firing || notification.since <= end && was_reported();
+            if !is_expected || notification.silenced {
                 continue;
             }
             let since = notification.since;
@@ -245,7 +249,7 @@ impl AppMeasures {
             };
             tally.expected += 1;
             tally.record(state);
-            if notification.first_sent.is_none() && notification.deadline.is_some() {
+            if firing && notification.first_sent.is_none() && notification.deadline.is_some() {
                 self.samples.push(Sample {
                     metric: "notifications.time",
                     occurrence: notification.occurrence.clone(),
@@ -478,6 +482,13 @@ impl MetricsCollector {
         let number = self.delegates.app.as_ref().map_or(0, |app| app.numbered);
         let key = EntryKey(kind, if has_versions { number } else { entry.key });
         let mut spread = self.new_spread(occurrence, slot, key, recipients, cluster);
+        if kind == EntryKind::Direct {
+            // A direct message is sent only once, so a later fault does not explain its loss.
+            let due = cluster.config(slot).probe_timeout;
+            let deadline = Deadline { due, ..self.message_deadline(slot, cluster) };
+            let (to, cuts) = (spread.coverage.waiting().clone(), &self.reachability);
+            spread.coverage = Coverage::new(cluster.now, deadline, Some(slot), to, cuts);
+        }
         spread.subject = cluster.member_name(subject);
         if let Some(app) = &mut self.delegates.app {
             app.numbered += u32::from(has_versions);

@@ -363,7 +363,11 @@ impl<W: Watch> Simulation<'_, W> {
         let deadline = deadlines.max().filter(|_| is_needed);
         self.begin_notification(occurrence, key, true, now, deadline, silenced);
         if let Some(resolved) = resolved {
-            self.begin_notification(occurrence, key, false, resolved, None, silenced);
+            // A resolved notification waits for the group's next flush.
+            let flush = peers.iter().map(|(app, _)| app.group_interval).max().unwrap_or(0);
+            let deadline =
+                deadline.map(|d| Deadline { due: d.due + flush, expires: d.expires + flush });
+            self.begin_notification(occurrence, key, false, resolved, deadline, silenced);
         }
     }
 

@@ -279,20 +279,22 @@ impl MetricsCollector {
         let param = payloads.query_param(params);
         let mut receivers = self.serf_receivers(slot, cluster);
         receivers.insert(slot);
-        let acknowledges = |slot: Slot| {
-            param.ack
-                && cluster.nodes[slot.index()].as_ref().is_some_and(|node| {
-                    let identity = node.identity();
-                    let tags = payloads.tags(cluster.interner.attributes(identity.attributes).meta);
-                    let name = cluster.interner.name(identity.me);
-                    param.filters.iter().all(|filter| filter.accepts(name, tags))
-                })
+        let is_addressed = |slot: Slot| {
+            cluster.nodes[slot.index()].as_ref().is_some_and(|node| {
+                let identity = node.identity();
+                let tags = payloads.tags(cluster.interner.attributes(identity.attributes).meta);
+                let name = cluster.interner.name(identity.me);
+                param.filters.iter().all(|filter| filter.accepts(name, tags))
+            })
         };
-        receivers.retain(acknowledges);
+        receivers.retain(is_addressed);
+        let spread = self.message_deadline(slot, cluster).due;
+        let due = [Some(0).filter(|_| param.ack), param.answers_within()];
+        let due = due.map(|handling| handling.map(|handling| spread.saturating_add(handling)));
         let asker = (slot, cluster.hosts[slot.index()].member());
         let name = self.occurrence_name(occurrence);
         if let Some(serf) = &mut self.delegates.serf {
-            let query = Query::new(name, asker, (ltime, id), &receivers, cluster);
+            let query = Query::new(name, asker, (ltime, id), &receivers, due, cluster);
             serf.queries.begin(query, &self.reachability);
         }
         self.begin_spread(occurrence, slot, MessageKey::Query(ltime, id), cluster);

@@ -1,12 +1,12 @@
 //! Tracks whether acks and responses to the timeline's queries reach the originator on time, late
 //! or never.
 //!
-//! An ack is expected from every running node that passes the filters, including the originator. A
-//! response is expected from every node that sent one. The query's timeout is the deadline.
+//! Acks and responses are expected from every running node that passes the filters, including the
+//! originator. They are due once the query has had time to spread, and expire with the query.
 
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{
-    Time,
+    Nanos, Time,
     belief::MemberId,
     serf::{event::Receipt, lamport::LTime},
 };
@@ -42,22 +42,32 @@ struct Answers {
 }
 
 impl Answers {
-    fn new(sent: Time, senders: SlotBits) -> Self {
-        let missing = senders.empty_like();
-        let senders = Recipients::new(sent, Deadline::NONE, senders);
+    /// Expects an answer from each of the `addressed` nodes within `due`, unless that is `None`.
+    fn new(addressed: &SlotBits, due: Option<Nanos>, cluster: &ClusterRef<'_>) -> Self {
+        let (mut owners, missing) = (addressed.empty_like(), addressed.empty_like());
+        for slot in addressed.iter().filter(|_| due.is_some()) {
+            owners.insert(cluster.slot_of[cluster.member(slot).index()]);
+        }
+        let deadline = due.map_or(Deadline::NONE, |due| Deadline { due, ..Deadline::NONE });
+        let senders = Recipients::new(cluster.now, deadline, owners);
         Self { senders, in_time: Vec::new(), absent: Vec::new(), missing }
     }
 
     /// Ends all open expectations.
-    fn end(&mut self, why: Ending, now: Time) {
+    fn end_all(&mut self, why: Ending, now: Time) {
         for slot in self.senders.waiting().iter().collect::<Vec<_>>() {
-            match self.senders.end(slot, why, now) {
-                Some(State::Missed) => self.missing.insert(slot),
-                Some(State::Pending) => {}
-                _ => continue,
-            }
-            self.absent.push(slot);
+            self.end(slot, why, now);
         }
+    }
+
+    /// Ends a sender's expectation, if it is open.
+    fn end(&mut self, slot: Slot, why: Ending, now: Time) {
+        match self.senders.end(slot, why, now) {
+            Some(State::Missed) => self.missing.insert(slot),
+            Some(State::Pending) => {}
+            _ => return,
+        }
+        self.absent.push(slot);
     }
 }
 
@@ -75,35 +85,36 @@ pub struct Query {
     closed: Option<Ending>,
     acks: Answers,
     responses: Answers,
-    /// The nodes that sent a response.
+    /// The nodes from which a response is or was expected.
     responded: SlotBits,
 }
 
 impl Query {
-    /// Creates a query that is sent now and expects acks from the nodes in `acking`.
+    /// Creates a query that is sent now and is addressed to the given nodes. `due` holds the
+    /// times within which acks and responses are due, if there are any.
     pub fn new(
         occurrence: String,
         asker: (Slot, MemberId),
         key: (LTime, u32),
-        acking: &SlotBits,
+        addressed: &SlotBits,
+        due: [Option<Nanos>; 2],
         cluster: &ClusterRef<'_>,
     ) -> Self {
-        let (sent, responded) = (cluster.now, acking.empty_like());
-        let mut owners = acking.empty_like();
-        acking.iter().for_each(|slot| owners.insert(cluster.slot_of[cluster.member(slot).index()]));
-        let (acks, responses) = (Answers::new(sent, owners), Answers::new(sent, responded.clone()));
+        let [acks, responses] = due.map(|due| Answers::new(addressed, due, cluster));
+        let (sent, responded) = (cluster.now, responses.senders.waiting().clone());
         Self { occurrence, asker, sent, key, closed: None, acks, responses, responded }
     }
 
     fn close(&mut self, why: Ending, now: Time) {
         let why = *self.closed.get_or_insert(why);
-        self.acks.end(why, now);
-        self.responses.end(why, now);
+        self.acks.end_all(why, now);
+        self.responses.end_all(why, now);
     }
 
     fn update_partitions(&mut self, cuts: &Reachability, now: Time) {
         for answers in [&mut self.acks, &mut self.responses] {
             answers.senders.update_partitions(std::iter::once(self.asker.0), cuts, now);
+            answers.senders.unblock(self.asker.0);
         }
     }
 }
@@ -132,7 +143,8 @@ impl Queries {
         self.all.iter_mut().filter(|query| query.closed.is_none())
     }
 
-    /// Records that a member sent a response, which is expected from now on.
+    /// Records that a member sent a response. This creates an expectation only for a node that
+    /// was not addressed, such as one that joined later.
     pub fn responded(
         &mut self,
         key: (LTime, u32),
@@ -190,15 +202,15 @@ impl Queries {
         }
     }
 
-    /// Records that the process on a slot has stopped. This excuses its answers to open queries and
-    /// all answers to its own.
+    /// Records that the process on a slot has stopped. This ends the wait for its answers to open
+    /// queries, and for all answers to its own.
     pub fn stopped(&mut self, slot: Slot, now: Time) {
         for query in self.open() {
             if query.asker.0 == slot {
                 query.close(Ending::Stopped, now);
             } else {
-                query.acks.senders.end(slot, Ending::Stopped, now);
-                query.responses.senders.end(slot, Ending::Stopped, now);
+                query.acks.end(slot, Ending::Stopped, now);
+                query.responses.end(slot, Ending::Stopped, now);
             }
         }
     }

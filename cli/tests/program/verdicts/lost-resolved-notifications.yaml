@@ -1,0 +1,8 @@
+version: 1
+name: lost-resolved-notifications
+duration: 30m
+cluster: {nodes: 3, preset: alertmanager}
+timeline:
+  - {at: 1s, for: 2m, alert: {groups: 20}}
+  - {at: 90s, receiver: {fails: 100%}}
+thresholds: {notifications.missed: count == 0, notifications.time: max < 1m}

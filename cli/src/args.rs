@@ -40,6 +40,8 @@ Examples:
   wavetank run my.yaml -o out         Run it and write out/report.html
   wavetank play my.yaml               Explore it in a browser
   wavetank run --config consul.hcl    Simulate your Consul configuration
+  wavetank tune --config consul.hcl   Find better gossip settings
+  wavetank fuzz my.yaml               Test it under random faults
 
 Exit codes:
   0    Success
@@ -99,8 +101,12 @@ pub enum Command {
     Merge(commands::merge::Args),
     /// Compare two scenarios, configurations or reports
     Compare(commands::compare::Args),
-    /// Find the lowest-cost settings that pass the thresholds
+    /// Find faster, cheaper or more tolerant gossip settings
     Tune(commands::tune::Args),
+    /// Plot how fast an update spreads, with one curve per setting
+    Plot(commands::plot::Args),
+    /// Check properties of a cluster under random fault schedules
+    Fuzz(commands::fuzz::Args),
     /// Print every event in a run as JSON Lines
     Trace(commands::trace::Args),
     /// Generate shell completions

@@ -71,6 +71,7 @@ pub fn write(
     results.put("junit.xml", text(Format::Junit).as_bytes())?;
     results.put(SCENARIO, resolved.as_bytes())?;
     results.put(RUN_FOLDER.marker, text(Format::Json).as_bytes())?;
+    results.dissemination(report.dissemination().as_ref())?;
     results.plots(&plots, png)?;
     results.commit(&["report.html", RUN_FOLDER.marker, "plots"])
 }

@@ -11,7 +11,7 @@ use crate::{interrupt, screen::Screen};
 const MILLISECOND: u128 = 1_000_000;
 
 /// Returns a progress bar with the given template, or a hidden bar if progress is disabled.
-pub fn bar(screen: &Screen, template: &str) -> ProgressBar {
+fn bar(screen: &Screen, template: &str) -> ProgressBar {
     if !screen.shows_progress() {
         return ProgressBar::hidden();
     }
@@ -25,6 +25,17 @@ pub fn bar(screen: &Screen, template: &str) -> ProgressBar {
     bar.set_message("starting");
     bar.enable_steady_tick(Duration::from_millis(200));
     bar
+}
+
+/// Returns a function that shows a message and the fraction of the work that is done. The bar never
+/// moves backward, and it is cleared when the function is dropped.
+pub fn fraction_bar(screen: &Screen) -> impl Fn(&str, f64) + use<> {
+    let bar = bar(screen, "{bar:20}  {elapsed:>3}  {wide_msg}");
+    bar.set_length(1000);
+    move |message, done| {
+        bar.set_message(message.to_owned());
+        bar.set_position(bar.position().max((1000.0 * done) as u64));
+    }
 }
 
 /// Calls `run` and shows its progress. `run` may execute up to `jobs` runs in parallel, each

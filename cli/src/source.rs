@@ -2,7 +2,11 @@
 //! overrides. All simulating commands share these options, so one command can print the command
 //! line that reproduces a run with another.
 
-use wavetank::{Overrides, Scenario, products::Imported, scenarios::full_path};
+use wavetank::{
+    Overrides, Scenario,
+    products::Imported,
+    scenarios::{Workload, full_path, presets},
+};
 
 use crate::{
     args::{self, Changes, Seeds},
@@ -106,6 +110,33 @@ impl Source {
         }
         let scenario = self.config.with_group_configs(scenario, &changes, screen)?;
         Ok((with_thresholds(with_changes(scenario, &changes), &self.require), imported))
+    }
+
+    /// Like [`Self::scenario_or`], with a standard workload as the default scenario.
+    pub fn workload_or(
+        &self,
+        name: Option<&str>,
+        screen: &Screen,
+        default: impl FnOnce(Workload<'_>) -> Scenario,
+    ) -> Result<(Scenario, Option<Imported>), Failure> {
+        let default = |preset: &str, nodes: u32, imported: Option<&Imported>| {
+            let (loss, latency) = (self.loss.as_deref(), self.latency.as_deref());
+            lookup::note_lan_latency(preset, latency, screen);
+            let of_preset = &presets::get(preset).unwrap_or(&presets::PRESETS[0]).config;
+            let config = imported.map_or(of_preset, |imported| &imported.config);
+            let scenario = default(Workload { preset, config, nodes, loss, latency });
+            // Coordinates take a fifth of a Serf cluster's run time and affect no other metric.
+            let needs_coordinates = self.require.iter().any(|r| r.0.starts_with("coordinate"));
+            if config.serf.is_some() && !needs_coordinates {
+                return scenario.set("cluster.coordinates", "false");
+            }
+            scenario
+        };
+        let (scenario, imported) = self.scenario_or(name, default, screen)?;
+        if let (Some(imported), Ok(checked)) = (&imported, scenario.check()) {
+            warn_of_other_size(imported, [&checked.plan.cluster], screen);
+        }
+        Ok((scenario, imported))
     }
 
     /// Returns the arguments that reproduce the scenario, without the seeds. Returns `None` if an

@@ -6,6 +6,7 @@
 
 pub mod answers;
 pub mod compare;
+pub mod dissemination;
 pub mod document;
 pub mod format;
 pub mod json;
@@ -14,6 +15,7 @@ mod keys;
 pub mod plots;
 pub mod replay;
 pub mod report;
+pub mod scorecard;
 mod stability;
 pub mod stats;
 pub mod study;

@@ -34,7 +34,7 @@ const VOCABULARY: [(&str, &str, &str, &str); 72] = [
     ("failure detection", "detection.suspect", "first suspicion", ""),
     ("convergence", "heal", "heal time", "med"),
     ("convergence", "reconnect.time", "reconnect time", "med"),
-    ("convergence", "convergence", "convergence time", ""),
+    ("convergence", "convergence", "convergence time", "med"),
     ("missed updates", "missed", "missed updates", "rate"),
     ("dissemination", "dissemination.t100", "dissemination to all nodes", "med"),
     ("dissemination", "dissemination.t999", "dissemination to 99.9%", ""),

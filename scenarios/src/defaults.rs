@@ -1,5 +1,10 @@
 //! Generated scenarios for commands that are run without a scenario file.
 
+use wavetank_protocol::{
+    Config,
+    formulas::{push_pull_scale, suspicion_limits},
+};
+
 use crate::presets;
 
 /// Total length of the quiet period across all runs, in node-minutes. This is enough for a useful
@@ -51,43 +56,87 @@ fn workload(preset: &str, quiet: u64) -> String {
     }
 }
 
-/// Cluster size at which tuning switches to the large-cluster schedule.
-const LARGE_CLUSTER_NODES: u32 = 500;
+/// The standard workloads for tuning, plotting and fuzzing.
+#[derive(Clone, Copy, Debug)]
+pub struct Workload<'a> {
+    /// The preset's name.
+    pub preset: &'a str,
+    /// The current settings, which determine the pace of the workload.
+    pub config: &'a Config,
+    /// The number of nodes.
+    pub nodes: u32,
+    /// The value of `network.loss`.
+    pub loss: Option<&'a str>,
+    /// The value of `network.latency`.
+    pub latency: Option<&'a str>,
+}
 
-/// Returns the tuning scenario as YAML: non-overlapping crashes and updates packed into a short
-/// run.
-///
-/// All times are multiplied by `time_scale`, the period of the slowest timer in seconds (1 for the
-/// LAN profile).
-pub fn tuning_text(
-    preset: &str,
-    nodes: u32,
-    loss: Option<&str>,
-    latency: Option<&str>,
-    time_scale: u64,
-) -> String {
-    let (sections, meta) = sections(preset, nodes, loss, latency);
-    let scaled = |seconds: u64| seconds * time_scale.clamp(1, 60);
-    // Crash at most one node in eight (but at least one), so that the cluster size stays about the
-    // same. In a large cluster, one update costs as much to simulate as several quiet minutes, and
-    // only quiet time bounds the false-positive rate.
-    let large = nodes >= LARGE_CLUSTER_NODES;
-    let (crashes, updates) = if large { (2, 3) } else { ((nodes / 8).clamp(1, 3), 6) };
-    let (crash_every, update_every, end) = if large { (60, 60, 240) } else { (30, 15, 120) };
-    let [crash_every, update_every, end] = [crash_every, update_every, end].map(scaled);
-    let first_update = if large { 40 } else { 15 };
-    let [crash_from, crash_to] = [10, 11].map(scaled);
-    let [update_from, update_to] = [first_update, first_update + 1].map(scaled);
-    format!(
-        "version: 1
-name: tuning
-description: A series of crashes and metadata updates
-duration: {end}s
-{sections}timeline:
-  - {{at: {{from: {crash_from}s, to: {crash_to}s}}, every: {crash_every}s, times: {crashes}, id: crash, crash: {{nodes: {{pick: 1, repick: true}}}}}}
-  - {{at: {{from: {update_from}s, to: {update_to}s}}, every: {update_every}s, times: {updates}, id: change, update: {{nodes: {{pick: 1, repick: true}}, meta_bytes: {meta}}}}}
-"
-    )
+impl Workload<'_> {
+    /// Returns the tuning scenario as YAML: four updates, a node that stalls, and a crash.
+    ///
+    /// The first stall is shorter than the current failure detection time. With `long_stalls`, two
+    /// longer ones follow, so that the current settings have false positives to reduce.
+    pub fn tuning_text(&self, long_stalls: bool) -> String {
+        let config = self.config;
+        let detection = suspicion_limits(config, self.nodes).min + 2 * config.probe_interval;
+        // Times are in tenths of the detection time, in whole milliseconds.
+        let tenths = |count: u64| (detection / 10_000_000).max(100) * count;
+        let (mut text, mut at) = self.messages("tuning", "Updates, stalled nodes and a crash");
+        for stall in [5, 13, 17].into_iter().take(if long_stalls { 3 } else { 1 }) {
+            let stall = tenths(stall);
+            text += &format!("  - {{at: {at}ms, for: {stall}ms, pause: {{nodes: {{pick: 1}}}}}}\n");
+            at += stall + tenths(6);
+        }
+        let latest = at + tenths(1);
+        text += &format!(
+            "  - {{at: {{from: {at}ms, to: {latest}ms}}, crash: {{nodes: {{pick: 1}}}}}}\n"
+        );
+        // Slower settings need time to detect the crash, and Alertmanager to send notifications.
+        let least = if self.preset == "alertmanager" {
+            120_000 + 30_000 * u64::from(self.nodes)
+        } else {
+            0
+        };
+        text + &format!("duration: {}ms\n", (at + tenths(40)).max(least))
+    }
+
+    /// Returns a scenario with only the updates as YAML. It lasts until push/pull syncs have reached
+    /// the nodes that gossip missed.
+    pub fn dissemination_text(&self) -> String {
+        let (text, at) = self.messages("updates", "Updates from random nodes");
+        let repair = self.config.push_pull_interval * push_pull_scale(self.nodes) / 1_000_000;
+        text + &format!("seeds: 20\nduration: {}ms\n", at + repair.max(30_000))
+    }
+
+    /// Returns a one-minute scenario without a timeline as YAML.
+    pub fn idle_text(&self) -> String {
+        let (sections, _) = sections(self.preset, self.nodes, self.loss, self.latency);
+        format!("version: 1\nname: cluster\nduration: 1m\n{sections}")
+    }
+
+    /// Returns the start of a scenario whose timeline sends updates and the product's own messages,
+    /// and the time in milliseconds by which they have normally spread.
+    fn messages(&self, name: &str, description: &str) -> (String, u64) {
+        let (sections, meta) = sections(self.preset, self.nodes, self.loss, self.latency);
+        let gap = (15 * self.config.gossip_interval / 1_000_000).max(3000);
+        let when = format!("at: {{from: {}ms, to: {gap}ms}}, every: {gap}ms, times: 4", gap / 2);
+        let who = "nodes: {pick: 1, repick: true}";
+        let own = match self.preset {
+            "alertmanager" => {
+                format!(
+                    "  - {{{when}, silence: {{{who}}}}}\n  - {{at: 1s, alert: {{groups: 20, over: 20s}}}}\n"
+                )
+            }
+            "dskit" => format!("  - {{{when}, ring-change: {{{who}}}}}\n"),
+            "docker-networkdb" => format!("  - {{{when}, start-container: {{{who}}}}}\n"),
+            _ => String::new(),
+        };
+        let text = format!(
+            "version: 1\nname: {name}\ndescription: {description}\n{sections}timeline:\n{own}  \
+             - {{{when}, update: {{{who}, meta_bytes: {meta}}}}}\n"
+        );
+        (text, 6 * gap)
+    }
 }
 
 /// Returns the `cluster` and `network` sections, and the metadata size in bytes to use for updates.

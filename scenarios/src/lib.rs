@@ -12,6 +12,9 @@
 //! assert_eq!(scenario.plan.cluster.name(wavetank_sim_core::Slot(1)), "node-1");
 //! ```
 
+// The schema is one large `json!` invocation.
+#![recursion_limit = "256"]
+
 mod config_keys;
 mod defaults;
 pub mod edit;
@@ -35,10 +38,13 @@ pub mod yaml;
 use wavetank_sim_core::{plan::Plan, threshold::Threshold};
 
 pub use config_keys::{CONFIG_KEYS, ConfigKey, ConfigValue, Layer};
-pub use defaults::{default_text, tuning_text};
+pub use defaults::{Workload, default_text};
 pub use files::files_in;
 pub use go_names::canonical_key;
-pub use lower::cluster::MAX_NODES;
+pub use lower::{
+    cluster::MAX_NODES,
+    fuzz::{Fault, FuzzBounds, Property},
+};
 pub use overrides::Overrides;
 pub use problem::{Problem, Problems, Severity, SourceMap, SourceSpan};
 pub use read::FileReader;
@@ -114,7 +120,9 @@ pub struct CheckedScenario {
     pub description: String,
     /// The pass/fail thresholds, in file order.
     pub thresholds: Vec<Threshold>,
-    /// `blake3:<hex>` of the resolved scenario without `description`, `seed` and `seeds`.
+    /// The `fuzz` section, or its defaults.
+    pub fuzz: FuzzBounds,
+    /// `blake3:<hex>` of the resolved scenario without `description`, `seed`, `seeds` and `fuzz`.
     pub hash: String,
     /// Warnings about input that is valid but probably unintended.
     pub warnings: Problems,

@@ -8,12 +8,13 @@ use wavetank_protocol::{Config, serf};
 use crate::{
     config_keys::{CONFIG_KEYS, Layer},
     keys::{Key, KeyDefault, Keys, ValueType},
-    lower::{SECTIONS, cluster, config, network, timeline, verbs},
+    lower::{SECTIONS, cluster, config, fuzz, network, timeline, verbs},
     spell,
 };
 
 /// The maps that have a table, by marker name.
-const MAPS: [(&str, Keys); 11] = [
+const MAPS: [(&str, Keys); 12] = [
+    ("fuzz", &[fuzz::FUZZ]),
     ("a scenario", &[SECTIONS]),
     ("a cluster", cluster::CLUSTER),
     ("a group", cluster::GROUP),
@@ -73,6 +74,7 @@ fn words(value_type: ValueType) -> String {
         ValueType::Definition("scalar" | "scalars") | ValueType::Text(_) => "string".to_owned(),
         // These also accept a map: a range, or the mean of random intervals.
         ValueType::Definition("times" | "every") => "duration".to_owned(),
+        ValueType::Definition("fault-kinds" | "properties") => "list".to_owned(),
         ValueType::Definition("share") => "percentage".to_owned(),
         ValueType::Definition("stream-loss") => "percentage or `same`".to_owned(),
         ValueType::Definition("address-bytes") => "`4`, `16`".to_owned(),

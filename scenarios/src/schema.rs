@@ -13,6 +13,7 @@ use crate::{
     lower::{
         SECTIONS,
         config::{ENCRYPTION, LIFEGUARD, LIFEGUARD_PARTS, NON_PLAIN_KEYS},
+        fuzz::{Fault, Property},
         network::LATENCY,
         selector::SELECTOR,
         timeline::{ENTRY, POISSON, RANGE},
@@ -136,6 +137,7 @@ fn definitions() -> Value {
     };
     let texts = json!({"type": "object", "additionalProperties": of("scalar")});
     let number = json!({"type": "integer", "minimum": 0, "maximum": 63});
+    let property = json!({"enum": Property::NAMED.map(|(name, _)| name)});
     let condition = json!({
         "type": "string",
         "pattern": r"^\s*(min|max|avg|mean|med|count|rate|value|share|p[0-9.]+|p\([0-9. ]+\))\s*(<|<=|>|>=|==|!=)\s*\S+\s*$",
@@ -182,6 +184,8 @@ fn definitions() -> Value {
         "scalar": {"type": ["string", "number", "boolean"]},
         "scalars": or_list(of("scalar")),
         "names": or_list(json!({"type": "string"})),
+        "fault-kinds": or_list(json!({"enum": Fault::NAMED.map(|(name, _)| name)})),
+        "properties": {"anyOf": [property, {"type": "array", "items": property}]},
         "labels": texts,
         "tags": texts,
         "version": {"const": 1},

@@ -48,13 +48,15 @@
 //! | Import a product's configuration | [`products::import`], [`Scenario::with_config`] |
 //! | View one agent's log and member list | [`operator::OperatorView`] |
 //! | Observe, trace or replay a run | [`Scenario::watch`], [`trace::run`], [`Scenario::replay`] |
-//! | Generate scenarios for property tests | `strategies` (requires the `proptest` feature) |
+//! | Test properties under random faults | `strategies`, `fuzz` (require the `proptest` feature) |
 //!
 //! The lower-level crates are re-exported as [`protocol`] (state machines and formulas),
 //! [`sim_core`] (simulation kernel and network model), [`scenarios`] (file format), [`products`]
 //! (configuration import and export) and [`reports`] (statistics and rendering).
 
 pub mod compare;
+#[cfg(feature = "proptest")]
+pub mod fuzz;
 pub mod heap;
 mod memory;
 pub mod operator;

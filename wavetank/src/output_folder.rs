@@ -16,7 +16,10 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-use wavetank_reports::plots::{self, Plot};
+use wavetank_reports::{
+    dissemination::{CSV_FILE, Curves},
+    plots::{self, Plot},
+};
 
 use crate::Error;
 
@@ -182,6 +185,11 @@ impl StagedResults<'_> {
         Ok(())
     }
 
+    /// Stages the data of the dissemination plot, if there is any.
+    pub fn dissemination(&mut self, curves: Option<&Curves>) -> Result<(), Error> {
+        curves.map_or(Ok(()), |curves| self.put(CSV_FILE, curves.csv().as_bytes()))
+    }
+
     /// Replaces the old results with the staged ones. The return value lists the files in
     /// `worth_opening` that exist.
     pub fn commit(mut self, worth_opening: &[&str]) -> Result<WrittenFiles, Error> {
@@ -199,7 +207,8 @@ impl StagedResults<'_> {
         // The first file, such as a report open in a browser, is replaced by the rename so that it
         // is never missing.
         let first = self.staged.first().map(|(_, _, target)| target.clone());
-        for old in files.iter().map(|name| path.join(name)).chain(own_plots(&path.join(PLOTS))?) {
+        let files = files.iter().chain([&CSV_FILE]);
+        for old in files.map(|name| path.join(name)).chain(own_plots(&path.join(PLOTS))?) {
             if Some(&old) != first.as_ref() {
                 remove(&old)?;
             }
@@ -354,7 +363,7 @@ fn is_own_plot(file: &Path) -> bool {
 }
 
 /// Returns whether `file` is a regular file with `wanted` near its start.
-fn contains(file: &Path, wanted: &[u8]) -> bool {
+pub fn contains(file: &Path, wanted: &[u8]) -> bool {
     let mut head = Vec::new();
     let is_file = fs::symlink_metadata(file).is_ok_and(|it| it.is_file());
     is_file

@@ -8,6 +8,7 @@ use wavetank_reports::{
     plots::{self, Inputs, PlanFacts, Plot},
     report::{RunWithCurves, ThresholdVerdict},
 };
+use wavetank_scenarios::Property;
 
 use crate::{
     Error, Scenario, replay,
@@ -140,6 +141,40 @@ impl ScenarioReport {
             Err(error) => panic!("{error}"),
         };
         assert!(verdict.passed, "{}", self.reproduction(&[&verdict], 1));
+    }
+
+    /// Asserts a built-in property of `wavetank fuzz`. It holds if the runs had nothing to measure.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the property is violated, with a message like that of [`Self::assert_passed`].
+    #[track_caller]
+    pub fn assert_property(&self, property: Property) {
+        let [_, metric, expression] = property.threshold();
+        if self.metric(metric).why_no_data().is_none() {
+            self.assert(metric, expression);
+        }
+    }
+
+    /// Asserts that all member lists are correct at the end of every run. See
+    /// [`Self::assert_property`].
+    #[track_caller]
+    pub fn assert_converges(&self) {
+        self.assert_property(Property::Converges);
+    }
+
+    /// Asserts that all runs finished and no threshold is violated. Unlike [`Self::assert_passed`],
+    /// it skips thresholds without data, which a random fault schedule need not produce.
+    ///
+    /// # Panics
+    ///
+    /// Panics if a run is incomplete or a threshold with data failed.
+    #[track_caller]
+    pub fn assert_no_violation(&self) {
+        let failed = self.thresholds.iter().filter(|t| !t.passed && !t.by_seed.is_empty());
+        let failed: Vec<&ThresholdVerdict> = failed.collect();
+        let holds = failed.is_empty() && self.unfinished.is_empty();
+        assert!(holds, "{}", self.reproduction(&failed, self.thresholds.len()));
     }
 
     /// Formats the failed thresholds (out of `total`), incomplete runs and reproduction steps.

@@ -279,6 +279,14 @@ impl Scenario {
         self.check().map_or_else(|_| self.text.clone(), |checked| checked.resolved())
     }
 
+    /// Returns the original text with the overrides written into it, or `None` if the scenario is
+    /// invalid or refers to other files.
+    #[cfg(feature = "proptest")]
+    pub(crate) fn edited_text(&self) -> Option<String> {
+        let changes = Overrides { seed: None, seeds: None, ..self.overrides.clone() };
+        wavetank_scenarios::edit::change(&self.text, &changes).ok()
+    }
+
     /// Returns the overridden keys and their values.
     pub(crate) fn changed_keys(&self) -> &[(String, String)] {
         &self.overrides.set

@@ -10,7 +10,7 @@ use wavetank::{
     compare::{self, CompareOptions, Comparison, Condition, SettingDifference},
     estimate_memory,
     output_folder::OutputFolder,
-    reports::{Figure, Report},
+    reports::{Figure, Report, scorecard},
 };
 
 use crate::{
@@ -78,7 +78,7 @@ pub struct Args {
     scenario: Option<String>,
     #[command(flatten)]
     product_choice: ProductChoice,
-    /// Metric to compare instead of the standard ones, such as detection.all:p99 (repeatable)
+    /// Metric to compare in addition to the scorecard, such as detection.all:p99 (repeatable)
     #[arg(long = "metric", value_name = "METRIC:AGG", value_parser = Figure::parse)]
     figure: Vec<Figure>,
     /// Ignore differences smaller than this percentage of A
@@ -150,8 +150,13 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     }
     let command = shell::command_without(&shell::OUTPUT_OPTIONS);
     let is_repeatable = sides.iter().all(|side| side.report.is_none()) && args.a != "-";
+    let mut figures = args.figure.clone();
+    if !figures.is_empty() {
+        let scorecard = scorecard::figures(&[&reports[0], &reports[1]]);
+        figures.extend(scorecard.into_iter().filter(|figure| !args.figure.contains(figure)));
+    }
     let options = CompareOptions {
-        figures: args.figure.clone(),
+        figures,
         margin: args.margin,
         conditions: args.fail_if_worse.clone(),
         labels: sides.each_ref().map(|side| side.label.clone()),
@@ -162,7 +167,6 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
             Vec::new()
         },
         command,
-        ..CompareOptions::default()
     };
     let comparison = Comparison::new(&reports[0], &reports[1], options);
     if comparison.figures.is_empty() {

@@ -5,12 +5,14 @@ pub mod compare;
 pub mod completions;
 pub mod export;
 pub mod formulas;
+pub mod fuzz;
 pub mod import;
 pub mod init;
 mod man;
 pub mod merge;
 pub mod metrics;
 pub mod play;
+pub mod plot;
 pub mod report;
 pub mod run;
 pub mod scenarios;
@@ -45,6 +47,8 @@ pub fn perform(command: Command, screen: &Screen) -> Result<Exit, Failure> {
         Command::Merge(args) => merge::perform(&args, screen),
         Command::Compare(args) => compare::perform(&args, screen),
         Command::Tune(args) => tune::perform(&args, screen),
+        Command::Plot(args) => plot::perform(&args, screen),
+        Command::Fuzz(args) => fuzz::perform(&args, screen),
         Command::Trace(args) => trace::perform(&args, screen),
         Command::Completions(args) => completions::perform(&args, screen),
         Command::Man => man::perform(screen),

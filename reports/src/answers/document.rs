@@ -11,6 +11,7 @@ use crate::{
     plots::{PlanFacts, Plot},
     replay::Replay,
     report::{CounterSummary, Expectations, NO_DATA, OrderedMap, Report, Run, Summary, excuses},
+    scorecard,
     stats::Interval,
     terminal::bars::{bars, bins},
     units::{from_name, human, plural},
@@ -44,6 +45,9 @@ impl Report {
             let sentences = answer.sentences.iter().map(|s| sentence(s)).collect();
             (answer.subject.to_owned(), answer.tone, sentences)
         });
+        let figures = scorecard::figures(&[self]);
+        let table = scorecard::table(&figures, &[("value", self)]);
+        document.add(Visibility::HtmlOnly, scorecard::TITLE, scorecard::blocks(table, &figures));
         document.add(Visibility::NotInText, "", vec![Block::Answers(answer_texts.collect())]);
         document.add(Visibility::NotInText, "Problems", answers.iter().flat_map(trouble).collect());
         document.add(Visibility::NotInText, "Thresholds", vec![Block::Table(thresholds(self))]);

@@ -90,6 +90,7 @@ pub struct TroubleCases<'a> {
 pub fn all(report: &Report) -> Vec<Answer<'_>> {
     let mut answers = vec![troubles::merge(report)];
     answers.extend(times::detection(report));
+    answers.push(times::most_nodes(report));
     answers.extend(times::changes(report));
     answers.extend([times::partition(report), times::event(report)]);
     answers.extend(times::query(report));

@@ -141,7 +141,7 @@ const CHANGES: [(&[&str], Timing); 7] = [
         &["update"],
         Timing {
             note: "for an update to reach all nodes",
-            ..change("Dissemination", "update", "incomplete update")
+            ..change("Dissemination (all)", "update", "incomplete update")
         },
     ),
     (&["set-tags"], change("Tag change", "tag change", "incomplete tag change")),
@@ -158,7 +158,7 @@ const CHANGES: [(&[&str], Timing); 7] = [
 /// Returns the time until the first node marks a crashed node dead, and until all nodes do.
 pub(super) fn detection(report: &Report) -> [Answer<'_>; 2] {
     let first = Timing {
-        subject: "Failure detection",
+        subject: "First detection",
         metric: "detection.first",
         noun: "crash",
         failure: "undetected crash",
@@ -166,7 +166,7 @@ pub(super) fn detection(report: &Report) -> [Answer<'_>; 2] {
         never: "went undetected",
     };
     let all = Timing {
-        subject: "Full detection",
+        subject: "Failure detection",
         metric: "detection.all",
         failure: "incomplete detection",
         note: "until all nodes detect a crash",
@@ -280,6 +280,18 @@ pub(super) fn changes(report: &Report) -> Vec<Answer<'_>> {
             }
         })
         .collect()
+}
+
+/// Returns the time for any membership change to reach 99% of the nodes.
+pub(super) fn most_nodes(report: &Report) -> Answer<'_> {
+    let timing = Timing {
+        metric: "dissemination.t99",
+        note: "to reach 99% of the nodes",
+        never: "never reached 99% of the nodes",
+        ..change("Dissemination (99%)", "change", "")
+    };
+    // The rows for each kind of change already report missing samples as problems.
+    Answer { tone: Tone::Plain, problem: None, ..timing.answer(report) }
 }
 
 /// Returns the time that the cluster takes to heal after a partition ends.

@@ -5,6 +5,7 @@ use crate::{
     answers::next_steps::Step,
     document::{Block, Cell, Document, Table, Visibility},
     plots::Plot,
+    scorecard,
 };
 
 impl Comparison {
@@ -22,7 +23,7 @@ impl Comparison {
 pub(super) fn build(c: &Comparison) -> Document {
     let mut document = Document {
         title: format!("{} vs. {}", words::side(&c.b), words::side(&c.a)),
-        tone: screen::tone(c),
+        tone: c.tone,
         verdict: c.summary.clone(),
         facts: vec![words::seeds(&c.seeds)],
         sections: Vec::new(),
@@ -34,7 +35,8 @@ pub(super) fn build(c: &Comparison) -> Document {
         file: "compare.json",
     };
     document.add(Visibility::NotInText, "", vec![Block::Notes(c.warnings.clone())]);
-    document.add(Visibility::NotInText, "Summary", vec![Block::Table(c.topics())]);
+    let scorecard = scorecard::blocks(screen::table(c), &screen::figures(c));
+    document.add(Visibility::NotInText, scorecard::TITLE, scorecard);
     let conditions = c.conditions.iter().map(|j| {
         vec![Cell::passed(Some(j.passed)), j.condition.as_str().into(), j.why.as_str().into()]
     });

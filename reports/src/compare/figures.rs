@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{
     report::{self, Figure, MEDIAN, MetricView, Report, Run, RunMetric},
+    scorecard,
     vocabulary::usual_figures,
 };
 
@@ -20,16 +21,15 @@ const INFORMATIVE_ZEROS: [&str; 2] = ["false_positives.episodes", "missed"];
 /// Trends whose missing samples are not tracked by any counter.
 const TRENDS_WITHOUT_MISSED_COUNTER: [&str; 2] = ["heal", "reconnect.time"];
 
-/// Returns the default metrics for two reports: the standard set plus every metric with a
-/// threshold. Most counters that are zero on both sides are omitted.
+/// Returns the default metrics for two reports: the scorecard, the standard set and every metric
+/// with a threshold. Most counters that are zero on both sides are omitted.
 pub fn default_figures(a: &Report, b: &Report) -> Vec<Figure> {
     let mut figures: Vec<Figure> = usual_figures().collect();
     figures.retain(|f| is_informative(f.metric, a, b) && has(a, f.metric) && has(b, f.metric));
-    // In a small cluster, 99% of the nodes means all nodes.
-    for (part, all) in [("dissemination.t99", "dissemination.t100"), ("event.t99", "event.t100")] {
-        let same =
-            |report: &Report| report.runs.iter().all(|r| r.metrics.get(part) == r.metrics.get(all));
-        figures.retain(|f| f.metric.name != part || !(same(a) && same(b)));
+    for figure in scorecard::figures(&[a, b]) {
+        if !figures.contains(&figure) {
+            figures.push(figure);
+        }
     }
     let thresholds = a.thresholds.iter().chain(&b.thresholds);
     for threshold in thresholds.filter_map(report::ThresholdVerdict::threshold) {

@@ -1,6 +1,6 @@
 //! A forest plot of each metric's relative difference between B and A, with confidence intervals.
 
-use super::{Comparison, FigureComparison, Verdict, claims};
+use super::{Comparison, FigureComparison, Verdict};
 use crate::plots::{
     Plot,
     sheet::{
@@ -12,8 +12,6 @@ use crate::plots::{
 
 /// Height of a metric's row: its name, then its interval.
 const ROW_HEIGHT: f64 = 34.0;
-/// The maximum number of differences named in the title.
-const MAX_CLAIMS: usize = 2;
 /// The largest relative difference on the axis. Larger values are drawn as arrows.
 const MAX_DIFFERENCE: f64 = 4.0;
 
@@ -23,10 +21,7 @@ pub(super) fn plot(c: &Comparison) -> Option<Plot> {
     if rows.is_empty() {
         return None;
     }
-    let title = claims(c, MAX_CLAIMS).map_or_else(
-        || "No significant difference between A and B".to_owned(),
-        |claims| format!("B vs. A: {claims}"),
-    );
+    let title = "Change of each metric from A to B".to_owned();
     let sheet = sheet(c, &rows, &title);
     let caption = "Dots show the difference relative to A, and bars show the 95% CI. Blue is better, \
         orange is worse, and gray is not significant. An open end is unbounded or extends past the axis.";

@@ -8,7 +8,6 @@
 mod document;
 mod figures;
 mod forest;
-mod phrases;
 mod power;
 mod screen;
 mod sentence;
@@ -25,15 +24,15 @@ use wavetank_sim_core::{
 use crate::{
     plots::Plot,
     report::{self, Figure, MetricView, Report, Run},
+    scorecard::{self, Change},
     stats::{Interval, holm, permutations::Permutations},
+    terminal::Tone,
     units::{self, plural},
     vocabulary::{noun, with_spaces},
 };
 
 pub use figures::{Condition, default_figures, margin};
-pub use phrases::rate_in_words;
 pub use sentence::changes;
-pub(crate) use sentence::{claimed_figures, claims, too_few_seeds};
 
 /// The schema identifier of the JSON output.
 pub const SCHEMA: &str = "wavetank.compare/1";
@@ -43,11 +42,8 @@ const SIGNIFICANCE: f64 = 0.05;
 /// Options for a comparison.
 #[derive(Clone, Debug, Default)]
 pub struct CompareOptions {
-    /// The metrics to compare. If empty, [`default_figures`] selects them.
+    /// The metrics to compare, which are all shown. If empty, [`default_figures`] selects them.
     pub figures: Vec<Figure>,
-    /// Whether the summary mentions only one metric per topic, even if [`Self::figures`] lists
-    /// several.
-    pub by_topic: bool,
     /// Differences below this fraction of A's value are ignored.
     pub margin: f64,
     /// The metrics that must not regress.
@@ -61,9 +57,6 @@ pub struct CompareOptions {
     /// The command without `--seeds`, used to suggest a run with more seeds. Empty if either side
     /// is a saved report, which cannot be extended.
     pub more_seeds_command: Vec<String>,
-    /// The number of other comparisons shown with this one. The 5% significance level applies to
-    /// all of their verdicts together.
-    pub other_comparisons: usize,
 }
 
 /// A setting that differs between A and B.
@@ -99,6 +92,8 @@ pub struct Comparison {
     pub passed: bool,
     /// Differences below this fraction of A's value are ignored.
     pub margin: f64,
+    /// Whether B is better, worse or neither.
+    pub tone: Tone,
     /// A one-sentence summary, without a final period.
     pub summary: String,
     /// Warnings that the two sides may not be comparable.
@@ -117,9 +112,12 @@ pub struct Comparison {
     command: Vec<String>,
     #[serde(skip)]
     more_seeds_command: Vec<String>,
-    /// Whether the user named the metrics.
+    /// The scorecard metrics that A measured and B did not.
     #[serde(skip)]
-    figures_named: bool,
+    lost: Vec<Figure>,
+    /// Whether runs of either side are missing or ended early.
+    #[serde(skip)]
+    is_unfinished: bool,
 }
 
 /// A threshold that both sides define.
@@ -212,6 +210,11 @@ pub struct FigureComparison {
     pub note: String,
     /// Events and node-hours of A and B; `None` if the metric does not count events.
     pub events: Option<[(u64, f64); 2]>,
+    /// Whether the summary table has this row. The conclusion is based on these rows only.
+    pub shown: bool,
+    /// Whether the difference is neither significant nor below the margin.
+    #[serde(skip)]
+    is_undecided: bool,
     /// Whether there are enough runs to detect any difference.
     #[serde(skip)]
     enough_runs: bool,
@@ -277,15 +280,16 @@ impl Comparison {
                 None => left_out.push(figures::why_left_out(&figure, &sides)),
             }
         }
-        let comparisons = (1 + options.other_comparisons) as f64;
         let adjusted = holm::adjust(&tested.iter().map(|(_, t)| t.p_value).collect::<Vec<_>>());
-        let adjusted = adjusted.into_iter().map(|p_value| (p_value * comparisons).min(1.0));
-        let level = SIGNIFICANCE / tested.len().max(1) as f64 / comparisons;
+        let level = SIGNIFICANCE / tested.len().max(1) as f64;
         let rows = tested.iter().zip(adjusted);
         let rows = rows.map(|((figure, found), p)| {
             compare_figure(&sides, figure, found, p, level, options.margin)
         });
-        let rows: Vec<FigureComparison> = rows.collect();
+        let mut rows: Vec<FigureComparison> = rows.collect();
+        sentence::select_rows(&mut rows, &options.figures, &a.thresholds);
+        let mut lost = scorecard::figures(&[a]);
+        lost.retain(|figure| figure.value(b).is_none());
         let ended_early = runs_b.iter().any(|run| run.ended_early());
         let judge = |condition: &Condition| condition.judge(&rows, options.margin, ended_early);
         let conditions: Vec<ConditionResult> = options.conditions.iter().map(judge).collect();
@@ -306,6 +310,7 @@ impl Comparison {
             identical,
             passed: conditions.iter().all(|c| c.passed),
             margin: options.margin,
+            tone: Tone::Plain,
             summary: String::new(),
             settings: options.settings,
             figures: rows,
@@ -314,10 +319,30 @@ impl Comparison {
             conditions,
             command: options.command,
             more_seeds_command: options.more_seeds_command,
-            figures_named: !options.figures.is_empty() && !options.by_topic,
+            lost,
+            is_unfinished: !(a.unfinished.is_empty() && b.unfinished.is_empty()),
         };
-        comparison.summary = sentence::summary(&comparison);
+        (comparison.tone, comparison.summary) = sentence::conclusion(&comparison);
         comparison
+    }
+
+    /// Returns the rows of the summary table: the scorecard, followed by other notable metrics.
+    pub fn rows(&self) -> Vec<&FigureComparison> {
+        let mut rows: Vec<_> = self.figures.iter().filter(|row| row.shown).collect();
+        rows.sort_by_key(|row| scorecard::position(&row.spec).unwrap_or(usize::MAX));
+        rows
+    }
+
+    /// Returns the legend labels of A and B: the setting that differs, or else their names.
+    pub fn curve_labels(&self) -> [String; 2] {
+        let names = match &self.settings[..] {
+            [SettingDifference { key, a: Some(a), b: Some(b), .. }] => {
+                let key = crate::keys::short_names(std::slice::from_ref(key)).remove(0);
+                [a, b].map(|value| format!("{key} {value}"))
+            }
+            _ => [&self.a, &self.b].map(words::side),
+        };
+        [format!("A: {}", names[0]), format!("B: {}", names[1])]
     }
 
     /// Returns the number of metrics with this verdict.
@@ -339,6 +364,12 @@ impl Comparison {
 }
 
 impl FigureComparison {
+    /// Returns the metric's values on both sides.
+    pub fn change(&self) -> Change {
+        let values = [self.a, self.b].map(|value| Some(value.unwrap_or(f64::INFINITY)));
+        Change { figure: self.spec, values, events: self.events.map(|sides| sides.map(|s| s.0)) }
+    }
+
     /// Returns the metric's display name for a plot.
     pub(crate) fn noun(&self) -> String {
         with_spaces(&noun(&self.spec), &self.spec)
@@ -495,6 +526,8 @@ fn compare_figure(
         more_seeds: power.more_seeds.filter(|_| undecided),
         note: note.join("; "),
         events: events(sides, figure),
+        shown: false,
+        is_undecided: undecided,
         enough_runs: power.enough_runs,
         direction: found.direction,
         spec: *figure,

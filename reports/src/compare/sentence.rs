@@ -1,10 +1,14 @@
-//! Summarizes a comparison in one sentence: the change, its effect and the number of seeds.
+//! Selects the rows of a comparison's table and derives the conclusion from those rows.
 
-use super::{Comparison, FigureComparison, SettingDifference, Verdict, phrases, words};
-use crate::{keys, report::Figure, vocabulary};
+use super::{Comparison, FigureComparison, SettingDifference, Verdict, words};
+use crate::{
+    keys,
+    report::{Figure, ThresholdVerdict},
+    scorecard::{self, LARGE},
+    terminal::Tone,
+    vocabulary::{is_primary_outcome, priority, topic},
+};
 
-/// The maximum number of differences named in a sentence. The rest are only counted.
-const MAX_CLAIMS: usize = 3;
 /// The maximum number of changed settings named in a sentence.
 const MAX_SETTINGS: usize = 3;
 const MAX_VALUE_CHARS: usize = 24;
@@ -13,10 +17,125 @@ const MAX_LABEL_CHARS: usize = 40;
 /// Maximum number of thresholds that a sentence names.
 const MAX_THRESHOLDS: usize = 2;
 
-/// Returns the summary without a final period: `suspicion_mult 6 instead of 4: 7 times fewer false
-/// positives (20 seeds, 95% confidence)`.
-pub(super) fn summary(c: &Comparison) -> String {
-    format!("{}: {}", subject(c), findings(c))
+/// Marks the rows of the table: the scorecard, the `named` metrics, the metrics of thresholds, and
+/// any other result that tells something new about its topic.
+pub(super) fn select_rows(
+    rows: &mut [FigureComparison],
+    named: &[Figure],
+    thresholds: &[ThresholdVerdict],
+) {
+    for row in rows.iter_mut() {
+        row.shown = scorecard::position(&row.spec).is_some()
+            || named.contains(&row.spec)
+            || thresholds.iter().any(|t| t.threshold().is_some_and(|t| row.spec == (&t).into()));
+    }
+    let mut others: Vec<usize> = (0..rows.len()).filter(|&i| !rows[i].shown).collect();
+    others.sort_by_key(|&i| priority(&rows[i].spec));
+    for i in others {
+        let row = &rows[i];
+        let is_notable = row.verdict == Verdict::Better || row.is_regression();
+        let says_the_same = |other: &FigureComparison| {
+            other.shown
+                && topic(&other.spec) == topic(&row.spec)
+                && if row.is_regression() {
+                    // A metric that goes to "never" is worse than one that only gets slower.
+                    other.is_regression() && (row.b.is_some() || other.b.is_none())
+                } else {
+                    other.verdict == row.verdict
+                }
+        };
+        rows[i].shown =
+            is_notable && is_primary_outcome(&row.spec) && !rows.iter().any(says_the_same);
+    }
+}
+
+impl FigureComparison {
+    /// Returns whether B is worse: significantly, or by a large factor that is still undecided.
+    pub fn is_regression(&self) -> bool {
+        self.verdict == Verdict::Worse || self.is_undecided && self.change().factor() >= LARGE
+    }
+
+    /// Returns whether B is better: significantly, or by a large factor that is still undecided.
+    pub(super) fn is_improvement(&self) -> bool {
+        self.verdict == Verdict::Better
+            || self.is_undecided && self.change().factor() <= 1.0 / LARGE
+    }
+
+    /// Describes the difference, as in `possibly slower failure detection (9.4s → 14.1s)`.
+    fn clause(&self) -> String {
+        let doubt = if self.is_undecided { "possibly " } else { "" };
+        match (self.a, self.b, self.missing) {
+            (None, None, Some([[a, of_a], [b, of_b]])) => {
+                let what = scorecard::comparative(&self.spec, self.direction > 0.0);
+                format!("{what} (never in {a} of {of_a} → never in {b} of {of_b})")
+            }
+            _ => format!("{doubt}{}", self.change().describe()),
+        }
+    }
+}
+
+/// Returns the tone and the conclusion, without a final period. It names the largest regression
+/// first, and then the largest improvement.
+pub(super) fn conclusion(c: &Comparison) -> (Tone, String) {
+    let mut rows = c.rows();
+    rows.sort_by(|a, b| b.change().factor().total_cmp(&a.change().factor()));
+    let worse: Vec<_> = rows.iter().copied().filter(|row| row.is_regression()).collect();
+    let better: Vec<_> = rows.iter().copied().rev().filter(|row| row.is_improvement()).collect();
+    let list = |rows: &[&FigureComparison], noun: &str| {
+        let first = rows.first()?.clause();
+        Some(match rows.len() - 1 {
+            0 => first,
+            more => format!("{first} and {}", crate::units::plural(more, noun)),
+        })
+    };
+    let mut parts = Vec::new();
+    parts.extend(c.lost.first().map(|lost| format!("no data for {}", scorecard::label(lost))));
+    parts.extend(list(&worse, "more regression"));
+    parts.extend(list(&better, "more improvement"));
+    if parts.is_empty() {
+        parts.push(without_difference(c));
+    }
+    let (broken, mended) = (thresholds(c, false), thresholds(c, true));
+    parts.extend(broken.iter().map(|list| format!("now fails {list}")));
+    parts.extend(mended.iter().map(|list| format!("now passes {list}")));
+
+    let confirmed = |rows: &[&FigureComparison]| rows.iter().any(|row| !row.is_undecided);
+    let is_large = |row: &&FigureComparison| !row.is_undecided && row.change().factor() >= LARGE;
+    let only_worse = confirmed(&worse) && !confirmed(&better);
+    let tone = if !c.passed || broken.is_some() || only_worse || worse.iter().any(is_large) {
+        Tone::Bad
+    } else if confirmed(&better) && worse.is_empty() && c.lost.is_empty() && !c.is_unfinished {
+        Tone::Good
+    } else {
+        Tone::Plain
+    };
+    (tone, format!("{}: {}", subject(c), parts.join("; ")))
+}
+
+/// Explains why no difference is named.
+fn without_difference(c: &Comparison) -> String {
+    let lacks_seeds = |row: &&FigureComparison| row.direction != 0.0 && !row.enough_runs;
+    if c.figures.is_empty() {
+        "A and B have no metrics in common".to_owned()
+    } else if c.identical && c.count(Verdict::Equal) == c.figures.len() {
+        // Metrics that depend on labels can differ even if the digests match.
+        "no difference, all runs are identical".to_owned()
+    } else if c.rows().iter().any(lacks_seeds) {
+        format!("no large difference, and {} cannot show a small one", words::runs(&c.seeds))
+    } else {
+        format!("no significant difference in {}", words::runs(&c.seeds))
+    }
+}
+
+/// Lists the thresholds whose result changes to `passes` in B, or returns `None` without any.
+fn thresholds(c: &Comparison, passes: bool) -> Option<String> {
+    let changed = c.thresholds.iter().filter(|t| t.a != t.b && t.b == passes);
+    let names: Vec<String> = changed.map(|t| format!("{}: {}", t.metric, t.expression)).collect();
+    match names.len() {
+        0 => None,
+        1..=MAX_THRESHOLDS => Some(names.join(" and ")),
+        count => Some(format!("{count} thresholds")),
+    }
 }
 
 /// Describes the change from A to B.
@@ -59,190 +178,4 @@ pub fn changes(settings: &[SettingDifference]) -> String {
         }
     };
     settings.iter().zip(keys::short_names(&paths)).map(change).collect::<Vec<_>>().join(", ")
-}
-
-/// Describes the significant and the inconclusive results.
-fn findings(c: &Comparison) -> String {
-    if c.figures.is_empty() {
-        return "A and B have no metrics in common".to_owned();
-    }
-    // Metrics that depend on labels can differ even if the digests match.
-    if c.identical && c.count(Verdict::Equal) == c.figures.len() {
-        return "no difference, all runs are identical".to_owned();
-    }
-    let (runs, rows) = (words::runs(&c.seeds), rows_to_mention(c));
-    let claims = claims(c, MAX_CLAIMS);
-    if claims.is_none() && c.seeds.a.min(c.seeds.b) < 2 {
-        return "a single run is too few to show a difference".to_owned();
-    }
-    let mut parts = undecided(&rows, claims.is_none());
-    parts.extend(too_few_seeds([c]));
-    match claims {
-        Some(claims) => parts.insert(0, format!("{claims} ({runs}, 95% confidence)")),
-        None => {
-            if let Some(last) = parts.last_mut() {
-                *last = format!("{last} ({runs})");
-            }
-        }
-    }
-    parts.extend(broken_thresholds(c));
-    parts.join("; ")
-}
-
-impl Comparison {
-    /// Returns a short summary: up to `max` differences, and the thresholds that fail on only one
-    /// side.
-    pub fn briefly(&self, max: usize) -> String {
-        let claims = claims(self, max).unwrap_or_else(|| "no significant difference".to_owned());
-        [claims].into_iter().chain(broken_thresholds(self)).collect::<Vec<_>>().join("; ")
-    }
-
-    /// Describes up to `max` regressions in B outside the topics of the given metrics. Returns
-    /// `None` if there are none.
-    pub fn regressions_besides(&self, figures: &[Figure], max: usize) -> Option<String> {
-        let is_loss = |row: &&FigureComparison| {
-            let topic = vocabulary::topic(&row.spec);
-            row.verdict == Verdict::Worse
-                && vocabulary::is_primary_outcome(&row.spec)
-                && figures.iter().all(|figure| vocabulary::topic(figure) != topic)
-        };
-        claims_about(
-            &representative_rows(self).into_iter().filter(is_loss).collect::<Vec<_>>(),
-            max,
-        )
-    }
-}
-
-/// Describes up to `max` significant differences and counts the rest. Returns `None` if there are
-/// none.
-pub(crate) fn claims(c: &Comparison, max: usize) -> Option<String> {
-    claims_about(&rows_to_mention(c), max)
-}
-
-/// The metrics that [`claims`] names, each with a number that is positive if B is greater.
-pub(crate) fn claimed_figures(c: &Comparison, max: usize) -> Vec<(Figure, f64)> {
-    let rows = rows_to_mention(c).into_iter().filter(|row| phrases::phrase(row).is_some());
-    rows.take(max).map(|row| (row.spec, row.direction)).collect()
-}
-
-fn claims_about(rows: &[&FigureComparison], max: usize) -> Option<String> {
-    let claims = rows.iter().filter_map(|row| Some(phrases::phrase(row)?.clause));
-    let claims: Vec<String> = claims.collect();
-    let more = match claims.len().saturating_sub(max) {
-        0 => String::new(),
-        n => format!(" and {n} more"),
-    };
-    (!claims.is_empty()).then(|| claims[..claims.len().min(max)].join(", ") + &more)
-}
-
-/// Selects the metrics to mention. Causes and symptoms (see [`vocabulary::is_primary_outcome`]) are
-/// omitted if a more important metric differs, unless the user requested them.
-fn rows_to_mention(c: &Comparison) -> Vec<&FigureComparison> {
-    let mut rows = representative_rows(c);
-    let is_primary =
-        |row: &&FigureComparison| c.figures_named || vocabulary::is_primary_outcome(&row.spec);
-    if rows.iter().any(|row| is_primary(row) && phrases::phrase(row).is_some()) {
-        rows.retain(is_primary);
-    }
-    rows
-}
-
-/// Describes the metrics without a significant difference: all of them if `all` is set, otherwise
-/// only false positives.
-fn undecided(rows: &[&FigureComparison], all: bool) -> Vec<String> {
-    const FALSE_POSITIVES: &str = "false positives";
-    let insignificant = rows.iter().filter(|row| phrases::phrase(row).is_none());
-    let (none, some): (Vec<&FigureComparison>, Vec<&FigureComparison>) = insignificant
-        .filter(|row| !lacks_seeds(row) && (all || vocabulary::topic(&row.spec) == FALSE_POSITIVES))
-        .partition(|row| phrases::bound_without_events(row).is_some());
-    let names: Vec<&str> = some.iter().map(|row| vocabulary::topic(&row.spec)).collect();
-    let mut parts = Vec::new();
-    if !names.is_empty() {
-        parts.push(format!("no significant difference in {}", topic_list(&names)));
-    }
-    let of_false_positives =
-        none.iter().find(|row| vocabulary::topic(&row.spec) == FALSE_POSITIVES);
-    parts.extend(
-        of_false_positives.map(|row| format!("no {} on either side", vocabulary::noun(&row.spec))),
-    );
-    parts
-}
-
-/// Lists the first few topics, with an ellipsis if there are more.
-fn topic_list(topics: &[&str]) -> String {
-    let more = if topics.len() > MAX_CLAIMS + 1 { ", ..." } else { "" };
-    topics[..topics.len().min(MAX_CLAIMS + 1)].join(", ") + more
-}
-
-/// Names the topics that have too few seeds for any difference to be significant, or returns
-/// `None`.
-pub(crate) fn too_few_seeds<'a>(
-    comparisons: impl IntoIterator<Item = &'a Comparison>,
-) -> Option<String> {
-    let mut topics: Vec<&str> = Vec::new();
-    for row in comparisons.into_iter().flat_map(rows_to_mention).filter(|row| lacks_seeds(row)) {
-        let topic = vocabulary::topic(&row.spec);
-        if !topics.contains(&topic) {
-            topics.push(topic);
-        }
-    }
-    (!topics.is_empty()).then(|| format!("too few seeds to compare {}", topic_list(&topics)))
-}
-
-/// Returns whether the values differ but there are too few seeds for significance.
-fn lacks_seeds(row: &FigureComparison) -> bool {
-    row.direction != 0.0 && !row.enough_runs && row.more_seeds.is_some()
-}
-
-/// Describes the thresholds that fail on only one side.
-fn broken_thresholds(c: &Comparison) -> Vec<String> {
-    let held_by = |a: bool, b: bool| -> Vec<String> {
-        let limits = c.thresholds.iter().filter(|t| t.a == a && t.b == b);
-        limits.map(|t| format!("{}: {}", t.metric, t.expression)).collect()
-    };
-    let list = |limits: &[String]| match limits.len() {
-        n if n > MAX_THRESHOLDS => format!("{n} thresholds"),
-        _ => limits.join(" and "),
-    };
-    let (broken, mended) = (held_by(true, false), held_by(false, true));
-    let mut parts = Vec::new();
-    if !broken.is_empty() {
-        parts.push(format!("now fails {}", list(&broken)));
-    }
-    if !mended.is_empty() {
-        parts.push(format!("now passes {}", list(&mended)));
-    }
-    parts
-}
-
-/// Selects the metrics to show: the requested ones, or else one per topic. A topic is represented
-/// by its most important significant difference, plus a second metric if one moves in the opposite
-/// direction.
-pub(super) fn representative_rows(c: &Comparison) -> Vec<&FigureComparison> {
-    let mut rows: Vec<&FigureComparison> = c.figures.iter().collect();
-    if c.figures_named {
-        return rows;
-    }
-    rows.sort_by_key(|row| vocabulary::priority(&row.spec));
-    let mut representative_rows: Vec<&FigureComparison> = Vec::new();
-    let mut topics: Vec<&str> = Vec::new();
-    for row in &rows {
-        let topic = vocabulary::topic(&row.spec);
-        if topics.contains(&topic) {
-            continue;
-        }
-        topics.push(topic);
-        let of_topic = || rows.iter().filter(|r| vocabulary::topic(&r.spec) == topic);
-        // An event that never completes matters more than its duration in other cases.
-        let shown = |verdict: Verdict| {
-            of_topic()
-                .filter(|r| r.verdict == verdict && phrases::phrase(r).is_some())
-                .min_by_key(|r| r.a.is_some() && r.b.is_some())
-        };
-        let mut both: Vec<&FigureComparison> =
-            [Verdict::Better, Verdict::Worse].into_iter().filter_map(shown).copied().collect();
-        both.sort_by_key(|row| vocabulary::priority(&row.spec));
-        representative_rows.extend(if both.is_empty() { vec![*row] } else { both });
-    }
-    representative_rows
 }

@@ -2,13 +2,12 @@
 
 use std::fmt::Write;
 
-use wavetank_sim_core::{outcome::Unit, threshold::Aggregate};
-
 use super::{Comparison, FigureComparison, Pairing, SideInfo, Verdict};
 use crate::{
+    scorecard,
     stats::Interval,
     terminal::Tone,
-    units::{digits, human, human_or_never, plural},
+    units::{digits, plural},
 };
 
 impl Comparison {
@@ -49,26 +48,12 @@ pub(super) fn seeds(seeds: &Pairing) -> String {
 
 /// Describes the sample size: `20 seeds`.
 pub(super) fn runs(seeds: &Pairing) -> String {
-    if seeds.paired {
-        format!("{} seeds", seeds.a)
-    } else {
-        format!("{} and {} runs", seeds.a, seeds.b)
-    }
+    if seeds.paired { plural(seeds.a, "seed") } else { format!("{} and {} runs", seeds.a, seeds.b) }
 }
 
-/// A side's value.
+/// A side's value. `None` means "never".
 pub(super) fn value(row: &FigureComparison, value: Option<f64>) -> String {
-    let (unit, rate) = (row.spec.unit(), row.spec.aggregate == Aggregate::Rate);
-    match value {
-        Some(v) if rate && unit == Unit::Count => format!("{}/h", short(v)),
-        Some(v) if rate => format!("{}/h", human(v, unit)),
-        value => human_or_never(value, unit),
-    }
-}
-
-/// Formats a number, without a decimal point if it is an integer.
-fn short(v: f64) -> String {
-    crate::report::whole(v).filter(|n| *n < 100_000).map_or_else(|| digits(v), |n| n.to_string())
+    scorecard::format(&row.spec, Some(value.unwrap_or(f64::INFINITY)))
 }
 
 /// The difference with its interval: relative if that is defined, else in the metric's unit.

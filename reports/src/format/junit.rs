@@ -33,11 +33,33 @@ pub fn suites(reports: &[(&str, &Report)]) -> String {
         body += &xml;
         totals = std::array::from_fn(|i| totals[i] + counts[i]);
     }
+    document(&attributes(totals), &body)
+}
+
+/// Renders one JUnit suite from named checks, each with its failure message if it failed. `details`
+/// is attached to every failure.
+pub fn checks(suite: &str, checks: &[(String, Option<String>)], details: &str) -> String {
+    let failures = checks.iter().filter(|(_, failure)| failure.is_some()).count();
+    let (suite, counts) = (escape(suite), attributes([checks.len(), failures, 0, 0]));
+    let mut body = format!("  <testsuite name=\"{suite}\" {counts}>\n");
+    for (name, failure) in checks {
+        let _ = write!(body, "    <testcase classname=\"{suite}\" name=\"{}\"", escape(name));
+        body += &failure.as_deref().map_or("/>\n".to_owned(), |message| {
+            let [message, details] = [message, details].map(escape);
+            format!(
+                ">\n      <failure message=\"{message}\">{details}</failure>\n    </testcase>\n"
+            )
+        });
+    }
+    document(&counts, &(body + "  </testsuite>\n"))
+}
+
+/// Wraps test suites in a document, given the attributes with their total counts.
+fn document(counts: &str, suites: &str) -> String {
     format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
-         <testsuites name=\"wavetank\" {}>\n{}</testsuites>\n",
-        attributes(totals),
-        sanitize(&body, false)
+         <testsuites name=\"wavetank\" {counts}>\n{}</testsuites>\n",
+        sanitize(suites, false)
     )
 }
 

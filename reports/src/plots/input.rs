@@ -9,7 +9,10 @@ use wavetank_sim_core::{
     plan::{Action, Entry, PathFault, Plan, RepeatInterval},
 };
 
-use crate::report::{Report, Run, RunMetric};
+use crate::{
+    dissemination::Curves,
+    report::{Report, Run, RunMetric},
+};
 
 const FALSE_POSITIVES: &str = "false_positives.episodes";
 
@@ -171,6 +174,8 @@ pub struct Inputs<'a> {
     pub runs: usize,
     /// The longest run, in nanoseconds.
     pub simulated: Nanos,
+    /// The dissemination curve over all messages and runs.
+    pub pooled: Option<Curves>,
     /// Dissemination curves of membership changes by timeline event, one per occurrence and run.
     pub dissemination: BTreeMap<String, Vec<SpreadCurve<'a>>>,
     /// Dissemination curves of application messages, by timeline event.
@@ -208,6 +213,7 @@ impl<'a> Inputs<'a> {
     pub fn new(report: &'a Report, plan_facts: PlanFacts) -> Self {
         let mut inputs = Self {
             plan_facts,
+            pooled: report.dissemination(),
             runs: report.runs.len(),
             simulated: report.runs.iter().map(|r| r.simulated_ns).max().unwrap_or(0),
             detection_first: samples(report, "detection.first"),

@@ -13,6 +13,7 @@
 pub(crate) mod bands;
 mod beliefs;
 mod delegates;
+pub(crate) mod dissemination;
 pub(crate) mod dots;
 #[cfg_attr(target_arch = "wasm32", path = "draw_wasm.rs")]
 mod draw;
@@ -29,7 +30,7 @@ pub(crate) mod scale;
 pub(crate) mod sheet;
 mod spread;
 mod stack;
-mod steps;
+pub(crate) mod steps;
 pub(crate) mod ticks;
 
 use std::borrow::Cow;
@@ -37,7 +38,7 @@ use std::borrow::Cow;
 pub use input::{CommonEntry, ConvergenceFormula, Inputs, PlanFacts, Series, SpreadCurve};
 pub use lines::{LabelledAxis, Line, Lines};
 
-use crate::units::plural;
+use crate::{dissemination::Curves, units::plural};
 use levels::LevelCurve;
 use sheet::{BLUE, ORANGE, Sheet, VERMILION};
 use spread::SpreadLabels;
@@ -99,7 +100,7 @@ pub fn signature(name: &str) -> String {
 
 /// Returns every plot that has data, in report order.
 pub fn all(inputs: &Inputs) -> Vec<Plot> {
-    let mut plots = Vec::new();
+    let mut plots: Vec<Plot> = inputs.pooled.iter().map(Curves::plot).collect();
     for (i, (entry, spreads)) in inputs.dissemination.iter().take(MAX_ENTRY_PLOTS).enumerate() {
         let title = spread::finding(entry, "reach all nodes", spreads);
         let labels = SpreadLabels {
@@ -118,7 +119,7 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
                 latency, the retransmit limit, piggybacking on probes and push/pull syncs.";
         }
         if let Some(sheet) = spread::sheet(&labels, spreads, formula) {
-            plots.push(Plot::new(numbered("dissemination", i), title, caption, sheet));
+            plots.push(Plot::new(numbered("spread", i), title, caption, sheet));
         }
     }
     plots.extend(delegates::spreads(inputs));
@@ -364,10 +365,10 @@ pub(crate) mod tests {
         let (first, second) = (plots(shape), plots(shape));
         assert_eq!(first, second);
         let mut names: Vec<_> = first.iter().map(|p| p.name.as_str()).collect();
-        assert_eq!(names.len(), 17);
+        assert_eq!(names.len(), 18);
         names.sort_unstable();
         names.dedup();
-        assert_eq!(names.len(), 17);
+        assert_eq!(names.len(), 18);
         assert_eq!(png(&first[0], 1), png(&second[0], 1));
     }
 

@@ -44,7 +44,7 @@ pub(super) fn bins(points: &[(Nanos, f64)], end: f64, count: usize) -> Vec<Bin> 
 }
 
 /// Returns the type 7 quantile of sorted values, or 0 if there are none. Values may be infinite.
-pub(super) fn quantile(ascending: &[f64], share: f64) -> f64 {
+pub(crate) fn quantile(ascending: &[f64], share: f64) -> f64 {
     let Some(last) = ascending.len().checked_sub(1) else { return 0.0 };
     let place = share * last as f64;
     let below = place.floor() as usize;

@@ -21,7 +21,7 @@ use wavetank_sim_core::{
     threshold::Threshold,
 };
 
-use crate::{json, stats::Interval, units};
+use crate::{dissemination::Delays, json, stats::Interval, units};
 
 pub(crate) use build::{MEDIAN, P99, depends_on_maximum};
 pub(crate) use evidence::excuses;
@@ -321,6 +321,9 @@ pub struct Run {
     /// The names of the counter preconditions that occurred, such as `leave`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub preconditions: BTreeSet<String>,
+    /// The pooled dissemination curves, if the run is stored without its curves.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delays: Option<Delays>,
 }
 
 impl Run {
@@ -358,15 +361,6 @@ impl Run {
     pub fn ended_early(&self) -> bool {
         self.happened.iter().any(build::is_early_end)
     }
-
-    /// Removes the per-run details: timeline events (except an early end), incidents and view
-    /// histories. Metrics and verdicts are unaffected.
-    #[must_use]
-    pub fn without_details(self) -> Self {
-        let unlisted = Unlisted::default();
-        let happened = self.happened.into_iter().filter(build::is_early_end).collect();
-        Self { happened, troubles: Vec::new(), beliefs: Vec::new(), unlisted, ..self }
-    }
 }
 
 /// A run with its curves.
@@ -376,6 +370,17 @@ pub struct RunWithCurves {
     pub run: Run,
     /// The run's curves, with their names.
     pub curves: Vec<(String, RunCurve)>,
+}
+
+impl RunWithCurves {
+    /// Pools the dissemination curves and removes the other details: timeline events (except an
+    /// early end), incidents and view histories. Metrics and verdicts are unaffected.
+    pub fn without_details(self) -> Run {
+        let delays = Delays::new(self.curves.iter().map(|(name, curve)| (name.as_str(), curve)));
+        let happened = self.run.happened.into_iter().filter(build::is_early_end).collect();
+        let (troubles, beliefs, unlisted) = Default::default();
+        Run { happened, troubles, beliefs, unlisted, delays, ..self.run }
+    }
 }
 
 /// A metric of one run.

@@ -1,11 +1,11 @@
-//! A sweep as a document: the best points, the thresholds, all points, and the effect of each key.
+//! A sweep as a document: the scorecard, the best points, the thresholds and all points.
 
-use super::{effects, sentence, summary::StudySummary};
+use super::{screen, sentence, summary::StudySummary};
 use crate::{
     document::{Block, Cell, Document, Table, Visibility},
+    scorecard,
     terminal::Tone,
     units::plural,
-    vocabulary::{self, metric_noun},
 };
 
 /// Maximum number of rows in the table of points.
@@ -24,6 +24,8 @@ pub(super) fn build(summary: &StudySummary<'_>) -> Document {
         origin: vec![("wavetank", version.to_owned())],
         file: "summary.csv",
     };
+    let scorecard = scorecard::blocks(screen::table(summary).0, &study.figures);
+    document.add(Visibility::NotInText, scorecard::TITLE, scorecard);
     let figures = study.figures.iter().enumerate();
     let best = figures.map(|(i, figure)| format!("{figure}: {}", summary.best_words(i))).collect();
     let basis = Block::Text(format!("Best values {}.", summary.basis()));
@@ -46,48 +48,37 @@ pub(super) fn build(summary: &StudySummary<'_>) -> Document {
         notes.push("* marks the best value. All points use the same seeds.".to_owned());
     }
     let all: Vec<usize> = (0..study.points.len()).collect();
-    let figures: Vec<usize> = (0..study.figures.len()).collect();
     let full = true;
-    let points = points(summary, &all, &figures, full).at_most(MAX_ROWS);
+    let points = points(summary, &all, full).at_most(MAX_ROWS);
     document.add(Visibility::Folded, "Points", vec![Block::Notes(notes), Block::Table(points)]);
-    let effects = effects::compare_keys(study);
-    let effects = effects.iter().flat_map(|effect| {
-        let change = format!("{}.", sentence::key_change(summary, effect));
-        [Block::Text(change), Block::Table(effect.topics())]
-    });
-    document.add(Visibility::Folded, "Effect of each setting", effects.collect());
     document
 }
 
 /// Builds a table of points. With `full`, it shows raw metric names and confidence intervals.
-pub(super) fn points(
-    summary: &StudySummary<'_>,
-    points: &[usize],
-    figures: &[usize],
-    full: bool,
-) -> Table {
+pub(super) fn points(summary: &StudySummary<'_>, points: &[usize], full: bool) -> Table {
     let study = summary.study;
     let judged = study.points.iter().any(|p| p.passed.is_some());
     let mut head = summary.keys.clone();
-    head.extend(figures.iter().map(|&f| {
+    head.extend((0..study.figures.len()).map(|f| {
         let figure = &study.figures[f];
         if full {
             format!(">{}\n{}", figure.metric.name, figure.aggregate)
         } else {
-            format!(">{}\n{}", metric_noun(figure), vocabulary::aggregate(figure))
+            format!(">{}", scorecard::label(figure))
         }
     }));
-    head.extend(judged.then(|| if full { ">thresholds" } else { ">result" }.to_owned()));
+    head.extend(judged.then(|| if full { ">thresholds" } else { ">Thresholds" }.to_owned()));
     let rows = points.iter().map(|&i| {
         let point = &study.points[i];
         let mut row: Vec<Cell> = point.values.iter().map(|v| v.as_str().into()).collect();
-        row.extend(figures.iter().map(|&f| {
+        row.extend((0..study.figures.len()).map(|f| {
             let found = &summary.results[i][f];
-            let interval = if full { found.interval } else { [None, None] };
-            let cell = found.value.map_or_else(
-                || "no data".into(),
-                |value| Cell::estimate(value, interval, study.figures[f].unit()),
-            );
+            let figure = &study.figures[f];
+            let cell = match found.value {
+                Some(value) if full => Cell::estimate(value, found.interval, figure.unit()),
+                value => Cell { value, ..scorecard::format(figure, value).into() },
+            };
+            let cell = Cell { value: cell.value.map(|value| value.min(f64::MAX)), ..cell };
             match found.passed {
                 _ if summary.marked_as_best(f).contains(&i) => {
                     Cell { text: format!("* {}", cell.text), tone: Tone::Good, ..cell }

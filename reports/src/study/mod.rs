@@ -2,15 +2,13 @@
 //!
 //! A [`Study`] is a list of points, each a combination of settings with its report. All output is
 //! derived from the study alone, so it is deterministic. [`front`] shows the trade-off between
-//! goals, and [`robustness`] shows how a result depends on packet loss and latency.
+//! goals.
 
 mod csv;
 mod document;
-mod effects;
 pub mod front;
 mod json;
 mod plots;
-pub mod robustness;
 mod screen;
 mod sentence;
 mod summary;
@@ -24,6 +22,7 @@ use summary::StudySummary;
 use wavetank_sim_core::sanitize::sanitize;
 
 use crate::{
+    dissemination::Curves,
     format::{RenderOptions, json::pretty},
     plots::Plot,
     report::{Figure, OrderedMap, Report},
@@ -42,8 +41,6 @@ pub struct Study {
     pub keys: Vec<String>,
     /// The metrics to tabulate and plot.
     pub figures: Vec<Figure>,
-    /// Whether the user chose the metrics. If so, the terminal summary shows all of them, in order.
-    pub figures_requested: bool,
     /// The points, in the order of the cross product.
     pub points: Vec<StudyPoint>,
 }
@@ -88,6 +85,13 @@ impl Study {
         let summary = StudySummary::new(self);
         let json = serde_json::to_string(&json::root(&summary)).unwrap_or_default();
         document::build(&summary).html(plots, &json)
+    }
+
+    /// Returns the dissemination curve of each point, or `None` if no message spread.
+    pub fn dissemination(&self) -> Option<Curves> {
+        let summary = StudySummary::new(self);
+        let label = |i| if self.keys.is_empty() { self.title.clone() } else { summary.settings(i) };
+        Curves::new(self.points.iter().enumerate().map(|(i, point)| (label(i), &point.report)))
     }
 
     /// The settings of a point by key.

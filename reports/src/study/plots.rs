@@ -14,6 +14,7 @@ use std::{
 use super::{Study, summary::StudySummary, words};
 use crate::{
     answers::capitalized,
+    dissemination::Curves,
     keys,
     plots::{
         Plot,
@@ -55,11 +56,11 @@ struct Grid<'a> {
 }
 
 impl Study {
-    /// Returns the plots for this sweep, ordered by metric.
+    /// Returns the plots for this sweep, starting with the dissemination curves.
     pub fn plots(&self) -> Vec<Plot> {
         let summary = StudySummary::new(self);
         let grid = Grid::new(&summary);
-        let mut plots: Vec<Plot> = Vec::new();
+        let mut plots: Vec<Plot> = self.dissemination().iter().map(Curves::plot).collect();
         for (f, figure) in self.figures.iter().enumerate() {
             let name = words::file_name(figure);
             if plots.iter().any(|p| p.name == name) {

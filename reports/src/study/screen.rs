@@ -2,22 +2,22 @@
 
 use super::{document, sentence, summary::StudySummary};
 use crate::{
-    document::Table,
-    format::{RenderOptions, text::MAX_LINES},
+    document::{Cell, Table},
+    format::RenderOptions,
+    scorecard,
     terminal::{
         TextPage,
         lines::{clip, without_controls},
         style,
     },
     units::plural,
-    vocabulary::{priority, topic},
 };
 
 /// Maximum width of a value that names a point.
 const MAX_VALUE_WIDTH: usize = 20;
 
-/// Sweeps with up to this many points are never truncated.
-const SMALL_SWEEP_POINTS: usize = 16;
+/// The maximum number of points in the summary table.
+const MAX_POINTS: usize = 16;
 
 pub(super) fn write(page: &mut TextPage, summary: &StudySummary<'_>, options: &RenderOptions) {
     let study = summary.study;
@@ -35,11 +35,13 @@ pub(super) fn write(page: &mut TextPage, summary: &StudySummary<'_>, options: &R
     page.paragraph(0, style::BOLD, &title.join(" · "));
     if !options.full {
         page.line("");
-        let room = MAX_LINES.saturating_sub(page.out.lines().count() + end.out.lines().count());
-        let (table, more) = points(summary, page.width, room.saturating_sub(2).max(4));
+        let (table, more) = table(summary);
         page.out += &table.text(page.width, page.color);
         if more > 0 {
             page.line(&format!("  and {}", plural(more, "more point")));
+        }
+        if let Some(note) = scorecard::not_measured(&study.figures) {
+            page.paragraph(2, style::FAINT, &note);
         }
     }
     page.out += &end.out;
@@ -60,54 +62,27 @@ fn thresholds(page: &mut TextPage, summary: &StudySummary<'_>) {
     }
 }
 
-/// Returns a table of up to `rows` points and the number of omitted points. The table has every
-/// requested metric, or else as many as fit, starting with the most important one of each topic.
-fn points(summary: &StudySummary<'_>, width: usize, rows: usize) -> (Table, usize) {
-    let study = summary.study;
-    let mut figures: Vec<usize> = (0..study.figures.len()).collect();
-    if !study.figures_requested {
-        figures.sort_by_key(|&i| priority(&study.figures[i]));
-        let mut seen = Vec::new();
-        figures.sort_by_cached_key(|&i| {
-            let topic = topic(&study.figures[i]);
-            let again = seen.contains(&topic);
-            seen.push(topic);
-            again
-        });
-    }
-    let shown = points_to_show(summary, &figures, rows);
-    let table = |figures: &[usize]| {
-        let full = false;
-        let mut table = document::points(summary, &shown, figures, full);
-        for cell in table.rows.iter_mut().flat_map(|row| &mut row[..summary.keys.len()]) {
-            cell.text = clip(&cell.text, MAX_VALUE_WIDTH);
-        }
-        table
-    };
-    let mut fitting = table(&figures);
-    while !study.figures_requested
-        && !fitting.fits(width)
-        && fitting.head.len() > summary.keys.len() + 2
-    {
-        figures.pop();
-        fitting = table(&figures);
-    }
-    (fitting, study.points.len() - shown.len())
-}
-
-/// Selects the points to show: all of them if they fit, otherwise the best and then the first ones.
-fn points_to_show(summary: &StudySummary<'_>, figures: &[usize], rows: usize) -> Vec<usize> {
-    let all = summary.study.points.len();
-    if all <= rows.max(SMALL_SWEEP_POINTS) {
-        return (0..all).collect();
-    }
-    let best = figures.iter().flat_map(|&figure| summary.marked_as_best(figure).iter().copied());
+/// Returns the summary table, with one column per point, and the number of omitted points.
+pub(super) fn table(summary: &StudySummary<'_>) -> (Table, usize) {
+    // A large sweep shows the points that the conclusion names, the best ones and the first ones.
+    let (all, figures) = (summary.study.points.len(), 0..summary.study.figures.len());
+    let named = sentence::widest_spread(summary).into_iter().flat_map(|spread| spread.points);
+    let best = figures.flat_map(|figure| summary.marked_as_best(figure).iter().copied());
     let mut shown: Vec<usize> = Vec::new();
-    for point in best.chain(0..all) {
-        if shown.len() < rows - 1 && !shown.contains(&point) {
+    for point in named.chain(best).chain(0..all) {
+        if shown.len() < MAX_POINTS && !shown.contains(&point) {
             shown.push(point);
         }
     }
     shown.sort_unstable();
-    shown
+    let full = false;
+    let by_point = document::points(summary, &shown, full);
+    let row = |(i, head): (usize, &String)| {
+        let cell =
+            |row: &Vec<Cell>| Cell { text: clip(&row[i].text, MAX_VALUE_WIDTH), ..row[i].clone() };
+        let cells = by_point.rows.iter().map(cell);
+        [Cell::from(head.trim_start_matches('>'))].into_iter().chain(cells).collect()
+    };
+    let head = [""].into_iter().chain(shown.iter().map(|_| ">")).collect::<Vec<_>>();
+    (Table::new(&head, by_point.head.iter().enumerate().map(row)), all - shown.len())
 }

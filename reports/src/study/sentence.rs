@@ -1,32 +1,27 @@
-//! Summarizes a sweep in one sentence: the effect of each key, and where the thresholds pass.
+//! Derives a sweep's conclusion from its table: the metric that varies most, and where the
+//! thresholds pass.
 
-use super::{effects, summary::StudySummary};
+use super::summary::StudySummary;
 use crate::{
-    compare::{Comparison, SettingDifference, changes, claimed_figures, claims, too_few_seeds},
-    report::{Figure, NO_DATA, Report},
-    stats::ranks::minus,
+    report::{NO_DATA, Report},
+    scorecard::{self, Change, LARGE},
     terminal::Tone,
     units::plural,
+    vocabulary::noun,
 };
 
-/// The maximum number of keys named in the sentence.
-const MAX_KEYS: usize = 3;
-const MAX_CLAIMS: usize = 2;
 /// Maximum number of values of a single key in the sentence.
 const MAX_VALUES: usize = 6;
 
 /// Returns the tone and the sentence, without a final period.
 pub(super) fn write(summary: &StudySummary<'_>) -> (Tone, String) {
     let study = summary.study;
-    let mut parts = match &effects::compare_keys(study)[..] {
-        [] => Vec::new(),
-        [only] => vec![only.summary.clone()],
-        several => {
-            let effects = [Some(effects_of_keys(summary, several)), too_few_seeds(several)];
-            effects.into_iter().flatten().collect()
-        }
-    };
+    let spread = widest_spread(summary);
+    let mut parts = Vec::from_iter(spread.as_ref().map(|spread| describe(summary, spread)));
     let (mut tone, thresholds) = thresholds(summary);
+    if tone == Tone::Good && spread.is_some_and(|spread| spread.change.factor() >= LARGE) {
+        tone = Tone::Plain;
+    }
     parts.extend(thresholds);
     parts.extend(warnings(summary));
     if let Some(unfinished) = unfinished(summary) {
@@ -38,46 +33,50 @@ pub(super) fn write(summary: &StudySummary<'_>) -> (Tone, String) {
     (tone, parts.join("; "))
 }
 
-/// Describes the effect of each key: `loss 5% instead of 0%: 3 times as much bandwidth; ... (20
-/// seeds, 95% confidence)`.
-fn effects_of_keys(summary: &StudySummary<'_>, effects: &[Comparison]) -> String {
-    let effect = |c: &Comparison| {
-        let claims =
-            claims(c, MAX_CLAIMS).unwrap_or_else(|| "no significant difference".to_owned());
-        format!("{}: {claims}", key_change(summary, c))
-    };
-    let mut parts: Vec<String> = effects.iter().take(MAX_KEYS).map(effect).collect();
-    if effects.len() > MAX_KEYS {
-        parts.push(format!("{} with --full", plural(effects.len() - MAX_KEYS, "more setting")));
-    }
-    let seeds = effects.iter().map(|c| c.seeds.a).min().unwrap_or(0);
-    format!("{} ({}, 95% confidence)", parts.join("; "), plural(seeds, "seed"))
+/// The best and the worst value of one metric.
+pub(super) struct Spread {
+    /// The metric's index in the study.
+    column: usize,
+    /// The best and the worst point.
+    pub points: [usize; 2],
+    /// The change from the best point to the worst.
+    change: Change,
 }
 
-/// Describes a key's change, such as `loss 5% instead of 0%`. Adds a caveat if the pooled effect
-/// does not appear for every value of the other keys.
-pub(super) fn key_change(summary: &StudySummary<'_>, effect: &Comparison) -> String {
-    let (study, change) = (summary.study, changes(&effect.settings));
-    let [SettingDifference { key, a: Some(first), b: Some(last), .. }] = &effect.settings[..]
-    else {
-        return change;
+/// Returns the metric whose worst point is worse than its best by the largest factor, or `None` if
+/// there is only one point.
+pub(super) fn widest_spread(summary: &StudySummary<'_>) -> Option<Spread> {
+    let study = summary.study;
+    let spreads = study.figures.iter().enumerate().filter_map(|(column, figure)| {
+        let cost =
+            |point: &usize| summary.results[*point][column].value.map(|v| figure.objective(v));
+        let mut points: Vec<usize> =
+            (0..study.points.len()).filter(|p| cost(p).is_some()).collect();
+        points.sort_by(|a, b| cost(a).unwrap_or(0.0).total_cmp(&cost(b).unwrap_or(0.0)));
+        let [best, .., worst] = points[..] else { return None };
+        let change = Change::new(*figure, [best, worst].map(|point| &study.points[point].report));
+        Some(Spread { column, points: [best, worst], change })
+    });
+    // Of equal factors, the first row wins.
+    spreads.rev().max_by(|a, b| a.change.factor().total_cmp(&b.change.factor()))
+}
+
+/// Describes the widest spread, starting with its worst value.
+fn describe(summary: &StudySummary<'_>, Spread { column, points, change }: &Spread) -> String {
+    if change.factor() <= 1.0 {
+        return "all points have the same results".to_owned();
+    }
+    let [best, worst] = [0, 1].map(|i| {
+        let value = scorecard::format(&change.figure, change.values[i]);
+        format!("{value} with {}", summary.settings(points[i]))
+    });
+    let [a, b] = points.map(|point| summary.results[point][*column].interval);
+    let is_below = |[_, high]: [Option<f64>; 2], [low, _]: [Option<f64>; 2]| {
+        high.zip(low).is_some_and(|(high, low)| high < low)
     };
-    let Some(key) = study.keys.iter().position(|k| k == key) else { return change };
-    // Points that differ only in this key are a constant distance apart in the list.
-    let has = |point: usize, value: &String| study.points[point].values[key] == *value;
-    let points = 0..study.points.len();
-    let distance = points.clone().find(|&point| has(point, last)).unwrap_or(0);
-    let holds = |(figure, direction): (Figure, f64)| {
-        let column = study.figures.iter().position(|f| *f == figure);
-        let value = |point: usize| summary.results[point][column?].value;
-        let mut pairs = points.clone().filter(|&point| has(point, first));
-        pairs.all(|point| {
-            let difference = value(point + distance).zip(value(point)).map(|(b, a)| minus(b, a));
-            difference.is_none_or(|difference| difference * direction > 0.0)
-        })
-    };
-    let everywhere = claimed_figures(effect, MAX_CLAIMS).into_iter().all(holds);
-    if everywhere { change } else { change + " (effect varies by point)" }
+    let is_settled = is_below(a, b) || is_below(b, a) || change.factor().is_infinite();
+    let doubt = if is_settled { "" } else { " (more seeds are needed to confirm this)" };
+    format!("{} varies most: {worst}, against {best}{doubt}", noun(&change.figure))
 }
 
 /// Describes problems that can make a point look better than it is: a cluster that fell apart sends

@@ -3,6 +3,7 @@
 pub(crate) mod cluster;
 pub(crate) mod config;
 pub(crate) mod faults;
+pub(crate) mod fuzz;
 pub(crate) mod network;
 pub(crate) mod selector;
 mod snapshots;
@@ -49,6 +50,7 @@ pub(crate) const SECTIONS: &[Key] = keys! {
     "timeline" otherwise "empty": ValueType::Definition("timeline"), "Faults and other events.";
     "most_queued" otherwise "no limit": ValueType::Number(1, 10_000_000), "Stops a run early when the average queue depth per node, including Serf's queues, exceeds this limit. The result then fails, and thresholds are evaluated on the partial run.";
     "thresholds" otherwise "none": ValueType::Definition("thresholds"), "Pass/fail conditions on metrics.";
+    "fuzz" otherwise "default bounds": ValueType::Map(&[fuzz::FUZZ]), "Bounds of the random faults that `wavetank fuzz` adds. Other commands ignore this section.";
 };
 
 /// Reads a whole scenario; `None` if there are problems.
@@ -104,6 +106,10 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
     let thresholds = thresholds.map(|t| thresholds::read(&t, cluster.as_ref(), &entries));
     let (thresholds, resolved) = thresholds.unwrap_or_default();
     fields.put("thresholds", ResolvedValue::Map(resolved));
+    let fuzz = fields.map("fuzz", |fields| fuzz::read(fields, cluster.as_ref()));
+    if !fields.has("fuzz") {
+        fields.resolved.pop();
+    }
 
     // In the order of the reference.
     let position = |(key, _): &(String, _)| SECTIONS.iter().position(|section| section.name == key);
@@ -120,7 +126,8 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
         plan: Plan { name: name?, seed, seeds, duration, cluster, network, timeline, most_queued },
         description,
         thresholds,
-        hash: resolved.hash_without(&["description", "seed", "seeds"]),
+        fuzz,
+        hash: resolved.hash_without(&["description", "seed", "seeds", "fuzz"]),
         warnings: Problems(cx.warnings.take()),
         preset: cx.preset.get()?,
         labels: cx.labels.take(),

@@ -1,30 +1,34 @@
 //! Proptest strategies for clusters, fault schedules and complete scenarios.
 //!
 //! Each value's `Debug` output is scenario YAML, so a failing test prints a minimized file that
-//! reproduces it. Generated clusters are small and have short timers, so a run takes milliseconds.
-//! All faults end well before the run does.
+//! reproduces it. [`with_faults`] generates the same cases as `wavetank fuzz`:
 //!
 //! ```
 //! use proptest::prelude::*;
-//! use wavetank::strategies::{Cluster, Fault, scenarios_on};
+//! use wavetank::{Scenario, strategies::with_faults};
 //!
-//! let mine = Cluster::new("{preset: consul-lan, nodes: 5}");
-//! let kinds = [Fault::Update, Fault::Delay];
-//! proptest!(ProptestConfig::with_cases(4), |(scenario in scenarios_on(Just(mine.clone()), &kinds))| {
-//!     scenario.run().unwrap().assert("false_positives.episodes", "count == 0");
+//! let mine = "{version: 1, name: mine, duration: 30s, cluster: {preset: serf-lan, nodes: 5}}";
+//! let mine = Scenario::parse(mine).unwrap();
+//! proptest!(ProptestConfig::with_cases(4), |(scenario in with_faults(&mine))| {
+//!     scenario.run().unwrap().assert_converges();
 //! });
 //! ```
+//!
+//! [`scenarios`] also generates the cluster. Those clusters are small and have short timers, so a
+//! run takes milliseconds.
+
+mod schedule;
 
 use std::fmt::{self, Write};
 
-use proptest::{collection::vec, prelude::*, sample::select};
+use proptest::{prelude::*, sample::select};
+use wavetank_protocol::time::{MILLISECOND, SECOND};
+pub use wavetank_scenarios::{Fault, FuzzBounds, Property};
 
 use crate::Scenario;
+pub(crate) use schedule::Template;
+pub use schedule::{Faults, faults};
 
-/// Earliest time of a fault, in milliseconds.
-const EARLIEST: u32 = 1_000;
-/// Time by which all faults have ended, in milliseconds.
-const LATEST: u32 = 20_000;
 /// Simulated duration in milliseconds. It leaves time after the last fault for a suspicion
 /// (`suspicion_mult` 6, 1s probes) and a few push/pull syncs, but may be too short for the WAN
 /// profile.
@@ -52,34 +56,6 @@ impl Cluster {
 impl fmt::Debug for Cluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "cluster: {}", self.text)
-    }
-}
-
-/// The events of a `timeline` in YAML flow style, sorted by start time.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Faults {
-    entries: Vec<(u32, String)>,
-}
-
-impl Faults {
-    /// Creates an empty fault schedule.
-    pub fn none() -> Self {
-        Self { entries: Vec::new() }
-    }
-
-    /// Returns each timeline event as YAML, without the leading dash.
-    pub fn entries(&self) -> impl Iterator<Item = &str> {
-        self.entries.iter().map(|(_, text)| text.as_str())
-    }
-}
-
-impl fmt::Debug for Faults {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("timeline:")?;
-        if self.entries.is_empty() {
-            return f.write_str(" []");
-        }
-        self.entries().try_for_each(|entry| write!(f, "\n  - {entry}"))
     }
 }
 
@@ -129,112 +105,44 @@ fn index_digits(nodes: u32) -> usize {
     (nodes.max(1) - 1).to_string().len()
 }
 
-/// A kind of fault, which affects some nodes or the whole network for some time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Fault {
-    /// Some nodes stop and come back, at the same address or a new one.
-    Restart,
-    /// Some nodes change their metadata.
-    Update,
-    /// Some nodes freeze.
-    Pause,
-    /// Some nodes take milliseconds to process each message.
-    Slow,
-    /// Up to 40% of UDP packets are lost.
-    Loss,
-    /// UDP packets and TCP messages are delayed by up to 60ms.
-    Delay,
-    /// Up to 40% of UDP packets are duplicated.
-    Duplicate,
-    /// Either UDP or TCP is blocked on some nodes.
-    Block,
-    /// Some nodes are partitioned from the rest, in one or both directions. memberlist alone may
-    /// not recover: once the sides declare each other dead, they stop contacting each other.
-    Partition,
-}
-
-impl Fault {
-    /// All kinds.
-    pub const ALL: [Self; 9] = [
-        Self::Restart,
-        Self::Update,
-        Self::Pause,
-        Self::Slow,
-        Self::Loss,
-        Self::Delay,
-        Self::Duplicate,
-        Self::Block,
-        Self::Partition,
-    ];
-}
-
-/// Generates schedules of up to `max` faults of the given kinds, for any cluster of two or more
-/// nodes. All faults end within the first 20s.
+/// Generates single-seed copies of a scenario with random faults, within the bounds of its `fuzz`
+/// section. Each copy keeps the thresholds and runs until the cluster has had time to settle.
 ///
 /// # Panics
 ///
-/// Panics if `kinds` is empty.
-pub fn faults(kinds: &[Fault], max: usize) -> impl Strategy<Value = Faults> + use<> {
-    vec(fault(kinds.to_vec()), 0..=max).prop_map(|mut entries| {
-        entries.sort();
-        Faults { entries }
-    })
-}
-
-fn fault(kinds: Vec<Fault>) -> impl Strategy<Value = (u32, String)> {
-    let span = (EARLIEST..LATEST - 500, 100_u32..10_000)
-        .prop_map(|(at, duration)| (at, duration.min(LATEST - at)));
-    let who = prop_oneof![
-        2 => Just("{pick: 1}".to_owned()),
-        1 => (5_u32..=40).prop_map(|share| format!("{{pick: {share}%}}")),
-    ];
-    let parts = (span, who, select(kinds), 1_u32..=40, any::<bool>());
-    parts.prop_map(|((at, duration), who, kind, n, coin_flip)| {
-        let at_once = |verb: String| format!("{{at: {at}ms, {verb}}}");
-        let during = |verb: String| format!("{{at: {at}ms, for: {duration}ms, {verb}}}");
-        let text = match kind {
-            Fault::Restart => {
-                let address = if coin_flip { "new" } else { "same" };
-                at_once(format!(
-                    "restart: {{nodes: {who}, delay: {duration}ms, address: {address}}}"
-                ))
-            }
-            // Serf encodes metadata as tags, which need at least 8 bytes.
-            Fault::Update => {
-                at_once(format!("update: {{nodes: {who}, meta_bytes: {}}}", 4 + n * 4))
-            }
-            Fault::Pause => during(format!("pause: {{nodes: {who}}}")),
-            Fault::Slow => during(format!("slow: {{nodes: {who}, service: {n}ms}}")),
-            Fault::Loss => during(format!("loss: {{probability: {n}%}}")),
-            Fault::Delay => during(format!("delay: {{latency: {n}ms, jitter: {}ms}}", n / 2)),
-            Fault::Duplicate => during(format!("duplicate: {{probability: {n}%}}")),
-            Fault::Block => {
-                let protocol = if coin_flip { "udp" } else { "tcp" };
-                during(format!("block: {{nodes: {who}, protocol: {protocol}}}"))
-            }
-            Fault::Partition => {
-                let direction = if coin_flip { "both" } else { "to" };
-                during(format!("partition: {{groups: [{who}, rest], direction: {direction}}}"))
-            }
-        };
-        (at, text)
+/// Panics if the scenario is invalid.
+pub fn with_faults(scenario: &Scenario) -> impl Strategy<Value = Scenario> + use<> {
+    let template = Template::new(scenario).unwrap_or_else(|error| panic!("{error}"));
+    template.cases(&template.original.fuzz).prop_map(move |case| {
+        let thresholds: Vec<_> = template.original.thresholds.iter().collect();
+        template.scenario(&case, &thresholds).unwrap_or_else(|error| panic!("{error}"))
     })
 }
 
 /// Generates single-seed scenarios that combine [`clusters`] with up to four [`faults`] of any
 /// kind.
 pub fn scenarios() -> impl Strategy<Value = Scenario> {
-    scenarios_on(clusters(), &Fault::ALL)
+    scenarios_on(clusters(), &Fault::all())
 }
 
-/// Generates scenarios for your own clusters, with up to four faults of the given kinds:
-/// `scenarios_on(Just(Cluster::new("{preset: consul-lan, nodes: 5}")), &Fault::ALL)`.
+/// Generates scenarios for your own clusters, with up to four faults of the given kinds. All
+/// faults end within 20s: `scenarios_on(Just(Cluster::new("{preset: consul-lan, nodes: 5}")), &[Fault::Loss])`.
 pub fn scenarios_on<C: Strategy<Value = Cluster>>(
     clusters: C,
     kinds: &[Fault],
 ) -> impl Strategy<Value = Scenario> + use<C> {
     let network = (100_u32..5_000, prop_oneof![3 => Just(0_u32), 1 => 1_u32..=5]);
-    let parts = (clusters, network, faults(kinds, 4), any::<u32>());
+    let bounds = FuzzBounds {
+        faults: kinds.to_vec(),
+        max_faults: 4,
+        max_duration: 10 * SECOND,
+        max_nodes: 0.4,
+        max_loss: 0.4,
+        max_delay: 40 * MILLISECOND,
+        settle: 0,
+        properties: Vec::new(),
+    };
+    let parts = (clusters, network, faults(&bounds, 10 * SECOND), any::<u32>());
     parts.prop_map(|(cluster, (latency, loss), faults, seed)| {
         scenario(&cluster, &format!("{{latency: {latency}us, loss: {loss}%}}"), &faults, seed)
     })

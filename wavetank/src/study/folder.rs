@@ -129,6 +129,7 @@ impl SweepFolder {
         ] {
             results.put(name, text.as_bytes())?;
         }
+        results.dissemination(study.dissemination().as_ref())?;
         results.plots(&drawn, png)?;
         results.commit(&["sweep.html", "results.csv", "plots"])
     }

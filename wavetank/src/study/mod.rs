@@ -57,7 +57,7 @@ impl<'a> Job<'a> {
 
 /// Runs all jobs, reusing the runs in `store` and saving new ones as they finish.
 ///
-/// Returns each job's index and run, [without details](Run::without_details), in job order.
+/// Returns each job's index and run, [without details](RunWithCurves::without_details), in job order.
 /// Canceled runs are omitted. Corrupt files are rerun and reported in `damaged`.
 ///
 /// # Errors
@@ -83,7 +83,7 @@ pub(crate) fn run_all_or_abort(
     damaged: &mut Vec<String>,
 ) -> Result<Vec<JobResult<Run>>, Error> {
     let without_details =
-        |ran: FinishedRun| Ok(RunWithCurves::from(ran.into_outcome()?).run.without_details());
+        |ran: FinishedRun| Ok(RunWithCurves::from(ran.into_outcome()?).without_details());
     let done = run_or_load(jobs, options, store, should_abort, damaged, without_details)?;
     let stopped = options.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
     if !stopped && done.len() < jobs.len() {

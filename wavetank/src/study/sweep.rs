@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use wavetank_reports::{
     Figure, Report,
     report::{OrderedMap, Run},
+    scorecard,
     study::{Study, StudyPoint},
 };
 
@@ -20,10 +21,6 @@ use crate::{
 /// The schema of `sweep.json`.
 pub(super) const SCHEMA: &str = "wavetank.sweep/1";
 
-/// Default metrics, shown if measured: failure detection, heal time, false positives and bandwidth.
-const DEFAULT_FIGURES: [&str; 4] =
-    ["detection.all:p(99)", "heal:max", "false_positives.episodes:rate", "bandwidth.node:avg"];
-
 /// A cross product of settings over the same seeds.
 #[derive(Clone, Debug)]
 pub struct Sweep {
@@ -31,7 +28,8 @@ pub struct Sweep {
     pub knobs: Vec<Knob>,
     /// All points, by index; at least one.
     pub points: Vec<Point>,
-    /// The metrics to show in tables. If empty, the threshold metrics and the defaults are shown.
+    /// The metrics to show in tables. The scorecard is always shown, and so are the metrics of
+    /// thresholds if this is empty.
     pub figures: Vec<Figure>,
     pub(super) base: BaseScenario,
 }
@@ -220,8 +218,8 @@ impl Sweep {
             report,
         });
         let keys = self.knobs.iter().map(|v| v.path.clone()).collect();
-        let (title, figures_requested) = (self.base.name.clone(), !self.figures.is_empty());
-        Study { title, keys, figures, figures_requested, points: points.collect() }
+        let title = self.base.name.clone();
+        Study { title, keys, figures, points: points.collect() }
     }
 
     /// Aggregates the runs of an interrupted sweep. To keep points comparable, uses only the seeds
@@ -240,18 +238,14 @@ impl Sweep {
         study
     }
 
-    /// Returns the requested metrics, or else the threshold and default metrics that have samples.
+    /// Returns the scorecard, followed by the requested metrics or else those of the thresholds.
     fn shown_figures(&self, reports: &[Report]) -> Vec<Figure> {
-        if !self.figures.is_empty() {
-            return self.figures.clone();
-        }
-        let thresholds = self.points.iter().flat_map(|p| &p.checked.thresholds);
-        let judged = thresholds.map(Figure::from);
-        let usual = DEFAULT_FIGURES.iter().filter_map(|text| Figure::parse(text).ok());
-        let mut figures: Vec<Figure> = Vec::new();
-        for figure in judged.chain(usual) {
-            let is_measured = || reports.iter().any(|r| figure.value(r).is_some());
-            if !figures.contains(&figure) && is_measured() {
+        let mut figures = scorecard::figures(&reports.iter().collect::<Vec<_>>());
+        let thresholds = self.points.iter().flat_map(|p| &p.checked.thresholds).map(Figure::from);
+        let is_measured = |figure: &Figure| reports.iter().any(|r| figure.value(r).is_some());
+        let thresholds = thresholds.filter(|figure| self.figures.is_empty() && is_measured(figure));
+        for figure in self.figures.iter().copied().chain(thresholds) {
+            if !figures.contains(&figure) {
                 figures.push(figure);
             }
         }

@@ -1,275 +1,140 @@
-//! Validates the winner on seeds that the search never used.
+//! Confirms settings on seeds that the search never used.
 //!
 //! The best of many trials owes part of its result to chance, so it is rerun on fresh seeds in
-//! doubling batches until every threshold is decided. A zero-event threshold needs enough runs to
-//! bring the upper bound of the event rate below the allowed rate.
+//! growing batches until every threshold is settled or the budget is spent.
 
 use wavetank_reports::{
-    report::{OrderedMap, Run},
+    compare::{CompareOptions, Comparison, Verdict},
+    report::Run,
     stats::poisson,
 };
-use wavetank_sim_core::{
-    metrics::parts_of_whole,
-    outcome::Metric,
-    threshold::{Aggregate, Threshold},
-};
+use wavetank_sim_core::threshold::{Aggregate, Threshold};
 
 use super::{
-    MAX_PROOF_RUNS, TuneProgress,
-    evaluation::{Criteria, Evaluation, forbids_events, report},
-    trials::{Runner, Trial},
+    MAX_PROOF_RUNS, Status, ThresholdResult, TuneRequest,
+    evaluation::forbids_events,
+    search::Search,
+    trials::{CURRENT, Halt, Seeds},
 };
-use crate::{scenario::Error, study::Job};
+use crate::scenario::Error;
 
-/// Offset from the first search seed to the first fresh seed.
-pub(super) const FRESH_SEED_OFFSET: u64 = 1_000_000_000;
-/// Number of fresh seeds for ordinary thresholds, as a multiple of the number of search seeds.
-const FRESH_SEEDS_FACTOR: usize = 4;
-/// Maximum number of runs, as a multiple of the number needed if no event occurs.
+/// The number of fresh seeds for the scorecard, as a multiple of the number of search seeds.
+const SCORECARD_FACTOR: usize = 4;
+/// The number of fresh runs for a limit on a minimum or maximum, which any further run can break.
+const EXTREME_RUNS: usize = 300;
+/// Maximum number of runs for a zero-event threshold, as a multiple of the number needed if no event
+/// occurs.
 const MAX_RUNS_FACTOR: usize = 4;
 /// Absolute maximum number of fresh runs.
 const MAX_RUNS: usize = 200_000;
-/// Maximum number of runs between evaluations.
-const BATCH: usize = 2000;
 /// Safety factor on the number of runs, to absorb rounding errors.
 const RUNS_MARGIN: f64 = 1.001;
 
-/// The result of validating settings on fresh seeds.
-#[derive(Clone, Debug)]
-pub struct Confirmation {
-    /// Whether all thresholds passed. Zero-event thresholds use the upper bound of the rate.
-    pub passed: bool,
-    /// The evaluation on the fresh seeds.
-    pub evaluation: Evaluation,
-    /// First fresh seed.
-    pub first_seed: u64,
-    /// Number of fresh runs.
-    pub runs: usize,
-    /// Whether the user interrupted the validation.
-    pub stopped: bool,
-}
+impl Search<'_> {
+    /// The number of fresh seeds on which options are compared with the current settings.
+    pub fn scorecard_seeds(&self) -> usize {
+        SCORECARD_FACTOR * self.trials.request.seeds
+    }
 
-/// Executes the runs that confirm a winner and measure its effects.
-pub(super) struct Validation<'a> {
-    pub criteria: Criteria<'a>,
-    pub runner: Runner<'a>,
-    /// The first fresh seed.
-    pub first_seed: u64,
-    /// The maximum number of fresh runs that are spent on settling a percentile, mean or rate.
-    pub budget: usize,
-    /// How many trials ran with fresh seeds.
-    pub attempts: usize,
-}
-
-impl Validation<'_> {
-    /// Evaluates a trial on fresh seeds, and returns their runs too.
-    pub(super) fn confirm(
-        &mut self,
-        trial: &Trial,
-        progress: &dyn Fn(TuneProgress),
-    ) -> Result<(Confirmation, Vec<Run>), Error> {
-        self.attempts += 1;
-        let seeds = trial.runs.len().max(1);
-        let checked = trial.checked.as_ref().expect("a winner is a valid scenario");
-        let criteria = &self.criteria;
-        let needed = runs_needed(criteria.thresholds, &trial.runs, criteria.max_event_rate)
-            .max(2 * seeds)
-            .min(MAX_RUNS);
-        progress(TuneProgress::Confirming {
-            attempt: self.attempts,
-            expected_runs: needed,
-            max_event_rate: criteria.max_event_rate,
-        });
-        let mut runs: Vec<Run> = Vec::new();
-        // How many runs there are after the next batch.
-        let mut wanted_runs = 2 * seeds;
-        loop {
-            let seed_of = |nth: usize| self.first_seed.wrapping_add(nth as u64);
-            let job = |nth| Job::new(&checked.plan, &checked.hash, seed_of(nth));
-            let jobs: Vec<Job<'_>> = (runs.len()..wanted_runs).map(job).collect();
-            let more = self.runner.run(&jobs, None)?;
-            let stopped = more.len() < jobs.len();
-            // After an interrupt, keep only the runs before the first gap, so that the result does
-            // not depend on thread timing.
-            let completed = more.into_iter().enumerate();
-            let completed =
-                completed.map_while(|(i, (nth, run))| Some((i, run.filter(|_| nth == i)?)));
-            let (runs_with_all_metrics, done) = (FRESH_SEEDS_FACTOR * seeds, runs.len());
-            // Small clusters need many runs, so most runs keep only the evaluated metrics.
-            runs.extend(completed.map(|(i, run)| {
-                if done + i < runs_with_all_metrics {
-                    run
-                } else {
-                    keep_judged_metrics(run, criteria)
-                }
-            }));
-            // If interrupted before the first fresh run, evaluate the search runs.
-            let judged = if runs.is_empty() { &trial.runs } else { &runs };
-            let evaluation = evaluate_fresh(checked, judged, seeds, criteria);
-            let bounded = evaluation
-                .threshold_results
-                .iter()
-                .filter_map(|r| r.event_rate)
-                .all(|rate| rate.interval[1] <= criteria.max_event_rate);
-            let failed = !evaluation.holds();
-            let is_last = wanted_runs >= needed.saturating_mul(MAX_RUNS_FACTOR).min(MAX_RUNS);
-            let is_bounding = !is_last && (wanted_runs < needed || !bounded);
-            let mut results = evaluation.threshold_results.iter();
-            let is_settling = bounded
-                && wanted_runs < self.budget.min(MAX_RUNS)
-                && results.any(|r| r.is_unconfirmed() && is_estimate(&r.threshold));
-            if stopped || failed || !(is_bounding || is_settling) {
-                let confirmation = Confirmation {
-                    passed: !failed && bounded && !stopped,
-                    evaluation,
-                    first_seed: self.first_seed,
-                    runs: runs.len(),
-                    stopped,
-                };
-                return Ok((confirmation, runs));
+    /// Returns the verdict of the fresh seeds on a trial's thresholds and guards.
+    pub fn confirm(&mut self, trial: usize) -> Result<Status, Halt> {
+        if let Some(status) = self.statuses.get(&trial) {
+            return Ok(*status);
+        }
+        let first = self.scorecard_seeds();
+        let mut runs = first;
+        self.announce("confirming on fresh seeds", 0.75);
+        self.trials.run(&[CURRENT, trial], Seeds::Fresh, runs)?;
+        let is_guarded = self.broken_guard(trial, Seeds::Fresh, runs).is_none();
+        let status = loop {
+            let evaluation = self.trials.evaluate(trial, Seeds::Fresh, runs);
+            if !is_guarded || !evaluation.holds() {
+                break Status::Failed;
             }
-            progress(TuneProgress::Fresh { runs_done: runs.len() });
-            let next = if wanted_runs < needed {
-                (wanted_runs * 2).min(needed)
-            } else if is_bounding {
-                wanted_runs + needed
-            } else {
-                (wanted_runs * 2).min(self.budget)
-            };
-            wanted_runs = next.min(wanted_runs + BATCH);
+            let results = &evaluation.threshold_results;
+            let wanted = results.iter().map(|result| self.runs_for(result, trial, runs)).max();
+            match wanted.filter(|&wanted| wanted > runs) {
+                Some(wanted) => {
+                    self.announce(&format!("confirming on {wanted} fresh seeds"), 0.85);
+                    runs = wanted.min(2 * runs);
+                }
+                None if results.iter().all(|result| result.is_settled) => break Status::Confirmed,
+                None => break Status::Unconfirmed,
+            }
+            self.trials.run(&[trial], Seeds::Fresh, runs)?;
+        };
+        self.statuses.insert(trial, status);
+        Ok(status)
+    }
+
+    /// Returns the total number of fresh runs to spend on a threshold that passes after `runs`.
+    fn runs_for(&self, result: &ThresholdResult, trial: usize, runs: usize) -> usize {
+        let budget = self.trials.request.budget;
+        if result.event_rate.is_some() {
+            let needed = runs_needed(&self.trials.all[trial].runs[1], self.trials.max_event_rate);
+            let next = if runs < needed { needed } else { runs.saturating_add(needed) };
+            let most = needed.saturating_mul(MAX_RUNS_FACTOR).min(MAX_RUNS);
+            return if result.is_settled { runs } else { next.min(most) };
+        }
+        if matches!(result.threshold.aggregate, Aggregate::Min | Aggregate::Max) {
+            return EXTREME_RUNS.min(budget);
+        }
+        // The estimate of the runs needed is too noisy to give up on at first.
+        let is_early = runs < SCORECARD_FACTOR * self.scorecard_seeds();
+        match result.more_seeds.map(|more| runs + more as usize) {
+            _ if !result.needs_runs() => runs,
+            Some(needed) if needed <= 2 * budget => needed.max(runs + runs / 4).min(budget),
+            _ if is_early => (2 * runs).min(budget),
+            _ => runs,
         }
     }
 
-    /// Evaluates the current settings on the same fresh seeds as another trial, for a paired
-    /// comparison. Returns `None` if that trial has no fresh runs or tuning was interrupted.
-    pub(super) fn evaluate_today(
-        &mut self,
-        today: &Trial,
-        judged: &Trial,
-    ) -> Result<Option<Evaluation>, Error> {
-        let seeds = judged.fresh.len().min(FRESH_SEEDS_FACTOR * judged.runs.len());
-        let Some(checked) = today.checked.as_ref().filter(|_| seeds > 0) else { return Ok(None) };
-        let runs =
-            self.runner.run_each([(&checked.plan, &*checked.hash)], self.first_seed, seeds)?;
-        Ok(runs.map(|runs| evaluate_fresh(checked, &runs, judged.runs.len(), &self.criteria)))
+    /// Returns whether the fresh seeds show that a trial improves the goal.
+    pub fn is_gain_significant(&mut self, trial: usize) -> bool {
+        let seeds = self.scorecard_seeds();
+        let [a, b] = [CURRENT, trial].map(|trial| self.trials.report(trial, Seeds::Fresh, seeds));
+        let options = CompareOptions { figures: vec![self.goal], ..CompareOptions::default() };
+        Comparison::new(&a, &b, options).count(Verdict::Better) > 0
     }
 }
 
-/// Removes all metrics from a run except the evaluated ones and their denominators.
-fn keep_judged_metrics(mut run: Run, criteria: &Criteria<'_>) -> Run {
-    let thresholds = criteria.thresholds.iter().map(|t| t.metric);
-    let judged: Vec<&Metric> = thresholds.chain(criteria.goals.iter().map(|g| g.metric)).collect();
-    let is_needed = |name: &str| {
-        judged.iter().any(|&metric| {
-            metric.name == name || parts_of_whole(metric).is_some_and(|whole| whole.contains(&name))
-        })
-    };
-    run.metrics.retain(|name, _| is_needed(name));
-    run.levels.retain(|name, _| is_needed(name));
-    run.origins = OrderedMap::default();
-    run
+/// Returns the number of event-free runs like these that bound the event rate by `rate`.
+fn runs_needed(runs: &[Run], rate: f64) -> usize {
+    libm::ceil(one_run_rate(runs) / rate - 1e-6) as usize
 }
 
-/// Returns whether a threshold limits a value that more runs estimate more precisely.
-fn is_estimate(threshold: &Threshold) -> bool {
-    !matches!(threshold.aggregate, Aggregate::Count | Aggregate::Min | Aggregate::Max)
+/// Returns the rate per node-hour that one run without an event bounds.
+fn one_run_rate(runs: &[Run]) -> f64 {
+    let exposure: f64 = runs.iter().map(|run| run.exposure_node_hours).sum();
+    RUNS_MARGIN * poisson::interval(0).1 * runs.len() as f64 / exposure
 }
 
-/// Evaluates fresh runs.
-///
-/// Counts use `seeds` runs, because they grow with the number of seeds. Minima and maxima use
-/// [`FRESH_SEEDS_FACTOR`] times `seeds` runs, because a maximum over ever more seeds eventually
-/// exceeds any limit. Zero-event thresholds and all others use all runs.
-pub(super) fn evaluate_fresh(
-    checked: &wavetank_scenarios::CheckedScenario,
-    runs: &[Run],
-    seeds: usize,
-    criteria: &Criteria<'_>,
-) -> Evaluation {
-    let over =
-        |count: usize| Evaluation::of(&report(checked, &runs[..runs.len().min(count)]), criteria);
-    let mut evaluation = over(FRESH_SEEDS_FACTOR * seeds);
-    let (counts, all) = (over(seeds).threshold_results, over(runs.len()));
-    evaluation.ended_early = all.ended_early;
-    let others = counts.into_iter().zip(all.threshold_results);
-    for (result, (count, of_all)) in evaluation.threshold_results.iter_mut().zip(others) {
-        if of_all.event_rate.is_some() || is_estimate(&result.threshold) {
-            *result = of_all;
-        } else if result.threshold.aggregate == Aggregate::Count {
-            *result = count;
-        }
-    }
-    evaluation
-}
-
-/// Returns the number of event-free runs needed to bring the rate's upper bound below the allowed
-/// rate.
-fn runs_needed(thresholds: &[Threshold], runs: &[Run], max_event_rate: f64) -> usize {
-    if !thresholds.iter().any(forbids_events) {
-        return 0;
-    }
-    let exposure = exposure(runs);
-    let wanted = poisson::interval(0).1 / max_event_rate;
-    if exposure > 0.0 {
-        libm::ceil(RUNS_MARGIN * wanted / exposure - 1e-6) as usize
-    } else {
-        usize::MAX
-    }
-}
-
-/// Mean node-hours per run.
-fn exposure(runs: &[Run]) -> f64 {
-    runs.iter().map(|r| r.exposure_node_hours).sum::<f64>() / runs.len().max(1) as f64
-}
-
-/// The lowest rate per node-hour that `proof_runs` runs without an event can prove.
-pub(super) fn provable_rate(runs: &[Run], proof_runs: usize) -> f64 {
-    RUNS_MARGIN * poisson::interval(0).1 / (proof_runs.max(1) as f64 * exposure(runs))
-}
-
-/// Returns an error message if [`MAX_RUNS`] runs cannot confirm the requested event rate.
-pub(super) fn unprovable_rate_error(
+/// Returns the rate that zero-event thresholds allow, given the runs of the current settings. Fails
+/// if the requested rate needs too many runs.
+pub(super) fn event_rate(
+    request: &TuneRequest,
     thresholds: &[Threshold],
     runs: &[Run],
-    max_event_rate: f64,
-) -> Option<String> {
-    let zero = thresholds.iter().find(|t| forbids_events(t))?;
-    let needed = runs_needed(thresholds, runs, max_event_rate);
-    (needed > MAX_RUNS).then(|| {
-        let wanted = max_event_rate * needed as f64 / MAX_RUNS as f64;
-        // Rounded up to one significant digit.
-        let (mut unit, mut decimals) = (1.0, 0);
-        while unit > wanted {
-            (unit, decimals) = (unit / 10.0, decimals + 1);
-        }
-        let rate = libm::ceil(wanted / unit) * unit;
-        format!(
-            "{}: confirming `{}` to within {max_event_rate} events per node-hour needs too many \
-             runs ({needed} at {:.2} node-hours each); use --fp-rate {rate:.decimals$}, or omit \
-             --fp-rate to use the lowest rate that {MAX_PROOF_RUNS} runs can confirm",
-            zero.metric.name,
-            zero.expression,
-            exposure(runs),
-        )
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use wavetank_reports::{Figure, report::RunMetric};
-
-    use super::*;
-
-    #[test]
-    fn a_run_keeps_what_a_judged_share_is_a_share_of() {
-        let counts = [("notifications", 10), ("notifications.duplicates", 1), ("suspicions", 9)];
-        let metrics = counts.map(|(name, count)| (name.to_owned(), RunMetric::Count(count)));
-        let run = Run { metrics: metrics.into_iter().collect(), ..Run::default() };
-        let wanted = Threshold::parse("notifications.duplicates", "share < 20%");
-        let thresholds = [wanted.expect("a threshold")];
-        let criteria = Criteria { thresholds: &thresholds, goals: &[], max_event_rate: 1.0 };
-        let kept = keep_judged_metrics(run, &criteria);
-        assert_eq!(Figure::from(&thresholds[0]).value_in_run(&kept), Some(0.1));
-        assert!(!kept.metrics.contains_key("suspicions"));
+) -> Result<f64, Error> {
+    let rate = request.max_event_rate;
+    if let Some(proof_runs) = request.max_proof_runs {
+        return Ok(rate.max(one_run_rate(runs) / proof_runs.max(1) as f64));
     }
+    let needed = runs_needed(runs, rate);
+    let Some(zero) = thresholds.iter().find(|t| forbids_events(t) && needed > MAX_RUNS) else {
+        return Ok(rate);
+    };
+    // The lowest rate that can be confirmed, rounded up to one significant digit.
+    let lowest = one_run_rate(runs) / MAX_RUNS as f64;
+    let (mut unit, mut decimals) = (1.0, 0);
+    while unit > lowest {
+        (unit, decimals) = (unit / 10.0, decimals + 1);
+    }
+    let lowest = libm::ceil(lowest / unit) * unit;
+    Err(Error::Usage(format!(
+        "{}: confirming `{}` to within {rate} events per node-hour needs too many runs ({needed}); \
+         use --fp-rate {lowest:.decimals$}, or omit --fp-rate to use the lowest rate that \
+         {MAX_PROOF_RUNS} runs can confirm",
+        zero.metric.name, zero.expression,
+    )))
 }

@@ -1,8 +1,8 @@
-//! Evaluates the thresholds and goals of a set of runs.
+//! Evaluates the thresholds on a set of runs.
 
 use wavetank_reports::{
-    Figure, Report,
-    report::{Number, Run},
+    Figure, Report, ScenarioInfo,
+    report::{Number, ThresholdVerdict},
     stats::poisson,
 };
 use wavetank_sim_core::{
@@ -23,6 +23,8 @@ pub struct ThresholdResult {
     pub passed: bool,
     /// Whether no further run is expected to change the verdict.
     pub is_settled: bool,
+    /// The estimated number of additional runs that would settle the verdict, if known.
+    pub more_seeds: Option<u64>,
     /// The measured value: infinite if the outcome never occurred, or `None` without samples.
     pub actual: Option<f64>,
     /// The reason why the runs had nothing to measure, if `actual` is `None`.
@@ -50,9 +52,11 @@ impl ThresholdResult {
         Figure::from(&self.threshold)
     }
 
-    /// Returns whether the threshold passed, but more runs could make it fail.
-    pub fn is_unconfirmed(&self) -> bool {
-        self.passed && !self.is_settled
+    /// Returns whether the threshold passed and more runs could still settle it. A count is never
+    /// settled, because it grows with the runs.
+    pub(super) fn needs_runs(&self) -> bool {
+        let is_count = self.threshold.aggregate == Aggregate::Count && self.event_rate.is_none();
+        self.passed && !self.is_settled && !is_count
     }
 
     /// Returns the headroom as a fraction of the limit. Returns `None` for zero-event thresholds, a
@@ -69,7 +73,7 @@ impl ThresholdResult {
     }
 }
 
-/// Threshold results and goal values for one configuration.
+/// The threshold results for one configuration.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Evaluation {
     /// Number of runs evaluated.
@@ -78,33 +82,27 @@ pub struct Evaluation {
     pub ended_early: Option<String>,
     /// Results in the order of the scenario's thresholds.
     pub threshold_results: Vec<ThresholdResult>,
-    /// Goal values in their metrics' units. A value is infinite if the outcome never occurred or
-    /// has no samples.
-    pub goals: Vec<f64>,
-}
-
-/// The thresholds and goals by which settings are evaluated.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Criteria<'a> {
-    pub thresholds: &'a [Threshold],
-    pub goals: &'a [Figure],
-    /// See [`super::TuneRequest::max_event_rate`].
-    pub max_event_rate: f64,
 }
 
 impl Evaluation {
-    /// Evaluates a report.
-    pub(super) fn of(report: &Report, criteria: &Criteria<'_>) -> Self {
-        let threshold_results = criteria
-            .thresholds
-            .iter()
-            .map(|limit| judge_threshold(report, limit, criteria.max_event_rate));
-        let goals = criteria.goals.iter().map(|g| g.value(report).unwrap_or(f64::INFINITY));
+    /// Evaluates a report's thresholds. A count grows with the number of runs, so only the first
+    /// `counted` runs contribute to it. `max_event_rate` applies to zero-event thresholds.
+    pub(super) fn of(report: &Report, counted: usize, max_event_rate: f64) -> Self {
+        let judge = |verdict: &ThresholdVerdict| {
+            let threshold = verdict.threshold()?;
+            let is_count = threshold.aggregate == Aggregate::Count && !forbids_events(&threshold);
+            if is_count && report.runs.len() > counted {
+                let runs = report.runs[..counted].to_vec();
+                let first = Report::from_runs(ScenarioInfo::default(), runs, &[]);
+                let verdict = first.verdict(&threshold);
+                return Some(judge_threshold(&first, &verdict, &threshold, max_event_rate));
+            }
+            Some(judge_threshold(report, verdict, &threshold, max_event_rate))
+        };
         Self {
             seeds: report.runs.len(),
             ended_early: report.unfinished.first().cloned(),
-            threshold_results: threshold_results.collect(),
-            goals: goals.collect(),
+            threshold_results: report.thresholds.iter().filter_map(judge).collect(),
         }
     }
 
@@ -118,11 +116,6 @@ impl Evaluation {
     pub(super) fn shortfall(&self) -> f64 {
         let early_end = if self.ended_early.is_some() { NEVER_SHORTFALL } else { 0.0 };
         early_end + self.threshold_results.iter().map(|r| r.shortfall).sum::<f64>()
-    }
-
-    /// Returns the goal values, oriented so that lower is better.
-    pub fn objectives<'a>(&'a self, goals: &'a [Figure]) -> impl Iterator<Item = f64> + 'a {
-        self.goals.iter().zip(goals).map(|(value, goal)| goal.objective(*value))
     }
 }
 
@@ -138,12 +131,16 @@ pub(super) fn forbids_events(threshold: &Threshold) -> bool {
     counter && none
 }
 
-fn judge_threshold(report: &Report, threshold: &Threshold, max_event_rate: f64) -> ThresholdResult {
+fn judge_threshold(
+    report: &Report,
+    verdict: &ThresholdVerdict,
+    threshold: &Threshold,
+    max_event_rate: f64,
+) -> ThresholdResult {
     let no_data = report.metric(threshold.metric.name).why_no_data();
     if forbids_events(threshold) && no_data.is_none() {
         return judge_zero_events(report, threshold, max_event_rate);
     }
-    let verdict = report.verdict(threshold);
     let actual = match verdict.actual {
         Some(number) => Some(Number::value(number)),
         None if verdict.by_seed.is_empty() => None,
@@ -169,6 +166,7 @@ fn judge_threshold(report: &Report, threshold: &Threshold, max_event_rate: f64) 
         threshold: threshold.clone(),
         passed: verdict.passed,
         is_settled: verdict.settled,
+        more_seeds: verdict.more_seeds,
         actual,
         no_data,
         shortfall,
@@ -197,28 +195,10 @@ fn judge_zero_events(
         threshold: threshold.clone(),
         passed,
         is_settled: !passed || event_rate.interval[1] <= max_event_rate,
+        more_seeds: None,
         actual: Some(count as f64),
         no_data: None,
         shortfall: if passed { 0.0 } else { libm::log(1.0 + excess).clamp(1e-9, NEVER_SHORTFALL) },
         event_rate: Some(event_rate),
     }
-}
-
-/// Builds a report whose threshold verdicts follow the tuning criteria.
-pub(super) fn judged_report(
-    checked: &wavetank_scenarios::CheckedScenario,
-    runs: &[Run],
-    criteria: &Criteria<'_>,
-) -> Report {
-    let mut report = report(checked, runs);
-    let results = Evaluation::of(&report, criteria).threshold_results;
-    for (verdict, result) in report.thresholds.iter_mut().zip(results) {
-        verdict.passed = result.passed;
-    }
-    report
-}
-
-/// Builds a report from a scenario and its runs.
-pub(super) fn report(checked: &wavetank_scenarios::CheckedScenario, runs: &[Run]) -> Report {
-    crate::study::report(checked, runs.to_vec())
 }

@@ -1,8 +1,7 @@
 //! The settings that tuning may change. Ranges expand to round values that an operator would write.
 
 use wavetank_products::Product;
-use wavetank_protocol::Config;
-use wavetank_scenarios::{full_path, parse_duration, write_duration};
+use wavetank_scenarios::{CheckedScenario, full_path, nearest, parse_duration, write_duration};
 
 use crate::study::Knob;
 
@@ -15,7 +14,8 @@ const PREFERRED_NUMBERS: [u64; 12] = [100, 125, 150, 200, 250, 300, 400, 500, 60
 
 impl Knob {
     /// Parses `KEY=LO..HI`, choosing round values within the range. Also accepts the forms of
-    /// [`Knob::parse_list`]: `KEY=V1,V2,...` and `KEY=LO..HI:STEP`.
+    /// [`Knob::parse_list`]: `KEY=V1,V2,...` and `KEY=LO..HI:STEP`. A bare `KEY` has no values
+    /// until [`Knob::with_default_range`] adds them.
     ///
     /// ```
     /// use wavetank::tune::Knob;
@@ -27,6 +27,9 @@ impl Knob {
     ///
     /// Returns a message if the syntax or range is invalid.
     pub fn parse(text: &str) -> Result<Self, String> {
+        if !text.contains('=') && !text.trim().is_empty() {
+            return Ok(Self { path: full_path(text.trim()), values: Vec::new() });
+        }
         if let Some((path, range)) = text.split_once('=')
             && let Some((low, high)) = range.split_once("..")
             && !range.contains([',', ':'])
@@ -42,21 +45,61 @@ impl Knob {
         Self::parse_list(text)
     }
 
-    /// The index of a value, or of the one nearest to it.
-    pub(super) fn position_of(&self, value: &str) -> usize {
-        if let Some(position) = self.values.iter().position(|v| v == value) {
-            return position;
+    /// Gives a knob without values a range around its value in the scenario: a quarter to four
+    /// times a duration, or 1 to twice a count.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message if the key is unknown or has no default range.
+    pub fn with_default_range(mut self, scenario: &CheckedScenario) -> Result<Self, String> {
+        if !self.values.is_empty() {
+            return Ok(self);
         }
-        let Some(wanted) = as_number(value) else { return 0 };
-        let distance = |v: &String| as_number(v).map_or(f64::INFINITY, |n| (n - wanted).abs());
-        (0..self.values.len())
-            .min_by(|a, b| distance(&self.values[*a]).total_cmp(&distance(&self.values[*b])))
-            .unwrap_or(0)
+        let (settings, name) =
+            (scenario.settings(), self.path.rsplit('.').next().unwrap_or_default());
+        let Some(current) = current_value(&settings, &self.path) else {
+            let names = settings.iter().filter_map(|(key, _)| key.strip_prefix("cluster.config."));
+            let hint = nearest(name, names).map(|near| format!("did you mean `{near}`?"));
+            let hint = hint.unwrap_or_else(|| format!("give a range, as in --vary {name}=LO..HI"));
+            return Err(format!("--vary {name}: the scenario has no such setting; {hint}"));
+        };
+        self.values = match (current.parse::<u64>(), parse_duration(&current)) {
+            (Ok(now @ 1..=1_000_000), _) => {
+                // Values below 3 disable suspicion confirmations, so they must be asked for.
+                let least = if name == "suspicion_mult" { now.min(3) } else { 1 };
+                round_values(&least.to_string(), &(2 * now).max(6).to_string())?
+            }
+            (_, Ok(now @ 1..)) => {
+                let high = now.saturating_mul(4).max(8_000_000);
+                let values = preferred_numbers((now / 4).max(1_000_000), high);
+                values.into_iter().map(write_duration).collect()
+            }
+            _ => {
+                return Err(format!(
+                    "--vary {name}: there is no default range around `{current}`; list the values, \
+                     as in --vary {name}=A,B"
+                ));
+            }
+        };
+        Ok(self)
+    }
+
+    /// Returns the index of a value, inserting it in numeric order if it is missing.
+    pub(super) fn include(&mut self, value: &str) -> usize {
+        // The same value may be written in several ways, such as `1s` and `1000ms`.
+        let number = as_number(value);
+        let is_same =
+            |other: &String| other == value || number.is_some() && as_number(other) == number;
+        self.values.iter().position(is_same).unwrap_or_else(|| {
+            let index = self.values.iter().take_while(|other| as_number(other) < number).count();
+            self.values.insert(index, value.to_owned());
+            index
+        })
     }
 }
 
 /// A value as a number, to compute distances.
-pub(super) fn as_number(value: &str) -> Option<f64> {
+fn as_number(value: &str) -> Option<f64> {
     if let Ok(span) = parse_duration(value) {
         return Some(span as f64);
     }
@@ -141,13 +184,13 @@ fn linear(low: &str, high: &str, unit: &str) -> Option<Vec<String>> {
     Some((0..=LINEAR_STEPS).map(value).collect())
 }
 
-/// Returns a product's tunable gossip settings, with ranges around the values in `config`.
-/// Intervals range from a quarter to four times the current value, and most counts start at 1.
+/// Returns a product's tunable gossip settings that are enabled in the scenario, with their
+/// default ranges.
 ///
 /// # Errors
 ///
 /// Returns an error if the product has no tunable settings.
-pub fn knobs_of(product: Product, config: &Config) -> Result<Vec<Knob>, String> {
+pub fn knobs_of(product: Product, scenario: &CheckedScenario) -> Result<Vec<Knob>, String> {
     let names: &[&str] = match product {
         Product::Consul => &[
             "gossip_interval",
@@ -191,40 +234,25 @@ pub fn knobs_of(product: Product, config: &Config) -> Result<Vec<Knob>, String> 
             );
         }
     };
-    Ok(names.iter().filter_map(|name| knob_around(name, config)).collect())
+    let knobs = names.iter().map(|name| Knob::parse(name)?.with_default_range(scenario));
+    Ok(knobs.filter_map(Result::ok).collect())
 }
 
-/// A knob with values around the current one.
-fn knob_around(name: &str, config: &Config) -> Option<Knob> {
-    let span = |now: u64| {
-        let values = preferred_numbers((now / 4).max(1_000_000), (now * 4).max(8_000_000));
-        // The current value is always in the list.
-        let mut values: Vec<u64> = values.into_iter().chain([now]).collect();
-        values.sort_unstable();
-        values.dedup();
-        values.into_iter().map(write_duration).collect::<Vec<String>>()
+/// Returns the value of a knob's key among a scenario's settings.
+pub(super) fn current_value(settings: &[(String, String)], path: &str) -> Option<String> {
+    let path = match path {
+        "preset" => "cluster.preset",
+        "nodes" => "cluster.nodes",
+        path => path,
     };
-    let count = |now: u32, most: u32| {
-        (1..=most.max(now + 2)).map(|n| n.to_string()).collect::<Vec<String>>()
+    let value_of =
+        |path: &str| settings.iter().find(|(key, _)| key == path).map(|(_, v)| v.clone());
+    // A group inherits unset values from the cluster.
+    let inherited = || {
+        let (_, key) = path.strip_prefix("cluster.groups.")?.split_once('.')?;
+        value_of(&format!("cluster.{key}"))
     };
-    let values = match name {
-        "gossip_interval" => span(config.gossip_interval),
-        "probe_interval" => span(config.probe_interval),
-        "probe_timeout" => span(config.probe_timeout),
-        "push_pull_interval" => span(config.push_pull_interval),
-        "peer_timeout" => span(config.app?.peer_timeout),
-        "gossip_nodes" => count(config.gossip_nodes, 6),
-        "retransmit_mult" => count(config.retransmit_mult, 8),
-        // Values below 3 disable suspicion confirmations, so they must be requested explicitly.
-        "suspicion_mult" => {
-            let least = config.suspicion_mult.clamp(1, 3) as usize;
-            count(config.suspicion_mult, 8).split_off(least - 1)
-        }
-        "suspicion_max_timeout_mult" => count(config.suspicion_max_timeout_mult, 8),
-        "indirect_checks" => count(config.indirect_checks, 5),
-        _ => return None,
-    };
-    Some(Knob { path: format!("cluster.config.{name}"), values })
+    value_of(path).or_else(inherited)
 }
 
 #[cfg(test)]
@@ -265,25 +293,25 @@ mod tests {
     }
 
     #[test]
-    fn the_current_value_is_in_the_list() {
-        let config = Config::wan();
-        for knob in knobs_of(Product::Consul, &config).expect("Consul has knobs") {
-            let now = match knob.path.rsplit('.').next() {
-                Some("gossip_interval") => write_duration(config.gossip_interval),
-                Some("probe_timeout") => write_duration(config.probe_timeout),
-                Some("suspicion_mult") => config.suspicion_mult.to_string(),
-                _ => continue,
-            };
-            assert_eq!(knob.values[knob.position_of(&now)], now, "{}", knob.path);
-        }
-        assert!(knobs_of(Product::Nomad, &config).is_err());
+    fn a_bare_key_gets_a_range_around_its_current_value() {
+        let text = "version: 1\nname: x\nduration: 1s\ncluster: {preset: consul-wan, nodes: 6}\n";
+        let checked = crate::Scenario::raw("x", text).check().expect("valid");
+        let range =
+            |key| Knob::parse(key)?.with_default_range(&checked).map(|k| k.values.join(" "));
+        assert_eq!(range("SuspicionMult").as_deref(), Ok("3 4 5 6 7 8 9 10 11 12"));
+        assert!(
+            range("gossip_interval")
+                .is_ok_and(|all| all.starts_with("125ms") && all.ends_with("2s"))
+        );
+        assert!(range("gossip_intervl").is_err_and(|why| why.contains("did you mean")));
+        assert!(range("disable_tcp_pings").is_err_and(|why| why.contains("no default range")));
+        assert!(knobs_of(Product::Nomad, &checked).is_err());
     }
 
     #[test]
-    fn the_wait_for_other_alertmanagers_is_searched() {
-        let preset = wavetank_scenarios::presets::get("alertmanager").expect("a preset");
-        let knobs = knobs_of(Product::Alertmanager, &preset.config).expect("knobs");
-        let knob = knobs.iter().find(|k| k.path.ends_with(".peer_timeout")).expect("its knob");
-        assert!(["15s", "1m0s"].iter().all(|value| knob.values.iter().any(|v| v == value)));
+    fn the_current_value_is_included_in_order() {
+        let mut knob = Knob::new("k", ["500ms", "2s"]);
+        assert_eq!([knob.include("2000ms"), knob.include("1s")], [1, 1]);
+        assert_eq!(knob.values, ["500ms", "1s", "2s"]);
     }
 }

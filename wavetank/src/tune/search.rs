@@ -1,572 +1,493 @@
-//! The search: a race on common random numbers, guided by a surrogate model.
+//! A pattern search (Hooke and Jeeves, "Direct search solution of numerical and statistical
+//! problems", JACM 8, 1961) over the values of the knobs.
 //!
-//! Settings start with one seed. After each round the surrogate model ([`super::surrogate`]) is
-//! fitted to all runs. The settings that it predicts to lead get twice as many seeds as before, and
-//! new settings are tried that it expects to pass and to be better. The search ends when the
-//! leaders have run with all seeds and no candidate is expected to improve on them noticeably. The
-//! choice of runs depends only on finished runs, never on threads or time, so a search that is
-//! started again with its stored runs takes the same course.
+//! Each step tries every knob one stride up and down, moves to the best result, and shortens the
+//! stride if none is better. Candidates start with few seeds, and only the leaders get all of them.
 
-use wavetank_reports::report::Run;
+use std::collections::BTreeMap;
+
+use wavetank_reports::{
+    Figure,
+    scorecard::{self, Change},
+};
 
 use super::{
-    Confirmation, ThresholdResult, TuneProgress,
-    candidates::{CandidatePool, Race, halton, pareto_front, single_steps},
-    confirm::evaluate_fresh,
-    evaluation::{Criteria, Evaluation, forbids_events, report},
-    surrogate::{Prediction, SearchContext, SurrogateModel, normalized},
-    trials::{Evaluator, TODAY, Trial},
+    Candidate, Choice, EndReason, MIN_GAIN, Rejected, Status, TuneProgress,
+    trials::{CURRENT, Halt, Seeds, Trials},
 };
-use crate::scenario::Error;
 
-/// New settings tried in a round.
-const MAX_PROPOSALS: usize = 6;
-/// Leaders that get more seeds in a round.
-const MAX_RACING: usize = 12;
-/// Minimum expected improvement, on a log scale, for trying new settings.
-const MIN_IMPROVEMENT: f64 = 0.004;
-/// The required improvement grows by its initial value every this many runs.
-const RUNS_PER_INCREMENT: f64 = 100.0;
-/// Settings that do not lead need an expected improvement greater by this factor to get more seeds.
-const MORE_SEEDS_FACTOR: f64 = 4.0;
-/// Number of initial attempts in which the finalist is the best trial that passed all seeds. Later
-/// finalists must be predicted to pass on fresh seeds.
-const OPTIMISTIC_ATTEMPTS: usize = 4;
-/// Maximum expected violation for trying neighbors of the best settings.
-const MAX_VIOLATION: f64 = 0.4;
-/// Goals that differ by less than this, on a log scale, count as equal.
-pub(super) const GOAL_TOLERANCE: f64 = 0.015;
-/// How much worse, on a log scale, a secondary goal may be than with the current settings.
-const OTHER_GOALS_TOLERANCE: f64 = 0.03;
-/// Minimum probability of passing for trying new settings while there are no leaders.
-const MIN_PASS_PROBABILITY: f64 = 0.02;
-/// Maximum number of rounds to try when no settings are expected to pass. The model alone does not
-/// prove that the problem is infeasible.
-const MAX_INFEASIBLE_ROUNDS: usize = 24;
-/// Maximum number of trials to run with all seeds after a failed search, to find the one closest to
-/// passing.
-const MAX_NEAREST: usize = 12;
+/// The strides of the successive phases, as divisors of a knob's number of values.
+const STRIDE_DIVISORS: [usize; 3] = [3, 8, usize::MAX];
+/// Up to this number of combinations, all of them are tried.
+const SMALL_GRID: usize = 50;
+/// The number of candidates that advance to more seeds together.
+const HEAT_SIZE: usize = 3;
+/// The most candidates that are confirmed for one goal.
+const MAX_ATTEMPTS: usize = 6;
+/// The most seeds on which candidates are compared after failed confirmations.
+const MAX_SEEDS: usize = 64;
+/// The cost of changing a setting, as a fraction of the goal. It keeps changes minimal.
+const CHANGE_COST: f64 = 0.015;
+/// The weight of a guarded metric's regression against an equal improvement of the goal.
+const REGRESSION_WEIGHT: f64 = 0.05;
+/// The smallest improvement of the cost that is worth a step.
+const MIN_STEP: f64 = 0.005;
+/// The cost from which a candidate is infeasible. Feasible costs are logarithms, and far lower.
+const INFEASIBLE: f64 = 100.0;
+/// The headroom that candidates first need under a limit, as a fraction of it.
+const INITIAL_MARGIN: f64 = 0.05;
 
-/// Why a search ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum EndReason {
-    /// No candidate was promising enough.
-    Exhausted,
-    /// The run budget was spent.
-    Runs,
-    /// The time limit was reached.
-    Time,
-    /// The user interrupted the search.
-    Stopped,
-}
-
+/// The state of a search.
 pub(super) struct Search<'a> {
-    pub evaluator: Evaluator<'a>,
-    pub criteria: Criteria<'a>,
-    /// How many seeds the search has.
-    pub seeds: usize,
-    /// Maximum number of runs.
-    pub budget: usize,
-    /// Returns whether the time limit has been reached.
-    pub out_of_time: &'a dyn Fn() -> bool,
-    pub progress: &'a dyn Fn(TuneProgress),
-    /// Number of winners that each threshold rejected on fresh seeds.
-    pub rejections: Vec<u32>,
-    pub rounds: usize,
-    /// Rounds so far with the settings of least expected violation.
-    pub infeasible_rounds: usize,
+    pub trials: Trials<'a>,
+    pub ended: EndReason,
+    pub rejected: Vec<Rejected>,
+    /// The verdict of the fresh seeds for each trial that has one.
+    pub statuses: BTreeMap<usize, Status>,
+    /// The metric that is being optimized.
+    pub goal: Figure,
+    /// The headroom that candidates need, by threshold. It grows when a confirmation fails.
+    margins: BTreeMap<usize, f64>,
+    /// The fraction of the allowed regression that candidates may use.
+    allowance: f64,
+    /// The number of seeds on which candidates are compared.
+    seeds: usize,
+    /// The best settings so far for this goal.
+    center: usize,
+    /// The network changes under which each option fails.
+    fragile: BTreeMap<usize, Vec<String>>,
+    /// The option's name, its index, and the number of options.
+    stage: (String, usize, usize),
+    out_of_time: &'a dyn Fn() -> bool,
+    progress: &'a dyn Fn(TuneProgress),
 }
 
-/// A trial that may lead.
-#[derive(Clone, Debug)]
-pub(super) struct Contender {
-    pub trial: usize,
-    pub expected: Prediction,
-    /// Whether it passed with all seeds.
-    pub passed_all_seeds: bool,
-}
-
-impl Search<'_> {
-    /// Runs the rest of the initial design with one seed each: settings spread over the search
-    /// space, plus the grid point nearest to the current settings.
-    pub(super) fn run_initial_design(&mut self, today: usize) -> Result<Option<EndReason>, Error> {
-        let knobs = self.evaluator.knobs;
-        self.evaluator.seed_order = self.surrogate().seeds_by_difficulty(self.seeds);
-        let mut first =
-            vec![self.evaluator.trial_at(&self.evaluator.trials[today].positions.clone())];
-        // Skip settings that produce an invalid scenario.
-        let (mut nth, wanted) = (0, 2 * knobs.len() + 4);
-        while first.len() <= wanted && nth < 8 * wanted {
-            nth += 1;
-            let positions: Vec<u16> = knobs
-                .iter()
-                .enumerate()
-                .map(|(k, knob)| (halton(nth, k) * knob.values.len() as f64) as u16)
-                .collect();
-            let trial = self.evaluator.trial_at(&positions);
-            if self.evaluator.trials[trial].checked.is_some() && !first.contains(&trial) {
-                first.push(trial);
-            }
+impl<'a> Search<'a> {
+    pub fn new(
+        trials: Trials<'a>,
+        out_of_time: &'a dyn Fn() -> bool,
+        progress: &'a dyn Fn(TuneProgress),
+    ) -> Self {
+        Self {
+            seeds: trials.request.seeds,
+            trials,
+            ended: EndReason::Exhausted,
+            rejected: Vec::new(),
+            statuses: BTreeMap::new(),
+            goal: Figure::parse("bandwidth.node:avg").expect("a metric"),
+            margins: BTreeMap::new(),
+            allowance: 0.9,
+            center: CURRENT,
+            fragile: BTreeMap::new(),
+            stage: (String::new(), 0, 1),
+            out_of_time,
+            progress,
         }
-        self.run_within_budget(&first.iter().map(|i| (*i, 1)).collect::<Vec<_>>())
     }
 
-    /// Runs rounds until no candidate is promising, or the budget is spent.
-    pub(super) fn run_rounds(&mut self) -> Result<EndReason, Error> {
+    /// Starts the search for option number `index` of `count`.
+    pub fn begin(&mut self, name: &str, goal: Figure, index: usize, count: usize) {
+        (self.goal, self.stage) = (goal, (name.to_owned(), index, count));
+        (self.center, self.seeds) = (CURRENT, self.trials.request.seeds);
+    }
+
+    /// Reports a step, and the fraction of the current option's work that is done.
+    pub fn announce(&self, step: &str, done: f64) {
+        let (name, index, count) = &self.stage;
+        let done = (*index as f64 + done) / *count as f64;
+        (self.progress)(TuneProgress { step: format!("{name}: {step}"), done });
+    }
+
+    /// Returns the best confirmed option for the goal, or else the first unconfirmed one. Returns
+    /// `None` if nothing passes or the current settings are good enough.
+    pub fn optimize(&mut self) -> Result<Option<usize>, Halt> {
+        let mut found = None;
+        for _ in 0..MAX_ATTEMPTS {
+            self.descend()?;
+            let best = self.center;
+            if self.is_marginal(best, Seeds::Search, self.seeds) && self.current_passes()? {
+                break;
+            }
+            if self.statuses.contains_key(&best) && self.statuses[&best] != Status::Confirmed
+                || !self.passes(best, Seeds::Search, self.seeds)
+            {
+                break;
+            }
+            let status = self.confirm(best)?;
+            let is_marginal = self.is_marginal(best, Seeds::Fresh, self.scorecard_seeds());
+            if status != Status::Failed && is_marginal && self.current_passes()? {
+                break;
+            }
+            match status {
+                Status::Confirmed => found = Some(best),
+                Status::Unconfirmed => found = found.or(Some(best)),
+                Status::Failed => {}
+            }
+            if status == Status::Confirmed || !self.tighten(best) {
+                break;
+            }
+        }
+        self.note_rejected(found)?;
+        Ok(found.filter(|&trial| trial != CURRENT))
+    }
+
+    /// Makes the runs that the result needs, given the trials of all options.
+    pub fn finish(&mut self, options: &[usize]) -> Result<(), Halt> {
+        self.announce("checking other network conditions", 0.95);
+        for &option in options {
+            let failing = self.trials.failing_environments(option)?;
+            self.fragile.insert(option, failing);
+        }
+        if options.is_empty() {
+            self.current_passes()?;
+        }
+        let shown: Vec<usize> = self.nearest().into_iter().chain([CURRENT]).collect();
+        self.trials.run(&shown, Seeds::Fresh, self.scorecard_seeds())
+    }
+
+    /// Returns the best settings so far, unless the current settings are known to be good enough.
+    pub fn nearest(&self) -> Option<usize> {
+        let is_needed = self.statuses.get(&CURRENT).is_none_or(|status| *status == Status::Failed);
+        (is_needed && self.center != CURRENT).then_some(self.center)
+    }
+
+    /// Returns whether the current settings pass on the search seeds and on fresh seeds.
+    fn current_passes(&mut self) -> Result<bool, Halt> {
+        if !self.passes(CURRENT, Seeds::Search, self.trials.request.seeds) {
+            self.statuses.insert(CURRENT, Status::Failed);
+        }
+        let is_new = !self.statuses.contains_key(&CURRENT);
+        let failed = self.confirm(CURRENT)? == Status::Failed;
+        if failed && is_new {
+            self.tighten(CURRENT);
+            if self.center == CURRENT {
+                self.descend()?;
+            }
+        }
+        Ok(!failed)
+    }
+
+    /// Moves the center to a local optimum.
+    fn descend(&mut self) -> Result<(), Halt> {
+        self.trials.run(&[CURRENT, self.center], Seeds::Search, self.seeds)?;
+        for (phase, divisor) in STRIDE_DIVISORS.into_iter().enumerate() {
+            self.announce("searching", 0.25 * phase as f64);
+            while !self.is_spent() {
+                let neighbors = self.neighbors(self.center, divisor);
+                let mut next = self.race(&neighbors)?;
+                // Along a limit, progress takes two changes: one gains, and one makes room for it.
+                let has_limits =
+                    !self.trials.report(CURRENT, Seeds::Search, 1).thresholds.is_empty();
+                if next.is_none()
+                    && has_limits
+                    && let Some(tempting) = self.best_infeasible(&neighbors)
+                {
+                    let repairs = self.neighbors(tempting, divisor);
+                    next = self.race(&repairs)?;
+                }
+                let Some(next) = next else { break };
+                self.center = next;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether this option's part of the budget is used up, and records why.
+    fn is_spent(&mut self) -> bool {
+        let (_, index, count) = self.stage;
+        let runs = self.trials.run_counts[Seeds::Search as usize];
+        if runs >= self.trials.request.budget * (index + 1) / count {
+            self.ended = EndReason::Runs;
+        } else if (self.out_of_time)() {
+            self.ended = EndReason::Time;
+        } else {
+            return false;
+        }
+        true
+    }
+
+    /// Returns the trials one stride away from a trial, or all trials if there are only a few.
+    fn neighbors(&mut self, trial: usize, divisor: usize) -> Vec<usize> {
+        let sizes: Vec<usize> = self.trials.knobs.iter().map(|knob| knob.values.len()).collect();
+        let grid = sizes.iter().fold(1_usize, |all, size| all.saturating_mul(*size));
+        let mut all: Vec<Vec<usize>> = Vec::new();
+        if grid <= SMALL_GRID {
+            let digit =
+                |rest: &mut usize, size: &usize| Some(std::mem::replace(rest, *rest / size) % size);
+            all.extend((0..grid).map(|index| sizes.iter().scan(index, digit).collect::<Vec<_>>()));
+        } else {
+            let from = &self.trials.all[trial].positions;
+            for (knob, size) in sizes.iter().enumerate() {
+                let (at, stride) = (from[knob], (size / divisor).max(1));
+                let origin = self.trials.all[CURRENT].positions[knob];
+                for to in [at.saturating_sub(stride), (at + stride).min(size - 1), origin] {
+                    all.push([&from[..knob], &[to], &from[knob + 1..]].concat());
+                }
+            }
+        }
+        let mut trials: Vec<usize> =
+            all.into_iter().filter_map(|at| self.valid_trial(at)).collect();
+        trials.sort_unstable();
+        trials.dedup();
+        trials.retain(|&other| other != self.center);
+        trials
+    }
+
+    /// Returns the trial at these positions. A tuned `probe_timeout` is lowered until it fits.
+    fn valid_trial(&mut self, mut positions: Vec<usize>) -> Option<usize> {
+        let timeout =
+            self.trials.knobs.iter().position(|knob| knob.path.ends_with("probe_timeout"));
         loop {
-            let surrogate = self.surrogate();
-            self.evaluator.seed_order = surrogate.seeds_by_difficulty(self.seeds);
-            let race = self.race(&surrogate);
-            self.report_round(&race);
-            self.rounds += 1;
-            let spent = 1.0 + self.evaluator.runner.runs as f64 / RUNS_PER_INCREMENT;
-            let min_improvement = spent
-                * if race.leaders.is_empty() { MIN_PASS_PROBABILITY } else { MIN_IMPROVEMENT };
-            let more = |trial: usize| {
-                let runs = self.evaluator.trials[trial].runs.len();
-                (runs < self.seeds).then(|| (trial, (2 * runs).min(self.seeds)))
-            };
-            let leaders = race.leaders.iter().map(|contender| contender.trial);
-            let mut wanted: Vec<(usize, usize)> =
-                leaders.filter_map(more).take(MAX_RACING).collect();
-            let promising = race.promising_trials(MORE_SEEDS_FACTOR * min_improvement);
-            wanted.extend(promising.into_iter().filter_map(more).take(2));
-            let pool = CandidatePool::new(&self.evaluator, &surrogate, &race, self.rounds);
-            let mut proposed = 0;
-            for positions in pool.best(min_improvement, 4 * MAX_PROPOSALS, self.rounds) {
-                let trial = self.evaluator.trial_at(&positions);
-                // Only now is it known whether the settings make a valid scenario.
-                if self.evaluator.trials[trial].checked.is_some() {
-                    wanted.push((trial, 1));
-                    proposed += 1;
-                }
-                if proposed == MAX_PROPOSALS {
-                    break;
-                }
+            if let Some(trial) = self.trials.at(positions.clone()) {
+                return Some(trial);
             }
-            if wanted.is_empty() {
-                wanted = self.cheaper_neighbours(&race, &surrogate);
-            }
-            // Settings that passed with all seeds are tested on fresh ones before that.
-            let passed = race.contenders.iter().any(|contender| contender.passed_all_seeds);
-            if wanted.is_empty() && !passed && self.infeasible_rounds < MAX_INFEASIBLE_ROUNDS {
-                self.infeasible_rounds += 1;
-                wanted = self.least_violating(&race, &pool);
-                if wanted.is_empty() {
-                    continue;
-                }
-            }
-            if wanted.is_empty() {
-                return Ok(EndReason::Exhausted);
-            }
-            if let Some(ended) = self.run_within_budget(&wanted)? {
-                return Ok(ended);
-            }
+            positions[timeout?] = positions[timeout?].checked_sub(1)?;
         }
     }
 
-    /// Returns cheaper neighbors of the best settings that the model expects to fail, as a last
-    /// check before the search ends. Most fail on the first, hardest seed.
-    fn cheaper_neighbours(
+    /// The number of seeds with which every candidate starts.
+    fn screening_seeds(&self) -> usize {
+        self.trials.request.seeds.div_ceil(4)
+    }
+
+    /// Returns a candidate that beats the center on all seeds, if there is one.
+    fn race(&mut self, candidates: &[usize]) -> Result<Option<usize>, Halt> {
+        let (first, center) = (self.screening_seeds(), self.center);
+        self.trials.run(candidates, Seeds::Search, first)?;
+        let to_beat = self.cost(center, self.seeds) - MIN_STEP;
+        // On few seeds, a candidate may beat either the center's true cost or its cost on those.
+        let mut ranked = self.beating(candidates, first, to_beat);
+        if let Some(combined) = self.combination(&ranked).filter(|trial| !ranked.contains(trial)) {
+            self.trials.run(&[combined], Seeds::Search, first)?;
+            ranked.push(combined);
+            ranked = self.beating(&ranked, first, to_beat);
+        }
+        let heats = if to_beat > INFEASIBLE / 2.0 { usize::MAX } else { 2 };
+        for heat in ranked.chunks(HEAT_SIZE).take(heats) {
+            let (mut heat, mut seeds) = (heat.to_vec(), first);
+            while seeds < self.seeds && !heat.is_empty() {
+                seeds = (4 * seeds).min(self.seeds);
+                self.trials.run(&heat, Seeds::Search, seeds)?;
+                heat = self.beating(&heat, seeds, to_beat);
+            }
+            if !heat.is_empty() || self.is_spent() {
+                return Ok(heat.first().copied());
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the trials that beat the center on the first `seeds` seeds, best first.
+    fn beating(&mut self, trials: &[usize], seeds: usize, to_beat: f64) -> Vec<usize> {
+        let same_seeds = self.cost(self.center, seeds) - MIN_STEP;
+        let limit = if same_seeds < INFEASIBLE / 2.0 { to_beat.max(same_seeds) } else { to_beat };
+        let mut costs: Vec<(f64, usize)> =
+            trials.iter().map(|&t| (self.cost(t, seeds), t)).collect();
+        costs.retain(|(cost, _)| *cost < limit);
+        costs.sort_by(|a, b| a.0.total_cmp(&b.0));
+        costs.into_iter().map(|(_, trial)| trial).collect()
+    }
+
+    /// Returns the trial that combines the moves of the ranked trials, preferring the better ones.
+    fn combination(&mut self, ranked: &[usize]) -> Option<usize> {
+        let mut positions = self.trials.all[self.center].positions.clone();
+        for (knob, position) in positions.iter_mut().enumerate() {
+            let mut moves = ranked.iter().map(|&trial| self.trials.all[trial].positions[knob]);
+            *position = moves.find(|to| to != position).unwrap_or(*position);
+        }
+        self.valid_trial(positions).filter(|&trial| trial != self.center)
+    }
+
+    /// Returns the infeasible trial with the best goal, if that beats the center's.
+    fn best_infeasible(&mut self, trials: &[usize]) -> Option<usize> {
+        let seeds = self.screening_seeds();
+        let mut best = (self.change(self.goal, self.center, Seeds::Search, seeds).factor(), None);
+        for &trial in trials {
+            let factor = self.change(self.goal, trial, Seeds::Search, seeds).factor();
+            if factor < best.0 && self.cost(trial, seeds) >= INFEASIBLE {
+                best = (factor, Some(trial));
+            }
+        }
+        best.1
+    }
+
+    /// Returns the cost of a trial on the first `seeds` search seeds. Lower is better.
+    fn cost(&mut self, trial: usize, seeds: usize) -> f64 {
+        if self.trials.all[trial].aborted {
+            return f64::MAX;
+        }
+        let log = |factor: f64| libm::log(factor.clamp(1e-3, 1e3));
+        let evaluation = self.trials.evaluate(trial, Seeds::Search, seeds);
+        let mut violation = evaluation.shortfall();
+        for (i, result) in evaluation.threshold_results.iter().enumerate() {
+            let wanted = self.margins.get(&i).copied().unwrap_or(INITIAL_MARGIN);
+            // A margin is only a preference, so any real failure weighs more.
+            let lacking = result.margin().map_or(0.0, |margin| (wanted - margin).clamp(0.0, 1.0));
+            violation += 0.1 * lacking + if result.passed { 0.0 } else { 0.1 };
+        }
+        let allowed = log(1.0 + self.allowance * (self.trials.request.max_regression - 1.0));
+        let mut cost = log(self.change(self.goal, trial, Seeds::Search, seeds).factor());
+        for change in self.guarded(trial, Seeds::Search, seeds) {
+            if self.trials.request.max_regression.is_finite() {
+                violation += (log(change.factor()) - allowed).max(0.0);
+            }
+            cost += REGRESSION_WEIGHT * log(change.factor()).max(0.0);
+        }
+        if self.statuses.get(&trial).is_some_and(|status| *status != Status::Confirmed) {
+            violation += 0.2;
+        }
+        if violation > 0.0 {
+            return INFEASIBLE + 10.0 * violation;
+        }
+        cost + CHANGE_COST * self.trials.all[trial].changes.len() as f64
+    }
+
+    /// Returns the change of a metric from the current settings to a trial's.
+    pub fn change(&mut self, figure: Figure, trial: usize, seeds: Seeds, count: usize) -> Change {
+        let [a, b] = [CURRENT, trial].map(|trial| self.trials.report(trial, seeds, count));
+        Change::new(figure, [&a, &b])
+    }
+
+    /// Returns the changes of the guarded metrics, largest regression first.
+    fn guarded(&mut self, trial: usize, seeds: Seeds, count: usize) -> Vec<Change> {
+        let [a, b] = [CURRENT, trial].map(|trial| self.trials.report(trial, seeds, count));
+        let is_guarded = |figure: &Figure| {
+            *figure != self.goal && a.thresholds.iter().all(|t| t.metric != figure.metric.name)
+        };
+        let figures = scorecard::all().filter(is_guarded);
+        let mut changes: Vec<Change> =
+            figures.map(|figure| Change::new(figure, [&a, &b])).collect();
+        changes.sort_by(|a, b| b.factor().total_cmp(&a.factor()));
+        changes
+    }
+
+    /// Returns the largest regression of a guarded metric, if it exceeds the limit.
+    pub fn broken_guard(&mut self, trial: usize, seeds: Seeds, count: usize) -> Option<Change> {
+        let limit = self.trials.request.max_regression;
+        self.guarded(trial, seeds, count).first().copied().filter(|change| change.factor() > limit)
+    }
+
+    /// Returns whether a trial passes all thresholds and guards.
+    fn passes(&mut self, trial: usize, seeds: Seeds, count: usize) -> bool {
+        !self.trials.all[trial].aborted
+            && self.trials.evaluate(trial, seeds, count).holds()
+            && self.broken_guard(trial, seeds, count).is_none()
+    }
+
+    /// Returns whether a trial improves the goal by too little to be worth a change.
+    fn is_marginal(&mut self, trial: usize, seeds: Seeds, count: usize) -> bool {
+        self.change(self.goal, trial, seeds, count).factor() > 1.0 - MIN_GAIN
+            || seeds == Seeds::Fresh && !self.is_gain_significant(trial)
+    }
+
+    /// Demands more headroom and more seeds after a trial was not confirmed. Returns whether another
+    /// candidate could do better.
+    fn tighten(&mut self, trial: usize) -> bool {
+        let fresh = self.trials.evaluate(trial, Seeds::Fresh, usize::MAX);
+        let search = self.trials.evaluate(trial, Seeds::Search, self.seeds);
+        let mut can_help = self.broken_guard(trial, Seeds::Fresh, self.scorecard_seeds()).is_some();
+        if can_help {
+            self.allowance *= 0.75;
+        }
+        for (i, result) in fresh.threshold_results.iter().enumerate() {
+            if result.passed && !result.needs_runs() {
+                continue;
+            }
+            can_help = true;
+            // Use the amount by which the search seeds were too optimistic, within reason.
+            let seen = search.threshold_results[i].margin().unwrap_or(0.0);
+            let optimism = (seen - result.margin().unwrap_or(0.0)).clamp(0.0, 0.2);
+            let margin = self.margins.entry(i).or_insert(INITIAL_MARGIN);
+            *margin = (margin.max(optimism) + INITIAL_MARGIN).min(0.5);
+        }
+        // A rare failure shows only on as many seeds as it took to find it.
+        let needed = if fresh.holds() { 2 * self.seeds } else { fresh.seeds };
+        self.seeds = needed.min(MAX_SEEDS).max(self.seeds);
+        can_help
+    }
+
+    /// Records the settings that would have been best for the goal without the guard.
+    fn note_rejected(&mut self, found: Option<usize>) -> Result<(), Halt> {
+        let (first, all) = (self.screening_seeds(), self.trials.request.seeds);
+        let has_failed = self.statuses.get(&CURRENT) == Some(&Status::Failed);
+        let to_beat = match found {
+            Some(trial) => self.change(self.goal, trial, Seeds::Search, all).factor(),
+            None if has_failed || !self.passes(CURRENT, Seeds::Search, all) => f64::INFINITY,
+            None => 1.0,
+        };
+        let mut ranked = Vec::new();
+        for trial in 0..self.trials.all.len() {
+            let seeds = self.trials.all[trial].runs[0].len().min(all);
+            if seeds >= first
+                && let Some(rejected) = self.rejection(trial, seeds, to_beat)
+            {
+                let cost = rejected.gain.factor() + CHANGE_COST * rejected.changes.len() as f64;
+                ranked.push((cost, trial));
+            }
+        }
+        let Some(&(_, trial)) = ranked.iter().min_by(|a, b| a.0.total_cmp(&b.0)) else {
+            return Ok(());
+        };
+        self.trials.run(&[trial], Seeds::Search, all)?;
+        let rejected = self.rejection(trial, all, to_beat);
+        let is_new = |new: &Rejected| self.rejected.iter().all(|old| old.changes != new.changes);
+        self.rejected.extend(rejected.filter(is_new).into_iter().collect::<Vec<_>>());
+        Ok(())
+    }
+
+    /// Describes a trial that only the guard rules out, if its goal factor is below `to_beat`.
+    fn rejection(&mut self, trial: usize, seeds: usize, to_beat: f64) -> Option<Rejected> {
+        let regression = self.broken_guard(trial, Seeds::Search, seeds)?;
+        let gain = self.change(self.goal, trial, Seeds::Search, seeds);
+        let holds = self.trials.evaluate(trial, Seeds::Search, seeds).holds();
+        let changes = self.trials.all[trial].changes.clone();
+        (holds && gain.factor() < 0.99 * to_beat).then_some(Rejected { changes, gain, regression })
+    }
+
+    /// Returns the results of a trial, with its scorecard on the given seeds.
+    pub fn choice(
         &mut self,
-        race: &Race,
-        surrogate: &SurrogateModel,
-    ) -> Vec<(usize, usize)> {
-        let Some(best) = race.leaders.first() else { return Vec::new() };
-        let knobs = self.evaluator.knobs;
-        let goal = best.expected.goals[0].mean - GOAL_TOLERANCE;
-        let steps = single_steps(&self.evaluator.trials[best.trial].positions, knobs);
-        let cheaper = steps.into_iter().filter(|positions| {
-            let expected = surrogate.predict(&normalized(positions, knobs));
-            expected.goals[0].mean < goal && expected.violation < MAX_VIOLATION
-        });
-        let cheaper: Vec<usize> =
-            cheaper.map(|positions| self.evaluator.trial_at(&positions)).collect();
-        let undecided = cheaper.into_iter().filter_map(|index| {
-            let trial = &self.evaluator.trials[index];
-            let runs = trial.runs.len();
-            let undecided =
-                trial.checked.is_some() && runs < self.seeds && (runs == 0 || self.may_lead(index));
-            undecided.then(|| (index, (2 * runs).clamp(1, self.seeds)))
-        });
-        undecided.collect()
-    }
-
-    /// The settings of least expected violation, while none is expected to pass: new ones, and more
-    /// seeds for those that passed so far.
-    fn least_violating(&mut self, race: &Race, pool: &CandidatePool<'_>) -> Vec<(usize, usize)> {
-        let mut contenders: Vec<&Contender> = race.contenders.iter().collect();
-        contenders.sort_by(|a, b| a.expected.violation.total_cmp(&b.expected.violation));
-        let more = |contender: &&Contender| {
-            let runs = self.evaluator.trials[contender.trial].runs.len();
-            (contender.trial, (2 * runs).min(self.seeds))
+        trial: usize,
+        name: &str,
+        goal: Option<Figure>,
+        (seeds, count): (Seeds, usize),
+    ) -> Choice {
+        let mut evaluation = self.trials.evaluate(trial, seeds, usize::MAX);
+        let status = match self.statuses.get(&trial) {
+            Some(status) => *status,
+            None if evaluation.holds() => Status::Unconfirmed,
+            None => Status::Failed,
         };
-        let mut wanted: Vec<(usize, usize)> = contenders.iter().take(2).map(more).collect();
-        let new = pool.least_violating(8 * MAX_PROPOSALS);
-        let new: Vec<usize> =
-            new.iter().map(|positions| self.evaluator.trial_at(positions)).collect();
-        let valid = new.into_iter().filter(|i| self.evaluator.trials[*i].checked.is_some());
-        wanted.extend(valid.take(MAX_PROPOSALS).map(|i| (i, 1)));
-        wanted
-    }
-
-    /// Runs trials, given as (index, number of seeds), until each has its number of seeds. Returns
-    /// why the search must end, if it must.
-    fn run_within_budget(&mut self, wanted: &[(usize, usize)]) -> Result<Option<EndReason>, Error> {
-        let missing = |(i, seeds): &(usize, usize)| {
-            seeds.saturating_sub(self.evaluator.trials[*i].runs.len())
-        };
-        let cost: usize = wanted.iter().map(missing).sum();
-        if self.evaluator.runner.runs + cost > self.budget {
-            return Ok(Some(EndReason::Runs));
+        let on_search_seeds = self.trials.evaluate(trial, Seeds::Search, usize::MAX);
+        if status == Status::Failed && evaluation.holds() && !on_search_seeds.holds() {
+            evaluation = on_search_seeds;
         }
-        if (self.out_of_time)() {
-            return Ok(Some(EndReason::Time));
+        Choice {
+            name: name.to_owned(),
+            goal,
+            changes: self.trials.all[trial].changes.clone(),
+            report: (*self.trials.report(trial, seeds, count)).clone(),
+            evaluation,
+            status,
+            fragile: self.fragile.remove(&trial).unwrap_or_default(),
         }
-        Ok(if self.evaluator.run_seeds(wanted)? { None } else { Some(EndReason::Stopped) })
     }
 
-    pub(super) fn surrogate(&self) -> SurrogateModel {
-        let context = SearchContext {
-            knobs: self.evaluator.knobs,
-            first_seed: self.evaluator.first_seed,
-            criteria: self.criteria,
-            seeds: self.seeds,
-            fresh_seeds: if self.forbids_events() { 4 } else { 2 } * self.seeds,
-            rejections: &self.rejections,
-        };
-        SurrogateModel::new(&self.evaluator.trials, &context)
-    }
-
-    /// The trials that may still win, and the leaders among them.
-    pub(super) fn race(&self, surrogate: &SurrogateModel) -> Race {
-        let contenders =
-            (0..self.evaluator.trials.len()).filter(|i| self.may_lead(*i)).map(|trial| {
-                let point =
-                    normalized(&self.evaluator.trials[trial].positions, self.evaluator.knobs);
-                let passed_all_seeds = self.evaluator.trials[trial].runs.len() >= self.seeds;
-                Contender { trial, expected: surrogate.predict(&point), passed_all_seeds }
+    /// Returns the trials that ran with all search seeds.
+    pub fn candidates(&mut self, goals: &[Figure]) -> Vec<Candidate> {
+        let (seeds, mut all) = (self.trials.request.seeds, Vec::new());
+        for trial in 0..self.trials.all.len() {
+            if self.trials.all[trial].runs[0].len() < seeds {
+                continue;
+            }
+            let report = self.trials.report(trial, Seeds::Search, seeds);
+            let has_failed = self.statuses.get(&trial) == Some(&Status::Failed);
+            all.push(Candidate {
+                changes: self.trials.all[trial].changes.clone(),
+                values: goals.iter().map(|g| g.value(&report).unwrap_or(f64::INFINITY)).collect(),
+                passed: !has_failed && self.passes(trial, Seeds::Search, seeds),
             });
-        Race::new(contenders.collect(), self.rejections.iter().sum())
-    }
-
-    /// Whether a trial is still in the race: neither its runs nor fresh seeds have ruled it out.
-    fn may_lead(&self, index: usize) -> bool {
-        let trial = &self.evaluator.trials[index];
-        if trial.runs.is_empty() || trial.aborted || trial.display_only || trial.rejected {
-            return false;
         }
-        self.evaluate(index).is_some_and(|evaluation| {
-            let share = (evaluation.seeds as f64 / self.seeds as f64).min(1.0);
-            let failed = |r: &ThresholdResult| match r.event_rate {
-                // Assume that the remaining seeds produce no further events.
-                Some(rate) => share * rate.interval[0] > self.criteria.max_event_rate,
-                None => !r.passed && (r.is_settled || share == 1.0),
-            };
-            evaluation.ended_early.is_none() && !evaluation.threshold_results.iter().any(failed)
-        })
-    }
-
-    /// Evaluates a trial's runs. Returns `None` if it has none.
-    pub(super) fn evaluate(&self, trial: usize) -> Option<Evaluation> {
-        let trial = &self.evaluator.trials[trial];
-        let checked = trial.checked.as_ref()?;
-        (!trial.runs.is_empty())
-            .then(|| Evaluation::of(&report(checked, &trial.runs), &self.criteria))
-    }
-
-    /// Whether some threshold allows no event at all.
-    fn forbids_events(&self) -> bool {
-        self.criteria.thresholds.iter().any(forbids_events)
-    }
-
-    fn report_round(&self, race: &Race) {
-        let runs = |i: usize| &self.evaluator.trials[i].runs;
-        let best = race
-            .leaders
-            .first()
-            .and_then(|contender| self.criteria.goals[0].value_over(runs(contender.trial)));
-        (self.progress)(TuneProgress::Round {
-            tried: self.evaluator.trials.iter().filter(|t| !t.runs.is_empty()).count(),
-            runs: self.evaluator.runner.runs,
-            best,
-            seeds: race
-                .leaders
-                .iter()
-                .map(|contender| runs(contender.trial).len())
-                .max()
-                .unwrap_or(1),
-        });
-    }
-
-    /// Selects the trial to validate on fresh seeds, if any.
-    ///
-    /// Early attempts use the best trial that passed all seeds, because a rejection is cheap. Later
-    /// attempts, and searches with costly zero-event thresholds, use the best trial that is
-    /// predicted to pass.
-    pub(super) fn finalist(&mut self, attempt: usize) -> Result<Option<usize>, Error> {
-        let Some(safe) = self.with_all_seeds(|search| search.likeliest_winner(1))? else {
-            return Ok(None);
-        };
-        let is_cheap_to_confirm = !self.forbids_events();
-        let front = self.front();
-        let best = front.iter().find(|i| self.keeps_other_goals(**i)).or(front.first()).copied();
-        let best = best.filter(|_| is_cheap_to_confirm && attempt <= OPTIMISTIC_ATTEMPTS);
-        let is_better = |best: &usize| match (self.cost(*best), self.cost(safe)) {
-            (Some(best), Some(safe)) => best < safe - GOAL_TOLERANCE * safe.abs(),
-            _ => false,
-        };
-        self.drop_needless_changes(best.filter(is_better).unwrap_or(safe)).map(Some)
-    }
-
-    /// Selects a cheaper trial to validate after `winner` has passed, in case the model's safety
-    /// margin was too large. Bisects by cost among the trials that passed all seeds. Returns `None`
-    /// if none is noticeably cheaper.
-    pub(super) fn next_cheaper(&self, winner: usize) -> Option<usize> {
-        let most = self.cost(winner)?;
-        let rejected = self.evaluator.trials.iter().enumerate().filter(|(_, t)| t.rejected);
-        let least = rejected.filter_map(|(i, _)| self.cost(i)).fold(f64::NEG_INFINITY, f64::max);
-        let passed = (0..self.evaluator.trials.len()).filter(|&i| self.has_passed(i));
-        let mut cheaper: Vec<(f64, usize)> = passed
-            .filter_map(|i| Some((self.cost(i)?, i)))
-            .filter(|(c, _)| *c > least && *c < most - GOAL_TOLERANCE * most.abs())
-            .collect();
-        if self.keeps_other_goals(winner) {
-            cheaper.retain(|(_, i)| self.keeps_other_goals(*i));
-        }
-        cheaper.sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1)));
-        cheaper.get(cheaper.len() / 2).map(|(_, i)| *i)
-    }
-
-    /// Whether a trial passed with all seeds and was not rejected.
-    pub(super) fn has_passed(&self, trial: usize) -> bool {
-        self.evaluator.trials[trial].runs.len() >= self.seeds
-            && self.may_lead(trial)
-            && self.evaluate(trial).is_some_and(|evaluation| evaluation.holds())
-    }
-
-    /// Returns a trial's goal values, oriented so that lower is better.
-    fn objectives(&self, trial: usize) -> Option<Vec<f64>> {
-        self.evaluate(trial).map(|evaluation| evaluation.objectives(self.criteria.goals).collect())
-    }
-
-    /// Returns a trial's first goal value, oriented so that lower is better.
-    fn cost(&self, trial: usize) -> Option<f64> {
-        self.objectives(trial)?.first().copied()
-    }
-
-    /// Returns whether all secondary goals are within tolerance of the current settings. This
-    /// prevents improving the first goal at any cost to the others.
-    fn keeps_other_goals(&self, trial: usize) -> bool {
-        let (Some(goals), Some(today)) = (self.objectives(trial), self.objectives(TODAY)) else {
-            return false;
-        };
-        let mut others = goals.iter().zip(&today).skip(1);
-        others.all(|(goal, today)| *goal <= today + OTHER_GOALS_TOLERANCE * today.abs())
-    }
-
-    /// Among trials with at least this number of runs: the best one that is expected to pass on
-    /// other seeds, or else the one with the lowest expected violation.
-    fn likeliest_winner(&self, runs: usize) -> Option<usize> {
-        let surrogate = self.surrogate();
-        let race = self.race(&surrogate);
-        let enough =
-            |contender: &&Contender| self.evaluator.trials[contender.trial].runs.len() >= runs;
-        let violation = |contender: &Contender| contender.expected.violation;
-        let closest = race
-            .contenders
-            .iter()
-            .filter(enough)
-            .min_by(|a, b| violation(a).total_cmp(&violation(b)));
-        let today = surrogate
-            .predict(&normalized(&self.evaluator.trials[TODAY].positions, self.evaluator.knobs))
-            .goals;
-        let keeps = |contender: &&Contender| {
-            let mut others = contender.expected.goals.iter().zip(&today).skip(1);
-            others.all(|(goal, today)| goal.mean <= today.mean + OTHER_GOALS_TOLERANCE)
-        };
-        let mut leaders = race.leaders.iter().filter(enough);
-        let first = leaders.clone().find(keeps).or(leaders.next());
-        first.or(closest).map(|contender| contender.trial)
-    }
-
-    /// Returns the best trial of an interrupted search, preferring one that differs from the
-    /// current settings and has more than one run.
-    pub(super) fn best_so_far(&self) -> Option<usize> {
-        let likeliest = [2, 1].map(|runs| self.likeliest_winner(runs));
-        let other = likeliest.into_iter().flatten().find(|trial| *trial != TODAY);
-        other.or(likeliest[0]).or_else(|| self.least_shortfall(1))
-    }
-
-    /// Repeatedly runs the trial chosen by `best` with all seeds, ignoring the budget, until the
-    /// chosen trial is complete. Returns `None` if `best` finds no trial or the search is
-    /// interrupted.
-    fn with_all_seeds(
-        &mut self,
-        best: impl Fn(&Self) -> Option<usize>,
-    ) -> Result<Option<usize>, Error> {
-        loop {
-            let Some(trial) = best(self) else { return Ok(None) };
-            if self.evaluator.trials[trial].runs.len() >= self.seeds {
-                return Ok(Some(trial));
-            }
-            if !self.evaluator.run_seeds(&[(trial, self.seeds)])? {
-                return Ok(None);
-            }
-        }
-    }
-
-    /// Reverts changes that bring no benefit and returns the simpler trial, or `best` if the
-    /// simpler trials fail or cost more.
-    fn drop_needless_changes(&mut self, best: usize) -> Result<usize, Error> {
-        let knobs = self.evaluator.knobs;
-        let surrogate = self.surrogate();
-        let predict = |positions: &[u16]| surrogate.predict(&normalized(positions, knobs));
-        let today = self.evaluator.trials[TODAY].positions.clone();
-        let from = self.evaluator.trials[best].positions.clone();
-        let expected = predict(&from);
-        // Two levels of tolerance for a worse prediction: runs with all seeds, and then fresh ones,
-        // decide.
-        let attempts = [(0.1, 0.3), (0.03, 0.6)].map(|(max_violation, min_share)| {
-            let mut positions = from.clone();
-            for knob in 0..knobs.len() {
-                let mut simpler = positions.clone();
-                simpler[knob] = today[knob];
-                let without = predict(&simpler);
-                let mut goals = without.goals.iter().zip(&expected.goals);
-                let as_good = goals.all(|(a, b)| a.mean <= b.mean + GOAL_TOLERANCE);
-                let may_pass = without.violation <= max_violation
-                    && without.pass_probability >= min_share * expected.pass_probability;
-                if as_good && may_pass {
-                    positions = simpler;
-                }
-            }
-            positions
-        });
-        for positions in attempts {
-            let simpler = self.evaluator.trial_at(&positions);
-            if simpler == best || self.evaluator.trials[simpler].checked.is_none() {
-                continue;
-            }
-            if !self.evaluator.run_seeds(&[(simpler, self.seeds)])? {
-                return Ok(best);
-            }
-            if self.is_as_good(simpler, best) {
-                return Ok(simpler);
-            }
-        }
-        Ok(best)
-    }
-
-    /// Whether a simpler trial has not failed and costs no more than another.
-    fn is_as_good(&self, simpler: usize, best: usize) -> bool {
-        let (Some(a), Some(b)) = (self.objectives(simpler), self.objectives(best)) else {
-            return false;
-        };
-        let mut pairs = a.iter().zip(&b);
-        self.may_lead(simpler) && pairs.all(|(a, b)| *a <= b + 1.5 * GOAL_TOLERANCE * b.abs())
-    }
-
-    /// Reverts the changes to `keys`, which had no measurable effect. Returns `None` if the
-    /// resulting trial fails or costs more.
-    pub(super) fn without_changes(
-        &mut self,
-        best: usize,
-        keys: &[&str],
-    ) -> Result<Option<usize>, Error> {
-        let (mut simpler, knobs) = (best, self.evaluator.knobs);
-        for (k, _) in knobs.iter().enumerate().filter(|(_, knob)| keys.contains(&&*knob.path)) {
-            let mut positions = self.evaluator.trials[simpler].positions.clone();
-            positions[k] = self.evaluator.trials[TODAY].positions[k];
-            let next = self.evaluator.trial_at(&positions);
-            // One change may depend on another, such as a timeout that must stay below an interval.
-            if self.evaluator.trials[next].checked.is_some() {
-                simpler = next;
-            }
-        }
-        let new = simpler != best && simpler != TODAY;
-        let holds = new
-            && self.evaluator.run_seeds(&[(simpler, self.seeds)])?
-            && self.is_as_good(simpler, best);
-        Ok(holds.then_some(simpler))
-    }
-
-    /// Rules out a trial that failed on fresh seeds. The model keeps a greater safety margin from
-    /// the limits that it missed.
-    pub(super) fn reject(&mut self, trial: usize, found: &Confirmation, fresh: Vec<Run>) {
-        // A rate that could not be shown to be low enough counts as a failure.
-        let fails = |r: &ThresholdResult| {
-            !r.passed
-                || r.event_rate.is_some_and(|rate| rate.interval[1] > self.criteria.max_event_rate)
-        };
-        let failed: Vec<bool> = found.evaluation.threshold_results.iter().map(fails).collect();
-        for (rejections, failed) in self.rejections.iter_mut().zip(&failed) {
-            *rejections += u32::from(*failed);
-        }
-        let trial = &mut self.evaluator.trials[trial];
-        (trial.rejected, trial.fresh) = (true, fresh);
-    }
-
-    /// The Pareto front of the trials that passed with all seeds, ordered by the first goal.
-    pub(super) fn front(&self) -> Vec<usize> {
-        let (mut passed, mut objectives) = (Vec::new(), Vec::new());
-        for (i, trial) in self.evaluator.trials.iter().enumerate() {
-            if trial.runs.len() < self.seeds
-                || trial.rejected
-                || trial.aborted
-                || trial.display_only
-            {
-                continue;
-            }
-            if let Some(evaluation) = self.evaluate(i).filter(Evaluation::holds) {
-                let goals: Vec<f64> = evaluation.objectives(self.criteria.goals).collect();
-                if goals.iter().all(|goal| goal.is_finite()) {
-                    passed.push(i);
-                    objectives.push(goals);
-                }
-            }
-        }
-        pareto_front(&objectives).into_iter().map(|i| passed[i]).collect()
-    }
-
-    /// Returns the trial closest to passing among those with at least `runs` runs. Rejected trials
-    /// are evaluated on their fresh seeds.
-    fn least_shortfall(&self, runs: usize) -> Option<usize> {
-        let shortfall = |(i, trial): (usize, &Trial)| {
-            let ran_enough = !trial.aborted && trial.runs.len() >= runs;
-            let can_win = ran_enough && !trial.display_only;
-            let checked = trial.checked.as_ref().filter(|_| can_win)?;
-            let runs = if trial.rejected { &trial.fresh } else { &trial.runs };
-            let evaluation = || evaluate_fresh(checked, runs, trial.runs.len(), &self.criteria);
-            (!runs.is_empty()).then(|| (i, evaluation().shortfall()))
-        };
-        let all = self.evaluator.trials.iter().enumerate().filter_map(shortfall);
-        all.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(trial, _)| trial)
-    }
-
-    /// Returns the trial closest to passing with all seeds. Most trials look better on a single
-    /// seed, so only the most promising are completed.
-    pub(super) fn nearest(&mut self) -> Result<Option<usize>, Error> {
-        for _ in 0..MAX_NEAREST {
-            let Some(trial) = self.least_shortfall(1) else { return Ok(None) };
-            if self.evaluator.trials[trial].runs.len() >= self.seeds
-                || !self.evaluator.run_seeds(&[(trial, self.seeds)])?
-            {
-                return Ok(Some(trial));
-            }
-        }
-        Ok(self.least_shortfall(self.seeds))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::OTHER_GOALS_TOLERANCE;
-
-    #[test]
-    fn the_page_says_by_how_much_another_goal_may_be_worse() {
-        let page = include_str!("../../../docs/tune.md");
-        let said = format!("by more than {:.0}%", 100.0 * OTHER_GOALS_TOLERANCE);
-        assert!(page.contains(&said), "{said}");
+        all
     }
 }

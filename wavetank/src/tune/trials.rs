@@ -1,253 +1,285 @@
-//! The settings that a search has tried, with their runs. Each trial runs with the hardest seeds
-//! first, and never twice with the same one.
+//! The settings that a search has considered, with their runs. All settings use the same seeds, and
+//! none runs twice with the same seed.
 
-use std::{cell::RefCell, collections::BTreeMap};
+use std::{collections::BTreeMap, rc::Rc};
 
 use wavetank_protocol::Config;
-use wavetank_reports::report::Run;
-use wavetank_sim_core::{observe::Counts, plan::Plan};
+use wavetank_reports::{
+    Report,
+    report::{OrderedMap, Run},
+    scorecard,
+};
+use wavetank_scenarios::CheckedScenario;
+use wavetank_sim_core::{metrics::parts_of_whole, observe::Counts, outcome::Metric};
 
-use super::Knob;
+use super::{
+    Evaluation, Knob, TuneRequest, confirm, environment::EnvironmentChange, knob::current_value,
+};
 use crate::{
-    run::{AbortCheck, JobResult, Options},
-    scenario::{Error, Scenario},
-    study::{Job, Store, run_all_or_abort},
+    run::Options,
+    scenario::Error,
+    study::{Job, Store, report, run_all_or_abort},
 };
 
-/// Index of the trial with the current settings, which is added first.
-pub(super) const TODAY: usize = 0;
+/// The index of the trial with the current settings.
+pub(super) const CURRENT: usize = 0;
+/// Offset from the first search seed to the first fresh seed.
+const FRESH_SEED_OFFSET: u64 = 1_000_000_000;
+/// A run is aborted once its effects (`Outcome::effects`) exceed this multiple of the busiest run
+/// with the current settings.
+const MAX_EFFECTS_FACTOR: u64 = 10;
 
-/// Settings that a search considered, with their runs.
-#[derive(Clone, Debug, Default)]
+/// The two sets of seeds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Seeds {
+    /// The seeds on which candidates are compared.
+    Search,
+    /// The seeds on which a candidate is confirmed.
+    Fresh,
+}
+
+/// The reason why a search cannot continue.
+pub(super) enum Halt {
+    /// The user interrupted it.
+    Stopped,
+    /// A run failed.
+    Failed(Error),
+}
+
+impl Halt {
+    /// Converts an interrupt to `None`.
+    pub fn allow_stop<T>(result: Result<T, Self>) -> Result<Option<T>, Error> {
+        match result {
+            Ok(value) => Ok(Some(value)),
+            Err(Self::Stopped) => Ok(None),
+            Err(Self::Failed(error)) => Err(error),
+        }
+    }
+}
+
+/// Valid settings with their runs.
 pub(super) struct Trial {
-    /// The index of each knob's value, or of the nearest value if it is not in the knob's list.
-    pub positions: Vec<u16>,
-    /// Overrides applied to the scenario: every knob for a candidate, the differing keys for the
-    /// product's defaults, and none for the current settings.
-    pub settings: Vec<(String, String)>,
-    /// The validated scenario, or `None` if the settings are invalid.
-    pub checked: Option<Box<wavetank_scenarios::CheckedScenario>>,
-    /// Runs with seeds of the search.
-    pub runs: Vec<Run>,
-    /// Runs with fresh seeds, if it was a finalist.
-    pub fresh: Vec<Run>,
-    /// Whether a threshold fails on the fresh seeds.
-    pub rejected: bool,
-    /// Whether the trial is shown only for comparison and cannot win. This applies to the product's
-    /// defaults, which may differ in keys that are not being tuned.
-    pub display_only: bool,
-    /// Whether a run exceeded [`AbortLimits`] or ended early. Always `false` for the current
-    /// settings.
+    /// The index of each knob's value.
+    pub positions: Vec<usize>,
+    /// The keys and values that differ from the current settings.
+    pub changes: Vec<(String, String)>,
+    checked: CheckedScenario,
+    /// The runs in seed order, indexed by [`Seeds`].
+    pub runs: [Vec<Run>; 2],
+    /// Whether a run had far more activity than those of the current settings.
     pub aborted: bool,
 }
 
-/// The limits at which a run is aborted, because its settings have already lost.
-#[derive(Clone, Debug, Default)]
-pub(super) struct AbortLimits {
-    /// Counter names, each with the count at which its zero-event threshold is certain to fail.
-    pub counts: Vec<(&'static str, u64)>,
-    /// Maximum number of observable steps (`Outcome::effects`) per run, or 0 for no limit.
-    pub effects: u64,
-}
-
-impl AbortLimits {
-    fn exceeded_by(&self, counts: &Counts, effects: u64) -> bool {
-        let is_reached = |(name, limit): &(&str, u64)| {
-            counts.list().iter().any(|(counter, count)| counter == name && count >= limit)
-        };
-        self.effects > 0 && effects > self.effects || self.counts.iter().any(is_reached)
-    }
-}
-
-/// Executes or loads runs and counts them.
-pub(super) struct Runner<'a> {
+/// All trials of a search.
+pub(super) struct Trials<'a> {
+    pub request: &'a TuneRequest,
+    /// The knobs, each with the current value among its values.
+    pub knobs: Vec<Knob>,
+    pub all: Vec<Trial>,
+    /// The number of runs so far, including stored ones, indexed by [`Seeds`].
+    pub run_counts: [usize; 2],
+    /// The allowed rate of a zero-event threshold, per node-hour.
+    pub max_event_rate: f64,
+    /// The trial at each position, or `None` if those settings are invalid.
+    by_positions: BTreeMap<Vec<usize>, Option<usize>>,
+    /// Reports by trial, set of seeds and number of runs.
+    reports: BTreeMap<(usize, Seeds, usize), Rc<Report>>,
+    /// The names of the metrics that runs keep.
+    metrics: Vec<&'static str>,
+    max_effects: u64,
     options: Options<'a>,
     store: Option<&'a Store>,
-    /// Runs so far, stored ones included.
-    pub runs: usize,
-    /// Simulated nanoseconds of these runs.
-    pub simulated: u128,
 }
 
-impl<'a> Runner<'a> {
-    pub(super) fn new(options: Options<'a>, store: Option<&'a Store>) -> Self {
-        Self { options, store, runs: 0, simulated: 0 }
-    }
-
-    pub(super) fn run(
-        &mut self,
-        jobs: &[Job<'_>],
-        should_abort: Option<&AbortCheck<'_>>,
-    ) -> Result<Vec<JobResult<Run>>, Error> {
-        let done = run_all_or_abort(jobs, self.options, self.store, should_abort, &mut Vec::new())?;
-        let runs = done.iter().filter_map(|(_, run)| run.as_ref());
-        self.simulated += runs.map(|run| u128::from(run.simulated_ns)).sum::<u128>();
-        self.runs += done.len();
-        Ok(done)
-    }
-
-    /// Runs each (plan, hash) pair with the same seeds. Returns `None` if interrupted.
-    pub(super) fn run_each<'p>(
-        &mut self,
-        plans: impl IntoIterator<Item = (&'p Plan, &'p str)>,
-        first: u64,
-        seeds: usize,
-    ) -> Result<Option<Vec<Run>>, Error> {
-        let seeds = || (0..seeds as u64).map(|nth| first.wrapping_add(nth));
-        let jobs =
-            plans.into_iter().flat_map(|(plan, hash)| seeds().map(|s| Job::new(plan, hash, s)));
-        let jobs: Vec<Job<'_>> = jobs.collect();
-        let runs: Vec<Run> =
-            self.run(&jobs, None)?.into_iter().filter_map(|(_, run)| run).collect();
-        Ok((runs.len() == jobs.len()).then_some(runs))
-    }
-}
-
-/// Creates trials from knob positions and runs them.
-pub(super) struct Evaluator<'a> {
-    pub base: &'a Scenario,
-    pub knobs: &'a [Knob],
-    pub runner: Runner<'a>,
-    /// First seed of the search.
-    pub first_seed: u64,
-    /// Seed offsets in the order that trials run them. Hard seeds come first so that bad settings
-    /// fail early.
-    pub seed_order: Vec<usize>,
-    pub trials: Vec<Trial>,
-    by_positions: BTreeMap<Vec<u16>, usize>,
-    /// Cache for [`Self::has_time_for_indirect_probes`], keyed by the relevant knob positions.
-    time_for_indirect_probes: RefCell<BTreeMap<Vec<u16>, bool>>,
-    /// Abort limits for all trials except the current settings.
-    pub abort_limits: AbortLimits,
-}
-
-impl<'a> Evaluator<'a> {
-    pub(super) fn new(
-        base: &'a Scenario,
-        knobs: &'a [Knob],
-        runner: Runner<'a>,
-        first_seed: u64,
-        seeds: usize,
+impl<'a> Trials<'a> {
+    /// Creates the trial of the current settings, which are `checked`.
+    pub fn new(
+        request: &'a TuneRequest,
+        checked: CheckedScenario,
+        options: Options<'a>,
+        store: Option<&'a Store>,
     ) -> Self {
+        let (settings, mut knobs) = (checked.settings(), request.knobs.clone());
+        let include = |knob: &mut Knob| {
+            knob.include(
+                &current_value(&settings, &knob.path).unwrap_or_else(|| "unset".to_owned()),
+            )
+        };
+        let positions: Vec<usize> = knobs.iter_mut().map(include).collect();
+        let figures = scorecard::all().chain(request.goals.iter().copied()).map(|f| f.metric);
+        let needed = figures.chain(checked.thresholds.iter().map(|threshold| threshold.metric));
+        let with_parts = |metric: &'static Metric| {
+            parts_of_whole(metric).into_iter().flatten().copied().chain([metric.name])
+        };
         Self {
-            base,
+            request,
             knobs,
-            runner,
-            first_seed,
-            seed_order: (0..seeds).collect(),
-            trials: Vec::new(),
-            by_positions: BTreeMap::new(),
-            time_for_indirect_probes: RefCell::default(),
-            abort_limits: AbortLimits::default(),
+            metrics: needed.flat_map(with_parts).collect(),
+            by_positions: [(positions.clone(), Some(CURRENT))].into(),
+            all: vec![Trial::new(positions, Vec::new(), checked)],
+            run_counts: [0; 2],
+            max_event_rate: request.max_event_rate,
+            reports: BTreeMap::new(),
+            max_effects: u64::MAX,
+            options,
+            store,
         }
     }
 
-    /// The index of the trial at these positions, which is added if there is none.
-    pub(super) fn trial_at(&mut self, positions: &[u16]) -> usize {
-        if let Some(index) = self.by_positions.get(positions) {
-            return *index;
+    /// Derives the limits of the search from the runs of the current settings.
+    pub fn calibrate(&mut self) -> Result<(), Error> {
+        let Trial { checked, runs: [runs, _], .. } = &self.all[CURRENT];
+        if runs.iter().all(|run| !run.ended_early()) {
+            let effects = runs.iter().map(|run| run.effects).max().unwrap_or(0);
+            self.max_effects = MAX_EFFECTS_FACTOR * effects;
         }
-        let settings = self.settings_at(positions);
-        let checked = self.base.clone().with_settings(&settings).check().ok();
-        let checked = checked.filter(|c| leaves_time_for_indirect_probes(&c.plan, self.knobs));
-        self.add(positions.to_vec(), settings, checked.map(Box::new), true)
+        self.max_event_rate = confirm::event_rate(self.request, &checked.thresholds, runs)?;
+        Ok(())
     }
 
-    /// The keys of the knobs with their values at these positions.
-    pub(super) fn settings_at(&self, positions: &[u16]) -> Vec<(String, String)> {
-        self.knobs.iter().zip(positions).map(setting).collect()
-    }
-
-    /// Adds a trial and returns its index. `exact` is `false` if `positions` only approximates the
-    /// settings.
-    pub(super) fn add(
-        &mut self,
-        positions: Vec<u16>,
-        settings: Vec<(String, String)>,
-        checked: Option<Box<wavetank_scenarios::CheckedScenario>>,
-        exact: bool,
-    ) -> usize {
-        let index = self.trials.len();
-        if exact {
-            self.by_positions.insert(positions.clone(), index);
+    /// Returns the trial at these positions, or `None` if the settings are invalid.
+    pub fn at(&mut self, positions: Vec<usize>) -> Option<usize> {
+        if let Some(known) = self.by_positions.get(&positions) {
+            return *known;
         }
-        self.trials.push(Trial { positions, settings, checked, ..Trial::default() });
+        let origin = &self.all[CURRENT].positions;
+        let moved = (0..positions.len()).filter(|&k| positions[k] != origin[k]);
+        let change =
+            |k: usize| (self.knobs[k].path.clone(), self.knobs[k].values[positions[k]].clone());
+        let changes: Vec<(String, String)> = moved.map(change).collect();
+        let checked = self.request.base.clone().with_settings(&changes).check().ok();
+        let checked = checked.filter(|checked| self.leaves_time_for_indirect_probes(checked));
+        let index = checked.map(|checked| {
+            self.all.push(Trial::new(positions.clone(), changes, checked));
+            self.all.len() - 1
+        });
+        self.by_positions.insert(positions, index);
         index
     }
 
-    /// Whether there is a trial at these positions.
-    pub(super) fn contains(&self, positions: &[u16]) -> bool {
-        self.by_positions.contains_key(positions)
-    }
-
-    /// Returns whether these positions leave time for indirect probes. Positions that do not are
-    /// never candidates.
-    pub(super) fn has_time_for_indirect_probes(&self, positions: &[u16]) -> bool {
-        let decides = |knob: &Knob| {
-            ["probe_interval", "probe_timeout", "preset"].iter().any(|key| knob.path.ends_with(key))
-        };
-        let deciding = || self.knobs.iter().zip(positions).filter(|(knob, _)| decides(knob));
-        let key: Vec<u16> = deciding().map(|(_, position)| *position).collect();
-        *self.time_for_indirect_probes.borrow_mut().entry(key).or_insert_with(|| {
-            let settings: Vec<(String, String)> = deciding().map(setting).collect();
-            let checked = self.base.clone().with_settings(&settings).check();
-            checked.ok().is_none_or(|c| leaves_time_for_indirect_probes(&c.plan, self.knobs))
+    /// Returns whether `probe_timeout` leaves time for indirect probes.
+    ///
+    /// If the timeout is close to `probe_interval`, a single lost packet causes a suspicion.
+    /// memberlist's profiles use up to three fifths of the interval, which is the limit for a tuned
+    /// timeout. An untuned timeout only has to expire by the next probe.
+    fn leaves_time_for_indirect_probes(&self, checked: &CheckedScenario) -> bool {
+        let is_knob = self.knobs.iter().any(|knob| knob.path.ends_with("probe_timeout"));
+        let fifths = if is_knob { 3 } else { 5 };
+        let timers = |config: &Config| (config.probe_timeout, config.probe_interval);
+        let current = &self.all[CURRENT].checked.plan.cluster.configs;
+        checked.plan.cluster.configs.iter().map(timers).all(|(timeout, interval)| {
+            let is_unchanged = current.iter().any(|config| timers(config) == (timeout, interval));
+            is_unchanged || interval == 0 || 5 * timeout <= fifths * interval
         })
     }
 
-    /// Runs trials, given as (index, number of seeds), until each has its number of seeds. Returns
-    /// false if it was stopped.
-    pub(super) fn run_seeds(&mut self, wanted: &[(usize, usize)]) -> Result<bool, Error> {
-        let mut jobs = Vec::new();
-        // By job: the index of its trial.
-        let mut job_trials = Vec::new();
-        for &(index, seeds) in wanted {
-            let trial = &self.trials[index];
-            let Some(checked) = &trial.checked else { continue };
-            let missing = seeds.saturating_sub(trial.runs.len());
-            let seed_of = |nth: &usize| self.first_seed.wrapping_add(*nth as u64);
-            let new = self.seed_order.iter().map(seed_of);
-            let new = new.filter(|seed| trial.runs.iter().all(|run| run.seed != *seed));
-            for seed in new.take(missing) {
-                jobs.push(Job::new(&checked.plan, &checked.hash, seed));
-                job_trials.push(index);
-            }
-        }
-        let should_abort = |job: usize, counts: &Counts, effects: u64| {
-            // Never abort the current settings, which are always reported.
-            job_trials[job] != TODAY && self.abort_limits.exceeded_by(counts, effects)
+    /// Runs each trial until it has `count` runs on a set of seeds, unless it is aborted.
+    pub fn run(&mut self, trials: &[usize], seeds: Seeds, count: usize) -> Result<(), Halt> {
+        let mut trials: Vec<usize> =
+            trials.iter().copied().filter(|&t| !self.all[t].aborted).collect();
+        trials.sort_unstable();
+        trials.dedup();
+        let missing =
+            |&t: &usize| (self.all[t].runs[seeds as usize].len()..count).map(move |n| (t, n));
+        let wanted: Vec<(usize, usize)> = trials.iter().flat_map(missing).collect();
+        let job = |&(trial, nth): &(usize, usize)| {
+            let checked = &self.all[trial].checked;
+            Job::new(&checked.plan, &checked.hash, self.seed(seeds, nth))
         };
-        let done = self.runner.run(&jobs, Some(&should_abort))?;
-        let stopped = done.len() < jobs.len();
+        let jobs: Vec<Job<'_>> = wanted.iter().map(job).collect();
+        let max_effects = if seeds == Seeds::Search { self.max_effects } else { u64::MAX };
+        let abort =
+            |job: usize, _: &Counts, effects| wanted[job].0 != CURRENT && effects > max_effects;
+        let done = run_all_or_abort(&jobs, self.options, self.store, Some(&abort), &mut Vec::new());
+        let done = done.map_err(Halt::Failed)?;
+        if done.len() < jobs.len() {
+            return Err(Halt::Stopped);
+        }
+        self.run_counts[seeds as usize] += done.len();
         for (job, run) in done {
-            let trial = &mut self.trials[job_trials[job]];
-            match run {
-                Some(run) => {
-                    trial.aborted |= job_trials[job] != TODAY && run.ended_early();
-                    trial.runs.push(run);
-                }
-                None => trial.aborted = true,
+            let trial = &mut self.all[wanted[job].0];
+            trial.aborted |= run.is_none();
+            trial.runs[seeds as usize].extend(run.map(|run| keep_metrics(run, &self.metrics)));
+        }
+        Ok(())
+    }
+
+    fn seed(&self, seeds: Seeds, nth: usize) -> u64 {
+        let offset = if seeds == Seeds::Fresh { FRESH_SEED_OFFSET } else { 0 };
+        self.all[CURRENT].checked.plan.seed.wrapping_add(offset + nth as u64)
+    }
+
+    /// Returns the network changes under which a trial fails a threshold on the search seeds.
+    pub fn failing_environments(&mut self, trial: usize) -> Result<Vec<String>, Halt> {
+        let (checked, mut failing) = (&self.all[trial].checked, Vec::new());
+        if checked.thresholds.is_empty() {
+            return Ok(failing);
+        }
+        for change in EnvironmentChange::standard(&checked.plan.network) {
+            let mut plan = checked.plan.clone();
+            plan.network = change.apply(&plan.network);
+            let hash = blake3::hash(format!("{} {}", checked.hash, change.name()).as_bytes());
+            let hash = format!("blake3:{}", hash.to_hex());
+            let job = |nth| Job::new(&plan, &hash, self.seed(Seeds::Search, nth));
+            let jobs: Vec<Job<'_>> = (0..self.request.seeds).map(job).collect();
+            let done = run_all_or_abort(&jobs, self.options, self.store, None, &mut Vec::new());
+            let done = done.map_err(Halt::Failed)?;
+            if done.len() < jobs.len() {
+                return Err(Halt::Stopped);
+            }
+            self.run_counts[Seeds::Fresh as usize] += done.len();
+            let runs = done.into_iter().filter_map(|(_, run)| run).collect();
+            if !Evaluation::of(&report(checked, runs), jobs.len(), self.max_event_rate).holds() {
+                failing.push(change.name());
             }
         }
-        Ok(!stopped)
+        Ok(failing)
+    }
+
+    /// Returns the report of a trial's first `count` runs on a set of seeds.
+    pub fn report(&mut self, trial: usize, seeds: Seeds, count: usize) -> Rc<Report> {
+        let Trial { checked, runs, .. } = &self.all[trial];
+        let runs = &runs[seeds as usize];
+        let runs = &runs[..count.min(runs.len())];
+        let build = || Rc::new(report(checked, runs.to_vec()));
+        Rc::clone(self.reports.entry((trial, seeds, runs.len())).or_insert_with(build))
+    }
+
+    /// Evaluates the thresholds on a trial's first `count` runs on a set of seeds.
+    pub fn evaluate(&mut self, trial: usize, seeds: Seeds, count: usize) -> Evaluation {
+        Evaluation::of(&self.report(trial, seeds, count), self.request.seeds, self.max_event_rate)
+    }
+
+    /// Returns the most runs that all these trials have, preferring fresh seeds.
+    pub fn common_seeds(&self, trials: &[usize]) -> (Seeds, usize) {
+        let common = |seeds: Seeds| {
+            let counts = trials.iter().map(|&trial| self.all[trial].runs[seeds as usize].len());
+            (seeds, counts.min().unwrap_or(0))
+        };
+        Some(common(Seeds::Fresh)).filter(|found| found.1 > 0).unwrap_or(common(Seeds::Search))
+    }
+
+    /// Returns each knob with its current value.
+    pub fn knobs_with_current_values(&self) -> Vec<(Knob, String)> {
+        let knobs = self.knobs.iter().zip(&self.all[CURRENT].positions);
+        knobs.map(|(knob, &position)| (knob.clone(), knob.values[position].clone())).collect()
     }
 }
 
-/// The key of a knob with its value at a position.
-fn setting((knob, position): (&Knob, &u16)) -> (String, String) {
-    (knob.path.clone(), knob.values[usize::from(*position)].clone())
+impl Trial {
+    fn new(
+        positions: Vec<usize>,
+        changes: Vec<(String, String)>,
+        checked: CheckedScenario,
+    ) -> Self {
+        Self { positions, changes, checked, runs: Default::default(), aborted: false }
+    }
 }
 
-/// Returns whether `probe_timeout` leaves time for indirect probes.
-///
-/// If the timeout is close to `probe_interval`, a single lost packet causes a suspicion.
-/// memberlist's profiles use one fifth to three fifths of the interval, so tuned timeouts are
-/// capped at three fifths. An untuned timeout only has to expire by the next probe.
-fn leaves_time_for_indirect_probes(plan: &Plan, knobs: &[Knob]) -> bool {
-    let is_knob = knobs.iter().any(|knob| knob.path.ends_with("probe_timeout"));
-    let (numerator, denominator) = if is_knob { (3, 5) } else { (1, 1) };
-    let fits = |c: &Config| {
-        c.probe_interval == 0 || denominator * c.probe_timeout <= numerator * c.probe_interval
-    };
-    plan.cluster.configs.iter().all(fits)
+/// Removes all other metrics from a run, because a search can keep thousands of runs.
+fn keep_metrics(mut run: Run, names: &[&str]) -> Run {
+    run.metrics.retain(|name, _| names.contains(&name.as_str()));
+    run.levels.retain(|name, _| names.contains(&name.as_str()));
+    run.origins = OrderedMap::default();
+    run
 }

@@ -5,7 +5,12 @@ use wavetank::{
     Format, RenderOptions,
     compare::Comparison,
     output_folder::{FolderKind, OutputFolder, PNG_SCALE, WrittenFiles},
-    reports::{Report, plots, render},
+    reports::{
+        Report,
+        dissemination::Curves,
+        plots::{self, Plot},
+        render,
+    },
 };
 
 use super::side::Side;
@@ -40,7 +45,13 @@ pub fn write(
 ) -> Result<WrittenFiles, Failure> {
     let mut results = output.results();
     let plot = comparison.plot();
-    results.put("compare.html", comparison.html(plot.as_slice()).as_bytes())?;
+    let labels = comparison.curve_labels();
+    let curves = Curves::new(labels.into_iter().zip(reports));
+    let dissemination: Vec<Plot> = curves.iter().map(Curves::plot).collect();
+    let all = [&dissemination[..], plot.as_slice()].concat();
+    results.put("compare.html", comparison.html(&all).as_bytes())?;
+    results.dissemination(curves.as_ref())?;
+    results.plots(&dissemination, png)?;
     results.put("compare.md", comparison.markdown().as_bytes())?;
     results.put("compare.csv", comparison.csv().as_bytes())?;
     results.put("runs.csv", comparison.runs_csv().as_bytes())?;
@@ -57,5 +68,5 @@ pub fn write(
         results.put(&format!("{name}/report.json"), json.as_bytes())?;
     }
     results.put(COMPARE_FOLDER.marker, comparison.json().as_bytes())?;
-    results.commit(&["compare.html", "compare.md", "compare.svg"])
+    results.commit(&["compare.html", "compare.md", "compare.svg", "plots"])
 }

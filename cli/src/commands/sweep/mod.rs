@@ -58,8 +58,8 @@ pub struct Args {
     /// network.loss=0%..5%:1% (repeatable). `preset` is short for `cluster.preset`
     #[arg(long, value_name = "KEY=V1,V2,...", required = true, value_parser = Knob::parse_list)]
     vary: Vec<Knob>,
-    /// Metric to tabulate and plot, such as detection.all:p99 (repeatable) [default: the thresholds
-    /// and the standard metrics]
+    /// Metric to show in addition to the scorecard, such as detection.all:p99 (repeatable)
+    /// [default: the metrics of the thresholds]
     #[arg(long = "metric", value_name = "METRIC:AGG", value_parser = Figure::parse)]
     figure: Vec<Figure>,
     #[command(flatten)]
@@ -103,7 +103,7 @@ pub struct PrintOptions {
     /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: Format,
-    /// Show all metrics for every combination, and each key's effect, in text output
+    /// Show every combination with confidence intervals in text output
     #[arg(long)]
     full: bool,
 }

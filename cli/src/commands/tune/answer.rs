@@ -1,442 +1,439 @@
-//! The result of a search, prepared for display: settings, goals and thresholds before and after,
-//! the Pareto front, robustness checks and the configuration.
+//! Presents the result of a search as text, as a document, as JSON and as files.
 
+use serde_json::{Map, Value, json};
 use wavetank::{
-    products::{Exported, Form, Product},
+    RenderOptions,
+    output_folder::{OutputFolder, WrittenFiles},
+    products::Exported,
     reports::{
-        Figure, Report, ScenarioInfo,
-        compare::{CompareOptions, Comparison},
-        report::{NO_DATA, Run},
-        study::{
-            front::{Candidate, ParetoFront, Role},
-            robustness::{EnvironmentResult, RobustnessTable},
-        },
-        units,
+        Figure, Report,
+        dissemination::Curves,
+        document::{Block, Cell, Document, Table, Visibility},
+        plots::Plot,
+        scorecard::{self, Change, LARGE},
+        study::front::{Candidate, ParetoFront, Role},
+        terminal::{TextPage, Tone, style},
+        units::{brief, human_or_never, plural},
+        vocabulary::noun,
     },
-    sim_core::{outcome::Unit, plan::Plan, threshold::Op},
-    tune::{Evaluation, EventRate, ThresholdResult, TrialResult, TuneRequest, TuneResult},
+    sim_core::outcome::Unit,
+    tune::{Choice, EndReason, MIN_GAIN, Status, ThresholdResult, TuneResult},
 };
 
-use super::{
-    Target,
-    effect::{self, Effect},
-    show,
-};
-use crate::commands::export;
+use crate::{exit::Failure, screen::pretty_json};
 
-/// A setting before and after.
-#[derive(Clone, Debug)]
-pub struct SettingChange {
-    pub key: String,
-    pub before: String,
-    pub after: String,
-}
+/// The smallest regression, as a factor, that is named as a trade-off.
+const TRADE_OFF: f64 = 1.05;
 
-/// A goal before and after.
-#[derive(Clone, Debug)]
-pub struct GoalChange {
-    pub figure: Figure,
-    pub before: f64,
-    pub after: f64,
-    /// The relative change and its 95% CI over the common seeds. `None` if a value is infinite or
-    /// `before` is 0.
-    pub change: Option<(f64, [Option<f64>; 2])>,
-}
-
-/// A threshold before and after.
-#[derive(Clone, Debug)]
-pub struct ThresholdChange {
-    pub before: ThresholdResult,
-    pub after: ThresholdResult,
-    /// The `after` result on fresh seeds, if available.
-    pub fresh: Option<ThresholdResult>,
-    /// `before` on the same fresh seeds.
-    pub fresh_before: Option<ThresholdResult>,
-    /// Whether this threshold has the smallest margin.
-    pub is_binding: bool,
-}
-
-impl ThresholdChange {
-    /// Returns the values before and after, and their unit if the values do not include it.
-    /// Zero-event thresholds are shown as rates, because the two sides may have different numbers
-    /// of runs.
-    pub fn values(&self) -> ([String; 2], &'static str) {
-        let before_and_after = self.before_and_after();
-        match before_and_after.map(|result| result.event_rate) {
-            [Some(before), Some(after)] if before.count + after.count > 0 => {
-                let rate = |r: EventRate| units::human(r.count as f64 / r.exposure, Unit::Count);
-                ([before, after].map(rate), "per node-hour")
-            }
-            _ => (before_and_after.map(judged_value), ""),
-        }
-    }
-
-    /// Returns the results before and after, preferring fresh seeds. The `before` result uses fresh
-    /// seeds only if both sides ran with them.
-    pub fn before_and_after(&self) -> [&ThresholdResult; 2] {
-        match (&self.fresh_before, &self.fresh) {
-            (Some(before), Some(after)) => [before, after],
-            _ => [&self.before, self.fresh.as_ref().unwrap_or(&self.after)],
-        }
-    }
-}
-
-/// The answer of a search, ready to be shown.
+/// The result of a search, ready to be shown.
 pub struct Answer<'a> {
     pub tuned: &'a TuneResult,
-    pub request: &'a TuneRequest,
-    /// The plan with the scenario's current settings.
-    pub plan: &'a Plan,
-    /// The arguments of the command that reproduces the search.
-    pub command: Vec<String>,
-    /// The arguments of the command that exports the current configuration. Empty if there is no
-    /// such command.
-    pub export_command: Vec<String>,
-    pub target: Target<'a>,
-    /// The recommended settings, or the settings closest to passing.
-    pub best: Option<&'a TrialResult>,
-    /// All varied settings, changed or not.
-    pub settings: Vec<SettingChange>,
-    /// The effect of the changed settings, or `None` if no setting changes.
-    pub effect: Option<Effect>,
-    pub goals: Vec<GoalChange>,
-    pub thresholds: Vec<ThresholdChange>,
-    pub front: ParetoFront,
-    pub robustness: Vec<RobustnessTable>,
-    pub configuration: Option<Exported>,
-    /// The configuration with explanatory comments, if its syntax supports comments.
-    pub commented_configuration: Option<String>,
+    /// The limit on regressions of guarded metrics, as a factor.
+    pub max_regression: f64,
+    /// Each option in the product's syntax.
+    pub snippets: Vec<Exported>,
+    /// The recommended configuration with comments, or `None` if nothing passes.
+    pub configuration: Option<String>,
+    /// The file extension for the product's syntax.
+    pub extension: &'static str,
 }
 
-impl<'a> Answer<'a> {
-    pub fn new(
-        tuned: &'a TuneResult,
-        request: &'a TuneRequest,
-        plan: &'a Plan,
-        command: Vec<String>,
-        export_command: Vec<String>,
-        target: Target<'a>,
-        configuration: Option<Exported>,
-    ) -> Self {
-        let best = tuned.winner.or(tuned.nearest).and_then(|i| tuned.tried.get(i));
-        let today = tuned.tried.first();
-        let changes = best.map(|best| setting_changes(request, best)).unwrap_or_default();
-        let mut answer = Self {
-            tuned,
-            request,
-            plan,
-            command,
-            export_command,
-            target,
-            best,
-            effect: Effect::of(tuned, &changes),
-            settings: changes,
-            goals: Vec::new(),
-            thresholds: Vec::new(),
-            front: ParetoFront::default(),
-            robustness: Vec::new(),
-            configuration,
-            commented_configuration: None,
-        };
-        if let (Some(best), Some(today)) = (best, today) {
-            answer.goals = tuned
-                .goals
-                .iter()
-                .map(|goal| goal_change(*goal, &today.runs, &best.runs))
-                .collect();
-            answer.thresholds = threshold_changes(tuned, today, best);
-            answer.front = front(tuned, answer.binding_threshold());
-            answer.robustness = robustness(tuned, best, answer.binding_threshold());
-        }
-        answer
+impl Answer<'_> {
+    /// Returns the columns of the table, starting with the current settings.
+    fn choices(&self) -> Vec<&Choice> {
+        let tuned = self.tuned;
+        [&tuned.current].into_iter().chain(&tuned.options).chain(&tuned.nearest).collect()
     }
 
-    /// Returns the comments for the configuration: the header lines, and one comment per setting.
-    pub fn reasons(&self) -> (Vec<String>, Vec<(String, String)>) {
-        let (_, summary) = effect::sentence(self);
-        let alone = |key: &str| self.effect.as_ref().and_then(|effect| effect.single_change(key));
-        let reason = |t: &SettingChange| match alone(&t.key) {
-            _ if t.before == t.after => "unchanged".to_owned(),
-            Some(alone) => format!("was {}; effect in isolation: {alone}", t.before),
-            None => format!("was {}", t.before),
-        };
-        let each = self.settings.iter().map(|t| (show::short_key(&t.key), reason(t)));
-        (export::header_lines(Some(&summary), &self.command), each.collect())
+    /// Returns the scorecard's metrics, followed by any other goals.
+    fn figures(&self) -> Vec<Figure> {
+        let reports: Vec<&Report> = self.choices().iter().map(|choice| &choice.report).collect();
+        let mut figures = scorecard::figures(&reports);
+        let others = self.tuned.goals.iter().filter(|goal| !figures.contains(goal));
+        figures.extend(others.copied().collect::<Vec<_>>());
+        figures
     }
 
-    /// The extension of a file in the product's syntax.
-    pub fn file_extension(&self) -> &'static str {
-        match (self.target.product, self.target.form) {
-            (Product::Consul | Product::Memberlist | Product::Nomad, Form::Json) => "json",
-            (Product::Dskit | Product::Docker, Form::Flags) | (Product::Alertmanager, _) => "flags",
-            (Product::Consul | Product::Nomad, _) => "hcl",
-            (Product::Serf | Product::Docker, _) => "json",
-            (Product::Dskit, _) => "yaml",
-            (Product::Memberlist, _) => "go",
-        }
+    fn change(&self, figure: Figure, choice: &Choice) -> Change {
+        Change::new(figure, [&self.tuned.current.report, &choice.report])
     }
 
-    /// Returns the name of the configuration file in the results directory.
-    pub fn file_name(&self) -> String {
-        format!("configuration.{}", self.file_extension())
-    }
-
-    /// Describes any runs of the best settings that ended early.
-    pub fn ended_early(&self) -> Option<&str> {
-        let best = self.best?;
-        let evaluations = best.fresh_evaluation.iter().chain([&best.evaluation]);
-        evaluations.into_iter().find_map(|evaluation| evaluation.ended_early.as_deref())
-    }
-
-    /// Returns the threshold with the smallest margin.
-    pub fn binding_threshold(&self) -> Option<&ThresholdResult> {
-        self.thresholds.iter().find(|t| t.is_binding).map(|t| &t.after)
-    }
-}
-
-fn setting_changes(request: &TuneRequest, best: &TrialResult) -> Vec<SettingChange> {
-    let keys = request.knobs.iter().map(|k| &k.path).zip(request.today());
-    keys.map(|(key, before)| {
-        let before = before.unwrap_or_else(|| "-".to_owned());
-        let after = best.settings.iter().find(|(k, _)| k == key);
-        let after = after.map_or_else(|| before.clone(), |(_, v)| v.clone());
-        SettingChange { key: key.clone(), before, after }
-    })
-    .collect()
-}
-
-/// A goal before and after, over the seeds that both ran with.
-fn goal_change(figure: Figure, today: &[Run], best: &[Run]) -> GoalChange {
-    // An interrupted search has not run all settings with the same seeds.
-    let shared = |runs: &[Run], others: &[Run]| -> Vec<Run> {
-        let is_shared = |run: &&Run| others.iter().any(|other| other.seed == run.seed);
-        runs.iter().filter(is_shared).cloned().collect()
-    };
-    let [before, after] = [shared(today, best), shared(best, today)]
-        .map(|runs| Report::from_runs(ScenarioInfo::default(), runs, &[]));
-    let options = CompareOptions { figures: vec![figure], ..CompareOptions::default() };
-    let compared = Comparison::new(&before, &after, options);
-    let change = compared.figures.first().and_then(|c| Some((c.relative?, c.relative_interval)));
-    let [before, after] =
-        [before, after].map(|report| figure.value(&report).unwrap_or(f64::INFINITY));
-    GoalChange { figure, before, after, change }
-}
-
-fn threshold_changes(
-    tuned: &TuneResult,
-    today: &TrialResult,
-    best: &TrialResult,
-) -> Vec<ThresholdChange> {
-    let confirmed = tuned.confirmation.as_ref().filter(|c| tuned.winner.is_some() && c.passed);
-    let fresh = confirmed.map(|c| &c.evaluation).or(best.fresh_evaluation.as_ref());
-    // If the current settings won, the fresh runs belong to them.
-    let fresh_before = tuned.today_on_fresh_seeds.as_ref();
-    let fresh_before = fresh_before.or(fresh.filter(|_| tuned.winner == Some(0)));
-    let result = |evaluation: Option<&Evaluation>, i: usize| {
-        evaluation.and_then(|evaluation| evaluation.threshold_results.get(i)).cloned()
-    };
-    let all = today
-        .evaluation
-        .threshold_results
-        .iter()
-        .zip(&best.evaluation.threshold_results)
-        .enumerate();
-    let mut changes: Vec<ThresholdChange> = all
-        .map(|(i, (before, after))| ThresholdChange {
-            before: before.clone(),
-            after: after.clone(),
-            fresh: result(fresh, i),
-            fresh_before: result(fresh_before, i),
-            is_binding: false,
-        })
-        .collect();
-    let margin = |t: &ThresholdChange| t.fresh.as_ref().unwrap_or(&t.after).margin();
-    let least = changes.iter().enumerate().filter_map(|(i, t)| Some((margin(t)?, i)));
-    let least = least.min_by(|a, b| a.0.total_cmp(&b.0));
-    if let Some((_, i)) = least {
-        changes[i].is_binding = true;
-    }
-    changes
-}
-
-/// Builds the Pareto front of the goals. With a single goal, the tightest threshold's metric is the
-/// second axis.
-fn front(tuned: &TuneResult, binding: Option<&ThresholdResult>) -> ParetoFront {
-    let mut goals = tuned.goals.clone();
-    let mut limits: Vec<Option<f64>> = goals
-        .iter()
-        .map(|goal| {
-            let threshold = tuned.thresholds.iter().find(|t| Figure::from(*t) == *goal);
-            threshold.map(|t| t.value)
-        })
-        .collect();
-    if let (1, Some(binding)) = (goals.len(), binding)
-        && binding.figure() != goals[0]
-    {
-        goals.push(binding.figure());
-        limits.push(Some(binding.threshold.value));
-    }
-    let adds_threshold = tuned.goals.len() == 1 && goals.len() == 2;
-    let has_all_seeds = |tried: &TrialResult| tried.evaluation.seeds >= tuned.seeds;
-    let mut candidates: Vec<Candidate> = Vec::new();
-    for (i, tried) in tuned.tried.iter().enumerate() {
-        let values: Vec<f64> =
-            goals.iter().map(|g| g.value_over(&tried.runs).unwrap_or(f64::INFINITY)).collect();
-        let role = match i {
-            _ if Some(i) == tuned.winner => Role::Winner,
-            0 => Role::Today,
-            _ if Some(i) == tuned.defaults => Role::Default,
-            _ => Role::Other,
-        };
-        candidates.push(Candidate {
-            settings: tried.settings.clone(),
-            intervals: if adds_threshold { Vec::new() } else { tried.intervals.clone() },
-            // Settings with few seeds may look better than they are.
-            holds_on_search_seeds: tried.evaluation.holds() && has_all_seeds(tried),
-            on_front: tuned.front.contains(&i) && has_all_seeds(tried),
-            role,
-            values,
-            holds_on_fresh_seeds: (tried.confirmed || tried.rejected).then_some(tried.confirmed),
+    /// Returns the table of the changed settings and the scorecard.
+    fn table(&self) -> Table {
+        let choices = self.choices();
+        let columns: Vec<_> = choices.iter().map(|c| (c.name.as_str(), &c.report)).collect();
+        let mut table = scorecard::table(&self.figures(), &columns);
+        let settings = self.tuned.knobs.iter().filter_map(|(knob, current)| {
+            let new = |choice: &Choice| choice.changes.iter().find(|c| c.0 == knob.path).cloned();
+            let values = choices.iter().map(|choice| new(choice).map_or(current.clone(), |c| c.1));
+            let is_shown = choices.len() == 1 || choices.iter().any(|choice| new(choice).is_some());
+            let row = [short_key(&knob.path).to_owned()].into_iter().chain(values);
+            is_shown.then(|| row.map(Cell::from).collect())
         });
+        table.rows.splice(..0, settings);
+        table
     }
-    if adds_threshold {
-        // With a single goal, the search returns one best trial. Compute the Pareto front here to
-        // show the trade-off between the goal and the threshold's metric.
-        let no_worse = |b: &Candidate, a: &Candidate| {
-            let mut pairs = goals.iter().zip(b.values.iter().zip(&a.values));
-            pairs.all(|(goal, (b, a))| goal.objective(*b) <= goal.objective(*a))
+
+    /// Returns the table of thresholds, each with its value and verdict per column.
+    fn thresholds(&self) -> Table {
+        let choices = self.choices();
+        let row = |(i, first): (usize, &ThresholdResult)| {
+            let cells = choices.iter().map(|choice| {
+                let result = &choice.evaluation.threshold_results[i];
+                let (mark, tone) = match (result.passed, result.is_settled) {
+                    (false, _) => ("✗", Tone::Bad),
+                    (true, true) => ("✓", Tone::Good),
+                    (true, false) => ("?", Tone::Plain),
+                };
+                Cell::new(format!("{} {mark}", actual(result)), tone)
+            });
+            [Cell::from(threshold_text(first))].into_iter().chain(cells).collect()
         };
-        let is_dominated = |a: &Candidate, b: &Candidate| {
-            b.is_feasible() && no_worse(b, a) && b.values != a.values
-        };
-        let on_front: Vec<bool> = candidates
-            .iter()
-            .map(|a| a.is_feasible() && !candidates.iter().any(|b| is_dominated(a, b)))
-            .collect();
-        for (candidate, on) in candidates.iter_mut().zip(on_front) {
-            candidate.on_front = on;
+        let results = &self.tuned.current.evaluation.threshold_results;
+        let mut rows: Vec<Vec<Cell>> = results.iter().enumerate().map(row).collect();
+        if !rows.is_empty() {
+            let seeds = choices.iter().map(|choice| choice.evaluation.seeds.to_string().into());
+            rows.push([Cell::from("Seeds")].into_iter().chain(seeds).collect());
         }
+        let names = choices.iter().map(|choice| format!(">{}", choice.name));
+        Table { head: [String::new()].into_iter().chain(names).collect(), rows, more: 0 }
     }
-    ParetoFront { goals, limits, candidates }
+
+    /// Returns the regressions of a choice, largest first.
+    fn trade_offs(&self, choice: &Choice) -> Vec<Change> {
+        let mut changes: Vec<Change> =
+            self.figures().iter().map(|f| self.change(*f, choice)).collect();
+        changes.retain(|change| change.factor() >= TRADE_OFF);
+        changes.sort_by(|a, b| b.factor().total_cmp(&a.factor()));
+        changes
+    }
+
+    /// Returns what an option gains, what it costs and what remains uncertain, as sentences.
+    pub fn describe(&self, option: &Choice) -> String {
+        let gain = option.goal.map(|goal| self.change(goal, option)).filter(|c| c.factor() < 1.0);
+        let mut text = gain.map_or_else(|| "passes the thresholds".to_owned(), |c| c.describe());
+        let costs: Vec<String> = self.trade_offs(option).iter().map(Change::describe).collect();
+        text += &if costs.is_empty() {
+            ". No trade-off on the scorecard.".to_owned()
+        } else {
+            format!(". Trade-off: {}.", costs.join(", "))
+        };
+        if !option.fragile.is_empty() {
+            text += &format!(" A threshold fails with {}.", option.fragile.join(" or "));
+        }
+        text
+    }
+
+    /// Returns the notes below the options: rejected settings, rate bounds and range limits.
+    fn notes(&self) -> Vec<String> {
+        let tuned = self.tuned;
+        let rejected = tuned.rejected.iter().map(|rejected| {
+            format!(
+                "Rejected: {} gives {} but {}, more than {}x worse (--max-regression).",
+                settings_text(&rejected.changes),
+                rejected.gain.describe(),
+                rejected.regression.describe(),
+                self.max_regression
+            )
+        });
+        let mut notes: Vec<String> = rejected.collect();
+        let results = tuned.answer().into_iter().flat_map(|c| &c.evaluation.threshold_results);
+        notes.extend(results.filter_map(|result| {
+            let rate = result.event_rate?;
+            let [hours, most] = [rate.exposure, rate.interval[1]].map(|v| brief(v, Unit::Count));
+            let (what, count) = (noun(&result.figure()), rate.count);
+            Some(format!(
+                "Measured {count} {what} in {hours} node-hours: at most {most} per node-hour (95% CI)."
+            ))
+        }));
+        for (knob, _) in tuned.knobs.iter().filter(|(knob, _)| knob.values.len() > 3) {
+            let is_end =
+                |value: &String| [knob.values.first(), knob.values.last()].contains(&Some(value));
+            let mut changes = tuned.nearest.iter().flat_map(|choice| &choice.changes);
+            if let Some((key, value)) =
+                changes.find(|(key, value)| *key == knob.path && is_end(value))
+            {
+                let key = short_key(key);
+                notes.push(format!(
+                    "{key} {value} is at the end of its range; extend it with --widen."
+                ));
+            }
+        }
+        notes.extend(match tuned.ended {
+            EndReason::Runs => Some("The search used up its run budget (--runs).".to_owned()),
+            EndReason::Time => Some("The search used up its time budget (--time).".to_owned()),
+            EndReason::Exhausted | EndReason::Stopped => None,
+        });
+        notes
+    }
+
+    /// Returns the tone and the conclusion, without a final period.
+    pub fn conclusion(&self) -> (Tone, String) {
+        let tuned = self.tuned;
+        if tuned.ended == EndReason::Stopped {
+            return (
+                Tone::Plain,
+                "interrupted; the table shows the best settings so far".to_owned(),
+            );
+        }
+        let Some(answer) = tuned.answer() else { return (Tone::Bad, self.failure()) };
+        let costs = tuned.options.iter().flat_map(|option| self.trade_offs(option));
+        let worst = costs.max_by(|a, b| a.factor().total_cmp(&b.factor()));
+        let worst = worst.filter(|change| change.factor() >= LARGE);
+        let mut text = match &tuned.options[..] {
+            [] => {
+                let goals: Vec<String> = tuned.goals.iter().map(noun).collect();
+                let (goals, gain) = (goals.join(" or "), 100.0 * MIN_GAIN);
+                format!("keep the current settings: no safe change improves {goals} by {gain}%")
+            }
+            [only] => format!("use {}", settings_text(&only.changes)),
+            several => {
+                let names: Vec<&str> = several.iter().map(|option| option.name.as_str()).collect();
+                format!("found {} ({})", plural(several.len(), "option"), names.join(", "))
+            }
+        };
+        text.extend(worst.map(|change| format!("; largest trade-off: {}", change.describe())));
+        if tuned.current.status == Status::Failed {
+            text += "; the current settings fail a threshold";
+        }
+        let results =
+            tuned.options.iter().chain([answer]).flat_map(|c| &c.evaluation.threshold_results);
+        let mut open: Vec<String> = results.filter(|r| !r.is_settled).map(threshold_text).collect();
+        open.sort_unstable();
+        open.dedup();
+        if !open.is_empty() {
+            text += &format!("; unconfirmed (low confidence): {}", open.join(", "));
+        }
+        (if open.is_empty() && worst.is_none() { Tone::Good } else { Tone::Plain }, text)
+    }
+
+    /// Explains why nothing passes.
+    fn failure(&self) -> String {
+        let closest = self.tuned.nearest.as_ref().unwrap_or(&self.tuned.current);
+        let failed = closest.evaluation.threshold_results.iter().filter(|result| !result.passed);
+        let worst = failed.max_by(|a, b| a.shortfall.total_cmp(&b.shortfall));
+        let why = match (&closest.evaluation.ended_early, worst) {
+            (Some(why), _) => format!("for the closest, {why}"),
+            (None, Some(worst)) => {
+                let why = worst.no_data.as_ref().map(|why| format!(" ({why})")).unwrap_or_default();
+                format!("the closest has {} for {}{why}", actual(worst), threshold_text(worst))
+            }
+            (None, None) => match self.trade_offs(closest).first() {
+                Some(worst) if worst.factor() > self.max_regression => {
+                    format!("the closest has {}, which --max-regression forbids", worst.describe())
+                }
+                _ => "the closest was not confirmed on fresh seeds".to_owned(),
+            },
+        };
+        format!("no candidate passes; {why}")
+    }
+
+    /// Returns the facts for the heading.
+    fn facts(&self) -> Vec<String> {
+        let facts = &self.tuned.current.report.scenario.facts;
+        let nodes = facts.get("nodes").map(|nodes| plural(nodes, "node"));
+        let loss = facts.get("loss").map(|loss| format!("{loss} packet loss"));
+        let runs = plural(brief(self.tuned.runs as f64, Unit::Count), "run");
+        nodes.into_iter().chain(loss).chain([plural(self.tuned.tried, "candidate"), runs]).collect()
+    }
+
+    /// Renders the terminal summary. With `full`, the candidates are listed first.
+    pub fn text(&self, options: &RenderOptions) -> String {
+        let (mut page, current) =
+            (TextPage::new(options.width, options.color), &self.tuned.current);
+        if options.full {
+            page.document(&self.document());
+        }
+        let title = format!("{}: {}", current.report.scenario.name, self.facts().join(", "));
+        page.paragraph(0, style::BOLD, &title);
+        for table in [self.table(), self.thresholds()].iter().filter(|table| !table.rows.is_empty())
+        {
+            page.line("");
+            page.out += &table.text(page.width, page.color);
+        }
+        if let Some(note) = scorecard::not_measured(&self.figures()) {
+            page.paragraph(2, style::FAINT, &note);
+        }
+        for (option, snippet) in self.tuned.options.iter().zip(&self.snippets) {
+            page.line("");
+            page.paragraph(0, style::NONE, &format!("{}: {}", option.name, self.describe(option)));
+            snippet.text.lines().for_each(|line| page.line(&format!("    {line}")));
+        }
+        page.line("");
+        self.notes().iter().for_each(|note| page.paragraph(0, style::YELLOW, note));
+        if self.tuned.answer().is_none() && self.tuned.ended != EndReason::Stopped {
+            let advice =
+                "Loosen a threshold, vary more settings (--vary) or search longer (--runs).";
+            page.paragraph(0, style::NONE, advice);
+        }
+        let report = options.pictures("answer.html");
+        page.paragraph(0, style::FAINT, &format!("All candidates: --full. Report: {report}"));
+        let (tone, conclusion) = self.conclusion();
+        page.verdict(tone, &conclusion);
+        page.out
+    }
+
+    /// Builds the full report.
+    pub fn document(&self) -> Document {
+        let (tone, verdict) = self.conclusion();
+        let mut document = Document {
+            title: self.tuned.current.report.scenario.name.clone(),
+            tone,
+            verdict,
+            facts: self.facts(),
+            origin: vec![("wavetank", env!("CARGO_PKG_VERSION").to_owned())],
+            file: "answer.json",
+            sections: Vec::new(),
+        };
+        let blocks = scorecard::blocks(self.table(), &self.figures());
+        document.add(Visibility::NotInText, scorecard::TITLE, blocks);
+        document.add(Visibility::NotInText, "Thresholds", vec![Block::Table(self.thresholds())]);
+        let options =
+            self.tuned.options.iter().zip(&self.snippets).flat_map(|(option, snippet)| {
+                let text = format!("{}: {}", option.name, self.describe(option));
+                [Block::Text(text), Block::Code(self.extension, snippet.text.clone())]
+            });
+        let blocks = options.chain([Block::Notes(self.notes())]).collect();
+        document.add(Visibility::NotInText, "Options", blocks);
+        let goals = &self.tuned.goals;
+        let rows = self.tuned.candidates.iter().map(|candidate| {
+            let values = goals.iter().zip(&candidate.values);
+            let values =
+                values.map(|(goal, v)| Cell::number(scorecard::format(goal, Some(*v)), *v));
+            let ends =
+                [Cell::passed(Some(candidate.passed)), settings_text(&candidate.changes).into()];
+            values.chain(ends).collect()
+        });
+        let head = goals.iter().map(|goal| format!(">{}", scorecard::label(goal)));
+        let head = head.chain([">passes", "settings"].map(str::to_owned)).collect();
+        let table = Table { head, rows: rows.collect(), more: 0 };
+        document.add(Visibility::Folded, "Candidates", vec![Block::Table(table)]);
+        document
+    }
+
+    /// Renders the result as JSON with the schema `wavetank.tuned/2`.
+    pub fn json(&self) -> String {
+        let map = |pairs: &[(String, String)]| -> Map<String, Value> {
+            pairs.iter().map(|(key, value)| (key.clone(), json!(value))).collect()
+        };
+        let choice = |choice: &Choice| {
+            let value = |figure: &Figure| (figure.to_string(), json!(figure.value(&choice.report)));
+            let thresholds = choice.evaluation.threshold_results.iter().map(|r| {
+                json!({
+                    "metric": r.threshold.metric.name, "expression": r.threshold.expression,
+                    "passed": r.passed, "confirmed": r.passed && r.is_settled, "actual": r.actual,
+                    "rate_ci95": r.event_rate.map(|rate| rate.interval),
+                })
+            });
+            let trade_offs = self.trade_offs(choice).into_iter().map(|c| c.figure.to_string());
+            json!({
+                "name": choice.name,
+                "goal": choice.goal.map(|goal| goal.to_string()),
+                "settings": map(&choice.changes),
+                "status": format!("{:?}", choice.status).to_lowercase(),
+                "scorecard": self.figures().iter().map(value).collect::<Map<_, _>>(),
+                "scorecard_seeds": choice.report.runs.len(),
+                "trade_offs": trade_offs.collect::<Vec<_>>(),
+                "thresholds": thresholds.collect::<Vec<_>>(),
+                "threshold_seeds": choice.evaluation.seeds,
+                "fails_with": choice.fragile,
+            })
+        };
+        let tuned = self.tuned;
+        let options = tuned.options.iter().zip(&self.snippets).map(|(option, snippet)| {
+            let mut option = choice(option);
+            option["configuration"] = json!(snippet.text);
+            option
+        });
+        let rejected = tuned.rejected.iter().map(|rejected| {
+            json!({"settings": map(&rejected.changes), "reason": rejected.regression.describe()})
+        });
+        let candidates = tuned.candidates.iter().map(|candidate| {
+            let goals =
+                tuned.goals.iter().zip(&candidate.values).map(|(g, v)| (g.to_string(), json!(v)));
+            let goals: Map<_, _> = goals.collect();
+            json!({"settings": map(&candidate.changes), "goals": goals, "passed": candidate.passed})
+        });
+        pretty_json(&json!({
+            "schema": "wavetank.tuned/2",
+            "version": env!("CARGO_PKG_VERSION"),
+            "found": tuned.answer().is_some(),
+            "summary": self.conclusion().1,
+            "settings": tuned.answer().map(|answer| map(&answer.changes)),
+            "configuration": self.configuration,
+            "current": choice(&tuned.current),
+            "options": options.collect::<Vec<_>>(),
+            "nearest": tuned.nearest.as_ref().map(choice),
+            "rejected": rejected.collect::<Vec<_>>(),
+            "candidates": candidates.collect::<Vec<_>>(),
+            "ended": format!("{:?}", tuned.ended).to_lowercase(),
+            "runs": tuned.runs,
+            "search_runs": tuned.search_runs,
+        }))
+    }
+
+    /// Returns the candidates as points in the space of the goals.
+    fn front(&self) -> ParetoFront {
+        let (tuned, goals) = (self.tuned, &self.tuned.goals);
+        let candidates = tuned.candidates.iter().map(|candidate| {
+            let mut others = tuned.candidates.iter().filter(|other| other.passed);
+            let is_dominated = others.any(|other| {
+                let mut pairs = goals.iter().zip(other.values.iter().zip(&candidate.values));
+                other.values != candidate.values
+                    && pairs.all(|(g, (a, b))| g.objective(*a) <= g.objective(*b))
+            });
+            let role = match tuned.options.first() {
+                _ if candidate.changes.is_empty() => Role::Today,
+                Some(first) if first.changes == candidate.changes => Role::Winner,
+                _ => Role::Other,
+            };
+            let (values, passed) = (candidate.values.clone(), candidate.passed);
+            Candidate { values, passed, on_front: passed && !is_dominated, role }
+        });
+        ParetoFront { goals: goals.clone(), candidates: candidates.collect() }
+    }
+
+    /// Writes all result files, replacing any earlier ones as a set.
+    pub fn write(&self, output: &OutputFolder, png: bool) -> Result<WrittenFiles, Failure> {
+        let curves = Curves::new(self.choices().iter().map(|c| (c.name.clone(), &c.report)));
+        let plots: Vec<Plot> =
+            curves.iter().map(Curves::plot).chain(self.front().plots()).collect();
+        let (document, json) = (self.document(), self.json());
+        let mut results = output.results();
+        results.put("answer.html", document.html(&plots, &json).as_bytes())?;
+        results.put("answer.md", document.markdown().as_bytes())?;
+        results.put("answer.json", json.as_bytes())?;
+        let configuration = format!("configuration.{}", self.extension);
+        if let Some(text) = &self.configuration {
+            results.put(&configuration, text.as_bytes())?;
+        }
+        results.dissemination(curves.as_ref())?;
+        results.plots(&plots, png)?;
+        results.commit(&[&configuration, "answer.html", "answer.md", "answer.json", "plots"])
+    }
 }
 
-/// An environment, the evaluation there, and the intervals of the goals.
-type EnvironmentRow<'a> = (String, &'a Evaluation, &'a [[Option<f64>; 2]]);
+/// Strips the `cluster.config.` prefix from a key.
+pub fn short_key(key: &str) -> &str {
+    key.strip_prefix("cluster.config.").unwrap_or(key)
+}
 
-/// Builds a robustness table for each goal, the tightest threshold, and each threshold that fails
-/// in some environment.
-fn robustness(
-    tuned: &TuneResult,
-    best: &TrialResult,
-    binding: Option<&ThresholdResult>,
-) -> Vec<RobustnessTable> {
-    if tuned.robustness.is_empty() {
-        return Vec::new();
-    }
-    let given = || ("baseline".to_owned(), &best.evaluation, &best.intervals[..]);
-    let others =
-        || tuned.robustness.iter().map(|e| (e.change.name(), &e.evaluation, &e.intervals[..]));
-    let mut all = Vec::new();
-    for (g, goal) in tuned.goals.iter().enumerate() {
-        let row = |(label, evaluation, intervals): EnvironmentRow<'_>| EnvironmentResult {
-            label,
-            value: Some(evaluation.goals[g]),
-            interval: intervals[g],
-            passed: (!tuned.thresholds.is_empty()).then(|| evaluation.holds()),
-        };
-        let (base, rows) = (row(given()), others().map(row).collect());
-        all.push(RobustnessTable { figure: *goal, base, limit: None, rows });
-    }
-    for (j, threshold) in tuned.thresholds.iter().enumerate() {
-        let figure = best.evaluation.threshold_results[j].figure();
-        let matters = binding.is_some_and(|b| b.threshold == *threshold)
-            || tuned.robustness.iter().any(|e| !e.evaluation.threshold_results[j].passed);
-        if !matters || tuned.goals.contains(&figure) {
-            continue;
-        }
-        let row = |(label, evaluation, _): EnvironmentRow<'_>| {
-            let result = &evaluation.threshold_results[j];
-            let (value, passed) = (result.actual, Some(result.passed));
-            EnvironmentResult { label, value, interval: [None, None], passed }
-        };
-        let limit = Some((threshold.value, threshold.expression.clone()));
-        let (base, rows) = (row(given()), others().map(row).collect());
-        all.push(RobustnessTable { figure, base, limit, rows });
-    }
-    all
+/// Formats settings as `gossip_interval 100ms, retransmit_mult 3`.
+fn settings_text(changes: &[(String, String)]) -> String {
+    let each: Vec<String> =
+        changes.iter().map(|(key, v)| format!("{} {v}", short_key(key))).collect();
+    if each.is_empty() { "current".to_owned() } else { each.join(", ") }
 }
 
 /// Formats a threshold as it appears in a scenario.
-pub fn threshold_text(result: &ThresholdResult) -> String {
+fn threshold_text(result: &ThresholdResult) -> String {
     format!("{}: {}", result.threshold.metric.name, result.threshold.expression)
 }
 
 /// Formats the value that a threshold was checked against.
-pub fn judged_value(result: &ThresholdResult) -> String {
-    if let Some(rate) = result.event_rate {
-        return rate.count.to_string();
-    }
-    match result.actual {
-        None => NO_DATA.to_owned(),
-        actual => units::human_or_never(actual, result.figure().unit()),
-    }
-}
-
-/// Describes how far a failing threshold is from its limit.
-pub fn missed_by(result: &ThresholdResult) -> String {
-    if let Some(why) = &result.no_data {
-        return why.clone();
-    }
-    let Some(actual) = result.actual.filter(|a| a.is_finite()) else {
-        return "some samples never completed".to_owned();
-    };
-    if let Some(rate) = result.event_rate {
-        return format!("{} in {:.0} node-hours", rate.count, rate.exposure);
-    }
-    let by = (actual - result.threshold.value).abs();
-    let share = if result.threshold.value == 0.0 {
-        String::new()
-    } else {
-        format!(" ({:.0}%)", 100.0 * by / result.threshold.value.abs())
-    };
-    let much = match result.threshold.op {
-        Op::Greater | Op::GreaterOrEqual => "below the limit",
-        _ => "over the limit",
-    };
-    format!("{}{share} {much}", units::human(by, result.figure().unit()))
-}
-
-#[cfg(test)]
-mod tests {
-    use wavetank::reports::report::RunMetric;
-
-    use super::*;
-
-    #[test]
-    fn goals_are_compared_over_the_seeds_that_both_ran_with() {
-        let run = |seed| {
-            let metrics = [("probes.sent".to_owned(), RunMetric::Count(100 * seed))];
-            Run { seed, metrics: metrics.into_iter().collect(), ..Run::default() }
-        };
-        let figure = Figure::parse("probes.sent:count").expect("a figure");
-        let change = goal_change(figure, &[1, 2, 3].map(run), &[run(3)]);
-        assert_eq!((change.before, change.after), (300.0, 300.0));
-    }
-
-    #[test]
-    fn the_interval_of_a_sum_is_that_of_the_sum() {
-        let runs = |each: u64| -> Vec<Run> {
-            let run = |seed| {
-                let metrics = [("probes.sent".to_owned(), RunMetric::Count(each + seed))];
-                Run { seed, metrics: metrics.into_iter().collect(), ..Run::default() }
-            };
-            (1..=10).map(run).collect()
-        };
-        let figure = Figure::parse("probes.sent:count").expect("a figure");
-        // Each run has 500 fewer: 5000 of the 10,055 that they have together.
-        let (share, [low, high]) =
-            goal_change(figure, &runs(1000), &runs(500)).change.expect("a change");
-        assert_eq!(share, -5000.0 / 10_055.0);
-        assert!([low, high].iter().all(|b| b.is_some_and(|b| (b - share).abs() < 0.01)));
+fn actual(result: &ThresholdResult) -> String {
+    match (result.event_rate, result.actual) {
+        (Some(rate), _) => human_or_never(Some(rate.count as f64), Unit::Count),
+        (None, actual) => scorecard::format(&result.figure(), actual),
     }
 }

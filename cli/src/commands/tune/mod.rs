@@ -1,11 +1,6 @@
-//! `wavetank tune`: finds the best settings that pass the thresholds.
+//! `wavetank tune`: finds better settings that pass the thresholds.
 
 mod answer;
-mod bar;
-mod effect;
-mod files;
-mod show;
-mod terminal;
 
 use std::{
     path::PathBuf,
@@ -15,13 +10,12 @@ use std::{
 use wavetank::{
     Options, Scenario,
     products::{ExportOptions, Form, Imported, OnInexpressible, Pool, Product, Remarks, export},
-    protocol::{Config, time::SECOND},
+    protocol::Config,
     reports::Figure,
-    scenarios::{presets, tuning_text},
+    scenarios::CheckedScenario,
     sim_core::plan::Plan,
     tune::{
-        EndReason, Knob, MAX_EVENT_RATE, MAX_PROOF_RUNS, MIN_SEEDS, TuneRequest, TuneResult,
-        knobs_of, tune,
+        EndReason, Knob, MAX_EVENT_RATE, MAX_PROOF_RUNS, MIN_SEEDS, TuneRequest, knobs_of, tune,
     },
 };
 
@@ -29,47 +23,42 @@ use crate::{
     args,
     commands::export,
     exit::{Exit, Failure},
-    interrupt, lookup,
-    product::{self, pool_name},
+    interrupt, progress,
     resources::Resources,
     screen::Screen,
     shell,
-    source::{DEFAULT_PRESET, Source},
+    source::Source,
 };
+use answer::{Answer, short_key};
 
-use answer::Answer;
-use bar::Bar;
-
-/// The default for `--goal`.
+/// The goal of a search that has `--require` but no `--goal`.
 const DEFAULT_GOAL: &str = "bandwidth.node:avg";
 /// The minimum number of seeds if `--seeds` is not given.
 const DEFAULT_SEEDS: usize = 8;
-/// The minimum number of seeds for clusters of 1,000 nodes or more, whose runs take longer and
-/// yield more samples.
-const DEFAULT_SEEDS_LARGE: usize = 5;
+/// From this size, the minimum is [`MIN_SEEDS`], because runs take longer and vary less.
+const LARGE_CLUSTER: u32 = 300;
 /// The fraction of `--time` spent searching. The rest is for validation and robustness checks.
 const SEARCH_TIME_SHARE: f64 = 0.6;
 
-/// Find the best settings that pass the thresholds
+/// Find faster, cheaper or more tolerant gossip settings
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
-Thresholds from the scenario and --require are hard constraints. Goals are
-optimized in the order given. Without --vary, Wavetank searches the settings
-that the product exposes, around their current values.
+Without a scenario, Wavetank simulates updates, stalled nodes and a crash.
+Without --vary, it searches the settings that the product exposes. It prints up
+to three options (faster, cheaper, more tolerant) or one per --goal. With
+--require and no --goal, it looks for the lowest bandwidth.
 
-A `count == 0` threshold passes when the upper bound of the event rate is below
---fp-rate. The best candidate is validated on fresh seeds that the search did
-not use. To resume an interrupted search, rerun it with the same --out.
+Thresholds are hard constraints. All other scorecard metrics are guarded by
+--max-regression. Every option is confirmed on seeds that the search did not
+use. To resume an interrupted search, rerun it with the same --out.
 
 Examples:
-  wavetank tune --config consul.hcl --nodes 3000 --loss 2% \\
-      --require 'detection.all: max < 15s' \\
-      --require 'dissemination.t999: max < 3s' \\
-      --require 'false_positives.episodes: count == 0' --goal bandwidth.node:avg
-  wavetank tune my.yaml --vary cluster.config.gossip_interval=100ms..1s \\
-      --vary cluster.config.gossip_nodes=1..6 --out tuned
-  wavetank tune my.yaml --goal detection.all:med \\
-      --goal false_positives.episodes:rate
+  wavetank tune --preset consul-lan --nodes 500 --loss 1%
+  wavetank tune --config consul.hcl --nodes 500 --vary gossip_interval
+  wavetank tune --config consul.hcl --nodes 500 \\
+      --require 'detection.all: p95 < 10s'
+  wavetank tune my.yaml --vary gossip_interval=100ms..1s \\
+      --goal dissemination.t100:med --out tuned
 
 Exit codes:
   0    Passing settings found
@@ -81,19 +70,24 @@ pub struct Args {
     #[arg(help = args::SCENARIO)]
     scenario: Option<String>,
     /// Metric to minimize, such as bandwidth.node:avg or detection.all:p99 (maximized if higher is
-    /// better); repeat to explore a trade-off
+    /// better); repeat for up to three options
     #[arg(long, value_name = "METRIC:AGG", value_parser = Figure::parse)]
     goal: Vec<Figure>,
-    /// Setting to search and its range or values, such as gossip_interval=100ms..1s
-    #[arg(long, value_name = "KEY=LO..HI", value_parser = Knob::parse)]
+    /// Setting to search, optionally with a range or values, such as gossip_interval=100ms..1s
+    /// (repeatable)
+    #[arg(long, value_name = "KEY[=LO..HI]", value_parser = Knob::parse)]
     vary: Vec<Knob>,
     /// Replace the range of a setting that is already being searched
     #[arg(long, value_name = "KEY=LO..HI", value_parser = Knob::parse)]
     widen: Vec<Knob>,
     #[command(flatten)]
     source: Source,
-    /// Maximum number of search runs, excluding validation and robustness checks
-    #[arg(long, value_name = "N", default_value = "500", value_parser = clap::value_parser!(u32).range(1..))]
+    /// Largest factor by which an option may worsen a scorecard metric that has no threshold, or
+    /// `off`
+    #[arg(long, value_name = "FACTOR", default_value = "2", value_parser = factor)]
+    max_regression: f64,
+    /// Maximum number of search runs, and of fresh runs to confirm a threshold
+    #[arg(long, value_name = "N", default_value = "1500", value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
     /// Time budget, such as 10m; the search stops at 60% of it and validates the best candidate, so
     /// the result depends on machine speed
@@ -110,7 +104,7 @@ pub struct Args {
     /// Also write plots as PNG (requires --out)
     #[arg(long, requires = "out")]
     png: bool,
-    /// Also show search details, the Pareto front and robustness checks
+    /// Also list all candidates that ran with all seeds
     #[arg(long)]
     full: bool,
     /// Output format
@@ -129,7 +123,7 @@ pub enum Format {
     Json,
     /// Markdown for a pull request comment
     Markdown,
-    /// Only the recommended configuration, in the product's syntax
+    /// Only the first option, in the product's syntax
     Config,
 }
 
@@ -148,151 +142,148 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let checked = base.check()?;
     screen.problems(&checked.warnings);
     let target = target(args, imported.as_ref(), checked.preset.name);
-    let config = settings(&checked.plan);
-    let mut knobs = if args.vary.is_empty() {
-        let goals = args.goal.iter().map(|goal| goal.metric.name);
-        let metrics = goals.chain(checked.thresholds.iter().map(|limit| limit.metric.name));
-        default_knobs(target, config, metrics, screen)?
-    } else {
-        args.vary.clone()
-    };
-    for wider in &args.widen {
-        let Some(knob) = knobs.iter_mut().find(|knob| knob.path == wider.path) else {
-            return Err(Failure::Usage(format!(
-                "--widen {}: this setting is not being searched; add it with --vary",
-                wider.path
-            )));
-        };
-        knob.clone_from(wider);
-    }
+    let knobs = knobs(args, target, &checked, screen)?;
     warn_inexpressible(target, &base, &knobs, screen);
-    let goals = goals(args, screen);
-    let changes = &args.source.changes;
-    let least = if changes.seed.is_some() || changes.seeds.is_some() {
-        0
-    } else if checked.plan.cluster.slots() >= 1000 {
-        DEFAULT_SEEDS_LARGE
-    } else {
-        DEFAULT_SEEDS
-    };
-    let seeds = (checked.plan.seeds as usize).max(least);
-    if seeds < MIN_SEEDS {
-        return Err(Failure::Usage(format!(
-            "tuning requires at least {MIN_SEEDS} seeds to compare candidates, found {seeds}"
-        )));
-    }
     let request = TuneRequest {
-        defaults: defaults(&base),
         base,
         knobs,
-        goals,
-        seeds,
+        goals: goals(args, screen),
+        seeds: seeds(args, &checked.plan)?,
         budget: args.runs as usize,
+        max_regression: args.max_regression,
         max_event_rate: args.fp_rate.unwrap_or(MAX_EVENT_RATE),
         max_proof_runs: args.fp_rate.is_none().then_some(MAX_PROOF_RUNS),
     };
     let (jobs, memory) =
         args.resources.jobs_and_memory(None, &checked.plan, request.budget, screen)?;
-
-    let stop = interrupt::listen();
     let started = Instant::now();
     let limit = args.time.map(|ns| Duration::from_nanos(ns).mul_f64(SEARCH_TIME_SHARE));
     let out_of_time = || limit.is_some_and(|limit| started.elapsed() >= limit);
-    let bar = Bar::new(screen, &request);
-    let shown = bar.handle();
-    let show = |_| shown.tick();
-    let options = Options { threads: jobs, progress: Some(&show), stop: Some(stop), memory };
+    let bar = progress::fraction_bar(screen);
+    let options =
+        Options { threads: jobs, progress: None, stop: Some(interrupt::listen()), memory };
     let tuned =
-        tune(&request, options, args.out.as_deref(), &out_of_time, &|event| bar.update(&event));
-    bar.finish();
+        tune(&request, options, args.out.as_deref(), &out_of_time, &|p| bar(&p.step, p.done));
+    drop(bar);
     let tuned = tuned?;
-    let stopped = tuned.ended == EndReason::Stopped;
+    let stopped = tuned.as_ref().is_none_or(|tuned| tuned.ended == EndReason::Stopped);
     if stopped {
-        let kept = match &args.out {
-            Some(out) => {
-                format!("finished runs are saved in {}; rerun the command to resume", out.display())
-            }
-            None => "use --out DIR to save runs and resume later".to_owned(),
-        };
-        screen.warning(&format!("interrupted after {} runs; {kept}", tuned.runs));
-        if tuned.tried.is_empty() {
-            return Ok(Exit::Interrupted);
-        }
+        screen.warning(&args.out.as_ref().map_or_else(
+            || "interrupted; use --out DIR to save runs and resume later".to_owned(),
+            |out| {
+                format!(
+                    "interrupted; finished runs are saved in {}; rerun the command to resume",
+                    out.display()
+                )
+            },
+        ));
     }
-    let best = tuned.answer().or(tuned.nearest.filter(|_| stopped).map(|i| &tuned.tried[i]));
-    let write = |remarks| {
-        let written = best.map(|best| configuration(target, &request, &best.settings, remarks));
-        written.transpose()
+    let Some(tuned) = tuned else { return Ok(Exit::Interrupted) };
+
+    let snippets = tuned.options.iter().map(|o| configuration(target, &request, &o.changes, None));
+    let mut answer = Answer {
+        tuned: &tuned,
+        max_regression: args.max_regression,
+        snippets: snippets.collect::<Result<_, _>>()?,
+        configuration: None,
+        extension: target.extension(),
     };
-    let command = shell::command_without(&shell::OUTPUT_OPTIONS);
-    let export_command = export_command(args, target);
-    let mut answer =
-        Answer::new(&tuned, &request, &checked.plan, command, export_command, target, write(None)?);
-    let (header, per_setting) = answer.reasons();
-    answer.commented_configuration =
-        write(Some(Remarks { header: &header, per_setting: &per_setting }))?.map(|it| it.text);
+    if let Some(best) = tuned.answer() {
+        let why = match best.goal {
+            Some(_) => format!("{}: {}", best.name, answer.describe(best)),
+            None => answer.conclusion().1,
+        };
+        let header =
+            export::header_lines(Some(&why), &shell::command_without(&shell::OUTPUT_OPTIONS));
+        let changed =
+            tuned.knobs.iter().filter(|(knob, _)| best.changes.iter().any(|c| c.0 == knob.path));
+        let per_setting: Vec<_> = changed
+            .map(|(knob, old)| (short_key(&knob.path).to_owned(), format!("was {old}")))
+            .collect();
+        let remarks = Remarks { header: &header, per_setting: &per_setting };
+        let exported = configuration(target, &request, &best.changes, Some(remarks))?;
+        exported.notes.iter().for_each(|note| screen.note(note));
+        answer.configuration = Some(exported.text);
+    } else if args.format == Format::Config {
+        screen.warning("no candidate passes; use --format text to see which thresholds fail");
+    }
     // Write the files first so that the summary is the last output. The result is printed even if
     // writing failed.
-    let written = tuned.folder.as_ref().map(|output| files::write(output, &answer, args.png));
+    let written = tuned.folder.as_ref().map(|output| answer.write(output, args.png));
     if let Some(Ok(written)) = &written {
         screen.note_written_files(written, args.format == Format::Text);
     }
-    if let Some(configuration) = &answer.configuration {
-        configuration.notes.iter().for_each(|note| screen.note(note));
-    }
-    if args.format == Format::Config && tuned.winner.is_none() {
-        screen.warning("no candidate passes; use --format text to see which thresholds fail");
-    }
     let out = args.out.as_deref().filter(|_| matches!(written, Some(Ok(_))));
-    let options = screen.render_options(args.full, out);
     screen.print(&match args.format {
-        Format::Text => show::text(&answer, &options),
-        Format::Markdown => show::document(&answer).markdown(),
-        Format::Json => show::json(&answer),
-        Format::Config => answer.commented_configuration.clone().unwrap_or_default(),
+        Format::Text => answer.text(&screen.render_options(args.full, out)),
+        Format::Markdown => answer.document().markdown(),
+        Format::Json => answer.json(),
+        Format::Config => answer.configuration.clone().unwrap_or_default(),
     })?;
     written.transpose()?;
-    if stopped {
-        return Ok(Exit::Interrupted);
-    }
-    Ok(if tuned.winner.is_some() { Exit::Passed } else { Exit::Failed })
+    Ok(match tuned.answer() {
+        _ if stopped => Exit::Interrupted,
+        Some(_) => Exit::Passed,
+        None => Exit::Failed,
+    })
 }
 
 /// Loads the scenario with its current settings and all thresholds.
 fn base(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), Failure> {
-    let default = |preset: &str, nodes: u32, imported: Option<&Imported>| {
-        let (loss, latency) = (args.source.loss.as_deref(), args.source.latency.as_deref());
-        let config = imported.map(|i| &i.config).or(presets::get(preset).map(|p| &p.config));
-        let time_scale = config.map_or(1, |c| c.probe_interval.div_ceil(SECOND));
-        screen.note(&format!(
-            "no scenario given; simulating {nodes} nodes with crashes and metadata updates"
-        ));
-        lookup::note_lan_latency(preset, latency, screen);
-        if loss.is_none() {
-            screen.note("assuming no packet loss; add --loss 1% to tune for a lossy network");
-        }
-        let text = tuning_text(preset, nodes, loss, latency, time_scale);
-        let scenario = Scenario::raw("tuning", &text);
-        // Coordinates take a fifth of the run time of a Serf cluster, so they are on only if a goal
-        // or threshold needs them.
-        let goals = args.goal.iter().map(|goal| goal.metric.name);
-        let mut metrics =
-            goals.chain(args.source.require.iter().map(|(metric, _)| metric.as_str()));
-        let needs_coordinates = metrics.any(|metric| metric.starts_with("coordinate"));
-        let serf = config.is_some_and(|c| c.serf.is_some());
-        if serf && !needs_coordinates {
-            scenario.set("cluster.coordinates", "false")
-        } else {
-            scenario
-        }
-    };
-    let (scenario, imported) =
-        args.source.scenario_or(args.scenario.as_deref(), default, screen)?;
-    let checked = scenario.check().ok();
-    if let (Some(imported), Some(checked)) = (&imported, &checked) {
-        product::warn_of_other_size(imported, [&checked.plan.cluster], screen);
+    let (mut scenario, imported) =
+        args.source.workload_or(args.scenario.as_deref(), screen, |workload| {
+            // A limit on false positives is meant for stalls that the current settings can survive.
+            let long_stalls =
+                !args.source.require.iter().any(|r| r.0.starts_with("false_positives"));
+            let stalls = if long_stalls { "three stalled nodes" } else { "a stalled node" };
+            screen
+                .note(&format!("no scenario given; simulating four updates, {stalls} and a crash"));
+            if long_stalls {
+                screen.note(
+                    "two stalls outlast the current detection time and cause false positives",
+                );
+            }
+            if workload.loss.is_none() {
+                screen.note("assuming no packet loss; add --loss 1% to tune for a lossy network");
+            }
+            Scenario::raw("tuning", &workload.tuning_text(long_stalls))
+        })?;
+    if args.scenario.is_none() && args.goal.iter().any(|g| g.metric.name.starts_with("coordinate"))
+    {
+        scenario = scenario.set("cluster.coordinates", "true");
     }
     Ok((scenario, imported))
+}
+
+/// Returns the number of search seeds.
+fn seeds(args: &Args, plan: &Plan) -> Result<usize, Failure> {
+    let changes = &args.source.changes;
+    let least = match plan.cluster.slots() {
+        _ if changes.seed.is_some() || changes.seeds.is_some() => 0,
+        LARGE_CLUSTER.. => MIN_SEEDS,
+        _ => DEFAULT_SEEDS,
+    };
+    let seeds = (plan.seeds as usize).max(least);
+    if seeds < MIN_SEEDS {
+        return Err(Failure::Usage(format!(
+            "tuning requires at least {MIN_SEEDS} seeds to compare candidates, found {seeds}"
+        )));
+    }
+    Ok(seeds)
+}
+
+impl Target<'_> {
+    /// Returns the extension of a file in the product's syntax.
+    fn extension(self) -> &'static str {
+        match (self.product, self.form) {
+            (Product::Consul | Product::Memberlist | Product::Nomad, Form::Json) => "json",
+            (Product::Dskit | Product::Docker, Form::Flags) | (Product::Alertmanager, _) => "flags",
+            (Product::Consul | Product::Nomad, _) => "hcl",
+            (Product::Serf | Product::Docker, _) => "json",
+            (Product::Dskit, _) => "yaml",
+            (Product::Memberlist, _) => "go",
+        }
+    }
 }
 
 /// The settings of the first group.
@@ -317,27 +308,37 @@ fn target<'a>(args: &Args, imported: Option<&'a Imported>, preset: &str) -> Targ
     }
 }
 
-/// Returns the settings that the product exposes, with ranges around their current values.
-/// Notification settings are included only if one of `metrics` is a notification metric.
-fn default_knobs<'a>(
+/// Returns the settings to search: those of `--vary`, or else the ones that the product exposes.
+fn knobs(
+    args: &Args,
     target: Target<'_>,
-    config: &Config,
-    mut metrics: impl Iterator<Item = &'a str>,
+    checked: &CheckedScenario,
     screen: &Screen,
 ) -> Result<Vec<Knob>, Failure> {
-    let mut knobs = knobs_of(target.product, config).map_err(|why| {
-        Failure::Usage(format!("{why}; choose a setting with --vary, or use another --product"))
-    })?;
-    if !metrics.any(|metric| metric.starts_with("notifications.")) {
-        knobs.retain(|knob| !knob.path.ends_with(".peer_timeout"));
+    let ranged = |knob: &Knob| knob.clone().with_default_range(checked).map_err(Failure::Usage);
+    let mut knobs = args.vary.iter().map(ranged).collect::<Result<Vec<Knob>, Failure>>()?;
+    if knobs.is_empty() {
+        knobs = knobs_of(target.product, checked).map_err(|why| {
+            Failure::Usage(format!("{why}; choose a setting with --vary, or use another --product"))
+        })?;
+        // The wait between peers is not a gossip setting, so it is searched only if it matters.
+        let goals = args.goal.iter().map(|goal| goal.metric.name);
+        let mut metrics = goals.chain(checked.thresholds.iter().map(|limit| limit.metric.name));
+        if !metrics.any(|metric| metric.starts_with("notifications.")) {
+            knobs.retain(|knob| !knob.path.ends_with(".peer_timeout"));
+        }
+        let names: Vec<&str> = knobs.iter().map(|knob| short_key(&knob.path)).collect();
+        screen.note(&format!("searching {}", names.join(", ")));
     }
-    let names: Vec<&str> =
-        knobs.iter().map(|k| k.path.rsplit('.').next().unwrap_or(&k.path)).collect();
-    screen.note(&format!(
-        "searching the settings that {} exposes: {}",
-        target.product,
-        names.join(", ")
-    ));
+    for wider in &args.widen {
+        let Some(knob) = knobs.iter_mut().find(|knob| knob.path == wider.path) else {
+            return Err(Failure::Usage(format!(
+                "--widen {}: this setting is not being searched; add it with --vary",
+                wider.path
+            )));
+        };
+        *knob = ranged(wider)?;
+    }
     Ok(knobs)
 }
 
@@ -361,19 +362,12 @@ fn warn_inexpressible(target: Target<'_>, base: &Scenario, knobs: &[Knob], scree
 }
 
 fn goals(args: &Args, screen: &Screen) -> Vec<Figure> {
-    if !args.goal.is_empty() {
+    if !args.goal.is_empty() || args.source.require.is_empty() {
         return args.goal.clone();
     }
     screen
         .note(&format!("no goal given; minimizing {DEFAULT_GOAL} (change with --goal METRIC:AGG)"));
     Figure::parse(DEFAULT_GOAL).into_iter().collect()
-}
-
-/// Returns the scenario with the product's defaults, if they differ from the current settings.
-fn defaults(base: &Scenario) -> Option<Scenario> {
-    let defaults = base.clone().set("cluster.config", "{}");
-    let differs = defaults.check().ok()?.hash != base.check().ok()?.hash;
-    differs.then_some(defaults)
 }
 
 /// The recommended settings in the product's syntax.
@@ -404,41 +398,6 @@ fn configuration(
         .map_err(|all| Failure::Usage(export::inexpressible_error(target.product, &all)))
 }
 
-/// Returns the arguments of the command that exports the current settings in the target syntax.
-/// Empty if the settings come from several sources.
-fn export_command(args: &Args, target: Target<'_>) -> Vec<String> {
-    let source = &args.source;
-    let mut words = vec!["wavetank".to_owned(), "export".to_owned()];
-    let mut option = |name: &str, value: &str| words.extend([name.to_owned(), value.to_owned()]);
-    match (&source.config.config[..], &args.scenario) {
-        ([file], _) if !file.contains('=') => {
-            words.push(file.clone());
-            if let Some(product) = source.config.product_choice.product {
-                words.extend(["--from-product".to_owned(), product.name().to_owned()]);
-            }
-        }
-        ([], Some(scenario)) if scenario != "-" => {
-            words.push(scenario.clone());
-            words.extend(["--product".to_owned(), target.product.name().to_owned()]);
-            if let Some(preset) = &source.preset {
-                words.extend(["--set".to_owned(), format!("cluster.preset={preset}")]);
-            }
-        }
-        ([], None) => {
-            option("--preset", source.preset.as_deref().unwrap_or(DEFAULT_PRESET));
-            option("--product", target.product.name());
-        }
-        _ => return Vec::new(),
-    }
-    if let Some(pool) = source.config.product_choice.pool {
-        words.extend(["--pool".to_owned(), pool_name(pool).to_owned()]);
-    }
-    for (key, value) in &source.changes.set {
-        words.extend(["--set".to_owned(), format!("{}={value}", show::short_key(key))]);
-    }
-    words
-}
-
 fn rate(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(rate) if rate > 0.0 && rate.is_finite() => Ok(rate),
@@ -446,12 +405,10 @@ fn rate(text: &str) -> Result<f64, String> {
     }
 }
 
-/// Describes why a search ended.
-pub fn end_reason(tuned: &TuneResult) -> &'static str {
-    match tuned.ended {
-        EndReason::Exhausted => "no promising candidates remained",
-        EndReason::Runs => "the run budget was used up (--runs)",
-        EndReason::Time => "the time budget was used up (--time)",
-        EndReason::Stopped => "the search was interrupted",
+fn factor(text: &str) -> Result<f64, String> {
+    match text.trim_end_matches('x').parse::<f64>() {
+        _ if text == "off" => Ok(f64::INFINITY),
+        Ok(factor) if factor >= 1.0 => Ok(factor),
+        _ => Err("expected a factor of at least 1, such as 1.5, or `off`".into()),
     }
 }

@@ -1,0 +1,258 @@
+//! The scorecard: the metrics that every run, comparison, sweep and search shows.
+//!
+//! A setting that improves one of them usually costs another, so they are always shown together.
+
+use std::sync::LazyLock;
+
+use wavetank_sim_core::{
+    outcome::{MetricKind, Unit},
+    threshold::Aggregate,
+};
+
+use crate::{
+    answers::capitalized,
+    document::{Block, Cell, Table},
+    report::{Figure, NO_DATA, Report},
+    terminal::Tone,
+    units::{brief, human, human_or_never},
+    vocabulary::noun,
+};
+
+/// The factor from which a regression is *large*. No result gets a check mark while it has a large
+/// regression, even one that the seeds do not confirm.
+pub const LARGE: f64 = 1.2;
+/// The factor that stands for a change from zero when there are no events to count.
+const FROM_ZERO: f64 = 1000.0;
+
+/// When the scorecard has a row.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Shown {
+    /// Always, even without data.
+    Always,
+    /// If any report has data.
+    Measured,
+    /// If any report has a value above zero.
+    Nonzero,
+}
+
+/// The label, metric and aggregation of each row, in display order.
+const ROWS: &[(&str, &str, Shown)] = &[
+    ("Failure detection", "detection.all:med", Shown::Always),
+    ("Convergence time", "convergence:med", Shown::Always),
+    ("Dissemination (99%)", "dissemination.t99:med", Shown::Always),
+    ("Dissemination (all)", "dissemination.t100:med", Shown::Always),
+    // A low `retransmit_mult` first shows as a few updates that wait for a push/pull sync.
+    ("Dissemination (tail)", "dissemination.t100:p(95)", Shown::Measured),
+    ("Partition recovery", "heal:med", Shown::Measured),
+    ("User events", "event.t100:med", Shown::Measured),
+    ("Queries", "query.t100:med", Shown::Measured),
+    ("Broadcasts", "broadcast.t100:med", Shown::Measured),
+    ("Silence delivery", "silences.t100:med", Shown::Measured),
+    ("Late silences", "silences.late:share", Shown::Measured),
+    ("Notification time", "notifications.time:med", Shown::Measured),
+    ("Duplicates", "notifications.duplicates:share", Shown::Measured),
+    ("Lost notifications", "notifications.missed:share", Shown::Nonzero),
+    ("Ring updates", "ring.t100:med", Shown::Measured),
+    ("Unhealthy instances", "ring.unhealthy:rate", Shown::Measured),
+    ("DNS updates", "endpoints.t100:med", Shown::Measured),
+    ("DNS removal time", "endpoints.stale.time:med", Shown::Measured),
+    ("Missed updates", "missed:rate", Shown::Nonzero),
+    ("Partition deaths", "partition_deaths:rate", Shown::Nonzero),
+    ("False-positive rate", "false_positives.episodes:rate", Shown::Always),
+    ("Bandwidth", "bandwidth.node:avg", Shown::Always),
+];
+
+/// The title of the scorecard's section. HTML reports show this section first.
+pub const TITLE: &str = "Scorecard";
+/// Explains the labels and units of [`table`].
+pub const LEGEND: &str = "Times are medians; the tail is the p95 time to reach all nodes. \
+                          Bandwidth is per node, and /h means per node-hour.";
+
+fn rows() -> impl Iterator<Item = (&'static str, Figure, Shown)> {
+    static FIGURES: LazyLock<Vec<Figure>> = LazyLock::new(|| {
+        ROWS.iter().map(|row| Figure::parse(row.1).expect("a valid metric")).collect()
+    });
+    ROWS.iter().zip(FIGURES.iter()).map(|(&(label, _, shown), &figure)| (label, figure, shown))
+}
+
+/// Returns all metrics that can be on the scorecard.
+pub fn all() -> impl Iterator<Item = Figure> {
+    rows().map(|row| row.1)
+}
+
+/// Returns the scorecard's metrics that at least one of the reports has measured.
+pub fn figures(reports: &[&Report]) -> Vec<Figure> {
+    let is_shown = |figure: &Figure, shown| {
+        let mut values = reports.iter().filter_map(|report| figure.value(report));
+        values.any(|value| shown != Shown::Nonzero || value > 0.0)
+    };
+    rows().filter(|(_, figure, shown)| is_shown(figure, *shown)).map(|row| row.1).collect()
+}
+
+/// Returns a note that names the main rows missing from `figures`, or `None` if there are none.
+pub fn not_measured(figures: &[Figure]) -> Option<String> {
+    let missing =
+        rows().filter(|(_, row, shown)| *shown == Shown::Always && !figures.contains(row));
+    let mut names: Vec<&str> = missing.map(|(_, row, _)| crate::vocabulary::topic(&row)).collect();
+    names.dedup();
+    (!names.is_empty()).then(|| format!("Not measured in this scenario: {}", names.join(", ")))
+}
+
+/// Returns the position of a metric on the scorecard, or `None` if it is not on it.
+pub fn position(figure: &Figure) -> Option<usize> {
+    rows().position(|row| row.1 == *figure)
+}
+
+/// Returns the row label for any metric.
+pub fn label(figure: &Figure) -> String {
+    position(figure).map_or_else(|| capitalized(&noun(figure)), |row| ROWS[row].0.to_owned())
+}
+
+/// Formats a value: `never` if it is infinite, and `no data` if it is `None`.
+pub fn format(figure: &Figure, value: Option<f64>) -> String {
+    match (value, figure.aggregate, figure.unit()) {
+        (None, ..) => NO_DATA.to_owned(),
+        (Some(rate), Aggregate::Rate, Unit::Count) => format!("{}/h", brief(rate, Unit::Count)),
+        (Some(rate), Aggregate::Rate, unit) => format!("{}/h", human(rate, unit)),
+        (value, _, unit) => human_or_never(value, unit),
+    }
+}
+
+/// A metric's value before and after a change. An infinite value means "never".
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Change {
+    /// The metric.
+    pub figure: Figure,
+    /// The values before and after, or `None` without data.
+    pub values: [Option<f64>; 2],
+    /// The number of events behind each value, if the metric counts events.
+    pub events: Option<[u64; 2]>,
+}
+
+impl Change {
+    /// Measures a metric in two reports.
+    pub fn new(figure: Figure, reports: [&Report; 2]) -> Self {
+        let counts = figure.metric.kind == MetricKind::Counter && figure.metric.unit == Unit::Count;
+        let events = counts.then(|| reports.map(|r| r.metric(figure.metric.name).count()));
+        Self { figure, values: reports.map(|report| figure.value(report)), events }
+    }
+
+    /// Returns how many times worse the metric became. A factor below 1 is an improvement.
+    ///
+    /// "Never" and a loss of data are infinitely worse. Going from no events to `n` counts as a
+    /// factor of `n + 1`.
+    pub fn factor(&self) -> f64 {
+        let [a, b] = self.values.map(|value| value.unwrap_or(f64::INFINITY));
+        if a == b || self.values[0].is_none() {
+            return 1.0;
+        }
+        if a.is_infinite() || b.is_infinite() {
+            return if b.is_infinite() { f64::INFINITY } else { 0.0 };
+        }
+        let ratio = match self.events {
+            _ if a > 0.0 && b > 0.0 => b / a,
+            Some([before, after]) => (after + 1) as f64 / (before + 1) as f64,
+            None if b > a => FROM_ZERO,
+            None => 1.0 / FROM_ZERO,
+        };
+        if self.figure.more_is_better() { 1.0 / ratio } else { ratio }
+    }
+
+    /// Formats the relative change as `+12%` or `58x`. It is empty if a value is zero or infinite.
+    pub fn relative(&self) -> String {
+        match self.values {
+            [Some(a), Some(b)] if a > 0.0 && a.is_finite() && b.is_finite() => ratio(b / a),
+            _ => String::new(),
+        }
+    }
+
+    /// Describes the change, as in `slower failure detection (9.4s → 14.1s)`.
+    pub fn describe(&self) -> String {
+        let [a, b] = self.values.map(|value| format(&self.figure, value));
+        let grows = (self.factor() > 1.0) != self.figure.more_is_better();
+        format!("{} ({a} → {b})", comparative(&self.figure, grows))
+    }
+}
+
+/// Formats a ratio as a signed percentage, or as a factor from 3 upward: `-12%`, `+150%`, `58x`.
+pub fn ratio(ratio: f64) -> String {
+    let percent = libm::rint(100.0 * (ratio - 1.0));
+    if ratio >= 3.0 {
+        format!("{}x", brief(if ratio < 10.0 { ratio } else { libm::rint(ratio) }, Unit::Count))
+    } else if percent == 0.0 {
+        "0%".to_owned()
+    } else {
+        format!("{percent:+}%")
+    }
+}
+
+/// Returns a metric's name with the word for its direction, such as `fewer false positives`.
+pub(crate) fn comparative(figure: &Figure, grows: bool) -> String {
+    let noun = noun(figure);
+    let words = match figure.metric.kind {
+        _ if figure.unit() != figure.metric.unit => ["fewer", "more"],
+        MetricKind::Counter => ["fewer", "more"],
+        MetricKind::Trend if noun.ends_with(" time") => ["shorter", "longer"],
+        MetricKind::Trend => ["faster", "slower"],
+        MetricKind::Gauge if noun.ends_with("packets") => ["fewer", "more"],
+        MetricKind::Gauge => ["lower", "higher"],
+    };
+    format!("{} {noun}", words[usize::from(grows)])
+}
+
+/// Returns a table with one row per metric and one column per named report. Every column but the
+/// first also shows its change from the first, if that is at least 1%.
+pub fn table(figures: &[Figure], columns: &[(&str, &Report)]) -> Table {
+    let row = |figure: &Figure| {
+        let cells = columns.iter().map(|(_, report)| {
+            let change = Change::new(*figure, [columns[0].1, report]);
+            let value = change.values[1];
+            let relative = Some(change.relative()).filter(|text| text != "0%");
+            let text = [format(figure, value), relative.unwrap_or_default()].join(" ");
+            let tone = match change.factor() {
+                factor if factor >= LARGE => Tone::Bad,
+                factor if factor <= 1.0 / LARGE => Tone::Good,
+                _ => Tone::Plain,
+            };
+            Cell { tone, ..Cell::number(text.trim_end(), value.unwrap_or(f64::INFINITY)) }
+        });
+        [Cell::from(label(figure))].into_iter().chain(cells).collect()
+    };
+    let names = columns.iter().map(|(name, _)| format!(">{name}"));
+    let head = [String::new()].into_iter().chain(names).collect();
+    Table { head, rows: figures.iter().map(row).collect(), more: 0 }
+}
+
+/// Returns the content of the scorecard's section, given its table and its metrics.
+pub fn blocks(table: Table, figures: &[Figure]) -> Vec<Block> {
+    let notes = [LEGEND.to_owned()].into_iter().chain(not_measured(figures));
+    vec![Block::Table(table), Block::Notes(notes.collect())]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn never_is_the_worst_value_and_zero_is_compared_by_events() {
+        let never = Some(f64::INFINITY);
+        for (figure, values, events, factor) in [
+            ("heal:med", [Some(2.0), Some(5.0)], None, 2.5),
+            ("heal:med", [Some(2.0), never], None, f64::INFINITY),
+            ("heal:med", [Some(2.0), None], None, f64::INFINITY),
+            ("heal:med", [never, Some(1e12)], None, 0.0),
+            ("heal:med", [never, never], None, 1.0),
+            ("missed:rate", [Some(0.0), Some(0.1)], Some([0, 4]), 5.0),
+            ("query.acks:rate", [Some(4.0), Some(1.0)], Some([4, 1]), 4.0),
+        ] {
+            let figure = Figure::parse(figure).expect("a metric");
+            assert_eq!(Change { figure, values, events }.factor(), factor, "{figure} {values:?}");
+        }
+    }
+
+    #[test]
+    fn ratios_are_percentages_until_they_are_large() {
+        let texts = [0.0, 0.88, 1.002, 2.5, 3.26, 58.4].map(ratio);
+        assert_eq!(texts, ["-100%", "-12%", "0%", "+150%", "3.3x", "58x"]);
+    }
+}

@@ -1,0 +1,190 @@
+//! Reads the `fuzz` section: the bounds of random fault schedules, and the properties to check.
+
+use wavetank_protocol::{
+    Nanos,
+    formulas::{push_pull_scale, suspicion_limits},
+    time::{MILLISECOND, MINUTE, SECOND},
+};
+use wavetank_sim_core::plan::Cluster;
+
+use crate::{
+    keys::{DURATION, Key, SHARE, ValueType, keys},
+    read::{Duration, Fields, Share},
+    resolved::ResolvedValue,
+};
+
+pub(crate) const FUZZ: &[Key] = keys! {
+    "faults" otherwise "all except `readdress`": ValueType::Definition("fault-kinds"), "Kinds of fault to generate: `crash`, `leave`, `restart`, `readdress`, `update`, `pause`, `slow`, `loss`, `delay`, `duplicate`, `block` and `partition`.";
+    "max_faults" default "3": ValueType::Number(1, 100), "Maximum number of faults per case.";
+    "max_duration" default "2m": DURATION, "Maximum length of a fault, or downtime of a restart.";
+    "max_nodes" default "30%": SHARE, "Maximum fraction of the nodes that one fault affects. A fault affects at least one node.";
+    "max_loss" default "40%": SHARE, "Maximum probability of `loss` and `duplicate`.";
+    "max_delay" default "200ms": DURATION, "Maximum added latency of `delay`, and time per message of `slow`.";
+    "settle" otherwise "from the settings, at least `5m`": DURATION, "Time without faults at the end of each case. The default covers the longest suspicion and four push/pull intervals.";
+    "properties" otherwise "`converges`": ValueType::Definition("properties"), "Built-in properties to check: `converges`, `no-false-positives` and `no-missed-updates`.";
+};
+
+/// A kind of fault, which affects some nodes or the whole network.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fault {
+    /// Some nodes crash for good.
+    Crash,
+    /// Some nodes leave gracefully.
+    Leave,
+    /// Some nodes stop and come back at the same address.
+    Restart,
+    /// Some nodes stop and come back at a new address, which can cause name conflicts.
+    Readdress,
+    /// Some nodes change their metadata.
+    Update,
+    /// Some nodes freeze.
+    Pause,
+    /// Some nodes are slow to process each message.
+    Slow,
+    /// UDP packets are lost.
+    Loss,
+    /// UDP packets and TCP messages are delayed.
+    Delay,
+    /// UDP packets are duplicated.
+    Duplicate,
+    /// Either UDP or TCP is blocked on some nodes.
+    Block,
+    /// Some nodes are partitioned from the rest, in one or both directions. memberlist alone may
+    /// not recover: once the sides declare each other dead, they stop contacting each other.
+    Partition,
+}
+
+impl Fault {
+    /// All kinds with their names.
+    pub const NAMED: [(&'static str, Self); 12] = [
+        ("crash", Self::Crash),
+        ("leave", Self::Leave),
+        ("restart", Self::Restart),
+        ("readdress", Self::Readdress),
+        ("update", Self::Update),
+        ("pause", Self::Pause),
+        ("slow", Self::Slow),
+        ("loss", Self::Loss),
+        ("delay", Self::Delay),
+        ("duplicate", Self::Duplicate),
+        ("block", Self::Block),
+        ("partition", Self::Partition),
+    ];
+
+    /// Returns all kinds.
+    pub fn all() -> Vec<Self> {
+        Self::NAMED.map(|(_, kind)| kind).to_vec()
+    }
+}
+
+/// A property that a cluster should have under any fault schedule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Property {
+    /// All member lists are correct at the end of the run, after the faults have stopped.
+    Converges,
+    /// No healthy node declares another healthy, reachable node dead.
+    NoFalsePositives,
+    /// Every update and crash reaches every reachable node before it expires.
+    NoMissedUpdates,
+}
+
+impl Property {
+    /// All properties with their names.
+    pub const NAMED: [(&'static str, Self); 3] = [
+        ("converges", Self::Converges),
+        ("no-false-positives", Self::NoFalsePositives),
+        ("no-missed-updates", Self::NoMissedUpdates),
+    ];
+
+    /// Returns the property's description, and the metric and expression of the equivalent
+    /// threshold.
+    pub const fn threshold(self) -> [&'static str; 3] {
+        match self {
+            // Any finite time passes.
+            Self::Converges => ["converges after the faults stop", "convergence", "max < 1000h"],
+            Self::NoFalsePositives => [
+                "no false positives between healthy nodes",
+                "false_positives.records.unimpaired",
+                "count == 0",
+            ],
+            Self::NoMissedUpdates => ["no missed updates", "missed", "count == 0"],
+        }
+    }
+}
+
+/// The bounds of random fault schedules. See the `fuzz` section of the scenario reference.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FuzzBounds {
+    /// The kinds of fault. There is at least one.
+    pub faults: Vec<Fault>,
+    /// Maximum number of faults per case.
+    pub max_faults: usize,
+    /// Maximum length of a fault, in nanoseconds.
+    pub max_duration: Nanos,
+    /// Maximum fraction of the nodes that one fault affects.
+    pub max_nodes: f64,
+    /// Maximum probability of loss and duplication.
+    pub max_loss: f64,
+    /// Maximum added latency or processing time, in nanoseconds.
+    pub max_delay: Nanos,
+    /// Time without faults at the end of each case, in nanoseconds.
+    pub settle: Nanos,
+    /// The built-in properties to check.
+    pub properties: Vec<Property>,
+}
+
+pub(super) fn read(fields: &mut Fields<'_>, cluster: Option<&Cluster>) -> FuzzBounds {
+    let usual = || Fault::all().into_iter().filter(|kind| *kind != Fault::Readdress).collect();
+    let faults = words(fields, "faults", &Fault::NAMED).unwrap_or_else(usual);
+    if faults.is_empty() && fields.at("faults").node.children().next().is_none() {
+        fields.at("faults").error("expected at least one kind of fault", "such as `[crash, loss]`");
+    }
+    let max_faults = fields.or_default::<u64>("max_faults") as usize;
+    let mut time = |key| {
+        let Duration(time) = fields.or_default(key);
+        if time < MILLISECOND {
+            fields.at(key).error("duration must be at least 1ms", "");
+        }
+        time
+    };
+    let (max_duration, max_delay) = (time("max_duration"), time("max_delay"));
+    let [max_nodes, max_loss] =
+        ["max_nodes", "max_loss"].map(|key| fields.or_default::<Share>(key).0);
+    let settle = fields.optional::<Duration>("settle").map(|Duration(time)| time);
+    let settle = settle.unwrap_or_else(|| cluster.map_or(0, settling_time));
+    let properties = words(fields, "properties", &Property::NAMED);
+    let properties = properties.unwrap_or_else(|| vec![Property::Converges]);
+    FuzzBounds {
+        faults,
+        max_faults,
+        max_duration,
+        max_nodes,
+        max_loss,
+        max_delay,
+        settle,
+        properties,
+    }
+}
+
+/// Reads one word or a list of them, or returns `None` if the key is missing.
+fn words<T: Copy>(
+    fields: &mut Fields<'_>,
+    key: &'static str,
+    named: &[(&str, T)],
+) -> Option<Vec<T>> {
+    fields.read(key, |value| {
+        let found = value.one_or_more().filter_map(|item| item.word(named.iter().copied()));
+        let (names, values) =
+            found.map(|(name, v)| (ResolvedValue::Plain(name.to_owned()), v)).unzip();
+        Some((values, ResolvedValue::List(names)))
+    })
+}
+
+/// Returns the time that a cluster gets to repair its member lists.
+fn settling_time(cluster: &Cluster) -> Nanos {
+    let times = cluster.configs.iter().map(|config| {
+        let syncs = config.push_pull_interval.saturating_mul(4 * push_pull_scale(cluster.slots()));
+        suspicion_limits(config, cluster.slots()).longest().saturating_add(syncs)
+    });
+    times.fold(5 * MINUTE, Nanos::max).min(24 * 60 * MINUTE).next_multiple_of(SECOND)
+}

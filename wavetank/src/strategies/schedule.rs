@@ -1,0 +1,188 @@
+//! Random fault schedules, and the scenarios that they turn into.
+
+use std::fmt;
+
+use proptest::{collection::vec, prelude::*, sample::select};
+use wavetank_protocol::{
+    Nanos,
+    time::{MILLISECOND, SECOND},
+};
+use wavetank_scenarios::{CheckedScenario, Fault, FuzzBounds, Overrides, edit, write_duration};
+use wavetank_sim_core::{plan::RepeatLimit, threshold::Threshold};
+
+use crate::{Error, Scenario};
+
+/// The earliest start of a fault, in milliseconds.
+const EARLIEST: u64 = 1_000;
+
+/// The events of a `timeline` in YAML flow style, sorted by start time.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Faults {
+    events: Vec<Event>,
+}
+
+/// One fault. Times are in milliseconds.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Event {
+    at: u64,
+    end: u64,
+    kind: Fault,
+    text: String,
+}
+
+impl Faults {
+    /// Creates an empty fault schedule.
+    pub fn none() -> Self {
+        Self { events: Vec::new() }
+    }
+
+    /// Returns each timeline event as YAML, without the leading dash.
+    pub fn entries(&self) -> impl ExactSizeIterator<Item = &str> {
+        self.events.iter().map(|event| event.text.as_str())
+    }
+
+    /// Returns the kind of each fault.
+    pub fn kinds(&self) -> Vec<Fault> {
+        self.events.iter().map(|event| event.kind).collect()
+    }
+}
+
+impl fmt::Debug for Faults {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("timeline:")?;
+        if self.events.is_empty() {
+            return f.write_str(" []");
+        }
+        self.entries().try_for_each(|entry| write!(f, "\n  - {entry}"))
+    }
+}
+
+/// Generates schedules of at least one fault within `bounds`. Faults start in the first `window`
+/// nanoseconds. They shrink toward fewer, earlier, shorter and milder ones.
+///
+/// # Panics
+///
+/// Panics if `bounds` allows no fault.
+pub fn faults(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Faults> + use<> {
+    vec(fault(bounds, window), 1..=bounds.max_faults).prop_map(|mut events| {
+        events.sort();
+        Faults { events }
+    })
+}
+
+fn fault(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Event> + use<> {
+    let [window, longest, max_delay] =
+        [window, bounds.max_duration, bounds.max_delay].map(|time| (time / MILLISECOND).max(1));
+    // Whole seconds are easier to read, unless the bound is short.
+    let in_steps = |least: u64, most: u64| {
+        let step = if most >= 20_000 { 1000 } else { 1 };
+        (least.div_ceil(step).max(1)..=(most / step).max(1)).prop_map(move |steps| steps * step)
+    };
+    // Short faults are as interesting as long ones, so they get their own share of the cases.
+    let duration = (in_steps(1, longest), 0..3_u8)
+        .prop_map(|(time, kind)| if kind == 2 { time.div_ceil(20) } else { time });
+    let percent = |most: f64| 0..=(100.0 * most) as u64;
+    let severity =
+        (percent(bounds.max_nodes), percent(bounds.max_loss), 1..=max_delay, any::<bool>());
+    let kind = select(bounds.faults.clone()).no_shrink();
+    let parts = (kind, severity, duration, in_steps(EARLIEST.min(window), window));
+    parts.prop_map(|(kind, (nodes, loss, delay, variant), duration, at)| {
+        let who = if nodes == 0 { "{pick: 1}".to_owned() } else { format!("{{pick: {nodes}%}}") };
+        let [start, length] = [at, duration].map(|time| write_duration(time * MILLISECOND));
+        let once = |action: String| (0, format!("{{at: {start}, {action}}}"));
+        let during =
+            |action: String| (duration, format!("{{at: {start}, for: {length}, {action}}}"));
+        let restart = |address| {
+            let action = format!("restart: {{nodes: {who}, delay: {length}, address: {address}}}");
+            (duration, once(action).1)
+        };
+        let (length, text) = match kind {
+            Fault::Crash => once(format!("crash: {{nodes: {who}}}")),
+            Fault::Leave => once(format!("leave: {{nodes: {who}}}")),
+            Fault::Restart => restart("same"),
+            Fault::Readdress => restart("new"),
+            Fault::Update => once(format!("update: {{nodes: {who}}}")),
+            Fault::Pause => during(format!("pause: {{nodes: {who}}}")),
+            Fault::Slow => during(format!("slow: {{nodes: {who}, service: {delay}ms}}")),
+            Fault::Loss => during(format!("loss: {{probability: {loss}%}}")),
+            Fault::Delay => {
+                during(format!("delay: {{latency: {delay}ms, jitter: {}ms}}", delay / 2))
+            }
+            Fault::Duplicate => during(format!("duplicate: {{probability: {loss}%}}")),
+            Fault::Block => {
+                let protocol = if variant { "tcp" } else { "udp" };
+                during(format!("block: {{nodes: {who}, protocol: {protocol}}}"))
+            }
+            Fault::Partition => {
+                let direction = if variant { ", direction: to" } else { "" };
+                during(format!("partition: {{nodes: {who}{direction}}}"))
+            }
+        };
+        Event { at, end: at + length, kind, text }
+    })
+}
+
+/// A scenario that is ready to receive fault schedules.
+#[derive(Clone, Debug)]
+pub(crate) struct Template {
+    /// A self-contained scenario file whose timeline can be extended.
+    text: String,
+    /// The checked form of the original scenario.
+    pub original: CheckedScenario,
+}
+
+impl Template {
+    /// Prepares a scenario. Its repeating events stop at its `duration`, so that it can settle.
+    pub fn new(scenario: &Scenario) -> Result<Self, Error> {
+        let original = scenario.check()?;
+        let until = write_duration(original.plan.duration);
+        let endless = original.plan.timeline.iter().enumerate().filter(|(_, entry)| {
+            entry.repeat.is_some_and(|repeat| repeat.limit == RepeatLimit::End)
+        });
+        let limits: Vec<_> =
+            endless.map(|(i, _)| (format!("timeline[{i}].until"), until.clone())).collect();
+        let limited = scenario.clone().with_settings(&limits);
+        let probe = "{at: 0s, loss: 1%}";
+        let text = limited.edited_text().filter(|text| edit::add_entry(text, probe).is_ok());
+        let text = text.map_or_else(|| limited.check().map(|checked| checked.resolved()), Ok)?;
+        Ok(Self { text, original })
+    }
+
+    /// Generates a fault schedule within `bounds`, and the seed of its run.
+    pub fn cases(&self, bounds: &FuzzBounds) -> impl Strategy<Value = (Faults, u32)> + use<> {
+        (faults(bounds, self.original.plan.duration), (1..1_000_000_u32).no_shrink())
+    }
+
+    /// Returns the single-seed scenario with these faults, which runs until the cluster has had time
+    /// to settle. `thresholds` replace the original ones.
+    pub fn scenario(
+        &self,
+        (faults, seed): &(Faults, u32),
+        thresholds: &[&Threshold],
+    ) -> Result<Scenario, Error> {
+        let ends = faults.events.iter().map(|event| event.end * MILLISECOND);
+        let end = ends.fold(self.original.plan.duration, Nanos::max) + self.original.fuzz.settle;
+        let mut by_metric: Vec<(&str, Vec<String>)> = Vec::new();
+        for threshold in thresholds {
+            let (metric, expression) =
+                (threshold.metric.name, format!("\"{}\"", threshold.expression));
+            match by_metric.iter_mut().find(|(name, _)| *name == metric) {
+                Some((_, expressions)) => expressions.push(expression),
+                None => by_metric.push((metric, vec![expression])),
+            }
+        }
+        let each = by_metric.iter().map(|(metric, all)| format!("{metric}: [{}]", all.join(", ")));
+        let set = [
+            ("duration", write_duration((end + 1).next_multiple_of(SECOND))),
+            ("seed", seed.to_string()),
+            ("seeds", "1".to_owned()),
+            ("thresholds", format!("{{{}}}", each.collect::<Vec<_>>().join(", "))),
+        ];
+        let set = set.map(|(key, value)| (key.to_owned(), value)).to_vec();
+        let mut text = edit::change(&self.text, &Overrides { set, ..Overrides::default() })?;
+        for entry in faults.entries() {
+            text = edit::add_entry(&text, entry).map_err(Error::Usage)?;
+        }
+        Ok(Scenario::raw(&self.original.plan.name, &text))
+    }
+}

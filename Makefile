@@ -10,7 +10,7 @@ GOLDEN_TESTS = bad:: schema:: reference:: histories_are_those_written_down
 QUICK_TESTS = $(GOLDEN_TESTS) good:: architecture:: transitions::
 
 .PHONY: help demo test check bless documents lint fmt build engine page-test site screenshot dist alone bench fidelity \
-	real-memberlist real-serf real-alertmanager fuzz recount calibration exactness scale slurm-demo clean
+	real-memberlist real-serf real-alertmanager fuzz recount calibration tuning exactness scale slurm-demo clean
 
 help: ## List the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
@@ -123,8 +123,11 @@ fuzz: ## Fuzz the scenario parser and the CLI (30m)
 recount: ## Recompute the metrics of random scenarios from their traces (10m)
 	$(CARGO) run --quiet -p wavetank-tests --bin recount
 
-calibration: ## Check confidence intervals against a large-sample truth
+calibration: ## Check confidence intervals against a large-sample truth (3m)
 	$(CARGO) run --quiet --release -p wavetank-tests --bin calibration
+
+tuning: ## Check the advice of `wavetank tune` on 20 problems (5m)
+	$(CARGO) run --quiet --release -p wavetank-tests --bin tuning
 
 clean: ## Remove build output and results
 	$(CARGO) clean

@@ -102,17 +102,15 @@ pub fn compare() -> Result<SearchComparison, Error> {
         .map(|(_, i)| sweep.points[i].settings.clone())
         .ok_or_else(|| Error::Runtime("the grid search found no passing settings".to_owned()))?;
 
+    // The grid search has no guard either.
     let request = TuneRequest {
-        base: base.clone(),
-        defaults: None,
-        knobs,
         goals: vec![cost],
         seeds: SEEDS as usize,
-        budget: 100_000,
-        max_event_rate: wavetank::tune::MAX_EVENT_RATE,
-        max_proof_runs: None,
+        max_regression: f64::INFINITY,
+        ..TuneRequest::new(base.clone(), knobs)
     };
     let tuned = tune(&request, Options::default(), None, &|| false, &|_| ())?;
+    let tuned = tuned.expect("the search is not interrupted");
     let answer = tuned
         .answer()
         .ok_or_else(|| Error::Runtime("`tune` found no passing settings".to_owned()))?;
@@ -121,10 +119,9 @@ pub fn compare() -> Result<SearchComparison, Error> {
         let set = |s: Scenario, (k, v): &(String, String)| s.set(k, v);
         settings.iter().fold(base.clone(), set).seeds(NEW_SEEDS).run()
     };
-    let reports = [run(&best)?, run(&answer.settings)?];
-    let seconds = |ns: u128| ns as f64 / 1e9;
+    let reports = [run(&best)?, run(&answer.changes)?];
     Ok(SearchComparison {
-        simulated: [sweep.run_count() as f64 * 60.0, seconds(tuned.search_simulated_ns)],
+        simulated: [sweep.run_count(), tuned.search_runs].map(|runs| runs as f64 * 60.0),
         runs: [sweep.run_count(), tuned.search_runs],
         cost: [0, 1].map(|i| cost.value(&reports[i]).unwrap_or(f64::INFINITY)),
         holds: [0, 1].map(|i| reports[i].passed()),

@@ -15,12 +15,14 @@ use crate::{
     report::{Figure, NO_DATA, Report},
     terminal::Tone,
     units::{brief, human, human_or_never},
-    vocabulary::noun,
+    vocabulary::{full_name, noun},
 };
 
 /// The factor from which a regression is *large*. No result gets a check mark while it has a large
 /// regression, even one that the seeds do not confirm.
 pub const LARGE: f64 = 1.2;
+/// The factor from which a regression is worth mentioning.
+const TRADE_OFF: f64 = 1.05;
 /// The factor that stands for a change from zero when there are no events to count.
 const FROM_ZERO: f64 = 1000.0;
 
@@ -42,7 +44,7 @@ const ROWS: &[(&str, &str, Shown)] = &[
     ("Dissemination (99%)", "dissemination.t99:med", Shown::Always),
     ("Dissemination (all)", "dissemination.t100:med", Shown::Always),
     // A low `retransmit_mult` first shows as a few updates that wait for a push/pull sync.
-    ("Dissemination (tail)", "dissemination.t100:p(95)", Shown::Measured),
+    ("Dissemination (tail)", "dissemination.t100:p(99)", Shown::Measured),
     ("Partition recovery", "heal:med", Shown::Measured),
     ("User events", "event.t100:med", Shown::Measured),
     ("Queries", "query.t100:med", Shown::Measured),
@@ -65,7 +67,7 @@ const ROWS: &[(&str, &str, Shown)] = &[
 /// The title of the scorecard's section. HTML reports show this section first.
 pub const TITLE: &str = "Scorecard";
 /// Explains the labels and units of [`table`].
-pub const LEGEND: &str = "Times are medians; the tail is the p95 time to reach all nodes. \
+pub const LEGEND: &str = "Times are medians; the tail is the p99 time to reach all nodes. \
                           Bandwidth is per node, and /h means per node-hour.";
 
 fn rows() -> impl Iterator<Item = (&'static str, Figure, Shown)> {
@@ -105,7 +107,7 @@ pub fn position(figure: &Figure) -> Option<usize> {
 
 /// Returns the row label for any metric.
 pub fn label(figure: &Figure) -> String {
-    position(figure).map_or_else(|| capitalized(&noun(figure)), |row| ROWS[row].0.to_owned())
+    position(figure).map_or_else(|| capitalized(&full_name(figure)), |row| ROWS[row].0.to_owned())
 }
 
 /// Formats a value: `never` if it is infinite, and `no data` if it is `None`.
@@ -156,6 +158,11 @@ impl Change {
             None => 1.0 / FROM_ZERO,
         };
         if self.figure.more_is_better() { 1.0 / ratio } else { ratio }
+    }
+
+    /// Returns whether the metric became worse by enough to mention.
+    pub fn is_trade_off(&self) -> bool {
+        self.factor() >= TRADE_OFF
     }
 
     /// Formats the relative change as `+12%` or `58x`. It is empty if a value is zero or infinite.

@@ -72,7 +72,7 @@ pub struct Workload<'a> {
 }
 
 impl Workload<'_> {
-    /// Returns the tuning scenario as YAML: four updates, a node that stalls, and a crash.
+    /// Returns the tuning scenario as YAML: eight updates, a node that stalls, and a crash.
     ///
     /// The first stall is shorter than the current failure detection time. With `long_stalls`, two
     /// longer ones follow, so that the current settings have false positives to reduce.
@@ -119,7 +119,7 @@ impl Workload<'_> {
     fn messages(&self, name: &str, description: &str) -> (String, u64) {
         let (sections, meta) = sections(self.preset, self.nodes, self.loss, self.latency);
         let gap = (15 * self.config.gossip_interval / 1_000_000).max(3000);
-        let when = format!("at: {{from: {}ms, to: {gap}ms}}, every: {gap}ms, times: 4", gap / 2);
+        let when = format!("at: {{from: {}ms, to: {gap}ms}}, every: {gap}ms, times: 8", gap / 2);
         let who = "nodes: {pick: 1, repick: true}";
         let own = match self.preset {
             "alertmanager" => {
@@ -135,7 +135,7 @@ impl Workload<'_> {
             "version: 1\nname: {name}\ndescription: {description}\n{sections}timeline:\n{own}  \
              - {{{when}, update: {{{who}, meta_bytes: {meta}}}}}\n"
         );
-        (text, 6 * gap)
+        (text, 10 * gap)
     }
 }
 

@@ -170,6 +170,8 @@ fn text(name: &str, seed: u64, result: &FuzzResult, out: &Path, screen: &Screen)
         let faults = plural(failure.faults.len(), "fault");
         if failure.faults.is_empty() {
             page.line("The scenario fails without any added fault.");
+        } else if failure.original_faults == failure.faults.len() {
+            page.line(&format!("Minimal schedule ({faults}):"));
         } else {
             page.line(&format!(
                 "Shrunk from {} to {faults}:",

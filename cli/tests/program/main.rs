@@ -5,18 +5,20 @@ mod compare;
 mod confidence;
 mod estimates;
 mod folder;
+#[cfg(unix)]
+mod fuzz;
 mod hostile;
 mod imports;
 #[cfg(unix)]
 mod interrupt;
 mod ownership;
 mod play;
+mod plot;
 mod products;
 mod run;
 mod suite;
 mod sweep;
 mod trace;
-#[cfg(unix)]
 mod tune;
 mod verdicts;
 

@@ -16,48 +16,48 @@ fn one_line(text: &str) -> String {
 }
 
 #[test]
-fn the_answer_names_each_change_and_the_ranges_to_widen() {
+fn the_answer_is_the_same_in_every_format() {
     let shell = Shell::new();
-    let done = shell.run(&format!("{SEARCH} --out t"));
+    let done = shell.run(&format!("{SEARCH} --goal bandwidth.node:avg --out t"));
     assert_eq!(done.code, 0, "{}", done.err);
     assert_fits(&done.out);
     let said = one_line(&done.out);
-    // The sentence has the change, its effect, and the confidence.
-    let sentence = said.split("✓ ").last().expect("a sentence");
-    assert!(sentence.contains("probe_interval 1250ms instead of 1s"), "{sentence}");
-    assert!(sentence.contains("less bandwidth (12 seeds, 95% confidence)"), "{sentence}");
-    assert!(sentence.contains("no false positives in "), "{sentence}");
-    // So few runs cannot settle a limit on a maximum.
-    assert!(sentence.ends_with("(low confidence): detection.all: max < 25s."), "{sentence}");
-    assert!(said.contains("1250ms is at the top of the searched range"), "{said}");
     let json: Value = serde_json::from_str(&shell.read("t/answer.json")).expect("JSON");
-    assert_eq!(json["edges"][0]["key"], "cluster.config.probe_interval");
-    // Both are evaluated on the same seeds.
-    let fresh = &json["confirmation"];
-    assert!(fresh["standing"]["seeds"].as_u64() > Some(8), "{fresh}");
-    assert_eq!(fresh["today"]["seeds"], fresh["standing"]["seeds"]);
     let summary = json["summary"].as_str().expect("a sentence");
+    assert!(summary.starts_with("use probe_interval 1250ms"), "{summary}");
+    // So few runs cannot confirm a limit on a maximum, so there is no check mark.
+    assert!(summary.ends_with("(low confidence): detection.all: max < 25s"), "{summary}");
+    assert!(said.ends_with(&format!("○ {summary}.")), "{said}");
+    assert!(said.contains("lower bandwidth (") && said.contains("Failure detection"), "{said}");
     let html = summary.replace('<', "&lt;");
-    let escaped = html.replace('_', "\\_");
-    assert!(sentence.starts_with(summary) && shell.read("t/answer.md").contains(&escaped));
+    assert!(shell.read("t/answer.md").contains(&html.replace('_', "\\_")));
     assert!(shell.read("t/answer.html").contains(&html));
-    // The configuration has the summary and the command as comments.
+    // The configuration has the command and the old value as comments.
     let file = shell.read("t/configuration.go");
-    assert!(file.starts_with("// probe_interval 1250ms instead of 1s: "), "{file}");
-    assert!(
-        file.contains("\n// wavetank tune small.yaml --vary ") && !file.contains("--out"),
-        "{file}"
-    );
+    assert!(file.contains("\n// wavetank tune small.yaml ") && !file.contains("--out"), "{file}");
     assert!(file.contains("conf.ProbeInterval = 1250 * time.Millisecond // was 1s"), "{file}");
-    // The proposed range is accepted by `--widen`; a key that is not searched is refused.
-    let wider = json["edges"][0]["wider"].as_str().expect("a range");
-    let on = shell.run(&format!("{SEARCH} --widen probe_interval={wider} --format json"));
-    let on: Value = serde_json::from_str(&on.out).expect("JSON");
-    let tried = on["tried"].as_array().expect("settings").iter();
-    let farther = |t: &Value| t["settings"]["cluster.config.probe_interval"] == "1.5s";
-    assert!(tried.clone().any(farther), "{tried:?}");
+}
+
+#[test]
+fn widen_replaces_the_range_of_a_searched_setting_only() {
+    let shell = Shell::new();
+    let wider = "--goal bandwidth.node:avg --widen probe_interval=1s,1500ms --format json";
+    let json: Value =
+        serde_json::from_str(&shell.run(&format!("{SEARCH} {wider}")).out).expect("JSON");
+    assert_eq!(json["settings"]["cluster.config.probe_interval"], "1500ms", "{json}");
     let other = shell.run(&format!("{SEARCH} --widen gossip_nodes=1..9"));
     assert!(other.code == 2 && other.err.contains("add it with --vary"), "{}", other.err);
+}
+
+#[test]
+fn a_preset_needs_no_other_options_and_a_setting_needs_no_range() {
+    let shell = Shell::new();
+    let done = shell.run("tune --preset consul-lan --nodes 12 --vary gossip_interval --out t");
+    assert_eq!(done.code, 0, "{}", done.err);
+    for text in ["current", "faster: ", "gossip_lan {", "Dissemination (all)", "Bandwidth"] {
+        assert!(done.out.contains(text), "{text}: {}", done.out);
+    }
+    assert!(shell.read("t/plots/dissemination.svg").contains("faster"));
 }
 
 #[test]
@@ -82,15 +82,11 @@ fn an_interrupted_search_prints_the_best_settings_so_far() {
         );
         assert_fits(&out);
         let said = one_line(&out);
-        assert!(
-            said.contains("○ interrupted; best so far (not validated on fresh seeds): "),
-            "{said}"
-        );
-        assert!(said.contains("current best so far"), "{said}");
+        assert!(said.contains("○ interrupted; the table shows the best settings so far"), "{said}");
     }
 }
 
-/// A cluster in which news wait at some nodes whenever members crash.
+/// A cluster in which broadcasts queue up whenever members crash.
 const QUEUES: &str = "version: 1
 name: queues
 duration: 60s
@@ -128,7 +124,7 @@ fn settings_whose_runs_end_early_are_not_recommended_and_named_in_sweeps_and_com
 }
 
 #[test]
-fn the_sentence_and_the_table_judge_rare_events_alike() {
+fn a_limit_of_zero_events_is_reported_as_a_rate() {
     let shell = Shell::new();
     let scenario = "version: 1\nname: rare\nduration: 40s\ncluster: {nodes: 20}\n\
                     network: {loss: 12%}\ntimeline: [{at: 5s, crash: {nodes: {pick: 1}}}]\n\
@@ -138,28 +134,23 @@ fn the_sentence_and_the_table_judge_rare_events_alike() {
         "tune rare.yaml --vary suspicion_mult=2,4 --goal detection.all:med --fp-rate 2 --quiet",
     );
     let said = one_line(&done.out);
-    assert!(
-        said.contains("✓ false_positives.episodes: count == 0 0 0.") && !said.contains("now fails"),
-        "{said}"
-    );
-    assert!(said.contains(" per node-hour"), "{said}");
-    // The sentence does not pass over those that happened.
-    let (_, sentence) = said.rsplit_once("; false positives: ").expect("how many there were");
-    assert!(!sentence.starts_with('0') && sentence.contains(" runs, one in "), "{said}");
+    assert!(done.code == 0 && said.contains(" per node-hour (95% CI)."), "{said}");
 }
 
 #[test]
-fn the_sentence_says_what_gets_worse_that_nobody_asked_about() {
+fn a_large_regression_is_rejected_unless_the_guard_is_off() {
     let shell = Shell::new();
-    // Sent twice instead of eight times, news does not reach everybody by gossip.
+    // With two transmissions instead of eight, gossip misses some nodes.
     let scenario = "version: 1\nname: news\nduration: 40s\ncluster: {nodes: 24}\n\
                     network: {loss: 10%}\n\
                     timeline: [{at: 2s, crash: {nodes: {pick: 1}}}, {at: 3s, every: 5s, times: 5, \
                     update: {nodes: {pick: 1, repick: true}, meta_bytes: 64}}]\n\
                     thresholds: {detection.all: \"med < 30s\"}\n";
     shell.write("news.yaml", scenario);
-    let done = shell.run("tune news.yaml --vary retransmit_mult=1,2,4 --quiet");
-    let said = one_line(&done.out);
-    let (_, price) = said.rsplit_once("; trade-off: ").expect("what got worse");
-    assert!(price.contains("slower dissemination to all nodes"), "{said}");
+    let search = "tune news.yaml --vary retransmit_mult=1,4 --goal bandwidth.node:avg --quiet";
+    let guarded = one_line(&shell.run(search).out);
+    assert!(guarded.contains("Rejected: retransmit_mult 1 gives lower bandwidth"), "{guarded}");
+    assert!(guarded.contains("keep the current settings"), "{guarded}");
+    let free = one_line(&shell.run(&format!("{search} --max-regression off")).out);
+    assert!(free.contains("○ use retransmit_mult 1; largest trade-off: "), "{free}");
 }

@@ -287,7 +287,8 @@ impl Comparison {
             compare_figure(&sides, figure, found, p, level, options.margin)
         });
         let mut rows: Vec<FigureComparison> = rows.collect();
-        sentence::select_rows(&mut rows, &options.figures, &a.thresholds);
+        let named = [scorecard::figures(&[a, b]), options.figures.clone()].concat();
+        sentence::select_rows(&mut rows, &named, &a.thresholds);
         let mut lost = scorecard::figures(&[a]);
         lost.retain(|figure| figure.value(b).is_none());
         let ended_early = runs_b.iter().any(|run| run.ended_early());

@@ -17,16 +17,15 @@ const MAX_LABEL_CHARS: usize = 40;
 /// Maximum number of thresholds that a sentence names.
 const MAX_THRESHOLDS: usize = 2;
 
-/// Marks the rows of the table: the scorecard, the `named` metrics, the metrics of thresholds, and
-/// any other result that tells something new about its topic.
+/// Marks the rows of the table: the `named` metrics, the metrics of thresholds, and any other
+/// result that tells something new about its topic.
 pub(super) fn select_rows(
     rows: &mut [FigureComparison],
     named: &[Figure],
     thresholds: &[ThresholdVerdict],
 ) {
     for row in rows.iter_mut() {
-        row.shown = scorecard::position(&row.spec).is_some()
-            || named.contains(&row.spec)
+        row.shown = named.contains(&row.spec)
             || thresholds.iter().any(|t| t.threshold().is_some_and(|t| row.spec == (&t).into()));
     }
     let mut others: Vec<usize> = (0..rows.len()).filter(|&i| !rows[i].shown).collect();

@@ -180,7 +180,12 @@ impl Table {
     fn column_groups_as_text(&self, width: usize, color: bool) -> String {
         let widths = self.widths();
         let mut page = TextPage::new(width, color);
-        for (i, group) in self.column_groups(&widths, width).into_iter().enumerate() {
+        // The narrowest width with the same number of groups spreads the columns evenly.
+        let count = self.column_groups(&widths, width).len();
+        let fits =
+            |narrower: &usize| count > 1 && self.column_groups(&widths, *narrower).len() == count;
+        let even = (width / 2..width).find(fits).unwrap_or(width);
+        for (i, group) in self.column_groups(&widths, even).into_iter().enumerate() {
             if i > 0 {
                 page.line("");
             }

@@ -24,7 +24,8 @@ const LOG_TICKS: [f64; 9] = [0.01, 0.1, 1.0, 10.0, 100.0, 1e3, 1e4, 6e4, 6e5];
 pub(crate) fn plot(all: &Curves) -> Plot {
     // Evenly spaced curves keep the first and the last setting.
     let (count, shown) = (all.curves.len(), all.curves.len().min(2 * COLORS.len()));
-    let curves = (0..shown).map(|i| (&all.curves[i * (count - 1) / (shown - 1).max(1)], stroke(i)));
+    let curves =
+        (0..shown).map(|i| (&all.curves[i * (count - 1) / (shown - 1).max(1)], stroke(i, shown)));
     let curves: Vec<(&Curve, Stroke)> = curves.collect();
     let legend = curves.iter().filter(|_| count > 1).map(|(curve, stroke)| {
         (Swatch::Line(*stroke), shorten(&curve.label, Font::TEXT, WIDTH - 2.0 * EDGE - 30.0))
@@ -60,12 +61,17 @@ pub(crate) fn plot(all: &Curves) -> Plot {
     Plot::new("dissemination".to_owned(), title, caption, sheet)
 }
 
-fn stroke(index: usize) -> Stroke {
+/// Returns the stroke of one of `count` curves. Earlier curves are wider, so that they remain
+/// visible where later ones coincide with them.
+fn stroke(index: usize, count: usize) -> Stroke {
     let color = COLORS[index % COLORS.len()];
+    let width = 1.4
+        + (0.8 * (count - 1) as f64).clamp(0.6, 2.0) * (count - 1 - index) as f64
+            / (count - 1).max(1) as f64;
     if index < COLORS.len() {
-        Stroke::solid(color, 2.0)
+        Stroke::solid(color, width)
     } else {
-        Stroke::dashed(color, 2.0, 5.0, 3.0)
+        Stroke::dashed(color, width, 5.0, 3.0)
     }
 }
 
@@ -92,7 +98,7 @@ fn draw(
     for (curve, stroke) in curves {
         let mut band = outline(curve, |point| point.band[1]);
         band.extend(outline(curve, |point| point.band[0]).into_iter().rev());
-        sheet.area(band, tint(stroke.color, 0.16));
+        sheet.area(band, tint(stroke.color, 0.11));
     }
     for (curve, stroke) in curves {
         sheet.line(outline(curve, |point| point.reached), *stroke);
@@ -116,7 +122,8 @@ fn log_time_axis(curves: &[(&Curve, Stroke)]) -> Axis {
     Axis { low: libm::log(low), high: libm::log(high), ticks, log: true }
 }
 
-/// Returns a logarithmic axis from 100% down to below the smallest fraction not yet reached.
+/// Returns a logarithmic axis from 100% down to below the smallest fraction not yet reached. Its
+/// bottom edge stands for zero.
 fn tail_axis(curves: &[(&Curve, Stroke)]) -> Axis {
     let left = curves.iter().flat_map(|(curve, _)| &curve.points).map(|point| 1.0 - point.reached);
     let least = left.filter(|left| *left > 0.0).fold(0.1, f64::min);
@@ -125,6 +132,7 @@ fn tail_axis(curves: &[(&Curve, Stroke)]) -> Axis {
         let fraction = libm::pow(10.0, f64::from(-decade));
         (libm::log(fraction), tick_label(fraction, Unit::Share))
     };
-    let ticks: Vec<(f64, String)> = (0..=decades).rev().map(tick).collect();
+    let mut ticks: Vec<(f64, String)> = (0..=decades).rev().map(tick).collect();
+    "none".clone_into(&mut ticks[0].1);
     Axis { low: ticks[0].0, high: 0.0, ticks, log: true }
 }

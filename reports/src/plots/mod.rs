@@ -19,7 +19,7 @@ pub(crate) mod dots;
 mod draw;
 mod ecdf;
 mod frames;
-pub(crate) mod front;
+pub mod front;
 pub(crate) mod heat;
 mod input;
 mod levels;

@@ -299,7 +299,8 @@ mod tests {
     #[test]
     fn slim_runs_pool_to_the_same_report_but_for_curves() {
         let report = report();
-        let runs = report.runs.iter().rev().cloned().map(Run::without_details).collect();
+        let slim = |run| crate::report::RunWithCurves { run, curves: vec![] }.without_details();
+        let runs = report.runs.iter().rev().cloned().map(slim).collect();
         assert_eq!(Report::from_runs(ScenarioInfo::default(), runs, &[]), report);
     }
 }

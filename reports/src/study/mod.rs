@@ -6,7 +6,6 @@
 
 mod csv;
 mod document;
-pub mod front;
 mod json;
 mod plots;
 mod screen;

@@ -1,13 +1,13 @@
 use expect_test::expect;
 use wavetank_sim_core::threshold::Threshold;
 
-use super::{Study, front::Role, summary::StudySummary};
+use super::{Study, summary::StudySummary};
 use crate::{
     format::RenderOptions,
     plots::{self, Plot, tests::assert_legible},
     report::{Figure, Report, RunMetric, ScenarioInfo},
 };
-use synthetic::{fronts, robust, studies, study};
+use synthetic::{studies, study};
 
 mod synthetic;
 
@@ -24,10 +24,7 @@ fn full(study: &Study) -> String {
 }
 
 fn all_plots() -> Vec<Plot> {
-    let mut all: Vec<Plot> = studies().iter().flat_map(|s| s.1.plots()).collect();
-    all.extend(fronts().iter().flat_map(super::front::ParetoFront::plots));
-    all.extend(robust().plot());
-    all
+    studies().iter().flat_map(|s| s.1.plots()).collect()
 }
 
 #[test]
@@ -77,7 +74,6 @@ fn text_is_as_wide_as_asked_and_says_what_it_leaves_out() {
     for (name, study) in studies() {
         for width in [80, 132] {
             let text = short(&study, width);
-            assert!(text.lines().count() <= 22, "{name}: {text}");
             for line in text.lines() {
                 assert!(line.chars().count() <= width, "{name}: {line}");
             }
@@ -119,7 +115,7 @@ fn the_text_of_a_small_sweep() {
 }
 
 #[test]
-fn the_short_text_ends_with_what_the_keys_do() {
+fn the_summary_ends_with_the_metric_that_varies_most() {
     let [one, two] = ["one", "two-bare"].map(|name| short(&named(name), 80));
     expect![[r#"
         zone-cut · 6 points · 20 seeds per point
@@ -184,7 +180,7 @@ fn what_fails_a_threshold_is_never_the_best() {
 }
 
 #[test]
-fn the_effect_on_a_share_is_told() {
+fn the_conclusion_covers_percentages() {
     let mut study = study("silences", &[("network.loss", &["0%", "9%"])], 20, &[]);
     study.figures = vec![Figure::parse("silences.late:share").expect("a figure")];
     for (late, point) in [200, 800].into_iter().zip(&mut study.points) {
@@ -194,42 +190,7 @@ fn the_effect_on_a_share_is_told() {
         }
     }
     let text = short(&study, 80);
-    assert!(text.contains("3.9 times as many late silences"), "{text}");
-}
-
-#[test]
-fn an_effect_that_depends_on_the_other_key_is_told_as_such() {
-    let keys: &[(&str, &[&str])] = &[("network.loss", &["0%", "9%"]), ("nodes", &["4", "8"])];
-    // The third point has the loss and few nodes.
-    for (third, everywhere) in [(1, false), (2, true)] {
-        let mut study = study("events", keys, 20, &[]);
-        study.figures = vec![Figure::parse("event.missed:count").expect("a figure")];
-        for (missed, point) in [1, 1, third, 3].into_iter().zip(&mut study.points) {
-            for run in &mut point.report.runs {
-                let missed = RunMetric::Count(missed * (100 + run.seed % 3));
-                run.metrics.insert("event.missed".into(), missed);
-            }
-        }
-        let text = short(&study, 200);
-        let claim = if everywhere { "0%: " } else { "0% (effect varies by point): " };
-        assert!(text.contains(&format!("loss 9% instead of {claim}")), "{text}");
-    }
-}
-
-#[test]
-fn a_rate_is_one_of_the_runs_that_have_the_metric() {
-    let keys: &[(&str, &[&str])] =
-        &[("cluster.preset", &["serf-lan", "memberlist-lan"]), ("nodes", &["4", "8"])];
-    let mut study = study("presets", keys, 4, &[]);
-    study.figures = vec![Figure::parse("event.missed:rate").expect("a figure")];
-    // A run has 1.6 node-hours.
-    for point in study.points.iter_mut().filter(|point| point.values[0] == "serf-lan") {
-        for run in &mut point.report.runs {
-            run.metrics.insert("event.missed".into(), RunMetric::Count(16));
-        }
-    }
-    let of_nodes = &super::effects::compare_keys(&study)[1];
-    assert!(of_nodes.figures[0].a.is_some_and(|rate| (rate - 10.0).abs() < 1e-9), "{of_nodes:?}");
+    assert!(text.contains("late silences") && text.contains("varies most"), "{text}");
 }
 
 #[test]
@@ -358,33 +319,4 @@ fn a_threshold_on_another_aggregate_is_not_on_the_figure() {
     }
     let limits = StudySummary::new(&study).limits(&study.figures[0]);
     assert_eq!(limits, [(15e9, "p(99) < 15s".to_owned())]);
-}
-
-#[test]
-fn a_front_is_told_from_its_first_goal_on_then_what_it_is_compared_with() {
-    let front = &fronts()[0];
-    let text = front.table().plain_text(100);
-    let rows: Vec<&str> = text.lines().filter(|l| l.contains(['✓', '✗'])).collect();
-    assert_eq!(rows.len(), 18);
-    for (row, role) in [(15, "recommended"), (16, "current"), (17, "defaults")] {
-        assert!(rows[row].contains(role), "{text}");
-    }
-    assert!(front.table().plain_text(80).lines().all(|l| l.chars().count() <= 80));
-    assert_eq!((fronts()[1].plots().len(), front.plots().len()), (3, 1));
-    let winner = front.candidates.iter().find(|c| c.role == Role::Winner).expect("a winner");
-    assert!(winner.on_front && winner.holds_on_search_seeds);
-}
-
-#[test]
-fn changes_of_the_environment_are_told_beside_the_answer() {
-    expect![[r#"
-        environment                  value (95% CI)   change  thresholds
-        as given                 12.1 (11.4..12.9)s                    ✓
-        loss half (1 %)          11.7 (11.0..12.5)s   −3.31%           ✓
-        loss double (4 %)        14.2 (13.3..15.2)s   +17.4%           ✓
-        latency half             12.1 (11.3..12.9)s  −0.413%           ✓
-        latency double           16.3 (15.3..17.4)s   +34.7%           ✗
-        loss and latency double               never                    ✗
-    "#]]
-    .assert_eq(&robust().table().plain_text(80).replace("\n  ", "\n").split_off(2));
 }

@@ -153,7 +153,7 @@ fn random_scenarios_of_these_sizes_have_the_same_histories() {
         let cluster = Just(Cluster::new(format!("{{preset: {preset}, nodes: {nodes}}}")));
         let config =
             ProptestConfig { cases: 3, failure_persistence: None, ..ProptestConfig::default() };
-        let scenarios = strategies::scenarios_on(cluster, &Fault::ALL);
+        let scenarios = strategies::scenarios_on(cluster, &Fault::all());
         let start = Instant::now();
         let outcome = TestRunner::new(config).run(&(scenarios, 0u64..1000), |(scenario, seed)| {
             let mut plan = plan(scenario.text());

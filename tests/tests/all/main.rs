@@ -6,6 +6,7 @@ mod accounting;
 mod architecture;
 mod calibration;
 mod common;
+mod conclusions;
 mod determinism;
 mod engine;
 mod exactness;

@@ -207,7 +207,8 @@ mod tests {
         let text =
             "version: 1\nname: x\nduration: 9s\ncluster: {preset: memberlist-local, nodes: 7}\n";
         let scenario = Scenario::parse(text).expect("a scenario");
-        let run = scenario.run().expect("a report").runs[0].clone().without_details();
+        let run = scenario.run().expect("a report").runs[0].clone();
+        let run = wavetank_reports::report::RunWithCurves { run, curves: vec![] }.without_details();
         let plan = scenario.check().expect("a plan").plan;
         let job = |hash| Job { plan: &plan, hash, folder: "0", seed: 1 };
         let store = Store::new(&folder);

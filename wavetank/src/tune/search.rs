@@ -26,6 +26,8 @@ const HEAT_SIZE: usize = 3;
 const MAX_ATTEMPTS: usize = 6;
 /// The most seeds on which candidates are compared after failed confirmations.
 const MAX_SEEDS: usize = 64;
+/// The fewest seeds on which a change is tested for having any effect.
+const SIMPLIFY_SEEDS: usize = 8;
 /// The cost of changing a setting, as a fraction of the goal. It keeps changes minimal.
 const CHANGE_COST: f64 = 0.015;
 /// The weight of a guarded metric's regression against an equal improvement of the goal.
@@ -187,6 +189,32 @@ impl<'a> Search<'a> {
                 }
                 let Some(next) = next else { break };
                 self.center = next;
+            }
+        }
+        self.simplify()
+    }
+
+    /// Reverts each change whose benefit is within the noise of the goal.
+    fn simplify(&mut self) -> Result<(), Halt> {
+        let seeds = self.seeds.max(SIMPLIFY_SEEDS);
+        for knob in 0..self.trials.knobs.len() {
+            let mut positions = self.trials.all[self.center].positions.clone();
+            positions[knob] = self.trials.all[CURRENT].positions[knob];
+            let simpler = self.trials.at(positions).filter(|t| ![self.center, CURRENT].contains(t));
+            let Some(simpler) = simpler else { continue };
+            self.trials.run(&[CURRENT, self.center, simpler], Seeds::Search, seeds)?;
+            let [a, b] = [self.center, simpler].map(|trial| &self.trials.all[trial].runs[0]);
+            let value = |run| self.goal.value_in_run(run);
+            let logs = a.iter().zip(b).filter_map(|(a, b)| Some(libm::log(value(b)? / value(a)?)));
+            let logs: Vec<f64> = logs.filter(|log| log.is_finite()).collect();
+            let count = logs.len() as f64;
+            let mean = logs.iter().sum::<f64>() / count;
+            let squares: f64 = logs.iter().map(|log| (log - mean) * (log - mean)).sum();
+            // Two standard errors, or zero if there are too few values.
+            let noise =
+                if count < 2.0 { 0.0 } else { 2.0 * libm::sqrt(squares / (count - 1.0) / count) };
+            if self.cost(simpler, seeds) < (self.cost(self.center, seeds) + noise).min(INFEASIBLE) {
+                self.center = simpler;
             }
         }
         Ok(())

@@ -35,7 +35,7 @@ proptest! {
     #[test]
     fn faults_fit_clusters_of_every_layer(
         scenario in proptest::sample::select(vec!["memberlist-lan", "serf-lan", "consul-lan"]).prop_flat_map(
-            |preset| scenarios_on(Just(Cluster::new(format!("{{preset: {preset}, nodes: 2}}"))), &Fault::ALL),
+            |preset| scenarios_on(Just(Cluster::new(format!("{{preset: {preset}, nodes: 2}}"))), &Fault::all()),
         ),
     ) {
         prop_assert!(scenario.check().is_ok(), "{}", scenario.check().expect_err("invalid"));
@@ -60,10 +60,13 @@ fn every_verb_and_both_starts_are_made() {
             proptest::test_runner::RngAlgorithm::ChaCha,
         ),
     );
-    let mut seen = BTreeSet::new();
+    let idle = wavetank::Scenario::builtin("first-crash").expect("a scenario");
+    let (bounds, mut seen) = (idle.check().expect("valid").fuzz, BTreeSet::new());
     for _ in 0..300 {
-        let made = faults(&Fault::ALL, 4).new_tree(&mut runner).expect("faults").current();
+        let made = faults(&bounds, 60_000_000_000).new_tree(&mut runner).expect("faults").current();
         for verb in [
+            "crash",
+            "leave",
             "restart",
             "update",
             "pause",
@@ -81,5 +84,5 @@ fn every_verb_and_both_starts_are_made() {
         let cluster = clusters().new_tree(&mut runner).expect("a cluster").current();
         seen.insert(if cluster.text().contains("joining") { "joining" } else { "converged" });
     }
-    assert_eq!(seen.len(), 11, "{seen:?}");
+    assert_eq!(seen.len(), 13, "{seen:?}");
 }

@@ -9,9 +9,11 @@ use wavetank::{
         Figure, Report,
         dissemination::Curves,
         document::{Block, Cell, Document, Table, Visibility},
-        plots::Plot,
+        plots::{
+            Plot,
+            front::{self, Candidate, Role},
+        },
         scorecard::{self, Change, LARGE},
-        study::front::{Candidate, ParetoFront, Role},
         terminal::{TextPage, Tone, style},
         units::{brief, human_or_never, plural},
         vocabulary::noun,
@@ -21,9 +23,6 @@ use wavetank::{
 };
 
 use crate::{exit::Failure, screen::pretty_json};
-
-/// The smallest regression, as a factor, that is named as a trade-off.
-const TRADE_OFF: f64 = 1.05;
 
 /// The result of a search, ready to be shown.
 pub struct Answer<'a> {
@@ -103,7 +102,7 @@ impl Answer<'_> {
     fn trade_offs(&self, choice: &Choice) -> Vec<Change> {
         let mut changes: Vec<Change> =
             self.figures().iter().map(|f| self.change(*f, choice)).collect();
-        changes.retain(|change| change.factor() >= TRADE_OFF);
+        changes.retain(Change::is_trade_off);
         changes.sort_by(|a, b| b.factor().total_cmp(&a.factor()));
         changes
     }
@@ -178,7 +177,7 @@ impl Answer<'_> {
         }
         let Some(answer) = tuned.answer() else { return (Tone::Bad, self.failure()) };
         let costs = tuned.options.iter().flat_map(|option| self.trade_offs(option));
-        let worst = costs.max_by(|a, b| a.factor().total_cmp(&b.factor()));
+        let worst = costs.rev().max_by(|a, b| a.factor().total_cmp(&b.factor()));
         let worst = worst.filter(|change| change.factor() >= LARGE);
         let mut text = match &tuned.options[..] {
             [] => {
@@ -372,32 +371,24 @@ impl Answer<'_> {
         }))
     }
 
-    /// Returns the candidates as points in the space of the goals.
-    fn front(&self) -> ParetoFront {
-        let (tuned, goals) = (self.tuned, &self.tuned.goals);
-        let candidates = tuned.candidates.iter().map(|candidate| {
-            let mut others = tuned.candidates.iter().filter(|other| other.passed);
-            let is_dominated = others.any(|other| {
-                let mut pairs = goals.iter().zip(other.values.iter().zip(&candidate.values));
-                other.values != candidate.values
-                    && pairs.all(|(g, (a, b))| g.objective(*a) <= g.objective(*b))
-            });
-            let role = match tuned.options.first() {
-                _ if candidate.changes.is_empty() => Role::Today,
-                Some(first) if first.changes == candidate.changes => Role::Winner,
-                _ => Role::Other,
+    /// Plots the candidates for each pair of goals.
+    fn front_plots(&self) -> Vec<Plot> {
+        let candidates = self.tuned.candidates.iter().map(|candidate| {
+            let is_option = self.tuned.options.iter().any(|o| o.changes == candidate.changes);
+            let role = match is_option {
+                _ if candidate.changes.is_empty() => Role::Current,
+                true => Role::Recommended,
+                false => Role::Other,
             };
-            let (values, passed) = (candidate.values.clone(), candidate.passed);
-            Candidate { values, passed, on_front: passed && !is_dominated, role }
+            Candidate { values: candidate.values.clone(), passed: candidate.passed, role }
         });
-        ParetoFront { goals: goals.clone(), candidates: candidates.collect() }
+        front::plots(&self.tuned.goals, &candidates.collect::<Vec<_>>())
     }
 
     /// Writes all result files, replacing any earlier ones as a set.
     pub fn write(&self, output: &OutputFolder, png: bool) -> Result<WrittenFiles, Failure> {
         let curves = Curves::new(self.choices().iter().map(|c| (c.name.clone(), &c.report)));
-        let plots: Vec<Plot> =
-            curves.iter().map(Curves::plot).chain(self.front().plots()).collect();
+        let plots: Vec<Plot> = curves.iter().map(Curves::plot).chain(self.front_plots()).collect();
         let (document, json) = (self.document(), self.json());
         let mut results = output.results();
         results.put("answer.html", document.html(&plots, &json).as_bytes())?;

@@ -236,8 +236,9 @@ fn base(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), Fa
             let long_stalls =
                 !args.source.require.iter().any(|r| r.0.starts_with("false_positives"));
             let stalls = if long_stalls { "three stalled nodes" } else { "a stalled node" };
-            screen
-                .note(&format!("no scenario given; simulating four updates, {stalls} and a crash"));
+            screen.note(&format!(
+                "no scenario given; simulating eight updates, {stalls} and a crash"
+            ));
             if long_stalls {
                 screen.note(
                     "two stalls outlast the current detection time and cause false positives",

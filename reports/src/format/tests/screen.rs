@@ -350,7 +350,8 @@ fn a_run_that_ended_early_passes_in_no_format() {
     let wanted = thresholds(&[("false_positives.episodes", "count == 0")]);
     let report = Report::new(scenario_info(), vec![run, outcome(2, None, 0)], &wanted);
     assert!(!report.passed && report.thresholds[0].passed);
-    let slim = report.runs.iter().cloned().map(crate::report::Run::without_details).collect();
+    let slim = |run| crate::report::RunWithCurves { run, curves: vec![] }.without_details();
+    let slim = report.runs.iter().cloned().map(slim).collect();
     assert_eq!(Report::from_runs(scenario_info(), slim, &wanted).unfinished, report.unfinished);
     let options = RenderOptions::default();
     let text = |format| render(&report, format, &options);

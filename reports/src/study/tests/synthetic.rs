@@ -1,4 +1,4 @@
-//! Made-up sweeps and fronts; no number here means anything.
+//! Synthetic sweeps for tests.
 
 use wavetank_sim_core::{
     outcome::{Counter, Gauge, Outcome, Sample},
@@ -7,11 +7,7 @@ use wavetank_sim_core::{
 
 use crate::{
     Figure, Report, ScenarioInfo,
-    study::{
-        Study, StudyPoint,
-        front::{Candidate, ParetoFront, Role},
-        robustness::{EnvironmentResult, RobustnessTable},
-    },
+    study::{Study, StudyPoint},
 };
 
 /// Parses a metric.
@@ -75,7 +71,6 @@ fn sweep(title: &str, keys: Keys<'_>, seeds: u64, limits: Limits<'_>, misses: bo
     });
     Study {
         title: title.into(),
-        figures_requested: false,
         points: points.collect(),
         keys: keys.iter().map(|k| k.0.to_owned()).collect(),
         figures: [
@@ -173,94 +168,4 @@ pub fn studies() -> Vec<(&'static str, Study)> {
         ("four", study("zone-cut", &[gossip, mult, pause, loss], 2, limits)),
         ("wide", study_with_misses("zone-cut", &[wide, nodes], 2, &[])),
     ]
-}
-
-fn candidate(i: u64) -> Candidate {
-    let a = random(i, 1);
-    let slow = 2.0 + 18.0 * a;
-    let noise = 1.0 + random(i, 2) * random(i, 3) * 2.0;
-    let cost = 8000.0 / slow * noise;
-    let messages = 1.0 + 30.0 * random(i, 4);
-    Candidate {
-        holds_on_fresh_seeds: i.is_multiple_of(5).then_some(i.is_multiple_of(2)),
-        settings: vec![
-            ("cluster.config.gossip_interval".into(), format!("{}ms", (a * 1000.0) as u64)),
-            ("cluster.config.suspicion_mult".into(), (2 + i % 5).to_string()),
-        ],
-        values: vec![slow * 1e9, cost, messages],
-        intervals: vec![
-            [Some(slow * 0.93e9), Some(slow * 1.06e9)],
-            [Some(cost * 0.97), Some(cost * 1.02)],
-            [None, None],
-        ],
-        holds_on_search_seeds: slow < 15.0,
-        on_front: false,
-        role: Role::Other,
-    }
-}
-
-/// Fronts of two and of three goals, few and many candidates.
-pub fn fronts() -> Vec<ParetoFront> {
-    let make = |count: u64, goals: &[&str], never: bool| {
-        let mut candidates: Vec<Candidate> = (0..count).map(candidate).collect();
-        if never {
-            candidates[3].values[0] = f64::INFINITY;
-            candidates[3].holds_on_search_seeds = false;
-        }
-        candidates[0].role = Role::Today;
-        if count > 2 {
-            candidates[1].role = Role::Default;
-        }
-        let n = goals.len();
-        let beats = |a: &Candidate, b: &Candidate| {
-            a.holds_on_search_seeds
-                && (0..n).all(|g| a.values[g] <= b.values[g])
-                && (0..n).any(|g| a.values[g] < b.values[g])
-        };
-        let front: Vec<bool> = candidates
-            .iter()
-            .map(|c| c.holds_on_search_seeds && !candidates.iter().any(|other| beats(other, c)))
-            .collect();
-        for (c, on) in candidates.iter_mut().zip(front) {
-            c.on_front = on;
-        }
-        let winner = candidates.iter_mut().filter(|c| c.on_front && c.role == Role::Other);
-        if let Some(c) = winner.min_by(|a, b| a.values[1].total_cmp(&b.values[1])) {
-            c.role = Role::Winner;
-        }
-        let mut limits = vec![Some(15e9), None, None];
-        limits.truncate(n);
-        ParetoFront { goals: goals.iter().map(|g| figure(g)).collect(), limits, candidates }
-    };
-    vec![
-        make(60, &["detection.all:p(99)", "bandwidth.node:mean"], false),
-        make(
-            200,
-            &["detection.all:p(99)", "bandwidth.node:mean", "false_positives.episodes:count"],
-            true,
-        ),
-        make(2, &["detection.all:p(99)", "bandwidth.node:mean"], false),
-    ]
-}
-
-/// A winner under changes of its environment.
-pub fn robust() -> RobustnessTable {
-    let row = |label: &str, seconds: f64, passed| EnvironmentResult {
-        label: label.into(),
-        value: Some(seconds * 1e9),
-        interval: [Some(seconds * 0.94e9), Some(seconds * 1.07e9)],
-        passed: Some(passed),
-    };
-    RobustnessTable {
-        figure: figure("detection.all:p(99)"),
-        base: row("as given", 12.1, true),
-        limit: Some((15e9, "p(99) < 15s".into())),
-        rows: vec![
-            row("loss half (1 %)", 11.7, true),
-            row("loss double (4 %)", 14.2, true),
-            row("latency half", 12.05, true),
-            row("latency double", 16.3, false),
-            row("loss and latency double", f64::INFINITY, false),
-        ],
-    }
 }

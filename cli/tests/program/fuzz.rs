@@ -1,0 +1,47 @@
+//! Tests of `wavetank fuzz`.
+
+use crate::{Shell, assert_fits};
+
+const CLUSTER: &str = "version: 1\nname: mine\nduration: 30s\ncluster: {nodes: 20}\n";
+
+#[test]
+fn a_long_partition_is_found_and_shrunk_to_one_fault_that_serf_survives() {
+    let shell = Shell::new();
+    shell.write("mine.yaml", CLUSTER);
+    let done = shell.run("fuzz mine.yaml --junit fuzz.xml");
+    assert_eq!(done.code, 99, "{}{}", done.out, done.err);
+    assert_fits(&done.out);
+    let minimal = shell.read("mine-failure.yaml");
+    let faults: Vec<&str> = minimal.lines().filter(|line| line.contains("{at: ")).collect();
+    assert!(faults.len() == 1 && faults[0].contains("partition"), "{minimal}");
+    let junit = shell.read("fuzz.xml");
+    assert!(junit.contains("failures=\"1\"") && junit.contains("partition: "), "{junit}");
+
+    assert_eq!(shell.run("run mine-failure.yaml").code, 99);
+    assert_eq!(shell.run("run mine-failure.yaml --preset serf-lan").code, 0);
+    assert_eq!(shell.run("fuzz mine.yaml --jobs 1").out, done.out);
+    assert_eq!(shell.read("mine-failure.yaml"), minimal);
+}
+
+#[test]
+fn the_bounds_and_thresholds_of_the_file_apply() {
+    let shell = Shell::new();
+    for (more, code, phrase) in [
+        ("fuzz: {faults: [partition, crash], max_duration: 2s}", 0, "PASS: no failure in 16 cases"),
+        ("fuzz: {faults: crash}\nthresholds: {detection.all: max < 1s}", 99, "has 1 fault"),
+        ("fuzz: {faults: update}\nthresholds: {heal: max < 1m}", 99, "no data in any case"),
+        ("thresholds: {bandwidth.node: avg < 1B/s}", 99, "fails without any added fault"),
+        // A workload stops repeating before the cluster is expected to converge.
+        (
+            "fuzz: {faults: loss, settle: 1m}\ntimeline: [{at: 0s, every: 200ms, update: node-00}]",
+            0,
+            "PASS",
+        ),
+    ] {
+        shell.write("mine.yaml", &format!("{CLUSTER}{more}\n"));
+        let done = shell.run("fuzz mine.yaml --cases 16");
+        assert!(done.code == code && done.out.contains(phrase), "{more}\n{}{}", done.out, done.err);
+    }
+    let done = shell.run("fuzz mine.yaml --out mine.yaml");
+    assert!(done.code == 2 && done.err.contains("refusing to overwrite"), "{}", done.err);
+}

@@ -93,8 +93,8 @@ pub fn figures(reports: &[&Report]) -> Vec<Figure> {
 
 /// Returns a note that names the main rows missing from `figures`, or `None` if there are none.
 pub fn not_measured(figures: &[Figure]) -> Option<String> {
-    let missing =
-        rows().filter(|(_, row, shown)| *shown == Shown::Always && !figures.contains(row));
+    let has = |row: &Figure| figures.iter().any(|figure| figure.metric == row.metric);
+    let missing = rows().filter(|(_, row, shown)| *shown == Shown::Always && !has(row));
     let mut names: Vec<&str> = missing.map(|(_, row, _)| crate::vocabulary::topic(&row)).collect();
     names.dedup();
     (!names.is_empty()).then(|| format!("Not measured in this scenario: {}", names.join(", ")))

@@ -162,7 +162,7 @@ fn events_in_clumps_do_not_tell_how_much_rarer_they_are() {
     };
     let figures = options(&["false_positives.episodes:rate"]);
     let said = Comparison::new(&side(10, ""), &side(0, "b"), figures).summary;
-    assert!(said.contains("no false positives instead of 80 (20 seeds"), "{said}");
+    assert!(said.ends_with(": fewer false positives (4/h → 0/h)"), "{said}");
 }
 
 #[test]
@@ -204,11 +204,11 @@ fn a_sentence_claims_no_more_than_the_runs_carry() {
         })
         .collect();
     expect![[r#"
-        suspicion_mult 6 instead of 4: 7 times fewer false positives, 1.4s to 2.6s later failure detection (10 seeds, 95% confidence)
-        suspicion_mult 6 instead of 4: 1.5 to 27 times fewer false positives, 1.4s to 2.6s later failure detection (10 seeds, 95% confidence)
-        suspicion_mult 6 instead of 4: 1.4s to 2.6s later failure detection (10 seeds, 95% confidence); no significant difference in false positives
-        suspicion_mult 6 instead of 4: 1.4s to 2.6s later failure detection (10 seeds, 95% confidence); no false positives on either side
-        suspicion_mult 6 instead of 4: no false positives instead of 8, 1.4s to 2.6s later failure detection (10 seeds, 95% confidence)
+        suspicion_mult 6 instead of 4: slower failure detection (10.0s → 12.0s) and 1 more regression; fewer false positives (7/h → 1/h)
+        suspicion_mult 6 instead of 4: slower failure detection (10.0s → 12.0s) and 1 more regression; fewer false positives (1.2/h → 0.2/h)
+        suspicion_mult 6 instead of 4: slower failure detection (10.0s → 12.0s) and 1 more regression; possibly fewer false positives (0.6/h → 0.5/h)
+        suspicion_mult 6 instead of 4: slower failure detection (10.0s → 12.0s) and 1 more regression
+        suspicion_mult 6 instead of 4: slower failure detection (10.0s → 12.0s) and 1 more regression; fewer false positives (0.8/h → 0/h)
     "#]].assert_eq(&(said.join("\n") + "\n"));
 }
 
@@ -242,8 +242,8 @@ fn an_effect_is_found_and_has_its_direction() {
     let turned = Comparison::new(&b, &a, CompareOptions::default());
     assert_eq!(turned.figures.last().map(|r| r.verdict), Some(Verdict::Better));
     expect![[r#"
-        x vs. itself: 2.6 to 17 times as many false positives, 722ms to 1.7s later failure detection, 30% more bandwidth (20 seeds, 95% confidence)
-        x vs. itself: 2.6 to 17 times fewer false positives, 722ms to 1.7s earlier failure detection, 23% less bandwidth (20 seeds, 95% confidence)
+        x vs. itself: more false positives (0.4/h → 3.1/h) and 3 more regressions
+        x vs. itself: fewer false positives (3.1/h → 0.4/h) and 3 more improvements
     "#]].assert_eq(&format!("{}\n{}\n", c.summary, turned.summary));
     // Below the margin nothing counts.
     let wide =
@@ -269,7 +269,7 @@ fn same_histories_are_called_identical() {
     let labelled: Vec<Made> =
         made.iter().map(|m| Made { bandwidth: 4.0 * m.bandwidth, ..m.clone() }).collect();
     let c = Comparison::new(&a, &report("x", 1, &labelled, "h"), options(&FIGURES));
-    assert!(c.identical && c.summary.contains("4 times as much bandwidth"), "{}", c.summary);
+    assert!(c.identical && c.summary.contains("higher bandwidth"), "{}", c.summary);
     // The same metrics from other histories are equal, not identical.
     let c = Comparison::new(&a, &report("x", 1, &made, "other"), options(&FIGURES));
     assert!(!c.identical);
@@ -319,7 +319,7 @@ fn a_time_of_zero_is_sooner_and_not_absent() {
     // A tenth of a nanosecond is rounded to none.
     let [a, b] = [10.0, 1e-10].map(|seconds| report("x", 1, &vec![made(seconds); 10], ""));
     for (a, b, said) in
-        [(&a, &b, "10s earlier failure detection"), (&b, &a, "10s later failure detection")]
+        [(&a, &b, "faster failure detection"), (&b, &a, "slower failure detection")]
     {
         let c = Comparison::new(a, b, options(&["detection.all:avg"]));
         assert!(c.summary.contains(said), "{}", c.summary);
@@ -493,13 +493,13 @@ fn undecided_figures_say_what_would_decide_them() {
 }
 
 #[test]
-fn the_sentence_names_what_so_few_seeds_cannot_tell() {
+fn a_large_regression_is_named_even_with_too_few_seeds() {
     let side = |seconds: f64| {
         let made = Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
         report("x", 1, &vec![made; 5], "")
     };
     let c = Comparison::new(&side(5.0), &side(9.0), options(&["detection.all:med"]));
-    assert_eq!(c.summary, "x vs. itself: too few seeds to compare failure detection (5 seeds)");
+    assert_eq!(c.summary, "x vs. itself: possibly slower failure detection (5.00s → 9.00s)");
 }
 
 #[test]
@@ -558,7 +558,7 @@ fn cuts_that_never_heal_count_beside_finite_medians() {
     for (others, worse) in [(10.0, "heal:max regressed"), (30.0, "heal:med, heal:max regressed")] {
         let c = Comparison::new(&heals(0, 10.0), &heals(12, others), options.clone());
         assert_eq!(c.conditions[0].why, worse);
-        let told = "heal never completed in 12 of 40 cases (was 0 of 40)";
+        let told = "longer max heal time (10.0s → never)";
         assert!(c.summary.contains(told), "{}", c.summary);
     }
 }

@@ -120,47 +120,66 @@ fn the_summary_ends_with_the_metric_that_varies_most() {
     expect![[r#"
         zone-cut · 6 points · 20 seeds per point
 
-          gossip_interval  false positives  failure detection    result
-                             per node-hour                p99
-          50ms                        1.72            * 2.68s         ✓
-          100ms                      0.500              7.24s         ✓
-          200ms                      0.281              11.8s         ✓
-          500ms                        * 0              16.4s         ✓
-          1s                             0              20.9s  ✗ 1 of 2
-          2s                             0              25.5s  ✗ 1 of 2
+          gossip_interval                      50ms    100ms    200ms
+          Failure detection, p99            * 2.68s    7.24s    11.8s
+          Dissemination to 99.9%, median    * 147ms    2.90s    12.5s
+          False-positive rate                 1.7/h    0.5/h  0.281/h
+          Bandwidth                       1.66 kB/s  616 B/s  378 B/s
+          Thresholds                              ✓        ✓        ✓
+
+          gossip_interval                     500ms        1s        2s
+          Failure detection, p99              16.4s     20.9s     25.5s
+          Dissemination to 99.9%, median      33.4s     69.8s      2m6s
+          False-positive rate                 * 0/h       0/h       0/h
+          Bandwidth                       * 272 B/s   213 B/s   175 B/s
+          Thresholds                              ✓  ✗ 1 of 2  ✗ 1 of 2
+          Not measured in this scenario: failure detection, convergence, dissemination
 
           ~ detection.all: p(99) < 20s passes at 4 of 6 points
 
         * = best. All metrics: --full. Report: --out DIR
-        ○ gossip_interval 2s instead of 50ms: no false positives instead of 55, 9.5
-          times slower p99 failure detection, 857 times slower dissemination to 99.9%
-          and 1 more (20 seeds, 95% confidence); thresholds pass with 50ms, 100ms,
-          200ms, 500ms and fail with 1s, 2s.
+        ○ dissemination to 99.9% varies most: 2m6s with gossip_interval 2s, against
+          147ms with gossip_interval 50ms; thresholds pass with 50ms, 100ms, 200ms,
+          500ms and fail with 1s, 2s.
     "#]]
     .assert_eq(&one);
     expect![[r#"
         zone-cut · 20 points · 5 seeds per point
 
-          loss  suspicion_mult  false positives  failure detection
-                                  per node-hour                p99
-          0%    2                          3.25              3.97s
-          0%    3                          1.88              2.68s
-          0%    4                          1.50              2.03s
-          0%    6                             1            * 1.63s
-          1%    2                             1              10.7s
-          1%    3                         0.625              7.24s
-          1%    4                         0.375              5.47s
-          1%    6                         0.375              4.39s
-          2%    2                         0.375              17.5s
-          2%    3                         0.375              11.8s
-          2%    4                         0.125              8.91s
-          10%   2                         0.250              31.0s
-          and 8 more points
+          loss                                   0%         0%         0%         0%
+          suspicion_mult                          2          3          4          6
+          Failure detection, p99              3.97s      2.68s      2.03s    * 1.63s
+          Dissemination to 99.9%, median    * 106ms      157ms      207ms      258ms
+          False-positive rate                 3.2/h      1.9/h      1.5/h        1/h
+          Bandwidth                       1.14 kB/s  1.69 kB/s  2.24 kB/s  2.79 kB/s
+
+          loss                                 1%       1%       1%         1%
+          suspicion_mult                        2        3        4          6
+          Failure detection, p99            10.7s    7.24s    5.47s      4.39s
+          Dissemination to 99.9%, median    2.08s    3.08s    4.08s      5.08s
+          False-positive rate                 1/h  0.625/h  0.375/h    0.375/h
+          Bandwidth                       424 B/s  627 B/s  830 B/s  1.03 kB/s
+
+          loss                                 2%       2%       2%       2%
+          suspicion_mult                        2        3        4        6
+          Failure detection, p99            17.5s    11.8s    8.91s    7.16s
+          Dissemination to 99.9%, median    9.01s    13.3s    17.7s    22.0s
+          False-positive rate             0.375/h  0.375/h  0.125/h      0/h
+          Bandwidth                       260 B/s  385 B/s  510 B/s  634 B/s
+
+          loss                                 5%       5%        10%      10%
+          suspicion_mult                        2        3          2        6
+          Failure detection, p99            24.2s    16.4s      31.0s    12.7s
+          Dissemination to 99.9%, median    24.0s    35.5s      50.2s     2m2s
+          False-positive rate             0.375/h      0/h     0.25/h      0/h
+          Bandwidth                       188 B/s  278 B/s  * 147 B/s  358 B/s
+          and 4 more points
+          Not measured in this scenario: failure detection, convergence, dissemination
 
         * = best. All metrics: --full. Report: --out DIR
-        ○ loss 10% instead of 0%: 7.8 times less bandwidth; suspicion_mult 6 instead
-          of 2: 2.4 times as much bandwidth (5 seeds, 95% confidence); too few seeds to
-          compare failure detection, dissemination.
+        ○ dissemination to 99.9% varies most: 2m2s with loss 10%, suspicion_mult 6,
+          against 106ms with loss 0%, suspicion_mult 2 (more seeds are needed to confirm
+          this).
     "#]]
     .assert_eq(&two);
 }

@@ -102,6 +102,8 @@ fn every_key_has_its_errors() {
     let words: Vec<&str> =
         all_cases.split(|c: char| !c.is_alphanumeric() && !matches!(c, '_' | '-')).collect();
     keys.retain(|key| !words.contains(&key.as_str()) && !key.contains('.'));
+    // `fuzz.properties` has the name of a schema keyword, so its own keywords look like keys.
+    keys.retain(|key| !key.ends_with("Of"));
     // Go field names are aliases of keys that have a case.
     keys.retain(|key| canonical_key(key) == key);
     // Metrics are keys of thresholds; a case for some of them is enough.

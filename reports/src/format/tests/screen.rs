@@ -71,8 +71,8 @@ fn the_worst_cases_are_named_and_the_others_summed_up() {
             two <zones>: 64 nodes, 90s simulated, 3 seeds
 
                                    median     p99     max
-              Failure detection      6.5s    6.7s    6.8s  until one node detects a crash
-              Full detection           9s      9s      9s  until all nodes detect a crash
+              First detection        6.5s    6.7s    6.8s  until one node detects a crash
+              Failure detection        9s      9s      9s  until all nodes detect a crash
               False positives      9 in 6 node-hours (a running node was declared dead)
                 a-18  by a-01 and a-02  at 50s, unresolved            seed 3
                 a-17  by all 63 nodes   at 22s for 84s                seed 2
@@ -392,8 +392,8 @@ fn a_wide_terminal_has_fewer_breaks_and_shapes() {
             two <zones>: 64 nodes, 90s simulated, 9 seeds
 
                                    median     p99     max
-              Failure detection      7.2s    8.2s    8.2s  until one node detects a crash     6.2s █▄▄▄▄▄▄▄ 8.2s
-              Full detection          10s   16.8s     17s  until all nodes detect a crash     8s █▂ ▂▂ ▂▂ 17s
+              First detection        7.2s    8.2s    8.2s  until one node detects a crash     6.2s █▄▄▄▄▄▄▄ 8.2s
+              Failure detection       10s   16.8s     17s  until all nodes detect a crash     8s █▂ ▂▂ ▂▂ 17s
               False positives      0 in 18 node-hours
               False-positive rate  0 per node-hour (95% CI: at most 34% of runs have any)
               Bandwidth            1 kB/s per node

@@ -4,7 +4,7 @@ import { make } from "./dom.js";
 import { duration } from "./units.js";
 
 /** Button labels for the most common actions. The other actions are in a drop-down list. */
-const BUTTONS = { crash: "Crash", pause: "Pause", partition: "Isolate", restart: "Restart" };
+const BUTTONS = { update: "Update", crash: "Crash", pause: "Pause", partition: "Isolate", restart: "Restart" };
 /** Duration of a newly added fault. */
 const DEFAULT_DURATION = "10s";
 
@@ -26,7 +26,7 @@ export class Acts {
       ...others.map(({ name, help }) => make("option", { value: name, title: help }, `${name}: ${help}`)));
     tools.replaceChildren(
       this.member,
-      ...verbs.filter((verb) => verb.name in BUTTONS).map((verb) => make("button", { title: verb.help, onclick: adds(verb.name) }, BUTTONS[verb.name])),
+      ...Object.entries(BUTTONS).map(([verb, label]) => make("button", { title: verbs.find(({ name }) => name === verb).help, onclick: adds(verb) }, label)),
       make("button", {
         title: "Partition the cluster at the selected node. You can also drag a line across the matrix.",
         onclick: () => this.cut(Math.max(1, this.member.selectedIndex)),

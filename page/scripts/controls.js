@@ -1,4 +1,4 @@
-// Sliders and drop-down lists for a scenario's settings. The engine supplies their names and values.
+// Sliders, text fields and drop-down lists for a scenario's settings. The engine supplies their names and values.
 
 import { make } from "./dom.js";
 
@@ -76,28 +76,31 @@ export class Controls {
     const changed = (settled) => {
       const { path, values, label } = slider.control, place = +slider.input.value;
       this.showValue(slider);
-      this.onChange({ set: [path, values[place]] }, `${label} ${this.words(slider.control, place)}`, settled);
+      this.onChange({ set: [path, values[place]] }, `${label} ${values[place]}`, settled);
     };
     slider.input = make("input", {
       type: "range", id, min: 0, step: 1,
       oninput: () => { slider.held = true; changed(false); },
       onchange: () => { slider.held = false; changed(true); },
     });
-    slider.output = make("output", { for: id });
+    slider.field = make("input", {
+      id: `${id}-value`, "aria-label": `${control.label} value`, maxlength: 20, autocomplete: "off", autocapitalize: "off", spellcheck: "false",
+      onchange: () => {
+        const { path, label } = slider.control, value = slider.field.value.trim();
+        if (value) this.onChange({ set: [path, value] }, `${label} ${value}`, true);
+        else this.showValue(slider);
+      },
+    });
     const key = control.part === "settings" ? `${control.path.split(".").at(-1)}: ` : "";
     const help = make("small", { class: "help", id: `${id}-help` }, `${key}${plain(control.help)}`);
     slider.input.setAttribute("aria-describedby", help.id);
-    slider.row = make("div", { class: "slider" }, make("label", { for: id }, control.label), slider.output, slider.input, help);
+    slider.row = make("div", { class: "slider" }, make("label", { for: id }, control.label), slider.field, slider.input, help);
     return slider;
   }
 
-  words(control, place) {
-    return control.words[place] ?? control.values[place];
-  }
-
   showValue(slider) {
-    const words = this.words(slider.control, +slider.input.value);
-    slider.output.textContent = words;
+    const words = slider.control.values[+slider.input.value];
+    slider.field.value = words;
     slider.input.setAttribute("aria-valuetext", words);
   }
 }

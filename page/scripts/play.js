@@ -3,14 +3,17 @@
 import { Acts } from "./acts.js";
 import { pack, unpack } from "./address.js";
 import { Controls } from "./controls.js";
+import { Curves } from "./curves.js";
 import { make } from "./dom.js";
 import { engine, read } from "./engine.js";
 import { unpackBytes } from "./packed.js";
 import { Player } from "./player.js";
 import { Runs } from "./runs.js";
 import { ScenarioText } from "./scenario.js";
+import { scorecard } from "./scorecard.js";
 import { gain, neighbours } from "./trials.js";
 import { quantity } from "./units.js";
+import { Updates } from "./updates.js";
 import { WorkerPool } from "./worker_pool.js";
 
 /** `SEEDS` is the number of runs used when a scenario asks for one seed or for more than `MOST_SEEDS`. */
@@ -19,6 +22,10 @@ const SEEDS = 20, MOST_SEEDS = 50;
 const WAIT = 3000;
 /** Nearby settings are tried `IDLE` milliseconds after the last change, if the runs took less than `QUICK` milliseconds. */
 const IDLE = 500, QUICK = 1500;
+/** The headline of a scenario that has no results. */
+const UNFINISHED = { before: "The simulation did not finish.", finding: "", after: "", tone: "", sure: "" };
+/** A comment that names a setting to compare the scenario with when it opens. */
+const BASELINE = /^# Compare with: ([\w.]+)=(.+)$/m;
 
 const find = (id) => document.getElementById(id);
 
@@ -32,7 +39,14 @@ class Page {
     this.shared = stories.filter(({ name, title }) => name !== title);
     const about = this.ask({ ask: "about" });
     const tools = make("div", { class: "row", role: "group", "aria-label": "Add an event at the current time" });
-    this.player = new Player(find("player"), { cut: (place) => this.acts.cut(place), chosen: (place) => this.acts.choose(place), tools });
+    this.updates = new Updates();
+    this.player = new Player(find("player"), {
+      cut: (place) => this.acts.cut(place),
+      chosen: (place) => this.acts.choose(place),
+      moved: (seconds) => this.updates.goto(seconds),
+      tools: make("div", {}, tools, this.updates.root),
+    });
+    this.curves = new Curves(find("curves"));
     this.acts = new Acts(tools, find("entries"), about.verbs, { edit: (change, words) => this.change(change, words, true), now: () => this.player.now });
     this.controls = new Controls(find("controls"), about, (change, words, settled) => this.change(change, words, settled));
     this.runs = new Runs(find("runs"), (seed) => this.choose(seed));
@@ -71,15 +85,19 @@ class Page {
   open(text, seed = null, at = null) {
     this.story.value = this.stories.findIndex((story) => story.text === text);
     this.original = text;
-    this.before = null;
+    this.unsized = text;
+    this.before = this.latest = null;
     this.seed = seed;
     this.at = at;
     this.fresh = true;
+    this.moving = false;
     this.changed = false;
     this.player.pause();
+    document.body.classList.add("stale");
     try {
       return this.setScenario(text, "", true);
     } catch (error) {
+      this.say(UNFINISHED);
       this.complain(error.message);
     }
   }
@@ -88,17 +106,33 @@ class Page {
    *  during a drag. On failure, shows the error and returns false. */
   change(change, words, settled) {
     try {
-      const scenario = typeof change === "string" ? change : this.ask({ ask: "edit", scenario: this.text, change }).scenario;
+      const { scenario, unsized } = this.edited(change);
       // The runs from before the slider moved stay visible for comparison.
-      if (!this.moving) this.before = this.latest;
+      if (!this.moving) this.before = this.latest && { ...this.latest, name: "previous" };
       this.moving = !settled;
       this.changed = true;
       this.setScenario(scenario, words, settled);
+      this.unsized = unsized;
       return true;
     } catch (error) {
       this.complain(error.message);
       this.controls.show(this.facts);
       return false;
+    }
+  }
+
+  /** Returns the scenario after a change. `unsized` has all changes except those to the number of nodes. Resizing starts from
+   *  that text, so rounding errors in the group sizes do not accumulate. */
+  edited(change) {
+    if (typeof change === "string") return { scenario: change, unsized: change };
+    const apply = (scenario) => this.ask({ ask: "edit", scenario, change }).scenario;
+    if (change.set?.[0] === "nodes") return { scenario: apply(this.unsized), unsized: this.unsized };
+    const scenario = apply(this.text);
+    try {
+      return { scenario, unsized: this.unsized === this.text ? scenario : apply(this.unsized) };
+    } catch {
+      // The change names a node that exists only at the current size.
+      return { scenario, unsized: scenario };
     }
   }
 
@@ -134,7 +168,7 @@ class Page {
       try {
         await this.runAll(settled);
       } catch (error) {
-        this.say({ before: "The simulation did not finish.", finding: "", after: "", tone: "", sure: "" });
+        this.say(UNFINISHED);
         this.complain(error.message);
       }
     }
@@ -142,23 +176,34 @@ class Page {
   }
 
   async runAll(settled) {
-    const { text, facts, words } = this;
+    const { text, facts } = this;
+    let { words } = this;
     const replays = new Map(), runs = new Map();
     const seeds = Array.from({ length: facts.seeds }, (_, nth) => facts.seed + nth);
+    const [, key, value] = (!this.changed && text.match(BASELINE)) || [];
+    if (key) {
+      const baseline = await this.runWith(text, { set: [key, value] }, seeds);
+      if (!baseline) return;
+      const { figure } = this.ask({ ask: "report", scenario: baseline.text }, baseline.runs).headline;
+      this.before = { ...baseline, name: `${key} ${value}`, figure };
+      const control = facts.controls.find(({ path }) => path === `cluster.config.${key}`);
+      if (control && control.values[control.now] !== value) words = `${key} ${control.values[control.now]}`;
+    }
+    if (!this.changed) document.body.classList.toggle("compares", Boolean(key));
     // Simulate the displayed seed first.
     const first = seeds.includes(this.shown) ? this.shown : seeds[0];
     let trouble = null;
     this.began = performance.now();
     const done = await this.pool.run(text, [first, ...seeds.filter((seed) => seed !== first)], (seed, answer) => {
-      const [run, replay] = answer.split("\n");
+      const [run, replay, updates] = answer.split("\n");
       if (!replay) {
         // Stop at the first error. The other seeds would take just as long.
         trouble = JSON.parse(run).error;
         this.pool.cancel();
       } else {
         runs.set(seed, run);
-        replays.set(seed, replay);
-        if (seed === first && (!this.fresh || !this.playing)) this.play(replay);
+        replays.set(seed, { replay, updates });
+        if (seed === first && (!this.fresh || !this.playing)) this.play(replays.get(seed));
       }
     });
     clearTimeout(this.late);
@@ -169,12 +214,26 @@ class Page {
     this.report(text, seeds.map((seed) => runs.get(seed)), words, settled);
   }
 
+  /** Runs a scenario with one change, without showing it. Returns its text and runs, or null if the runs are canceled. */
+  async runWith(text, change, seeds) {
+    const { scenario } = this.ask({ ask: "edit", scenario: text, change }), runs = new Map();
+    const done = await this.pool.run(scenario, seeds, (seed, answer) => runs.set(seed, answer.split("\n")[0]));
+    if (!done || text !== this.text) return null;
+    const failed = [...runs.values()].find((run) => run.startsWith('{"error"'));
+    if (failed) throw new Error(JSON.parse(failed).error);
+    return { text: scenario, runs: seeds.map((seed) => runs.get(seed)) };
+  }
+
   /** Shows the report for all runs. */
   report(text, runs, words, settled) {
-    const report = this.ask({ ask: "report", scenario: text }, runs);
+    const name = words || "current";
+    const before = this.before && { name: this.before.name, scenario: this.before.text, runs: this.before.runs.join("\n") };
+    const report = this.ask({ ask: "report", scenario: text, name, before }, runs);
     const { headline } = report;
-    this.latest = { name: words || "current", figure: headline.figure, digest: report.digest, took: performance.now() - this.began };
+    this.latest = { name, text, runs, figure: headline.figure, digest: report.digest, took: performance.now() - this.began };
     this.say(headline);
+    find("scorecard").replaceChildren(...scorecard(report.scorecard, report.notes));
+    this.curves.show(report.dissemination, name);
     find("runs-title").textContent = `${runs.length} runs: ${headline.figure.help}`;
     find("answers").replaceChildren(...report.answers.flatMap(({ subject, sentences }) => [make("dt", {}, subject), make("dd", {}, sentences.join(" "))]));
     this.showRun(settled ? headline.figure.worst : this.shown);
@@ -194,21 +253,26 @@ class Page {
     find("sure").textContent = sure;
     find("help").replaceChildren();
     document.title = `${before}${finding}${after} · Wavetank`;
+    document.body.classList.remove("stale");
     document.body.classList.toggle("broken", !figure);
   }
 
   choose(seed) {
+    if (!this.latest) return;
     this.seed = seed;
     this.showRun();
     this.updateAddress();
   }
 
   /** Loads a run into the player. */
-  play(replay) {
+  play({ replay, updates }) {
     if (replay === this.playing && !this.fresh) return;
     this.playing = replay;
     this.replay = JSON.parse(replay);
+    this.updates.show(JSON.parse(updates));
     this.player.show(this.replay, this.fresh);
+    const halfway = this.updates.halfway();
+    if (this.fresh && halfway !== null && this.replay.acts.every(({ verb }) => verb === "update")) this.player.goto(halfway);
   }
 
   /** Shows the run that the user selected, or falls back to `seed`. */
@@ -221,8 +285,7 @@ class Page {
     this.fresh = false;
     this.acts.show(this.replay, this.facts.entries);
     const alike = ["metric", "subject"].every((key) => this.before?.figure[key] === this.latest.figure[key]);
-    const compared = alike ? this.before : null;
-    this.runs.show(this.latest, compared && { ...compared, name: "previous" }, this.shown);
+    this.runs.show(this.latest, alike ? this.before : null, this.shown);
     find("again").textContent = `wavetank run ${this.facts.name}.yaml --full`;
     const { runs, unit, worst } = this.latest.figure;
     const value = new Map(runs.map(([seed, value]) => [seed, value === null ? ": never" : `: ${quantity(value, unit)}`]));
@@ -236,12 +299,10 @@ class Page {
     const trials = neighbours(this.facts.controls);
     let best = null;
     for (const { control, place } of trials) {
-      const value = control.values[place], runs = [];
-      const change = { set: [control.path, value] };
-      const { scenario } = this.ask({ ask: "edit", scenario: text, change });
-      const done = await this.pool.run(scenario, seeds, (_, answer) => runs.push(answer.split("\n")[0]));
-      if (!done || text !== this.text) return;
-      const tried = this.ask({ ask: "report", scenario, metric: figure.metric, subject: figure.subject }, runs).figure;
+      const value = control.values[place], change = { set: [control.path, value] };
+      const trial = await this.runWith(text, change, seeds);
+      if (!trial) return;
+      const tried = this.ask({ ask: "report", scenario: trial.text, metric: figure.metric, subject: figure.subject }, trial.runs).figure;
       const gained = gain(figure, tried, trials.length);
       if (gained > (best?.gained ?? 0)) best = { gained, change, words: `${control.label} ${value}`, figure: tried };
     }

@@ -14,9 +14,11 @@ const LEGEND = { alive: "alive", suspect: "suspect", dead: "dead", unknown: "unk
 
 export class Player {
   /** Builds the player inside `root`. `cut(place)` is called when the user draws a line across the matrix, and
-   *  `chosen(place)` when the user selects a node. `tools` is placed above the matrix. */
-  constructor(root, { cut, chosen = () => {}, tools = "" } = {}) {
+   *  `chosen(place)` when the user selects a node, and `moved(seconds)` when the playback time changes. `tools` is
+   *  placed above the matrix. */
+  constructor(root, { cut, chosen = () => {}, moved = () => {}, tools = "" } = {}) {
     this.onChosen = chosen;
+    this.onMoved = moved;
     this.timeline = new Timeline((seconds) => { this.pause(); this.goto(seconds); });
     this.matrix = new Matrix({ cut, pick: (observer, subject, chosen) => this.tell(observer, subject, chosen) });
     this.messages = new Messages();
@@ -65,6 +67,7 @@ export class Player {
     this.state.textContent = words;
     this.timeline.set(seconds, `${duration(seconds)}: ${words}`);
     if (this.asked) this.tell(...this.asked);
+    this.onMoved(seconds);
     this.draw();
   }
 

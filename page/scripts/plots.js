@@ -56,17 +56,27 @@ class Plot {
     if (this.series.size > 1) this.addSwitches();
   }
 
-  /** Adds a show/hide button for each series. */
+  /** Covers each series' legend label with a transparent button that shows or hides the series. */
   addSwitches() {
-    const switches = [...this.series].filter(([colour]) => this.shapes.some((shape) => shape.colour === colour)).map(([colour, words]) => {
-      const button = make("button", { "aria-pressed": "true", onclick: () => {
+    const labels = [...this.svg.querySelectorAll("text")], view = this.svg.viewBox.baseVal;
+    const switches = [...this.series].flatMap(([colour, words]) => {
+      const label = labels.find((text) => text.textContent.trim() === words);
+      if (!label || !this.shapes.some((shape) => shape.colour === colour)) return [];
+      const { x, y, width, height } = label.getBBox();
+      const box = { left: x / view.width, top: (y - view.y) / view.height, width: width / view.width, height: height / view.height };
+      const style = Object.entries(box).map(([side, share]) => `${side}: ${100 * share}%`).join("; ");
+      const button = make("button", { style, title: "Show or hide this series", "aria-label": words, "aria-pressed": "true", onclick: () => {
         const hide = button.getAttribute("aria-pressed") === "true";
         button.setAttribute("aria-pressed", String(!hide));
+        label.classList.toggle("off", hide);
         for (const { shape, colour: own } of this.shapes) if (own === colour) shape.toggleAttribute("hidden", hide);
-      } }, make("i", { style: `background: ${colour}` }), words);
-      return button;
+      } });
+      return [button];
     });
-    if (switches.length > 1) this.figure.append(make("p", { class: "switches" }, ...switches));
+    if (switches.length < 2) return;
+    const frame = make("div", { class: "switches" });
+    this.svg.replaceWith(frame);
+    frame.append(this.svg, ...switches);
   }
 
   /** Returns the frame under the pointer, and the hint text for that region, if any. */

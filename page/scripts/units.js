@@ -36,8 +36,9 @@ export function quantity(value, unit) {
   }
 }
 
-/** Returns round tick values from 0 to `end`, with at most `most` intervals. */
-export function ticks(end, most) {
+/** Returns round tick values from 0 to `end`, with at most `room` intervals. There is always room for one. */
+export function ticks(end, room) {
+  const most = Math.max(1, room);
   const steps = [1, 2, 5];
   const times = end > LONG ? [15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200, 86_400, 172_800] : [];
   let step = times.find((time) => end / time <= most);

@@ -27,7 +27,8 @@ macro_rules! stories {
 /// Returns the built-in examples. The first line of each file is the title.
 pub fn stories() -> Vec<Story> {
     let all = stories! {
-        "cut" "lossy" "crash" "twice" "silence" "sick" "outage" "frozen" "restarts" "leave" "rollout" "serf"
+        "update" "cut" "lossy" "crash" "twice" "silence" "sick" "outage" "frozen" "restarts"
+        "leave" "rollout" "serf"
     };
     let story = |(name, text): (&str, &str)| {
         let (title, text) = text.split_once('\n').unwrap_or_default();
@@ -49,7 +50,10 @@ pub fn play(engine: &str, stories: &[Story]) -> String {
     list.push(']');
     let worker =
         join(&[include_str!("../scripts/engine.js"), include_str!("../scripts/worker.js")]);
-    let parts = scripts! { "engine" "worker_pool" "runs" "address" "trials" "controls" "acts" "scenario" "play" };
+    let parts = scripts! {
+        "engine" "worker_pool" "runs" "curves" "scorecard" "updates" "address" "trials" "controls"
+        "acts" "scenario" "play"
+    };
     let script = join(&[PLAYER, parts].concat());
     let style = [BASE_STYLE, PLAYER_STYLE, STYLE].concat();
     let mut page = String::with_capacity(engine.len() + 100_000);
@@ -94,9 +98,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn twelve_stories_ask_a_question_each() {
+    fn each_story_asks_a_question() {
         let stories = stories();
-        assert_eq!(stories.len(), 12);
+        assert_eq!(stories.len(), 13);
         for story in stories {
             assert!(
                 story.title.ends_with('?') && story.text.starts_with("version: 1\n"),

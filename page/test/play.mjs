@@ -41,12 +41,70 @@ export default async function play(open) {
   };
   await agrees("the first example");
 
-  // Drag the slider back and forth around 64 nodes.
+  // The first example compares two settings.
+  const texts = (selector) => page.evaluate(`[...document.querySelectorAll("${selector}")].map((element) => element.textContent)`);
+  const count = async (selector) => (await texts(selector)).length;
+  const after = async (act) => {
+    const before = await updates();
+    await act();
+    await page.until(`+document.documentElement.dataset.updates > ${before}`);
+  };
+  const press = (label) => page.evaluate(`[...document.querySelectorAll("button")].find((button) => button.textContent === "${label}").click()`);
+  const field = (path) => `document.getElementById("turn-${path}-value")`;
+  const type = async (path, text) => {
+    await page.evaluate(`${field(path)}.focus(); ${field(path)}.select()`);
+    await page.ask("Input.insertText", { text });
+    await page.key("Enter", "\r");
+  };
+  const columns = (await texts("#scorecard thead th")).join();
+  check("the first example opens with a comparison", columns === "retransmit_mult 4,retransmit_mult 2", columns);
+  check("both panels have a curve for each setting", (await count("#curves .previous[points]")) === 4 && (await count("#curves .current[points]")) === 4);
+  const row = (label) => page.evaluate(`[...document.querySelectorAll("#scorecard tr")].find((row) => row.cells[0].textContent === "${label}")?.innerText`);
+  const [, , is] = (await row("Dissemination (tail)")).split("\t");
+  const lines = wavetank("compare", "shown.yaml", "--with", "retransmit_mult=4").split("\n");
+  const rows = await page.evaluate(`[...document.querySelectorAll("#scorecard tbody tr")].map((row) => [...row.cells].map((cell) => cell.firstChild.data))`);
+  const differing = rows.filter((cells) => !lines.some((line) => cells.every((cell) => line.includes(` ${cell} `))));
+  check("the scorecard has the binary's values", rows.length > 4 && !differing.length, differing.join("; "));
+  const [spreading] = await texts(".updates li");
+  check("the replay opens while an update spreads", /received by [23]\d of 50 nodes/.test(spreading), spreading);
+
+  // Type values that the sliders do not offer.
+  await after(() => type("cluster-config-gossip_interval", "330ms"));
+  check("a typed value changes the scenario", /gossip_interval: 330ms/.test(await scenario()));
+  check("a change is compared with the previous results", (await row("Dissemination (tail)")).split("\t")[1] === is.split(" ")[0]);
+  const gossipSlider = 'document.getElementById("turn-cluster-config-gossip_interval")';
+  await after(() => page.evaluate(`${gossipSlider}.value = 0; ${gossipSlider}.dispatchEvent(new Event("change"))`));
+  check("a slider's range stays the same when it moves", (await page.evaluate(`${gossipSlider}.value`)) === "0");
+  await after(() => type("network-latency", "7ms"));
+  check("a typed latency sets the median and p99", /median: 7ms, p99: 42ms/.test(await scenario()));
+  await type("network-loss", "much");
+  check("an invalid value is reported and reverted", await page.evaluate(`!document.getElementById("trouble").hidden && ${field("network-loss")}.value === "1%"`));
+
+  const opacities = await page.evaluate(`(() => {
+    const story = document.getElementById("story");
+    story.value = 1;
+    story.dispatchEvent(new Event("change"));
+    return ["#finding", ".stage"].map((part) => +getComputedStyle(document.querySelector(part)).opacity);
+  })()`);
+  check("the previous answer is dimmed while a new example runs", opacities.every((opacity) => opacity < 0.5), opacities);
+  await page.until("getComputedStyle(document.getElementById('finding')).opacity === '1'");
+
+  // The groups of this example have 26 and 14 nodes.
+  for (const [path, text] of [["nodes", "4"], ["network-loss", "2%"], ["nodes", "40"]]) await after(() => type(path, text));
+  check("resizing keeps the group proportions and other changes", /nodes: 26.*nodes: 14.*loss: 2%/s.test(await scenario()));
+
   await tell("crash");
+  await after(() => press("Update"));
+  check("“Update” adds an event with a curve and a progress bar", /update: \{nodes: node-00\}/.test(await scenario()) && (await count("#curves .current[points]")) === 4 && (await count(".updates li")) === 1);
+  await agrees("after an update");
+  check("pausing has one name", !/fr(eez|oz)/i.test((await texts(".stage button, .stage option, .legend")).join()));
+
+  // Drag the slider back and forth around 64 nodes.
+  await after(() => press("Undo all changes"));
   const before = await updates(), seconds = 4;
   await page.evaluate(`new Promise((done) => {
     const slider = document.getElementById("turn-nodes"), began = performance.now();
-    const words = () => +slider.nextSibling?.textContent || +slider.previousSibling.textContent;
+    const words = () => +document.getElementById("turn-nodes-value").value;
     slider.value = 0;
     while (slider.dispatchEvent(new Event("input")), words() < 60) slider.value = +slider.value + 1;
     const first = +slider.value;
@@ -96,7 +154,6 @@ export default async function play(open) {
   check("arrow keys move the time slider", at !== (await clock()));
 
   // Edit the scenario and introduce an error.
-  const press = (label) => page.evaluate(`[...document.querySelectorAll("button")].find((button) => button.textContent === "${label}").click()`);
   const write = (change) => page.evaluate(`(() => { const field = document.querySelector("textarea"); field.value = field.value.${change}; })()`);
   await press("Edit");
   await write("concat('  - {at: 9s, cras: {nodes: a-00}}\\n')");
@@ -108,4 +165,11 @@ export default async function play(open) {
   await press("Undo all changes");
   check("manual edits can be undone", !/at: 9s/.test(await scenario()));
   await page.close();
+
+  const narrow = await open(`${address}#story=cut`, { width: 100 });
+  // The width of a phone's layout grows with its content, so use a desktop window.
+  await narrow.ask("Emulation.setDeviceMetricsOverride", { width: 100, height: 600, deviceScaleFactor: 1, mobile: false });
+  await narrow.until(READY_MARK);
+  check("a window 100px wide shows the results", await narrow.evaluate("document.querySelector('#runs .never') !== null"));
+  await narrow.close();
 }

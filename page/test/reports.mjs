@@ -21,11 +21,28 @@ export default async function reports(open) {
         const page = await open(pathToFileURL(path.join(folder, file)).href, { width, scheme });
         await page.until("document.readyState === 'complete'");
         await checkLook(page, `${file}, ${width} px, ${scheme}`, width);
-        if (width === WIDTHS.at(-1) && scheme === "light") await checkPlots(page, file);
+        if (width === WIDTHS.at(-1) && scheme === "light") {
+          await checkPlots(page, file);
+          await checkLegends(page, file);
+        }
         await page.close();
       }
     }
   }
+}
+
+/** Checks that series are toggled from the plot's own legend, and that no second legend repeats it. */
+async function checkLegends(page, file) {
+  const works = await page.evaluate(`[...document.querySelectorAll("figure button")].map((button) => {
+    const figure = button.closest("figure");
+    button.click();
+    const [own, label] = [button, figure.querySelector(".off")].map((element) => element?.getBoundingClientRect());
+    const hides = figure.querySelector("svg [hidden]") !== null;
+    button.click();
+    return hides && !button.textContent && ["left", "right", "top", "bottom"].every((side) => Math.abs(own[side] - label?.[side]) < 6);
+  })`);
+  const isExpected = !file.startsWith("runs") || works.length > 1;
+  check(`${file}: each legend is drawn once and toggles its series`, isExpected && works.every(Boolean), works.length);
 }
 
 /** Checks that each plot shows a value on hover. */

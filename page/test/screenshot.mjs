@@ -1,4 +1,4 @@
-// Records an animated screenshot of the first example. Usage: `node screenshot.mjs PAGE FILE`.
+// Records an animated screenshot of the partition example. Usage: `node screenshot.mjs PAGE FILE`.
 
 import fs from "node:fs";
 import { pathToFileURL } from "node:url";
@@ -71,7 +71,7 @@ function animate(frames) {
 }
 
 const { open, close } = await browser();
-const page = await open(pathToFileURL(source).href, { width: WIDTH, height: HEIGHT });
+const page = await open(`${pathToFileURL(source).href}#story=cut`, { width: WIDTH, height: HEIGHT });
 await page.until("document.documentElement.dataset.ready");
 const part = await page.evaluate(`(() => {
   const { left, top, right } = document.getElementById("player").getBoundingClientRect();

@@ -1,6 +1,7 @@
 // Unit tests for the scripts. They do not load a page.
 
 import { Beliefs } from "../scripts/beliefs.js";
+import { curveAxes } from "../scripts/curves.js";
 import { Messages } from "../scripts/messages.js";
 import { Player } from "../scripts/player.js";
 import { axisEnd } from "../scripts/runs.js";
@@ -50,7 +51,7 @@ export default async function scripts() {
   check("the last slider position reports a truncated replay", last === "replay truncated (size limit reached)", last);
 
   const player = Object.assign(Object.create(Player.prototype), {
-    beliefs, replay: {}, clock: {}, state: {}, told: {}, timeline: { set() {} }, draw() {},
+    beliefs, replay: {}, clock: {}, state: {}, told: {}, timeline: { set() {} }, draw() {}, onMoved() {},
   });
   player.goto(5);
   player.tell(0, 1);
@@ -73,6 +74,11 @@ export default async function scripts() {
   check("the axis has a range even without values", ends.join() === "1,1,10.2", ends);
   const axis = ticks(6 * 3600, 2.4).map(duration).join(", ");
   check("long times have hours", duration(7236) === "2h1m" && axis === "0s, 3h, 6h", axis);
+  const cramped = [-0.5, 0].map((room) => ticks(10, room).join()).join("; ");
+  check("an axis without room has one interval", cramped === "0,10; 0,10", cramped);
+  const points = [[0, 0], [2e8, 0.5], [5e8, 0.999], [4e10, 1]].map(([time_ns, reached]) => ({ time_ns, reached }));
+  const [rise, tail] = curveAxes([{ points }], 400), inside = (share) => share > 0 && share < 1;
+  check("only the tail panel extends to the last node", inside(rise.x.share(0.5)) && rise.x.share(40) > 1 && inside(tail.x.share(40)) && inside(tail.y.share(0.001)));
   const values = [[9.44e9, "ns"], [233.4e6, "ns"], [221e9, "ns"], [2924, "B/s"], [10_000, "count"], [0.01, "share"]];
   const formatted = values.map(([value, unit]) => quantity(value, unit)).join("; ");
   check("numbers are formatted as in reports", formatted === "9.4s; 233ms; 3m41s; 2.9 kB/s; 10,000; 1%", formatted);

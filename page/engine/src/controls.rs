@@ -6,13 +6,16 @@ use wavetank::{
     tune::{Knob, knobs_of},
 };
 use wavetank_reports::study::key_words;
-use wavetank_scenarios::{CheckedScenario, ConfigKey, parse_duration, write_duration};
+use wavetank_scenarios::{
+    CheckedScenario, ConfigKey, Overrides, Source, load, parse_duration, write_duration,
+};
 use wavetank_sim_core::plan::{LatencyShape, Loss};
 
 /// The range of cluster sizes. The matrix is unreadable for larger clusters.
 const MEMBERS: &str = "nodes=3..300";
 const LOSSES: [&str; 14] =
     ["0%", "0.5%", "1%", "2%", "3%", "5%", "7%", "10%", "15%", "20%", "25%", "30%", "40%", "50%"];
+const LATENCY_PATH: &str = "network.latency";
 const LATENCIES: &str = "latency=100us..1s";
 /// Durations of a fault in the timeline.
 const FAULT_DURATIONS: &str = "for=1s..5m";
@@ -31,10 +34,8 @@ pub struct Control {
     /// The playground section: `cluster`, `settings` or `timeline`.
     #[serde(rename = "part")]
     pub section: &'static str,
-    /// The values in scenario syntax, in ascending order.
+    /// The values in ascending order, in the syntax that [`expand`] accepts.
     pub values: Vec<String>,
-    /// Display labels for `values`, or empty to show the values unchanged.
-    pub words: Vec<String>,
     /// The index of the current value.
     #[serde(rename = "now")]
     pub current: usize,
@@ -54,7 +55,7 @@ pub fn of(scenario: &CheckedScenario) -> Vec<Control> {
     let path = &plan.network.default;
     if let Loss::None | Loss::Independent(_) = path.loss {
         let current = match path.loss {
-            Loss::Independent(share) => format!("{}%", (share.share() * 1e4).round() / 100.0),
+            Loss::Independent(share) => format!("{}%", (share.share() * 1e6).round() / 1e4),
             _ => "0%".to_owned(),
         };
         let help = "probability that a UDP packet is dropped";
@@ -83,7 +84,7 @@ pub fn of(scenario: &CheckedScenario) -> Vec<Control> {
     controls
 }
 
-/// Creates a slider that shows its values unchanged.
+/// Creates a slider whose values include the current one.
 fn control(
     path: &str,
     label: &str,
@@ -94,7 +95,7 @@ fn control(
 ) -> Control {
     let (values, current) = insert_current(values, current);
     let (path, label) = (path.to_owned(), label.to_owned());
-    Control { path, label, help, section, words: Vec::new(), values, current }
+    Control { path, label, help, section, values, current }
 }
 
 /// Returns sliders for cluster-wide gossip settings and per-group overrides. A cluster-wide setting
@@ -103,14 +104,19 @@ fn control(
 fn settings(scenario: &CheckedScenario) -> Vec<Control> {
     let mut controls = Vec::new();
     let (all, groups) = (scenario.settings(), scenario.plan.cluster.groups.len());
-    let (preset, config) = (scenario.preset.name, &scenario.preset.config);
+    let preset = scenario.preset.name;
     let product = match preset {
         "alertmanager" => Product::Alertmanager,
         "dskit" => Product::Dskit,
         _ if preset.starts_with("consul-") => Product::Consul,
         _ => Product::Memberlist,
     };
-    for Knob { path, values } in knobs_of(product, config).unwrap_or_default() {
+    // Ranges surround the preset's values, so that they do not shift when a slider moves.
+    let text =
+        format!("version: 1\nname: a\nduration: 9s\ncluster: {{preset: {preset}, nodes: 3}}");
+    let defaults = load(Source::new("preset", &text), &Overrides::default());
+    let knobs = knobs_of(product, defaults.as_ref().unwrap_or(scenario));
+    for Knob { path, values } in knobs.unwrap_or_default() {
         let name = path.rsplit('.').next().unwrap_or_default();
         let (help, label) = (ConfigKey::named(name).help, key_words(name));
         let group_overrides = all.iter().filter(|(key, _)| group_of(key, name).is_some()).count();
@@ -138,20 +144,20 @@ fn latency(scenario: &CheckedScenario) -> Option<Control> {
     else {
         return None;
     };
-    let (words, current) = insert_current(range_values(LATENCIES), write_duration(median));
-    let value = |median: &String| {
-        let tail = parse_duration(median).map_or(0, |median| median * P99_TO_MEDIAN);
-        format!("{{distribution: lognormal, median: {median}, p99: {}}}", write_duration(tail))
-    };
-    Some(Control {
-        path: "network.latency".to_owned(),
-        label: "Latency".to_owned(),
-        help: "median one-way latency; p99 is six times the median",
-        section: "cluster",
-        values: words.iter().map(value).collect(),
-        words,
-        current,
-    })
+    let help = "median one-way latency; p99 is six times the median";
+    let values = range_values(LATENCIES);
+    Some(control(LATENCY_PATH, "Latency", help, "cluster", values, write_duration(median)))
+}
+
+/// Converts a slider's value to scenario syntax. A latency is the median of a distribution.
+pub fn expand(path: &str, value: String) -> String {
+    match parse_duration(&value) {
+        Ok(median) if path == LATENCY_PATH && median > 0 => {
+            let tail = write_duration(median.saturating_mul(P99_TO_MEDIAN));
+            format!("{{distribution: lognormal, median: {value}, p99: {tail}}}")
+        }
+        _ => value,
+    }
 }
 
 /// Expands a range such as `latency=100us..1s`.

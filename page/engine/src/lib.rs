@@ -11,13 +11,16 @@ mod settings;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use wavetank::{Scenario, estimate_memory, replay};
+use wavetank::{Scenario, ScenarioReport, estimate_memory, replay};
 use wavetank_protocol::{Nanos, Time, time::MILLISECOND};
 use wavetank_reports::{
+    Report,
     answers::{self, headline},
+    dissemination::{Curves, Delays},
     document::MetricByRun,
     plots::PlanFacts,
     report::RunWithCurves,
+    scorecard,
     units::brief,
 };
 use wavetank_scenarios::{Overrides, edit, full_path};
@@ -45,8 +48,8 @@ enum Question {
     Open { scenario: String },
     /// Applies a change and returns the new scenario text.
     Edit { scenario: String, change: TextChange },
-    /// Runs one seed. The response has two lines: the run for a [`Question::Report`], and its
-    /// replay.
+    /// Runs one seed. The response has three lines: the run for a [`Question::Report`], its
+    /// replay, and the progress of its metadata updates.
     Run { scenario: String, seed: u64 },
     /// Builds a report from the runs that follow the request, one per line. If `metric` is set,
     /// returns only that metric for the finding named by `subject`.
@@ -56,7 +59,22 @@ enum Question {
         metric: Option<String>,
         #[serde(default)]
         subject: String,
+        /// The name of these settings in the scorecard and the curves.
+        #[serde(default)]
+        name: String,
+        #[serde(default)]
+        before: Option<Before>,
     },
+}
+
+/// The results from before a change, which a report is compared with.
+#[derive(Debug, Deserialize)]
+struct Before {
+    /// The name of the settings.
+    name: String,
+    scenario: String,
+    /// The runs, one per line.
+    runs: String,
 }
 
 /// A change to a scenario's text.
@@ -88,8 +106,13 @@ fn reply(question: Question, runs: &str) -> Result<String, String> {
             json!({ "scenario": edited(&scenario, change)? }).to_string()
         }
         Question::Run { scenario, seed } => run(&scenario, seed)?,
-        Question::Report { scenario, metric, subject } => {
-            report(&scenario, runs, metric.as_deref(), &subject)?.to_string()
+        Question::Report { scenario, metric: Some(metric), subject, .. } => {
+            let (report, _) = pooled(&scenario, runs)?;
+            let report = answers::only_about(&report, &subject, &metric);
+            json!({ "figure": MetricByRun::of(&report, &metric) }).to_string()
+        }
+        Question::Report { scenario, name, before, .. } => {
+            report(&scenario, runs, &name, before.as_ref())?.to_string()
         }
     })
 }
@@ -136,6 +159,7 @@ fn edited(text: &str, change: TextChange) -> Result<String, String> {
             Overrides { nodes: Some(nodes), ..Overrides::default() }
         }
         TextChange::Set(path, value) => {
+            let value = controls::expand(&path, value);
             Overrides { set: vec![(full_path(&path), value)], ..Overrides::default() }
         }
     };
@@ -146,9 +170,17 @@ fn run(text: &str, seed: u64) -> Result<String, String> {
     let (_, checked) = checked(text)?;
     let (outcome, recorder) = simulate(&checked.plan, seed)?;
     let replay = recorder.replay(&checked.plan, &outcome);
-    let mut run = RunWithCurves::from(Outcome { curves: Vec::new(), ..outcome });
-    run.run.beliefs.clear();
-    Ok(format!("{}\n{}", json(&run), json(&replay)))
+    let RunWithCurves { mut run, curves } = outcome.into();
+    run.delays = Delays::new(curves.iter().map(|(name, curve)| (name.as_str(), curve)));
+    run.beliefs.clear();
+    let is_update = |occurrence: &str| {
+        let id = occurrence.split_once('#').map_or(occurrence, |(id, _)| id);
+        replay.entries.iter().any(|event| event.verb == "update" && event.entry == id)
+    };
+    let updates = curves.iter().filter(|(name, _)| name == "dissemination").map(|(_, curve)| curve);
+    let updates: Vec<_> = updates.filter(|curve| is_update(&curve.occurrence)).collect();
+    let run = RunWithCurves { run, curves: Vec::new() };
+    Ok([json(&run), json(&replay), json(&updates)].join("\n"))
 }
 
 fn json(value: &impl Serialize) -> String {
@@ -170,22 +202,31 @@ fn simulate(plan: &Plan, seed: u64) -> Result<(Outcome, replay::Recorder), Strin
     Ok(simulation.finish())
 }
 
-fn report(text: &str, runs: &str, metric: Option<&str>, subject: &str) -> Result<Value, String> {
+/// Pools runs, given one per line, into a report.
+fn pooled(text: &str, runs: &str) -> Result<(ScenarioReport, PlanFacts), String> {
     let (scenario, checked) = checked(text)?;
     let runs = runs.lines().map(serde_json::from_str::<RunWithCurves>);
     let runs = runs.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
-    let report = scenario.report_of(&checked, runs);
-    if let Some(metric) = metric {
-        let report = answers::only_about(&report, subject, metric);
-        return Ok(json!({ "figure": MetricByRun::of(&report, metric) }));
-    }
+    Ok((scenario.report_of(&checked, runs), PlanFacts::from_plan(&checked.plan)))
+}
+
+fn report(text: &str, runs: &str, name: &str, before: Option<&Before>) -> Result<Value, String> {
+    let (report, plan_facts) = pooled(text, runs)?;
+    let earlier = before.map(|before| pooled(&before.scenario, &before.runs)).transpose()?;
+    let earlier = before.zip(earlier.as_ref()).map(|(before, (r, _))| (before.name.as_str(), &**r));
+    let columns: Vec<(&str, &Report)> = earlier.into_iter().chain([(name, &*report)]).collect();
+    let figures = scorecard::figures(&columns.iter().map(|column| column.1).collect::<Vec<_>>());
+    let notes = [scorecard::LEGEND.to_owned()].into_iter().chain(scorecard::not_measured(&figures));
     let answers = answers::all(&report);
     let answers = answers.iter().map(|answer| {
         let sentences = answer.sentences.iter().map(|s| answers::sentence(s));
         json!({ "subject": answer.subject, "tone": answer.tone, "sentences": sentences.collect::<Vec<_>>() })
     });
     Ok(json!({
-        "headline": headline::choose(&report, &PlanFacts::from_plan(&checked.plan)),
+        "headline": headline::choose(&report, &plan_facts),
+        "scorecard": scorecard::table(&figures, &columns),
+        "notes": notes.collect::<Vec<_>>(),
+        "dissemination": Curves::new(columns.iter().map(|&(name, r)| (name.to_owned(), r))),
         "answers": answers.collect::<Vec<_>>(),
         "digest": report.digest,
         "metrics": report.metrics.keys().collect::<Vec<_>>(),

@@ -46,6 +46,7 @@ const ROWS: &[(&str, &str, Shown)] = &[
     // A low `retransmit_mult` first shows as a few updates that wait for a push/pull sync.
     ("Dissemination (tail)", "dissemination.t100:p(99)", Shown::Measured),
     ("Partition recovery", "heal:med", Shown::Measured),
+    ("Recovery (tail)", "heal:p(99)", Shown::Measured),
     ("User events", "event.t100:med", Shown::Measured),
     ("Queries", "query.t100:med", Shown::Measured),
     ("Broadcasts", "broadcast.t100:med", Shown::Measured),
@@ -67,7 +68,7 @@ const ROWS: &[(&str, &str, Shown)] = &[
 /// The title of the scorecard's section. HTML reports show this section first.
 pub const TITLE: &str = "Scorecard";
 /// Explains the labels and units of [`table`].
-pub const LEGEND: &str = "Times are medians; the tail is the p99 time to reach all nodes. \
+pub const LEGEND: &str = "Times are medians; a tail is the p99 time to reach all nodes. \
                           Bandwidth is per node, and /h means per node-hour.";
 
 fn rows() -> impl Iterator<Item = (&'static str, Figure, Shown)> {

@@ -10,7 +10,10 @@ use proptest::{
 };
 use wavetank_reports::{Report, ScenarioInfo, report::ThresholdVerdict};
 use wavetank_scenarios::FuzzBounds;
-use wavetank_sim_core::threshold::Threshold;
+use wavetank_sim_core::{
+    outcome::MetricKind,
+    threshold::{Aggregate, Threshold},
+};
 
 use crate::{
     Error, Options, Scenario,
@@ -133,15 +136,24 @@ pub fn fuzz(
         if cases == 0 {
             batch[0].0 = Faults::none();
         }
-        for (i, report) in fuzzer.run(&batch)?.iter().enumerate() {
+        let mut reports = [Vec::new(), Vec::new()];
+        for settles in [false, true] {
+            if checks.iter().any(|check| needs_settling(&check.threshold) == settles) {
+                reports[usize::from(settles)] = fuzzer.run(&batch, settles)?;
+            }
+        }
+        let of = |check: &Check| &reports[usize::from(needs_settling(&check.threshold))];
+        for i in 0..checks.iter().map(|check| of(check).len()).min().unwrap_or(0) {
             cases += 1;
-            if let Some(check) = checks.iter().find(|check| fails(report, &check.threshold)) {
+            if let Some(check) = checks.iter().find(|check| fails(&of(check)[i], &check.threshold))
+            {
                 let tree = (cases > 1).then(|| trees.swap_remove(i));
-                failure = Some(fuzzer.minimize(&batch[i], tree, report, &check.threshold)?);
+                failure =
+                    Some(fuzzer.minimize(&batch[i], tree, &of(check)[i], &check.threshold)?);
                 break 'campaign;
             }
             for check in &mut checks {
-                check.cases += u64::from(report.verdict(&check.threshold).passed);
+                check.cases += u64::from(of(check)[i].verdict(&check.threshold).passed);
             }
         }
         progress(FuzzProgress::Passed(cases));
@@ -162,6 +174,12 @@ fn checks(template: &Template) -> Result<Vec<Check>, Error> {
     Some(all.collect::<Vec<_>>())
         .filter(|all| !all.is_empty())
         .ok_or(Error::Usage(nothing.to_owned()))
+}
+
+/// Returns whether a threshold is checked after the cluster has settled. Rates and averages over
+/// time are not, because the quiet time would dilute them.
+fn needs_settling(threshold: &Threshold) -> bool {
+    threshold.aggregate != Aggregate::Rate && threshold.metric.kind != MetricKind::Gauge
 }
 
 /// Returns whether a run violates a threshold. A random schedule need not produce data for it.
@@ -193,8 +211,8 @@ impl Fuzzer<'_> {
     }
 
     /// Runs cases in parallel. After an interrupt, returns the reports up to the first gap.
-    fn run(&self, cases: &[Case]) -> Result<Vec<Report>, Error> {
-        let check = |case| Ok(self.template.scenario(case, &[])?.check()?);
+    fn run(&self, cases: &[Case], settles: bool) -> Result<Vec<Report>, Error> {
+        let check = |case| Ok(self.template.scenario(case, &[], settles)?.check()?);
         let checked = cases.iter().map(check).collect::<Result<Vec<_>, Error>>()?;
         let jobs: Vec<Job<'_>> =
             checked.iter().map(|c| Job::new(&c.plan, &c.hash, c.plan.seed)).collect();
@@ -221,7 +239,7 @@ impl Fuzzer<'_> {
                 let bounds = FuzzBounds { max_faults: kinds.len() - 1, faults: kinds, ..bounds };
                 let mut trees = self.generate(&bounds, SMALLER_CASES)?;
                 let cases: Vec<Case> = trees.iter().map(ValueTree::current).collect();
-                let reports = self.run(&cases)?;
+                let reports = self.run(&cases, needs_settling(threshold))?;
                 if let Some(i) = reports.iter().position(|report| fails(report, threshold)) {
                     best = (cases[i].clone(), reports[i].clone());
                     tree = Some(trees.swap_remove(i));
@@ -230,7 +248,7 @@ impl Fuzzer<'_> {
         }
         let (minimal, report) = best;
         Ok(Counterexample {
-            scenario: self.template.scenario(&minimal, &[threshold])?,
+            scenario: self.template.scenario(&minimal, &[threshold], needs_settling(threshold))?,
             faults: minimal.0.entries().map(str::to_owned).collect(),
             original_faults: case.0.entries().len(),
             verdict: report.verdict(threshold),
@@ -251,7 +269,11 @@ impl Fuzzer<'_> {
                 break;
             }
             let case = tree.current();
-            let Some(report) = self.run(std::slice::from_ref(&case))?.pop() else { break };
+            let Some(report) =
+                self.run(std::slice::from_ref(&case), needs_settling(threshold))?.pop()
+            else {
+                break;
+            };
             self.steps += 1;
             (self.progress)(FuzzProgress::Shrinking(self.steps));
             has_next = if fails(&report, threshold) {

@@ -93,7 +93,10 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         Scenario::raw("cluster", &workload.idle_text())
     })?;
     let checked = base.check()?;
-    screen.problems(&checked.warnings);
+    // The random faults may produce the samples that the scenario's own timeline lacks.
+    let mut warnings = checked.warnings.clone();
+    warnings.0.retain(|warning| !warning.message.contains("no timeline event produces samples"));
+    screen.problems(&warnings);
     let name = &checked.plan.name;
     let out =
         args.out.clone().unwrap_or_else(|| format!("{}-failure.yaml", safe_name(name)).into());

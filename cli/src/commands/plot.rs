@@ -136,8 +136,8 @@ fn simulate(args: &Args, screen: &Screen) -> Result<Option<Curves>, Failure> {
     if !runs.is_complete() {
         return Ok(None);
     }
-    let nothing = "nothing spreads in this scenario; add an event such as \
-                   `{at: 5s, update: {nodes: {pick: 1}}}` to its timeline";
+    let nothing = "no update reached another node; check the network, or add an event such as \
+                   `{at: 5s, update: {nodes: {pick: 1}}}` to the timeline";
     let curves = sweep.study(runs.runs).dissemination();
     curves.map(Some).ok_or_else(|| Failure::Usage(nothing.to_owned()))
 }

@@ -45,3 +45,16 @@ fn the_bounds_and_thresholds_of_the_file_apply() {
     let done = shell.run("fuzz mine.yaml --out mine.yaml");
     assert!(done.code == 2 && done.err.contains("refusing to overwrite"), "{}", done.err);
 }
+
+#[test]
+fn settling_time_does_not_dilute_bandwidth_and_small_losses_are_injected() {
+    let shell = Shell::new();
+    let busy = "version: 1\nname: busy\nduration: 10s\ncluster: {nodes: 10}\n\
+                timeline: [{at: 0s, every: 500ms, update: {nodes: {pick: 1}, meta_bytes: 400}}]\n\
+                fuzz: {faults: loss, max_loss: 0.9%, properties: []}\n";
+    shell.write("busy.yaml", busy);
+    for threshold in ["bandwidth.node:avg<1kB/s", "packets.lost:count==0"] {
+        let done = shell.run(&format!("fuzz busy.yaml --cases 16 --require {threshold}"));
+        assert_eq!(done.code, 99, "{threshold}: {}{}", done.out, done.err);
+    }
+}

@@ -154,3 +154,9 @@ fn a_large_regression_is_rejected_unless_the_guard_is_off() {
     let free = one_line(&shell.run(&format!("{search} --max-regression off")).out);
     assert!(free.contains("○ use retransmit_mult 1; largest trade-off: "), "{free}");
 }
+
+#[test]
+fn a_search_without_budget_gets_no_check_mark() {
+    let done = Shell::new().run("tune --preset consul-lan --nodes 10 --runs 1 --quiet");
+    assert!(done.out.contains("○ the search ran out of budget"), "{}", done.out);
+}

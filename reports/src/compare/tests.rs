@@ -244,7 +244,8 @@ fn an_effect_is_found_and_has_its_direction() {
     expect![[r#"
         x vs. itself: more false positives (0.4/h → 3.1/h) and 3 more regressions
         x vs. itself: fewer false positives (3.1/h → 0.4/h) and 3 more improvements
-    "#]].assert_eq(&format!("{}\n{}\n", c.summary, turned.summary));
+    "#]]
+    .assert_eq(&format!("{}\n{}\n", c.summary, turned.summary));
     // Below the margin nothing counts.
     let wide =
         CompareOptions { margin: 5.0, ..options(&["detection.all:med", "bandwidth.node:avg"]) };
@@ -318,8 +319,7 @@ fn a_time_of_zero_is_sooner_and_not_absent() {
     let made = |seconds: f64| Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
     // A tenth of a nanosecond is rounded to none.
     let [a, b] = [10.0, 1e-10].map(|seconds| report("x", 1, &vec![made(seconds); 10], ""));
-    for (a, b, said) in
-        [(&a, &b, "faster failure detection"), (&b, &a, "slower failure detection")]
+    for (a, b, said) in [(&a, &b, "faster failure detection"), (&b, &a, "slower failure detection")]
     {
         let c = Comparison::new(a, b, options(&["detection.all:avg"]));
         assert!(c.summary.contains(said), "{}", c.summary);

@@ -7,7 +7,7 @@ use crate::{
     stats::Interval,
     terminal::{
         TextPage, Tone,
-        lines::{clip, columns, without_controls, wrap},
+        lines::{columns, without_controls, wrap},
         style,
     },
     units::human_with_interval,
@@ -123,17 +123,6 @@ impl Table {
         self.widths().iter().map(|w| w + 2).sum::<usize>() <= width
     }
 
-    /// Truncates the last column so that each row fits on one line.
-    #[must_use]
-    pub fn clipped_to(mut self, width: usize) -> Self {
-        let widths = self.widths();
-        let others: usize = widths.iter().rev().skip(1).map(|w| w + 2).sum();
-        for cell in self.rows.iter_mut().filter_map(|row| row.last_mut()) {
-            cell.text = clip(&cell.text, width.saturating_sub(others + 2));
-        }
-        self
-    }
-
     /// Renders the table as text, indented by two and at most `width` columns wide.
     ///
     /// If the table is too wide, intervals are dropped first, and then numeric columns move to
@@ -182,9 +171,8 @@ impl Table {
         let mut page = TextPage::new(width, color);
         // The narrowest width with the same number of groups spreads the columns evenly.
         let count = self.column_groups(&widths, width).len();
-        let fits =
-            |narrower: &usize| count > 1 && self.column_groups(&widths, *narrower).len() == count;
-        let even = (width / 2..width).find(fits).unwrap_or(width);
+        let fits = |narrower: &usize| self.column_groups(&widths, *narrower).len() == count;
+        let even = if count == 1 { width } else { (width / 2..width).find(fits).unwrap_or(width) };
         for (i, group) in self.column_groups(&widths, even).into_iter().enumerate() {
             if i > 0 {
                 page.line("");

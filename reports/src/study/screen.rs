@@ -28,7 +28,13 @@ pub(super) fn write(page: &mut TextPage, summary: &StudySummary<'_>, options: &R
     end.line("");
     if !options.full {
         let pictures = options.pictures("sweep.html");
-        let best = if summary.has_marks() { "* = best. " } else { "" };
+        let has_failures = study.points.iter().any(|point| point.passed == Some(false));
+        let has_passes = study.points.iter().any(|point| point.passed == Some(true));
+        let best = match (summary.has_marks(), has_failures && has_passes) {
+            (true, true) => "* = best that passes. ",
+            (true, false) => "* = best. ",
+            (false, _) => "",
+        };
         end.paragraph(0, style::FAINT, &format!("{best}All metrics: --full. Report: {pictures}"));
     }
     end.verdict(tone, &verdict);

@@ -115,7 +115,8 @@ pub fn with_faults(scenario: &Scenario) -> impl Strategy<Value = Scenario> + use
     let template = Template::new(scenario).unwrap_or_else(|error| panic!("{error}"));
     template.cases(&template.original.fuzz).prop_map(move |case| {
         let thresholds: Vec<_> = template.original.thresholds.iter().collect();
-        template.scenario(&case, &thresholds).unwrap_or_else(|error| panic!("{error}"))
+        let settles = true;
+        template.scenario(&case, &thresholds, settles).unwrap_or_else(|error| panic!("{error}"))
     })
 }
 

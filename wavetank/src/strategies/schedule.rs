@@ -82,11 +82,13 @@ fn fault(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Event> + u
     let duration = (in_steps(1, longest), 0..3_u8)
         .prop_map(|(time, kind)| if kind == 2 { time.div_ceil(20) } else { time });
     let percent = |most: f64| 0..=(100.0 * most) as u64;
-    let severity =
-        (percent(bounds.max_nodes), percent(bounds.max_loss), 1..=max_delay, any::<bool>());
+    let severity = (percent(bounds.max_nodes), 1..=100_u32, 1..=max_delay, any::<bool>());
+    let max_loss = bounds.max_loss;
     let kind = select(bounds.faults.clone()).no_shrink();
     let parts = (kind, severity, duration, in_steps(EARLIEST.min(window), window));
-    parts.prop_map(|(kind, (nodes, loss, delay, variant), duration, at)| {
+    parts.prop_map(move |(kind, (nodes, loss, delay, variant), duration, at)| {
+        // A percentage of the bound, in percent with at most four decimals.
+        let loss = libm::rint(1e4 * max_loss * f64::from(loss)) / 1e4;
         let who = if nodes == 0 { "{pick: 1}".to_owned() } else { format!("{{pick: {nodes}%}}") };
         let [start, length] = [at, duration].map(|time| write_duration(time * MILLISECOND));
         let once = |action: String| (0, format!("{{at: {start}, {action}}}"));
@@ -153,15 +155,17 @@ impl Template {
         (faults(bounds, self.original.plan.duration), (1..1_000_000_u32).no_shrink())
     }
 
-    /// Returns the single-seed scenario with these faults, which runs until the cluster has had time
-    /// to settle. `thresholds` replace the original ones.
+    /// Returns the single-seed scenario with these faults, and, if it `settles`, time without
+    /// faults at the end. `thresholds` replace the original ones.
     pub fn scenario(
         &self,
         (faults, seed): &(Faults, u32),
         thresholds: &[&Threshold],
+        settles: bool,
     ) -> Result<Scenario, Error> {
         let ends = faults.events.iter().map(|event| event.end * MILLISECOND);
-        let end = ends.fold(self.original.plan.duration, Nanos::max) + self.original.fuzz.settle;
+        let settle = if settles { self.original.fuzz.settle } else { 0 };
+        let end = ends.fold(self.original.plan.duration, Nanos::max) + settle;
         let mut by_metric: Vec<(&str, Vec<String>)> = Vec::new();
         for threshold in thresholds {
             let (metric, expression) =
@@ -173,7 +177,7 @@ impl Template {
         }
         let each = by_metric.iter().map(|(metric, all)| format!("{metric}: [{}]", all.join(", ")));
         let set = [
-            ("duration", write_duration((end + 1).next_multiple_of(SECOND))),
+            ("duration", write_duration((end + Nanos::from(settles)).next_multiple_of(SECOND))),
             ("seed", seed.to_string()),
             ("seeds", "1".to_owned()),
             ("thresholds", format!("{{{}}}", each.collect::<Vec<_>>().join(", "))),

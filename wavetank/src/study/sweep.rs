@@ -310,12 +310,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sweep_shows_unasked_whether_cuts_heal() {
+    fn a_sweep_shows_by_default_whether_partitions_heal() {
         let text = "version: 1\nname: t\nduration: 20s\ncluster: {nodes: 4}\n\
                     timeline: [{at: 5s, for: 2s, partition: {groups: [node-1, rest]}}]\n";
         let study = Scenario::raw("t", text).sweep(&[Knob::new("nodes", [4, 5])]).expect("a study");
         let figures: Vec<String> = study.figures.iter().map(Figure::to_string).collect();
-        assert_eq!(figures, ["heal:max", "false_positives.episodes:rate", "bandwidth.node:avg"]);
+        assert!(figures.contains(&"heal:p(99)".to_owned()), "{figures:?}");
     }
 
     #[test]

@@ -273,11 +273,23 @@ pub fn tune(
     let (seeds, count) = search.trials.common_seeds(&shown.collect::<Vec<_>>());
     let mut choice = |trial, name: &str, goal| search.choice(trial, name, goal, (seeds, count));
     let option = |&(trial, i): &(usize, usize)| choice(trial, &goals[i].0, Some(goals[i].1));
-    let options = found.iter().map(option).collect();
+    let mut options: Vec<Choice> = found.iter().map(option).collect();
+    let current = choice(CURRENT, "current", None);
+    // If the current settings fail, an option may pass without earning a name such as "cheaper".
+    let improves = |option: &Choice| {
+        let change = |goal| Change::new(goal, [&current.report, &option.report]);
+        option.goal.is_some_and(|goal| change(goal).factor() <= 1.0 - MIN_GAIN)
+    };
+    if options.iter().any(improves) {
+        options.retain(improves);
+    } else if let Some(first) = options.first_mut() {
+        "recommended".clone_into(&mut first.name);
+        options.truncate(1);
+    }
     let goals: Vec<Figure> = goals.iter().map(|(_, goal)| *goal).collect();
     Ok(Some(TuneResult {
         options,
-        current: choice(CURRENT, "current", None),
+        current,
         nearest: nearest.map(|trial| choice(trial, "closest", goals.first().copied())),
         candidates: search.candidates(&goals),
         rejected: search.rejected,

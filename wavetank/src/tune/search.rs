@@ -8,8 +8,10 @@ use std::collections::BTreeMap;
 
 use wavetank_reports::{
     Figure,
+    report::ThresholdVerdict,
     scorecard::{self, Change},
 };
+use wavetank_sim_core::threshold::{Aggregate, Op, Percent};
 
 use super::{
     Candidate, Choice, EndReason, MIN_GAIN, Rejected, Status, TuneProgress,
@@ -32,6 +34,12 @@ const SIMPLIFY_SEEDS: usize = 8;
 const CHANGE_COST: f64 = 0.015;
 /// The weight of a guarded metric's regression against an equal improvement of the goal.
 const REGRESSION_WEIGHT: f64 = 0.05;
+/// The weight of an improvement of the goal's tail against an equal improvement of the goal.
+const TAIL_WEIGHT: f64 = 0.25;
+/// How many times more than the goal its tail must improve to count, because tails are noisy.
+const TAIL_GAIN: f64 = 3.0;
+/// The headroom from which only rare outliers can explain a failed confirmation.
+const OUTLIER_MARGIN: f64 = 0.25;
 /// The smallest improvement of the cost that is worth a step.
 const MIN_STEP: f64 = 0.005;
 /// The cost from which a candidate is infeasible. Feasible costs are logarithms, and far lower.
@@ -50,6 +58,9 @@ pub(super) struct Search<'a> {
     pub goal: Figure,
     /// The headroom that candidates need, by threshold. It grows when a confirmation fails.
     margins: BTreeMap<usize, f64>,
+    /// The stricter percentiles that candidates need, by threshold, after a confirmation has failed
+    /// because of rare outliers.
+    percentiles: BTreeMap<usize, Percent>,
     /// The fraction of the allowed regression that candidates may use.
     allowance: f64,
     /// The number of seeds on which candidates are compared.
@@ -78,6 +89,7 @@ impl<'a> Search<'a> {
             statuses: BTreeMap::new(),
             goal: Figure::parse("bandwidth.node:avg").expect("a metric"),
             margins: BTreeMap::new(),
+            percentiles: BTreeMap::new(),
             allowance: 0.9,
             center: CURRENT,
             fragile: BTreeMap::new(),
@@ -109,6 +121,10 @@ impl<'a> Search<'a> {
             let best = self.center;
             if self.is_marginal(best, Seeds::Search, self.seeds) && self.current_passes()? {
                 break;
+            }
+            if self.center != best {
+                // The current settings failed on fresh seeds, and the search has moved on.
+                continue;
             }
             if self.statuses.contains_key(&best) && self.statuses[&best] != Status::Confirmed
                 || !self.passes(best, Seeds::Search, self.seeds)
@@ -352,14 +368,25 @@ impl<'a> Search<'a> {
             // A margin is only a preference, so any real failure weighs more.
             let lacking = result.margin().map_or(0.0, |margin| (wanted - margin).clamp(0.0, 1.0));
             violation += 0.1 * lacking + if result.passed { 0.0 } else { 0.1 };
+            if let Some(&percentile) = self.percentiles.get(&i) {
+                let tail =
+                    Figure { aggregate: Aggregate::Percentile(percentile), ..result.figure() };
+                let value = tail.value(&self.trials.report(trial, Seeds::Search, seeds));
+                violation += if value > Some(result.threshold.value) { 0.05 } else { 0.0 };
+            }
         }
         let allowed = log(1.0 + self.allowance * (self.trials.request.max_regression - 1.0));
-        let mut cost = log(self.change(self.goal, trial, Seeds::Search, seeds).factor());
+        let gain = log(self.change(self.goal, trial, Seeds::Search, seeds).factor());
+        let mut cost = gain;
         for change in self.guarded(trial, Seeds::Search, seeds) {
             if self.trials.request.max_regression.is_finite() {
                 violation += (log(change.factor()) - allowed).max(0.0);
             }
             cost += REGRESSION_WEIGHT * log(change.factor()).max(0.0);
+            if change.figure.metric == self.goal.metric {
+                // Removing stragglers is worth a change, even though the median stays the same.
+                cost += TAIL_WEIGHT * (log(TAIL_GAIN * change.factor()) - gain).min(0.0);
+            }
         }
         if self.statuses.get(&trial).is_some_and(|status| *status != Status::Confirmed) {
             violation += 0.2;
@@ -379,8 +406,16 @@ impl<'a> Search<'a> {
     /// Returns the changes of the guarded metrics, largest regression first.
     fn guarded(&mut self, trial: usize, seeds: Seeds, count: usize) -> Vec<Change> {
         let [a, b] = [CURRENT, trial].map(|trial| self.trials.report(trial, seeds, count));
+        // A limit on the median says nothing about the tail, so the tail stays guarded.
+        let rank = |aggregate| match aggregate {
+            Aggregate::Percentile(percentile) => percentile,
+            Aggregate::Max => Percent::thousandths(100_000),
+            _ => Percent::thousandths(50_000),
+        };
         let is_guarded = |figure: &Figure| {
-            *figure != self.goal && a.thresholds.iter().all(|t| t.metric != figure.metric.name)
+            let limits = a.thresholds.iter().filter_map(ThresholdVerdict::threshold);
+            let mut limits = limits.filter(|limit| limit.metric == figure.metric);
+            *figure != self.goal && limits.all(|l| rank(l.aggregate) < rank(figure.aggregate))
         };
         let figures = scorecard::all().filter(is_guarded);
         let mut changes: Vec<Change> =
@@ -424,6 +459,17 @@ impl<'a> Search<'a> {
             can_help = true;
             // Use the amount by which the search seeds were too optimistic, within reason.
             let seen = search.threshold_results[i].margin().unwrap_or(0.0);
+            if let Aggregate::Percentile(percentile) = result.threshold.aggregate
+                && matches!(result.threshold.op, Op::Less | Op::LessOrEqual)
+                && seen > OUTLIER_MARGIN
+            {
+                // More headroom would not help. Demand four times fewer outliers instead.
+                let stricter = self.percentiles.entry(i).or_insert(percentile);
+                let beyond = 100_000 - 100_000 * stricter.numerator() / Percent::WHOLE;
+                *stricter = Percent::thousandths(100_000 - beyond / 4);
+                self.seeds = self.seeds.max(MAX_SEEDS);
+                continue;
+            }
             let optimism = (seen - result.margin().unwrap_or(0.0)).clamp(0.0, 0.2);
             let margin = self.margins.entry(i).or_insert(INITIAL_MARGIN);
             *margin = (margin.max(optimism) + INITIAL_MARGIN).min(0.5);
@@ -439,7 +485,7 @@ impl<'a> Search<'a> {
         let (first, all) = (self.screening_seeds(), self.trials.request.seeds);
         let has_failed = self.statuses.get(&CURRENT) == Some(&Status::Failed);
         let to_beat = match found {
-            Some(trial) => self.change(self.goal, trial, Seeds::Search, all).factor(),
+            Some(trial) => self.change(self.goal, trial, Seeds::Search, all).factor().min(1.0),
             None if has_failed || !self.passes(CURRENT, Seeds::Search, all) => f64::INFINITY,
             None => 1.0,
         };
@@ -447,7 +493,7 @@ impl<'a> Search<'a> {
         for trial in 0..self.trials.all.len() {
             let seeds = self.trials.all[trial].runs[0].len().min(all);
             if seeds >= first
-                && let Some(rejected) = self.rejection(trial, seeds, to_beat)
+                && let Some(rejected) = self.rejection(trial, (Seeds::Search, seeds), to_beat)
             {
                 let cost = rejected.gain.factor() + CHANGE_COST * rejected.changes.len() as f64;
                 ranked.push((cost, trial));
@@ -456,20 +502,28 @@ impl<'a> Search<'a> {
         let Some(&(_, trial)) = ranked.iter().min_by(|a, b| a.0.total_cmp(&b.0)) else {
             return Ok(());
         };
-        self.trials.run(&[trial], Seeds::Search, all)?;
-        let rejected = self.rejection(trial, all, to_beat);
+        // Use the seeds of the scorecard, so that the reason agrees with it.
+        let count = self.scorecard_seeds();
+        self.trials.run(&[CURRENT, trial], Seeds::Fresh, count)?;
+        let rejected = self.rejection(trial, (Seeds::Fresh, count), to_beat);
         let is_new = |new: &Rejected| self.rejected.iter().all(|old| old.changes != new.changes);
         self.rejected.extend(rejected.filter(is_new).into_iter().collect::<Vec<_>>());
         Ok(())
     }
 
     /// Describes a trial that only the guard rules out, if its goal factor is below `to_beat`.
-    fn rejection(&mut self, trial: usize, seeds: usize, to_beat: f64) -> Option<Rejected> {
-        let regression = self.broken_guard(trial, Seeds::Search, seeds)?;
-        let gain = self.change(self.goal, trial, Seeds::Search, seeds);
-        let holds = self.trials.evaluate(trial, Seeds::Search, seeds).holds();
+    fn rejection(
+        &mut self,
+        trial: usize,
+        (seeds, count): (Seeds, usize),
+        to_beat: f64,
+    ) -> Option<Rejected> {
+        let regression = self.broken_guard(trial, seeds, count)?;
+        let gain = self.change(self.goal, trial, seeds, count);
+        let holds = self.trials.evaluate(trial, seeds, count).holds();
         let changes = self.trials.all[trial].changes.clone();
-        (holds && gain.factor() < 0.99 * to_beat).then_some(Rejected { changes, gain, regression })
+        let is_tempting = gain.factor() < 0.98 * to_beat;
+        (holds && is_tempting).then_some(Rejected { changes, gain, regression })
     }
 
     /// Returns the results of a trial, with its scorecard on the given seeds.

@@ -23,3 +23,11 @@ fn a_split_cluster_does_not_converge() {
     let split = my_cluster().set("timeline", "[{at: 1s, partition: node-0}]");
     split.run().expect("a report").assert_converges();
 }
+
+#[test]
+#[should_panic(expected = "bandwidth.node")]
+fn only_a_threshold_with_data_is_a_violation() {
+    let with = |thresholds| my_cluster().set("thresholds", thresholds).run().expect("a report");
+    with("{heal: max < 1s}").assert_no_violation();
+    with("{bandwidth.node: avg < 1}").assert_no_violation();
+}

@@ -176,10 +176,14 @@ impl Answer<'_> {
             );
         }
         let Some(answer) = tuned.answer() else { return (Tone::Bad, self.failure()) };
+        let is_cut_short = tuned.ended != EndReason::Exhausted && tuned.options.is_empty();
+        let is_never = |figure: &Figure| figure.value(&answer.report).is_some_and(f64::is_infinite);
+        let never = self.figures().into_iter().find(is_never);
         let costs = tuned.options.iter().flat_map(|option| self.trade_offs(option));
         let worst = costs.rev().max_by(|a, b| a.factor().total_cmp(&b.factor()));
         let worst = worst.filter(|change| change.factor() >= LARGE);
         let mut text = match &tuned.options[..] {
+            [] if is_cut_short => "the search ran out of budget before it found a gain".to_owned(),
             [] => {
                 let goals: Vec<String> = tuned.goals.iter().map(noun).collect();
                 let (goals, gain) = (goals.join(" or "), 100.0 * MIN_GAIN);
@@ -192,6 +196,7 @@ impl Answer<'_> {
             }
         };
         text.extend(worst.map(|change| format!("; largest trade-off: {}", change.describe())));
+        text.extend(never.map(|figure| format!("; {} never completes", noun(&figure))));
         if tuned.current.status == Status::Failed {
             text += "; the current settings fail a threshold";
         }
@@ -203,7 +208,8 @@ impl Answer<'_> {
         if !open.is_empty() {
             text += &format!("; unconfirmed (low confidence): {}", open.join(", "));
         }
-        (if open.is_empty() && worst.is_none() { Tone::Good } else { Tone::Plain }, text)
+        let is_clean = open.is_empty() && worst.is_none() && never.is_none() && !is_cut_short;
+        (if is_clean { Tone::Good } else { Tone::Plain }, text)
     }
 
     /// Explains why nothing passes.

@@ -141,7 +141,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let (base, imported) = base(args, screen)?;
     let checked = base.check()?;
     screen.problems(&checked.warnings);
-    let target = target(args, imported.as_ref(), checked.preset.name);
+    let target = target(args, imported.as_ref(), &checked);
     let knobs = knobs(args, target, &checked, screen)?;
     warn_inexpressible(target, &base, &knobs, screen);
     let request = TuneRequest {
@@ -294,18 +294,23 @@ fn settings(plan: &Plan) -> &Config {
 }
 
 /// Determines the output product from the configuration file, `--product` or the preset.
-fn target<'a>(args: &Args, imported: Option<&'a Imported>, preset: &str) -> Target<'a> {
+fn target<'a>(
+    args: &Args,
+    imported: Option<&'a Imported>,
+    checked: &'a CheckedScenario,
+) -> Target<'a> {
     if let Some(Imported { product, pool, form, defaults, .. }) = imported {
         return Target { product: *product, pool: *pool, form: *form, defaults: Some(defaults) };
     }
     let (product, pool) =
-        export::product_of_preset(preset).unwrap_or((Product::Memberlist, Pool::Lan));
+        export::product_of_preset(checked.preset.name).unwrap_or((Product::Memberlist, Pool::Lan));
     let product_choice = &args.source.config.product_choice;
     Target {
         product: product_choice.product.unwrap_or(product),
         pool: product_choice.pool.unwrap_or(pool),
         form: Form::ProductDefault,
-        defaults: None,
+        // Mimir and Loki differ in their number of tokens, which tuning must leave alone.
+        defaults: (product == Product::Dskit).then_some(&checked.preset.config),
     }
 }
 

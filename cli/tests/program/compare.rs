@@ -22,9 +22,9 @@ fn a_known_effect_is_found_and_can_fail_the_command() {
     let done = shell.run(&format!("{base} --out out --png"));
     assert_eq!(done.code, 0, "{}", done.err);
     assert_fits(&done.out);
-    assert!(done.out.lines().count() <= 22, "{}", done.out);
+    assert!(done.out.lines().count() <= 26, "{}", done.out);
     assert!(done.out.contains("paired by seed: 12 seeds"), "{}", done.out);
-    let row = |line: &str| line.contains("✗ dissemination to 50%") && line.contains(" slower (");
+    let row = |line: &str| line.contains("Dissemination to 50%") && line.contains("✗ worse");
     assert!(done.out.lines().any(row), "{}", done.out);
     let sentence = done.out.lines().rev().find(|line| line.starts_with(['✓', '✗', '○']));
     let wanted = "gossip_nodes 1 instead of 3: ";

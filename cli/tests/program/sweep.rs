@@ -348,7 +348,7 @@ fn a_small_cluster_gets_the_rate_that_3000_runs_can_show() {
     let said = done.out.split_whitespace().collect::<Vec<_>>().join(" ");
     // 3000 runs of half a minute, with two nodes at the end; the upper bound for no event is 3.69.
     assert!(
-        said.contains("no false positives in 3000 runs, fewer than one in 14 node-hours"),
+        said.contains("0 false positives in 51.7 node-hours: at most 0.0714 per node-hour"),
         "{said}"
     );
 }
@@ -417,7 +417,7 @@ fn a_small_sweep_shows_every_point_and_requested_metric() {
     assert_eq!(done.code, 0, "{}", done.err);
     assert_fits(&done.out);
     assert!(!done.out.contains("more point"), "{}", done.out);
-    for heading in ["failure detection  first detection  bandwidth\n", "bandwidth.node.probe  "] {
+    for heading in ["Failure detection, max", "First detection, max", "Bandwidth node probe"] {
         assert!(done.out.contains(heading), "{heading}: {}", done.out);
     }
 }

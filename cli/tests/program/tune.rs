@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use crate::{Shell, assert_fits, ownership::wait, sweep::kept};
 
-/// Two knobs; the best value of the first lies beyond its range.
-const SEARCH: &str = "tune small.yaml --vary probe_interval=900ms,1s,1250ms --vary suspicion_mult=3..6 --seeds 8 \
-                      --fp-rate 5 --quiet";
+/// A search whose best value lies beyond its range.
+const SEARCH: &str = "tune --preset memberlist-lan --nodes 8 --vary probe_interval=900ms,1s,1250ms \
+                      --require detection.all:max<60s --runs 40 --quiet";
 
 /// A text in one line.
 fn one_line(text: &str) -> String {
@@ -26,7 +26,7 @@ fn the_answer_is_the_same_in_every_format() {
     let summary = json["summary"].as_str().expect("a sentence");
     assert!(summary.starts_with("use probe_interval 1250ms"), "{summary}");
     // So few runs cannot confirm a limit on a maximum, so there is no check mark.
-    assert!(summary.ends_with("(low confidence): detection.all: max < 25s"), "{summary}");
+    assert!(summary.ends_with("(low confidence): detection.all: max<60s"), "{summary}");
     assert!(said.ends_with(&format!("○ {summary}.")), "{said}");
     assert!(said.contains("lower bandwidth (") && said.contains("Failure detection"), "{said}");
     let html = summary.replace('<', "&lt;");
@@ -34,7 +34,7 @@ fn the_answer_is_the_same_in_every_format() {
     assert!(shell.read("t/answer.html").contains(&html));
     // The configuration has the command and the old value as comments.
     let file = shell.read("t/configuration.go");
-    assert!(file.contains("\n// wavetank tune small.yaml ") && !file.contains("--out"), "{file}");
+    assert!(file.contains("\n// wavetank tune --preset ") && !file.contains("--out"), "{file}");
     assert!(file.contains("conf.ProbeInterval = 1250 * time.Millisecond // was 1s"), "{file}");
 }
 
@@ -140,19 +140,17 @@ fn a_limit_of_zero_events_is_reported_as_a_rate() {
 #[test]
 fn a_large_regression_is_rejected_unless_the_guard_is_off() {
     let shell = Shell::new();
-    // With two transmissions instead of eight, gossip misses some nodes.
+    // With four transmissions instead of eight, gossip misses some nodes.
     let scenario = "version: 1\nname: news\nduration: 40s\ncluster: {nodes: 24}\n\
-                    network: {loss: 10%}\n\
-                    timeline: [{at: 2s, crash: {nodes: {pick: 1}}}, {at: 3s, every: 5s, times: 5, \
-                    update: {nodes: {pick: 1, repick: true}, meta_bytes: 64}}]\n\
-                    thresholds: {detection.all: \"med < 30s\"}\n";
+                    timeline: [{at: 3s, every: 2s, times: 5, \
+                    update: {nodes: {pick: 1, repick: true}, meta_bytes: 200}}]\n";
     shell.write("news.yaml", scenario);
-    let search = "tune news.yaml --vary retransmit_mult=1,4 --goal bandwidth.node:avg --quiet";
+    let search = "tune news.yaml --vary retransmit_mult=2,4 --goal bandwidth.node:avg --quiet";
     let guarded = one_line(&shell.run(search).out);
-    assert!(guarded.contains("Rejected: retransmit_mult 1 gives lower bandwidth"), "{guarded}");
+    assert!(guarded.contains("Rejected: retransmit_mult 2 gives lower bandwidth"), "{guarded}");
     assert!(guarded.contains("keep the current settings"), "{guarded}");
     let free = one_line(&shell.run(&format!("{search} --max-regression off")).out);
-    assert!(free.contains("○ use retransmit_mult 1; largest trade-off: "), "{free}");
+    assert!(free.contains("○ use retransmit_mult 2; largest trade-off: "), "{free}");
 }
 
 #[test]

@@ -38,7 +38,9 @@ pub(super) fn select_rows(
                 && topic(&other.spec) == topic(&row.spec)
                 && if row.is_regression() {
                     // A metric that goes to "never" is worse than one that only gets slower.
-                    other.is_regression() && (row.b.is_some() || other.b.is_none())
+                    other.is_regression()
+                        && (row.b.is_some() || other.b.is_none())
+                        && (row.is_undecided || !other.is_undecided)
                 } else {
                     other.verdict == row.verdict
                 }

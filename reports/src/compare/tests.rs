@@ -555,10 +555,12 @@ fn cuts_that_never_heal_count_beside_finite_medians() {
     let conditions = vec![Condition::parse("heal").expect("one")];
     let options = CompareOptions { conditions, ..CompareOptions::default() };
     // The others heal as soon with B, or later.
-    for (others, worse) in [(10.0, "heal:max regressed"), (30.0, "heal:med, heal:max regressed")] {
+    for (others, worse) in
+        [(10.0, "heal:p(99) regressed"), (30.0, "heal:med, heal:p(99) regressed")]
+    {
         let c = Comparison::new(&heals(0, 10.0), &heals(12, others), options.clone());
         assert_eq!(c.conditions[0].why, worse);
-        let told = "longer max heal time (10.0s → never)";
+        let told = "longer p99 heal time (10.0s → never)";
         assert!(c.summary.contains(told), "{}", c.summary);
     }
 }

@@ -133,11 +133,11 @@ fn the_summary_ends_with_the_metric_that_varies_most() {
           False-positive rate                 * 0/h       0/h       0/h
           Bandwidth                       * 272 B/s   213 B/s   175 B/s
           Thresholds                              ✓  ✗ 1 of 2  ✗ 1 of 2
-          Not measured in this scenario: failure detection, convergence, dissemination
+          Not measured in this scenario: convergence, dissemination
 
           ~ detection.all: p(99) < 20s passes at 4 of 6 points
 
-        * = best. All metrics: --full. Report: --out DIR
+        * = best that passes. All metrics: --full. Report: --out DIR
         ○ dissemination to 99.9% varies most: 2m6s with gossip_interval 2s, against
           147ms with gossip_interval 50ms; thresholds pass with 50ms, 100ms, 200ms,
           500ms and fail with 1s, 2s.
@@ -174,7 +174,7 @@ fn the_summary_ends_with_the_metric_that_varies_most() {
           False-positive rate             0.375/h      0/h     0.25/h      0/h
           Bandwidth                       188 B/s  278 B/s  * 147 B/s  358 B/s
           and 4 more points
-          Not measured in this scenario: failure detection, convergence, dissemination
+          Not measured in this scenario: convergence, dissemination
 
         * = best. All metrics: --full. Report: --out DIR
         ○ dissemination to 99.9% varies most: 2m2s with loss 10%, suspicion_mult 6,

@@ -381,12 +381,14 @@ impl<'a> Search<'a> {
         for change in self.guarded(trial, Seeds::Search, seeds) {
             if self.trials.request.max_regression.is_finite() {
                 violation += (log(change.factor()) - allowed).max(0.0);
+                cost += REGRESSION_WEIGHT * log(change.factor()).max(0.0);
             }
-            cost += REGRESSION_WEIGHT * log(change.factor()).max(0.0);
-            if change.figure.metric == self.goal.metric {
-                // Removing stragglers is worth a change, even though the median stays the same.
-                cost += TAIL_WEIGHT * (log(TAIL_GAIN * change.factor()) - gain).min(0.0);
-            }
+        }
+        if self.goal.aggregate == Aggregate::Median {
+            // Removing frequent stragglers is worth a change, even if the median stays the same.
+            let aggregate = Aggregate::Percentile(Percent::thousandths(90_000));
+            let tail = self.change(Figure { aggregate, ..self.goal }, trial, Seeds::Search, seeds);
+            cost += TAIL_WEIGHT * (log(TAIL_GAIN * tail.factor()) - gain).min(0.0);
         }
         if self.statuses.get(&trial).is_some_and(|status| *status != Status::Confirmed) {
             violation += 0.2;

@@ -129,6 +129,9 @@ calibration: ## Check confidence intervals against a large-sample truth (3m)
 tuning: ## Check the advice of `wavetank tune` on 20 problems (5m)
 	$(CARGO) run --quiet --release -p wavetank-tests --bin tuning
 
+raft: ## Check Raft's safety properties in 10,000 random scenarios (3m)
+	RAFT_CASES=10000 $(CARGO) test --profile vopr --quiet -p wavetank-tests --test all raft_is_safe
+
 clean: ## Remove build output and results
 	$(CARGO) clean
 	rm -rf $(RUNS)

@@ -10,8 +10,8 @@ use wavetank::{
         plan::{
             Action, AppAction, Candidates, Cluster, CorrelatedProbability, CrashKind, Direction,
             Entry, KeyOperation, Latency, LatencyShape, LinkSpec, Loss, NetworkChange, PathFault,
-            Pick, Plan, Query, RepeatInterval, RepeatLimit, RestartOptions, Selector, SerfAction,
-            SlotSet, Transport, When,
+            Pick, Plan, ProgramFault, Query, RepeatInterval, RepeatLimit, RestartOptions, Role,
+            Selector, SerfAction, SlotSet, Transport, When,
         },
     },
 };
@@ -67,6 +67,8 @@ fn slots(set: &SlotSet, cluster: &Cluster) -> String {
 fn who(selector: &Selector, plan: &Plan) -> String {
     let candidates = match &selector.candidates {
         Candidates::Set(set) => slots(set, &plan.cluster),
+        Candidates::Role(Role::Leader) => "the leader".to_owned(),
+        Candidates::Role(Role::Followers) => "the followers".to_owned(),
         Candidates::Picked(entry) => {
             let id = plan.timeline.get(usize::from(*entry)).map_or("?", |e| e.id.as_str());
             format!("the nodes from {id}")
@@ -265,8 +267,16 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
             let open = if *streams_open { ", TCP connections stay open" } else { "" };
             format!("partition {}{}{open}", names.join(" | "), direction(*d))
         }
-        Action::Block { who: w, transport, direction: d, refused } => {
+        Action::Program { who: w, fault } => match fault {
+            ProgramFault::Disk(None) => format!("freeze the disk of {}", who(w)),
+            ProgramFault::Disk(Some(time)) => {
+                format!("disk writes take {} on {}", duration(*time), who(w))
+            }
+            ProgramFault::Port(d) => format!("block RPCs on {}{}", who(w), direction(*d)),
+        },
+        Action::Block { who: w, transport, direction: d, refused, gossip_only } => {
             let transport = match transport {
+                None if *gossip_only => "gossip",
                 None => "all traffic",
                 Some(Transport::Udp) => "UDP",
                 Some(Transport::Tcp) => "TCP",

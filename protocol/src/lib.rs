@@ -13,6 +13,7 @@
 //! - `belief`, `view` and `message` define member states, a node's view of the cluster, and the
 //!   messages that nodes exchange.
 //! - `serf` adds Serf on top of a node. `app` adds other applications, such as Alertmanager.
+//! - `program` is the interface of state machines next to a node. `raft` and `consul` build on it.
 //! - `wire` implements the wire format. The simulator does not encode packets; it gets their
 //!   lengths from `sizes`.
 //!
@@ -22,12 +23,15 @@
 pub mod app;
 pub mod belief;
 pub mod config;
+pub mod consul;
 pub mod formulas;
 pub mod message;
 mod node_config;
 pub mod order;
 pub mod prefetch;
+pub mod program;
 pub mod queue;
+pub mod raft;
 pub mod rng;
 pub mod select;
 pub mod serf;

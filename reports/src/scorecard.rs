@@ -39,6 +39,12 @@ enum Shown {
 
 /// The label, metric and aggregation of each row, in display order.
 const ROWS: &[(&str, &str, Shown)] = &[
+    ("Writes unavailable", "writes.unavailable:avg", Shown::Measured),
+    ("Longest write outage", "writes.outage:med", Shown::Measured),
+    ("Time without leader", "leader.downtime:med", Shown::Measured),
+    ("Election time", "leader.election_time:med", Shown::Measured),
+    ("Raft violations", "raft.violations:count", Shown::Nonzero),
+    ("Clients marked down", "clients.down:count", Shown::Nonzero),
     ("Failure detection", "detection.all:med", Shown::Always),
     ("Convergence time", "convergence:med", Shown::Always),
     ("Dissemination (99%)", "dissemination.t99:med", Shown::Always),

@@ -6,7 +6,17 @@ use crate::report::{Figure, MEDIAN};
 
 /// The topic, metric name, display name and default aggregations of each metric, most important
 /// first. A summary sentence mentions each topic once. Unlisted metrics are shown by their name.
-const VOCABULARY: [(&str, &str, &str, &str); 72] = [
+const VOCABULARY: [(&str, &str, &str, &str); 82] = [
+    ("Raft safety", "raft.violations", "Raft safety violations", "count"),
+    ("write availability", "writes.unavailable", "write unavailability", "avg"),
+    ("write availability", "writes.outage", "write outage time", "med"),
+    ("write availability", "writes.failed", "failed writes", "share"),
+    ("write availability", "writes.availability", "write availability", ""),
+    ("leadership", "leader.downtime", "leaderless time", "med"),
+    ("leadership", "leader.election_time", "election time", "med"),
+    ("failure tolerance", "raft.failure_tolerance", "failure tolerance", "avg"),
+    ("Nomad clients", "clients.down", "running clients marked down", "count"),
+    ("Nomad clients", "clients.detection", "client detection time", "med"),
     ("merged clusters", "foreign_members", "foreign members", "count"),
     ("false positives", "false_positives.episodes", "false positives", "rate"),
     ("false positives", "false_positives.records", "false-positive records", "rate"),

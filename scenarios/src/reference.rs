@@ -8,13 +8,14 @@ use wavetank_protocol::{Config, serf};
 use crate::{
     config_keys::{CONFIG_KEYS, Layer},
     keys::{Key, KeyDefault, Keys, ValueType},
-    lower::{SECTIONS, cluster, config, fuzz, network, timeline, verbs},
+    lower::{SECTIONS, cluster, config, consul, fuzz, network, timeline, verbs},
     spell,
 };
 
 /// The maps that have a table, by marker name.
-const MAPS: [(&str, Keys); 12] = [
+const MAPS: [(&str, Keys); 13] = [
     ("fuzz", &[fuzz::FUZZ]),
+    ("servers", consul::BOTH),
     ("a scenario", &[SECTIONS]),
     ("a cluster", cluster::CLUSTER),
     ("a group", cluster::GROUP),

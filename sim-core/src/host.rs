@@ -24,12 +24,6 @@ pub enum Presence {
     Silent,
 }
 
-/// The number of a machine (`cluster::machines`) within its process.
-pub type Port = u8;
-
-/// The port of the gossip member.
-pub const GOSSIP_PORT: Port = 0;
-
 /// Traffic categories, in the order they appear in reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]

@@ -6,6 +6,7 @@
 
 pub mod arena;
 pub mod cluster;
+pub mod consul;
 pub mod digest;
 pub mod expectation;
 pub mod host;
@@ -16,6 +17,7 @@ pub mod observe;
 pub mod outcome;
 pub mod plan;
 pub mod queue;
+pub mod runtime;
 pub mod sanitize;
 mod slot;
 pub mod threshold;

@@ -10,6 +10,7 @@ use crate::{
         app::{self, AppCounts},
         serf::{self, SerfCounts},
     },
+    consul::{self, AgentCounts},
     expectation::{Family, families},
     metric_table::metrics,
     observe::{Counts, results::DISSEMINATION},
@@ -30,6 +31,8 @@ pub static METRICS: LazyLock<Vec<Metric>> = LazyLock::new(|| {
         app::SPREAD_TIMES.as_flattened(),
         app::METRICS,
         AppCounts::METRICS,
+        consul::METRICS,
+        AgentCounts::METRICS,
     ];
     let mut all = lists.concat();
     all.sort_by_key(|metric| metric.kind);
@@ -43,7 +46,7 @@ pub static FAMILIES: LazyLock<Vec<Family>> = LazyLock::new(|| {
         "updates" "update deliveries" "`update`, `join`, `restart` or `leave`"
             "dissemination." "missed" []
     };
-    [memberlist, serf::FAMILIES, app::FAMILIES].concat()
+    [memberlist, serf::FAMILIES, app::FAMILIES, consul::FAMILIES].concat()
 });
 
 /// A situation without which some counters cannot increase, so that their zeros are not data.
@@ -131,7 +134,8 @@ pub fn metric(name: &str) -> Option<&'static Metric> {
 
 /// Counters that support the `share` aggregation, each with the counters that sum to its
 /// denominator.
-const SHARES: [(&str, &[&str]); 3] = [
+const SHARES: [(&str, &[&str]); 4] = [
+    ("writes.failed", &["writes", "writes.failed"]),
     ("silences.late", &["silences"]),
     ("notifications.duplicates", &["notifications"]),
     ("notifications.missed", &["notifications", "notifications.missed"]),

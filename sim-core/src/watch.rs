@@ -15,7 +15,6 @@ use wavetank_protocol::{
 
 use crate::{
     Slot,
-    host::Port,
     net::{DropReason, Net},
 };
 
@@ -43,34 +42,15 @@ pub struct StreamStep {
     pub bytes: u64,
 }
 
-/// An event from a non-gossip machine. It is included in the digest.
+/// The level of a program's log line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MachineEvent {
-    /// The event kind, as defined by the machine.
-    pub kind: u8,
-    /// The event's value, as defined by the machine.
-    pub value: u64,
-}
-
-/// Activity on a non-gossip machine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MachineStep<'a> {
-    /// The machine sent a UDP packet.
-    Sent {
-        /// The destination slot.
-        to: Slot,
-        /// The packet contents.
-        message: &'a [u64],
-    },
-    /// The machine received a UDP packet.
-    Delivered {
-        /// The source slot.
-        from: Slot,
-        /// The packet contents.
-        message: &'a [u64],
-    },
-    /// The machine emitted an event.
-    Event(MachineEvent),
+pub enum Severity {
+    /// Normal operation.
+    Info,
+    /// Something unusual.
+    Warning,
+    /// A failure.
+    Error,
 }
 
 /// Serf activity on a node.
@@ -194,8 +174,8 @@ pub trait Watch {
     fn serf(&mut self, _context: EventContext<'_>, _step: SerfStep<'_>) {}
     /// Called on activity in a node's non-Serf application. Alerts are reported at the first node.
     fn app(&mut self, _context: EventContext<'_>, _step: AppStep<'_>) {}
-    /// Called when a non-gossip machine acts or receives a message.
-    fn machine(&mut self, _context: EventContext<'_>, _port: Port, _step: MachineStep<'_>) {}
+    /// Called when a program, such as a Consul server, logs a line.
+    fn program(&mut self, _context: EventContext<'_>, _severity: Severity, _text: &str) {}
     /// Called when a node's deadline expires.
     fn woke(&mut self, _context: EventContext<'_>, _node: &Node) {}
     /// Called for each step on a TCP connection to another slot.

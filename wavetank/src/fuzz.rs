@@ -143,13 +143,13 @@ pub fn fuzz(
             }
         }
         let of = |check: &Check| &reports[usize::from(needs_settling(&check.threshold))];
-        for i in 0..checks.iter().map(|check| of(check).len()).min().unwrap_or(0) {
+        let finished = checks.iter().map(|check| of(check).len()).min().unwrap_or(0);
+        for (i, case) in batch.iter().enumerate().take(finished) {
             cases += 1;
             if let Some(check) = checks.iter().find(|check| fails(&of(check)[i], &check.threshold))
             {
                 let tree = (cases > 1).then(|| trees.swap_remove(i));
-                failure =
-                    Some(fuzzer.minimize(&batch[i], tree, &of(check)[i], &check.threshold)?);
+                failure = Some(fuzzer.minimize(case, tree, &of(check)[i], &check.threshold)?);
                 break 'campaign;
             }
             for check in &mut checks {

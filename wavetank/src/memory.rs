@@ -267,6 +267,7 @@ fn selector(action: &Action) -> Option<&Selector> {
         | Action::Clock { who, .. }
         | Action::Serf { who, .. }
         | Action::App { who, .. }
+        | Action::Program { who, .. }
         | Action::Block { who, .. } => Some(who),
         Action::Partition { .. } | Action::Fault { .. } | Action::Scale { .. } => None,
     }
@@ -405,6 +406,7 @@ fn max_selected(who: &Selector, slots: u32) -> u32 {
     let candidates = match &who.candidates {
         Candidates::Set(set) => set.len(),
         Candidates::Picked(_) => slots,
+        Candidates::Role(_) => 1,
     };
     match who.pick {
         None => candidates,

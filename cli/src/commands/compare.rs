@@ -169,8 +169,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         command,
     };
     let comparison = Comparison::new(&reports[0], &reports[1], options);
-    let is_requested = |figure| args.metric.is_empty() || args.metric.contains(figure);
-    if !comparison.figures.iter().any(|row| is_requested(&row.spec)) {
+    let is_requested = |figure| args.figure.is_empty() || args.figure.contains(&figure);
+    if !comparison.figures.iter().any(|row| is_requested(row.change().figure)) {
         let why = comparison.left_out.join("; ");
         return Err(Failure::Usage(format!(
             "A and B have no metrics in common{}{why}; select metrics with `--metric`",

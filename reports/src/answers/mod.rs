@@ -10,6 +10,7 @@ pub mod cases;
 pub(crate) mod document;
 pub mod headline;
 pub mod next_steps;
+mod servers;
 mod times;
 mod troubles;
 pub mod verdict;
@@ -32,6 +33,9 @@ pub use times::{Times, only_about};
 pub(crate) const CONVERGENCE_TIME: &str = "Convergence time";
 /// The label of the false-positive rate row, which every summary shows.
 pub(crate) const FALSE_POSITIVE_RATE: &str = "False-positive rate";
+/// The labels of the rows that a summary never hides.
+pub(crate) const ALWAYS_SHOWN: [&str; 4] =
+    [CONVERGENCE_TIME, FALSE_POSITIVE_RATE, "Write availability", "Time without leader"];
 /// The labels of the rows that count excused and pending expectations.
 pub(crate) const UNDECIDED: [&str; 2] = ["Excused", "Pending"];
 
@@ -89,6 +93,7 @@ pub struct TroubleCases<'a> {
 /// Returns all results of a report in display order.
 pub fn all(report: &Report) -> Vec<Answer<'_>> {
     let mut answers = vec![troubles::merge(report)];
+    answers.extend(servers::all(report));
     answers.extend(times::detection(report));
     answers.push(times::most_nodes(report));
     answers.extend(times::changes(report));

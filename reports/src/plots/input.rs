@@ -176,6 +176,8 @@ pub struct Inputs<'a> {
     pub simulated: Nanos,
     /// The dissemination curve over all messages and runs.
     pub pooled: Option<Curves>,
+    /// The servers' roles in the worst run.
+    pub(super) roles: Option<super::roles::Roles<'a>>,
     /// Dissemination curves of membership changes by timeline event, one per occurrence and run.
     pub dissemination: BTreeMap<String, Vec<SpreadCurve<'a>>>,
     /// Dissemination curves of application messages, by timeline event.
@@ -214,6 +216,7 @@ impl<'a> Inputs<'a> {
         let mut inputs = Self {
             plan_facts,
             pooled: report.dissemination(),
+            roles: super::roles::Roles::new(report),
             runs: report.runs.len(),
             simulated: report.runs.iter().map(|r| r.simulated_ns).max().unwrap_or(0),
             detection_first: samples(report, "detection.first"),

@@ -26,6 +26,7 @@ mod levels;
 mod lines;
 mod marker;
 mod png;
+mod roles;
 pub(crate) mod scale;
 pub(crate) mod sheet;
 mod spread;
@@ -100,7 +101,8 @@ pub fn signature(name: &str) -> String {
 
 /// Returns every plot that has data, in report order.
 pub fn all(inputs: &Inputs) -> Vec<Plot> {
-    let mut plots: Vec<Plot> = inputs.pooled.iter().map(Curves::plot).collect();
+    let mut plots: Vec<Plot> = inputs.roles.iter().map(roles::Roles::plot).collect();
+    plots.extend(inputs.pooled.iter().map(Curves::plot));
     for (i, (entry, spreads)) in inputs.dissemination.iter().take(MAX_ENTRY_PLOTS).enumerate() {
         let title = spread::finding(entry, "reach all nodes", spreads);
         let labels = SpreadLabels {
@@ -205,6 +207,10 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
         plots.extend(levels_plot(inputs, "queue", title, caption, &queue));
     }
     plots.extend(delegates::levels(inputs));
+    let (curve, y) = ("raft.tolerance", "servers that can fail");
+    let tolerance = [LevelCurve { curve, y, color: BLUE, whole: true, factor: 1.0 }];
+    let caption = "Running voters beyond the quorum. At 0, the next failure ends all writes.";
+    plots.extend(levels_plot(inputs, "tolerance", "Failure tolerance".into(), caption, &tolerance));
     let caption = "Lifeguard's local health score. 0 is healthy, and each additional point slows the node's probes.";
     let health = [
         LevelCurve {

@@ -24,8 +24,15 @@ pub struct Figure {
 }
 
 /// Metrics for which higher is better. Lower is better for all others.
-const MORE_IS_BETTER: [&str; 4] =
-    ["query.acks", "query.responses", "serf.query_acks", "serf.query_responses"];
+const MORE_IS_BETTER: [&str; 7] = [
+    "writes",
+    "writes.availability",
+    "raft.failure_tolerance",
+    "query.acks",
+    "query.responses",
+    "serf.query_acks",
+    "serf.query_responses",
+];
 
 /// Counters that depend on the timeline and do not grow with the cluster size.
 const INDEPENDENT_OF_NODE_COUNT: [&str; 6] = [

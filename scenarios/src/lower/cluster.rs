@@ -64,6 +64,8 @@ pub(crate) const CLUSTER: Keys = &[
         "join": ValueType::Map(&[JOIN]), "With `start: joining`: how nodes join.";
         "address_bytes" otherwise "from the preset": ValueType::Definition("address-bytes"), "Encoded address size in bytes. memberlist's default bind address uses 16.";
         "coordinates" otherwise "`true` up to 10,000 nodes": ValueType::Flag, "Serf: whether to compute network coordinates. Acks are the same size either way.";
+        "consul" otherwise "gossip only": ValueType::Map(super::consul::CONSUL), "Consul servers, with Raft and autopilot. Requires the preset `consul-lan`.";
+        "nomad" otherwise "gossip only": ValueType::Map(super::consul::NOMAD), "Nomad servers and clients. Requires the preset `nomad`.";
     },
     NODE_KEYS,
     config::NON_PLAIN_KEYS,
@@ -139,7 +141,9 @@ fn cluster(fields: &mut Fields<'_>) -> Option<Cluster> {
         configs,
         address_bytes: address_bytes as u8,
         coordinates: true,
+        servers: None,
     };
+    super::consul::read(fields, preset.name, &mut cluster);
     cluster.coordinates = coordinates.unwrap_or(cluster.slots() <= MAX_NODES_WITH_COORDINATES);
     match (start, join) {
         (Some("joining"), _) => cluster.start = joining(fields, &cluster),

@@ -2,6 +2,7 @@
 
 pub(crate) mod cluster;
 pub(crate) mod config;
+pub(crate) mod consul;
 pub(crate) mod faults;
 pub(crate) mod fuzz;
 pub(crate) mod network;

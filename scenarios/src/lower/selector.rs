@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use wavetank_protocol::Config;
 use wavetank_sim_core::{
     Slot,
-    plan::{Candidates, Cluster, EntryIndex, Group, Pick, Selector, SlotSet},
+    plan::{Candidates, Cluster, EntryIndex, Group, Pick, Role, Selector, SlotSet},
 };
 
 use crate::{
@@ -23,6 +23,7 @@ pub(crate) const RESERVED: &[&str] =
 /// The keys of a selector; all other keys are labels.
 pub(crate) const SELECTOR: &[Key] = keys! {
     "group": ValueType::Definition("scalars"), "Group name, or a list of names.";
+    "nodes": ValueType::Word(&["all", "servers", "clients", "leader", "followers"]), "Nodes to pick from. All words but `all` require Consul or Nomad servers.";
     "pick": ValueType::Definition("pick"), "Number or percentage of matching nodes to pick at random.";
     "repick" default "false": ValueType::Flag, "Picks again on each repetition, from the running nodes (for `join`, the stopped nodes).";
     "as": ValueType::Text(""), "Name for the picked nodes, for use with `picked`.";
@@ -92,7 +93,7 @@ impl<'a> SelectorScope<'a> {
                     let ranges = set.ranges().iter();
                     SlotSet::from_ranges(ranges.map(|&(from, to)| (from.max(first), to.min(end))))
                 }
-                Candidates::Picked(_) => SlotSet::range(first, end),
+                Candidates::Picked(_) | Candidates::Role(_) => SlotSet::range(first, end),
             };
             (group, &cluster.configs[usize::from(group.config)], nodes)
         });
@@ -104,6 +105,10 @@ impl<'a> SelectorScope<'a> {
         let (set, resolved) = match &value.node.kind {
             NodeKind::Scalar { text, .. } if text == "all" => {
                 (self.all_slots(), ResolvedValue::Plain("all".to_owned()))
+            }
+            NodeKind::Scalar { text, .. } if self.is_keyword(text) => {
+                let (candidates, resolved) = self.keyword(value, rules)?;
+                return Some((Selector { candidates, pick: None, repick: false }, resolved));
             }
             NodeKind::Scalar { text, .. } if text == "rest" => {
                 let message = "`rest` is not allowed here";
@@ -136,6 +141,48 @@ impl<'a> SelectorScope<'a> {
             }
         };
         Some((Selector::all(set), resolved))
+    }
+
+    /// Returns whether a word selects servers or clients. Without servers, a node may have this name.
+    fn is_keyword(&self, text: &str) -> bool {
+        let is_name = |cluster: &Cluster| {
+            cluster.servers.is_none()
+                && cluster.groups.iter().any(|g| index_in(g, text, false).is_some())
+        };
+        matches!(text, "servers" | "clients" | "leader" | "followers")
+            && !self.cluster.is_some_and(is_name)
+    }
+
+    /// Reads `all`, `servers`, `clients`, `leader` or `followers`.
+    fn keyword(&self, value: &Value<'_>, rules: PickRules) -> Option<(Candidates, ResolvedValue)> {
+        let word = value
+            .word(["all", "servers", "clients", "leader", "followers"].map(|word| (word, ())))?
+            .0;
+        let servers = match self.cluster.map(|cluster| &cluster.servers) {
+            Some(Some(servers)) => servers.slots.clone(),
+            Some(None) if word != "all" => {
+                let help = "add `consul: {servers: 3}` or `nomad: {servers: 3}` to `cluster`";
+                return value.reject(format!("`{word}` requires servers"), help);
+            }
+            _ => SlotSet::default(),
+        };
+        let candidates = match word {
+            "all" => Candidates::Set(self.all_slots()),
+            "servers" if self.cluster.is_some() => Candidates::Set(servers),
+            "servers" | "clients" => Candidates::Set(self.all_slots().minus(&servers)),
+            _ if rules == PickRules::Forbidden => {
+                return value.reject(
+                    format!("`{word}` is not allowed here"),
+                    "expected a fixed set of nodes",
+                );
+            }
+            "leader" => Candidates::Role(Role::Leader),
+            _ => Candidates::Role(Role::Followers),
+        };
+        if candidates == Candidates::Set(SlotSet::default()) {
+            return value.reject("selector matches no nodes", "all nodes are servers");
+        }
+        Some((candidates, ResolvedValue::Plain(word.to_owned())))
     }
 
     /// Reads a selector without a random pick.
@@ -188,6 +235,7 @@ impl<'a> SelectorScope<'a> {
         let errors_before = value.cx.error_count();
         let mut fields = value.fields(&[SELECTOR], "a selector")?;
         let picked = fields.read("picked", |name| self.picked(name, rules));
+        let keyword = fields.read("nodes", |word| self.keyword(word, rules));
         let conditions = conditions(&mut fields);
         let pick = fields.read("pick", pick);
         let repick = fields.optional::<bool>("repick");
@@ -214,15 +262,20 @@ impl<'a> SelectorScope<'a> {
         if fields.resolved.is_empty() {
             return value.reject("empty selector", "use `all` to select all nodes");
         }
-        let candidates = match picked {
-            Some(entry) if conditions.is_empty() => Candidates::Picked(entry),
-            Some(_) => {
+        let candidates = match (picked, keyword) {
+            (Some(entry), None) if conditions.is_empty() => Candidates::Picked(entry),
+            (None, Some(candidates)) if conditions.is_empty() => candidates,
+            (_, Some(_)) => {
+                let message = "`nodes` cannot be combined with `picked`, `group` or labels";
+                return value.reject(message, "remove the other conditions");
+            }
+            (Some(_), None) => {
                 return value.reject(
                     "`picked` cannot be combined with `group` or labels",
                     "remove the other conditions",
                 );
             }
-            None => Candidates::Set(self.matching(&fields, &conditions)?),
+            (None, None) => Candidates::Set(self.matching(&fields, &conditions)?),
         };
         if let (Candidates::Set(set), Some(Pick::Count(n)), Some(_)) =
             (&candidates, pick, self.cluster)

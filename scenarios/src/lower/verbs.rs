@@ -205,6 +205,26 @@ impl VerbReader<'_> {
         }
     }
 
+    /// Reports an error unless the cluster has servers. `what` names the action or key.
+    fn require_servers(&self, at: &Value<'_>, what: &str) {
+        if self.scope.cluster.is_some_and(|cluster| cluster.servers.is_none()) {
+            let help = "add `consul: {servers: 3}` or `nomad: {servers: 3}` to `cluster`";
+            at.error(format!("`{what}` requires servers"), help);
+        }
+    }
+
+    /// Reads a word that only applies to servers. Returns `None` if the key is missing.
+    fn server_word<T: Copy, const N: usize>(
+        &mut self,
+        key: &'static str,
+        values: [T; N],
+    ) -> Option<T> {
+        self.fields.has(key).then(|| {
+            self.require_servers(&self.fields.at_key(key), key);
+            self.word(key, values)
+        })
+    }
+
     fn via(&mut self) -> Option<SlotSet> {
         if !self.fields.has("via") {
             return Some(SlotSet::default());

@@ -12,8 +12,7 @@ const AUDIT_INTERVAL: u64 = 1 << 14;
 /// Counts of resources that are in use and must eventually be released.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ResourceUse {
-    /// UDP packets that are in flight, queued at a process or blocked in a paused process, plus TCP
-    /// messages between non-gossip machines.
+    /// UDP packets that are in flight, queued at a process or blocked in a paused process.
     pub packets: usize,
     /// The subset of `packets` that paused processes will send when they resume.
     pub blocked: usize,

@@ -41,10 +41,10 @@ mod fast_path;
 mod idle;
 mod in_force;
 mod inspect;
-pub mod machines;
 mod outbox;
 mod packet;
 mod processes;
+mod programs;
 mod script;
 mod selection;
 pub(crate) mod serf;
@@ -71,19 +71,19 @@ use crate::{
     plan::Plan,
     queue::{self, Class, Key},
     views::{NodeView, Views},
-    watch::{MachineStep, Watch},
+    watch::Watch,
 };
 
-use crate::host::{Clock, GOSSIP_PORT, InboxItem};
+use crate::host::{Clock, InboxItem};
 pub use crate::host::{Host, Presence, Traffic};
 use addresses::Endpoint;
 use delegate::{Delegate, DelegateData};
 pub use inspect::ResourceUse;
-use machines::{MachineFactory, Machines};
 pub use outbox::LONGEST_DATAGRAM;
 use outbox::{
     CONNECTION, EffectKind, Kernel, LOST_AT_SOCKET, LOST_WITHOUT_PROCESS, LogEntry, NodeOutbox,
 };
+use programs::Programs;
 use script::Script;
 
 /// Simulated time between view compactions.
@@ -92,10 +92,11 @@ const COMPACTION_INTERVAL: Nanos = 100 * MILLISECOND;
 const MEMORY_CHECK_INTERVAL: u32 = 32;
 /// Timer payload (low half) for the next wakeup of a node and its delegate.
 const WAKE: u64 = 0;
-/// Timer payload for the next message in a slow node's handoff queues. `DRAIN + port` is the wakeup
-/// for the machine on that port.
+/// Timer payload for the next message in a slow node's handoff queues.
 const DRAIN: u64 = 1;
-/// Timer payload for the first packet in a slow process's socket. Greater than any `DRAIN + port`.
+/// Timer payload for the next step of any program.
+const PROGRAMS: u64 = 2;
+/// Timer payload for the first packet in a slow process's socket.
 const READ: u64 = 32;
 /// Size of a process's socket receive buffer, in bytes (`net_transport.go: udpRecvBufSize`).
 const SOCKET_BUFFER: u64 = 2 << 20;
@@ -130,8 +131,10 @@ pub struct Simulation<'p, W> {
     nodes: Vec<Option<Node>>,
     /// Each node's delegate. Empty if the plan has no delegates.
     delegates: Vec<Delegate>,
-    /// The non-gossip machines.
-    machines: Machines,
+    /// The programs that run next to the nodes, if the plan has any.
+    programs: Option<Box<Programs>>,
+    /// Time of the programs' scheduled wakeup.
+    programs_wake: Time,
     /// Time of the next delegate sample.
     next_sample: Time,
     /// Time of the next view compaction.
@@ -161,20 +164,13 @@ impl<'p, W: Watch> Simulation<'p, W> {
 
     /// Creates a simulation at time 0.
     pub fn new(plan: &'p Plan, seed: u64, watch: W) -> Self {
-        Self::with(ReferenceModes::default(), None, plan, seed, watch)
+        Self::with(ReferenceModes::default(), plan, seed, watch)
     }
 
-    /// Creates a simulation at time 0 with the given reference modes and an optional factory for
-    /// non-gossip machines.
-    pub fn with(
-        modes: ReferenceModes,
-        factory: Option<Box<dyn MachineFactory>>,
-        plan: &'p Plan,
-        seed: u64,
-        watch: W,
-    ) -> Self {
+    /// Creates a simulation at time 0 with the given reference modes.
+    pub fn with(modes: ReferenceModes, plan: &'p Plan, seed: u64, watch: W) -> Self {
         let keys = RngKeys::new(seed);
-        let mut sim = start::empty_simulation(plan, seed, keys, watch, modes, factory);
+        let mut sim = start::empty_simulation(plan, seed, keys, watch, modes);
         sim.populate();
         sim.update_reachability(None);
         sim.schedule_timeline();
@@ -243,6 +239,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
     /// Ends the run and returns its outcome.
     pub fn finish(mut self) -> (Outcome, W) {
         self.finish_delegates();
+        self.kernel.metrics.delegates.programs = self.programs.take().map(|p| p.into_measures());
         let (cluster, digest) = (cluster_ref!(self), &self.kernel.digest);
         let outcome = self.kernel.metrics.finish(self.plan, self.seed, digest, &cluster, &METRICS);
         (outcome, self.watch)
@@ -376,8 +373,8 @@ impl<'p, W: Watch> Simulation<'p, W> {
             self.read_from_socket(slot);
             return;
         }
-        if timer > DRAIN {
-            self.machine_timer(slot, (timer - DRAIN) as u8);
+        if timer == PROGRAMS {
+            self.run_programs();
             return;
         }
         if timer == DRAIN {
@@ -486,11 +483,6 @@ impl<'p, W: Watch> Simulation<'p, W> {
     }
 
     fn deliver(&mut self, slot: Slot, block: Block) {
-        let port = packet::port(self.kernel.arena.get(block));
-        if port != GOSSIP_PORT {
-            self.deliver_to_machine(slot, port, block);
-            return;
-        }
         let mut buffer = std::mem::take(&mut self.message_buffer);
         let words = self.kernel.arena.get(block);
         let (first, second) = (words[0], words[1]);
@@ -563,14 +555,8 @@ impl<'p, W: Watch> Simulation<'p, W> {
             match entry {
                 LogEntry::Sent((from, to), words, why) => {
                     let context = context_at(from);
-                    let port = packet::port(&words);
-                    if port == GOSSIP_PORT {
-                        let mut buffer = Vec::new();
-                        self.watch.sent(context, to, &packet::decode(&words, &mut buffer).1);
-                    } else {
-                        let message = &words[packet::HEADER..];
-                        self.watch.machine(context, port, MachineStep::Sent { to, message });
-                    }
+                    let mut buffer = Vec::new();
+                    self.watch.sent(context, to, &packet::decode(&words, &mut buffer).1);
                     if why.is_some() {
                         self.watch.lost(context, to, why);
                     }
@@ -579,9 +565,6 @@ impl<'p, W: Watch> Simulation<'p, W> {
                     let mut buffer = Vec::new();
                     let (_, packet) = packet::decode(&words, &mut buffer);
                     self.watch.refused(context_at(from), to, &packet);
-                }
-                LogEntry::Machine(slot, port, event) => {
-                    self.watch.machine(context_at(slot), port, MachineStep::Event(event));
                 }
                 LogEntry::Stream((from, to), step) => self.watch.stream(context_at(from), to, step),
             }

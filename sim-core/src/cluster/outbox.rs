@@ -14,16 +14,16 @@ use super::{
     addresses::{Addresses, Endpoint},
     delegate::{DelegateData, DelegateStores, MetricsCollector},
     packet,
-    streams::{Connection, Connections, Content, Flight},
+    streams::{Connection, Connections, Flight},
 };
 use crate::{
     Slot,
     arena::{Arena, Block},
     digest::Digest,
-    host::{GOSSIP_PORT, Host, HostFaults, Port, Presence, Traffic},
+    host::{Host, HostFaults, Presence, Traffic},
     net::{Delivery, DropReason, Leg, Net},
     queue::{Class, Key, Queue},
-    watch::{MachineEvent, StreamStep},
+    watch::StreamStep,
 };
 
 /// Maximum UDP payload over IPv4, in bytes. The OS refuses to send anything larger.
@@ -69,8 +69,8 @@ pub enum EffectKind {
     Serf = 12,
     /// An event from a non-Serf application.
     App = 13,
-    /// An event from a non-gossip machine, which defines its own event kinds.
-    Machine = 14,
+    /// An event from a program, which defines its own event kinds.
+    Program = 14,
 }
 
 /// The layers below the nodes: time, event queue, network, hosts and metrics.
@@ -136,8 +136,6 @@ pub enum LogEntry {
     Sent((Slot, Slot), Vec<u64>, Option<DropReason>),
     /// A UDP packet that the host refused to send: its source, destination address and words.
     Refused((Slot, AddressId), Vec<u64>),
-    /// An event from a non-gossip machine, with the machine's slot and port.
-    Machine(Slot, Port, MachineEvent),
     /// A TCP connection step, with the acting slot and its peer.
     Stream((Slot, Slot), StreamStep),
 }
@@ -201,7 +199,7 @@ impl Kernel {
         self.send_datagram(slot, to, words);
     }
 
-    /// Sends a UDP packet from any machine on a slot.
+    /// Sends a UDP packet from a slot.
     #[inline]
     pub fn send_datagram(&mut self, slot: Slot, to: Endpoint, words: &[u64]) {
         let target = to.slot();
@@ -352,10 +350,9 @@ impl Kernel {
         seq.into()
     }
 
-    fn dial(&mut self, slot: Slot, port: Port, token: u32, to: AddressId, kind: StreamKind) {
+    fn dial(&mut self, slot: Slot, token: u32, to: AddressId, kind: StreamKind) {
         let target = self.slot_at(to);
         let connection = Connection {
-            port,
             from: slot,
             from_generation: self.hosts[slot.index()].generation,
             to: target,
@@ -372,27 +369,25 @@ impl Kernel {
         if is_other_zone(&self.zone_labels, slot, target) {
             self.hosts[slot.index()].cross_zone_bytes += len;
         }
-        if c.port == GOSSIP_PORT {
-            let traffic = match c.kind {
-                StreamKind::Ping => Traffic::StreamPing,
-                StreamKind::State => Traffic::PushPull,
-                StreamKind::Message => Traffic::Gossip,
-            };
-            self.hosts[slot.index()].count_sent(traffic, len);
-            self.metrics.record_sent(self.now, traffic, len);
-        }
+        let traffic = match c.kind {
+            StreamKind::Ping => Traffic::StreamPing,
+            StreamKind::State => Traffic::PushPull,
+            StreamKind::Message => Traffic::Gossip,
+        };
+        self.hosts[slot.index()].count_sent(traffic, len);
+        self.metrics.record_sent(self.now, traffic, len);
         self.metrics.counts.stream_bytes_sent += len;
     }
 
-    /// Applies a TCP connection action from the machine on a port.
-    pub fn stream_action(&mut self, slot: Slot, port: Port, action: StreamAction<Content>) {
+    /// Applies a TCP connection action from the node on a slot.
+    pub fn stream_action(&mut self, slot: Slot, action: StreamAction) {
         let generation = self.hosts[slot.index()].generation;
-        let key = |token| (slot, generation, port, token);
+        let key = |token| (slot, generation, token);
         match action {
-            StreamAction::Dial { token, to, kind } => self.dial(slot, port, token, to, kind),
+            StreamAction::Dial { token, to, kind } => self.dial(slot, token, to, kind),
             StreamAction::Send { token, message, len } => {
                 let Some((id, c)) = self.connections.dialled(key(token)) else {
-                    return self.free_message(message);
+                    return;
                 };
                 c.message = Some((message, len));
                 // A message supplied with the dial is sent once the connection is accepted.
@@ -402,7 +397,7 @@ impl Kernel {
             }
             StreamAction::Reply { stream, message, len } => {
                 let Some(c) = self.connections.get(stream) else {
-                    return self.free_message(message);
+                    return;
                 };
                 c.message = Some((message, len));
                 self.send_leg(stream, Flight::Reply, len);
@@ -417,13 +412,6 @@ impl Kernel {
                     }
                 }
             }
-        }
-    }
-
-    /// Frees the words of a message whose connection has closed.
-    fn free_message(&mut self, message: Content) {
-        if let Content::Words(block) = message {
-            self.arena.free(block);
         }
     }
 
@@ -488,7 +476,7 @@ impl Outbox for NodeOutbox<'_> {
     }
 
     fn stream_action(&mut self, action: StreamAction) {
-        self.kernel.stream_action(self.slot, GOSSIP_PORT, action.map(Content::Gossip));
+        self.kernel.stream_action(self.slot, action);
     }
 
     #[inline]

@@ -8,11 +8,6 @@ use wavetank_protocol::{
     message::{Envelope, Message, MessageKind, Packet, Primary, Purpose},
 };
 
-use crate::{
-    digest::hash_words,
-    host::{GOSSIP_PORT, Port},
-};
-
 /// Number of header words before the messages. An indirect ping has one extra word.
 pub const HEADER: usize = 3;
 
@@ -70,31 +65,6 @@ pub fn primary(words: &[u64]) -> Primary {
         5 => Primary::Ack { seq, payload: true },
         _ => Primary::None,
     }
-}
-
-/// The kind code for UDP packets between non-gossip machines.
-const MACHINE_DATAGRAM: u64 = 15;
-
-/// Encodes a UDP packet between non-gossip machines. The port replaces the flag bits, and the
-/// second word is a hash of the message.
-pub fn encode_machine_datagram(
-    from: AddressId,
-    port: Port,
-    message: &[u64],
-    len: u32,
-    out: &mut Vec<u64>,
-) {
-    let first =
-        u64::from(from.0) << 32 | u64::from(len) << 8 | MACHINE_DATAGRAM << 4 | u64::from(port);
-    out.clear();
-    out.extend_from_slice(&[first, hash_words(message), 0]);
-    out.extend_from_slice(message);
-}
-
-/// Returns a packet's destination port.
-#[inline]
-pub const fn port(words: &[u64]) -> Port {
-    if kind(words[0]) == MACHINE_DATAGRAM { words[0] as Port & 15 } else { GOSSIP_PORT }
 }
 
 /// Returns a packet's source address.

@@ -43,6 +43,7 @@ impl<W: Watch> Simulation<'_, W> {
     pub(super) fn is_active(&self, slot: Slot) -> bool {
         self.is_running(slot)
             && !self.delegate_is_leaving(slot)
+            && !self.script.departures.contains_key(&slot)
             && !self.node(slot).is_some_and(Node::has_left)
     }
 
@@ -106,7 +107,8 @@ impl<W: Watch> Simulation<'_, W> {
         let host = &mut self.kernel.hosts[i];
         host.scheduled_wake = NEVER;
         self.stop_delegate(slot);
-        self.stop_machines(slot);
+        self.script.departures.remove(&slot);
+        self.with_programs(|programs, hosts| programs.stop(hosts, slot, kind));
         if let Some(node) = self.nodes[i].take() {
             self.script.incarnations.insert(slot, node.incarnation());
             // The next process on the slot announces the same attributes.
@@ -119,7 +121,7 @@ impl<W: Watch> Simulation<'_, W> {
             }
             self.free_if_closed(id);
         }
-        if self.machines.is_gossip_member(slot) {
+        if self.is_gossip_member(slot) {
             let cluster = cluster_ref!(self);
             self.kernel.metrics.stopped(slot, &cluster);
             self.kernel.metrics.keep_active_if_name_shared(slot, &cluster);
@@ -157,8 +159,14 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Restarts the process on a slot and joins it through the slots in `via`, or through other
-    /// running nodes if `via` is empty.
-    pub(super) fn restart_process(&mut self, slot: Slot, options: RestartOptions, via: &[Slot]) {
+    /// running nodes if `via` is empty. `together` are all slots that the same event restarts.
+    pub(super) fn restart_process(
+        &mut self,
+        slot: Slot,
+        options: RestartOptions,
+        via: &[Slot],
+        together: &[Slot],
+    ) {
         if self.is_running(slot) {
             self.stop(slot, CrashKind::Process);
         }
@@ -179,6 +187,7 @@ impl<W: Watch> Simulation<'_, W> {
         if !options.from_snapshot {
             self.forget_snapshot(slot);
         }
+        self.with_programs(|programs, _| programs.prepare(slot, options, together));
         self.start_process(slot, incarnation);
         // A process with a snapshot rejoins the members listed in it, unless `via` is given.
         if options.from_snapshot && via.is_empty() && self.delegate_rejoins(slot) {
@@ -324,7 +333,14 @@ impl<W: Watch> Simulation<'_, W> {
     /// those that can introduce new members. A slot cannot do that if it starts or joins at the
     /// same time, is paused or unreachable, uses a different label or key, or is already in the
     /// member list.
+    ///
+    /// In a cluster with servers, the seeds are the other running servers, if there are any.
     fn default_peers(&mut self, slot: Slot) -> Vec<Slot> {
+        let servers = self.programs().into_iter().flat_map(super::Programs::servers);
+        let servers: Vec<Slot> = servers.filter(|&s| s != slot && self.is_running(s)).collect();
+        if !servers.is_empty() {
+            return servers;
+        }
         let slots = self.kernel.hosts.len() as u32;
         let first = self.script.first_not_starting_with(slot, slots);
         let Kernel { net, hosts, .. } = &self.kernel;
@@ -355,7 +371,7 @@ impl<W: Watch> Simulation<'_, W> {
         timeout: Nanos,
         stop_after: Nanos,
     ) {
-        if !self.machines.is_gossip_member(slot) {
+        if !self.is_gossip_member(slot) {
             self.stop_later(slot, stop_after);
             return;
         }
@@ -363,6 +379,24 @@ impl<W: Watch> Simulation<'_, W> {
         if !self.is_active(slot) {
             return;
         }
+        if self.with_programs(|programs, hosts| programs.leave(hosts, slot)) == Some(true) {
+            self.script.departures.insert(slot, (occurrence, stop_after));
+            if timeout > 0 {
+                self.stop_later(slot, timeout);
+            }
+        } else {
+            self.leave_pool(occurrence, slot, timeout, stop_after);
+        }
+    }
+
+    /// Makes a gossip member leave its pool.
+    pub(super) fn leave_pool(
+        &mut self,
+        occurrence: Occurrence,
+        slot: Slot,
+        timeout: Nanos,
+        stop_after: Nanos,
+    ) {
         self.end_unhealthy(slot);
         self.begin_change(occurrence, slot, ChangeKind::Left);
         let cluster = cluster_ref!(self);
@@ -379,7 +413,9 @@ impl<W: Watch> Simulation<'_, W> {
         if let Some((since, stop_after)) = self.script.leaving.remove(&slot) {
             let member = self.kernel.hosts[slot.index()].member();
             self.kernel.metrics.leave_ended(slot, member, Some(self.kernel.now - since));
-            self.stop_later(slot, stop_after);
+            if !self.program_left_pool(slot) {
+                self.stop_later(slot, stop_after);
+            }
         }
     }
 
@@ -402,6 +438,14 @@ impl<W: Watch> Simulation<'_, W> {
         let min_bytes = if has_tags { MIN_FILLER_TAG_BYTES } else { 1 };
         let current = Some(old.meta_len).filter(|bytes| *bytes >= min_bytes);
         let meta_bytes = meta_bytes.or(current).unwrap_or(DEFAULT_BYTES);
+        if self.programs().is_some_and(|programs| programs.tags(slot).is_some()) {
+            // A server keeps the tags by which other agents recognize it.
+            let mut tags = self.with_program_tags(slot, self.payloads().tags(old.meta).to_vec());
+            tags.push(("meta".to_owned(), node.incarnation().to_string()));
+            tags.sort();
+            let attributes = self.attributes_with_tags(slot, tags);
+            return self.announce(slot, attributes);
+        }
         let meta = if has_tags {
             let payloads = &mut self.world.delegates.serf.payloads;
             payloads.new_filler_meta(&mut self.world.interner, meta_bytes)
@@ -456,6 +500,7 @@ impl<W: Watch> Simulation<'_, W> {
             self.kernel.hosts[slot.index()].set_slow_path(SlowPathReason::Frozen, true);
             self.record_fault(slot, NodeFault::Pause, true);
             self.call(slot, Input::Freeze);
+            self.with_programs(|programs, hosts| programs.set_paused(hosts, slot, true));
         }
     }
 
@@ -494,7 +539,7 @@ impl<W: Watch> Simulation<'_, W> {
         if handler_asleep && handler_last {
             self.wake_handler(slot);
         }
-        self.schedule_machines(slot);
+        self.with_programs(|programs, hosts| programs.set_paused(hosts, slot, false));
     }
 
     /// Reads, in order, the input that arrived while a process was paused or slow.

@@ -27,8 +27,8 @@ use crate::{
     observe::ClusterChange,
     observe::{ChangeKind, Occurrence, reachability::accept_each_other},
     plan::{
-        Action, Alerts, CPU_TIME_PER_MESSAGE, CrashKind, EntryIndex, RepeatInterval, RepeatLimit,
-        RestartOptions, Selector, SlotSet, Start, When,
+        Action, Alerts, CPU_TIME_PER_MESSAGE, CrashKind, EntryIndex, ProgramFault, RepeatInterval,
+        RepeatLimit, RestartOptions, Role, Selector, SlotSet, Start, Wait, When,
     },
     watch::{NodeFault, Watch},
 };
@@ -86,6 +86,19 @@ pub enum Task {
         /// The slots that have yet to restart.
         rest: Vec<Slot>,
     },
+    /// Checks whether a rolling restart may continue.
+    AwaitBatch {
+        /// The occurrence that scheduled this task.
+        occurrence: Occurrence,
+        /// The condition that the batch must reach.
+        wait: Wait,
+        /// The slots that restarted last.
+        batch: Vec<Slot>,
+        /// The slots that have yet to restart.
+        rest: Vec<Slot>,
+        /// The earliest time for the next batch.
+        earliest: Time,
+    },
     /// Sends a timeline event's alerts to the Alertmanagers.
     Alert(EntryIndex, AlertTask),
     /// Starts waiting for the notification of an alert group that fires now.
@@ -108,6 +121,7 @@ impl Task {
             | Self::UpdateReachability(occurrence)
             | Self::ExpectNotification(occurrence, _)
             | Self::Restart { occurrence, .. }
+            | Self::AwaitBatch { occurrence, .. }
             | Self::RestartBatch { occurrence, .. } => Some(occurrence.entry),
             Self::Join { .. } | Self::JoinAtNewAddress { .. } | Self::Stop { .. } => None,
         }
@@ -124,6 +138,8 @@ pub enum TemporaryFault {
     Nodes(NodeFault, Vec<Slot>),
     /// A fault in the notification receiver.
     Receiver,
+    /// A fault in programs.
+    Program,
 }
 
 /// The timeline's runtime state: scheduled tasks, and the state that earlier tasks leave for later
@@ -160,6 +176,9 @@ pub struct Script {
     /// For each slot with a leaving process: when leave was called, and how long the process stays
     /// up after the call returns.
     pub(super) leaving: FxHashMap<Slot, (Time, Nanos)>,
+    /// For each slot whose program is leaving: the occurrence that asked for it, and how long the
+    /// process stays up afterward.
+    pub(super) departures: FxHashMap<Slot, (Occurrence, Nanos)>,
     /// For each slot: the occurrences waiting to start a process there, either after a delay or
     /// once the current process has left and stopped. They are canceled when a process starts or
     /// crashes on the slot.
@@ -254,6 +273,7 @@ impl<W: Watch> Simulation<'_, W> {
             // A reachability update follows the end of a fault or new settings, which were the change.
             Task::UpdateReachability(_)
             | Task::Stop { .. }
+            | Task::AwaitBatch { .. }
             | Task::Alert(..)
             | Task::ExpectNotification(..) => false,
             Task::Join { slot, .. } => !self.is_running(slot),
@@ -292,6 +312,9 @@ impl<W: Watch> Simulation<'_, W> {
                 }
             }
             Task::RestartBatch { occurrence, rest } => self.restart_batch(occurrence, rest),
+            Task::AwaitBatch { occurrence, wait, batch, rest, earliest } => {
+                self.await_batch(occurrence, wait, batch, rest, earliest);
+            }
             Task::Alert(_, task) => self.send_alerts(task),
             Task::ExpectNotification(occurrence, group) => {
                 self.expect_notifications(occurrence, group);
@@ -345,7 +368,8 @@ impl<W: Watch> Simulation<'_, W> {
             return self.start_and_join(occurrence, slot);
         };
         let via: Vec<Slot> = via.iter().collect();
-        self.restart_process(slot, *options, &via);
+        let together = self.script.picks.get(&(occurrence.entry, 0)).filter(|_| options.recover);
+        self.restart_process(slot, *options, &via, &together.cloned().unwrap_or_default());
         self.measure_start(occurrence, slot);
     }
 
@@ -487,7 +511,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Starts measuring the dissemination of a member change.
     pub(super) fn begin_change(&mut self, occurrence: Occurrence, slot: Slot, kind: ChangeKind) {
-        if !self.machines.is_gossip_member(slot) {
+        if !self.is_gossip_member(slot) {
             return;
         }
         let cluster = cluster_ref!(self);
@@ -575,8 +599,12 @@ impl<W: Watch> Simulation<'_, W> {
                     self.start_later(occurrence, slot, *delay);
                 }
             }
-            Action::RollingRestart { who, .. } => {
-                let slots = self.record_targets(occurrence, who, "rolling-restart");
+            Action::RollingRestart { who, last, .. } => {
+                let mut slots = self.record_targets(occurrence, who, "rolling-restart");
+                if let (Some(last), Some(programs)) = (last, self.programs()) {
+                    let leader = programs.leader();
+                    slots.sort_by_key(|slot| (Some(*slot) == leader) == (*last == Role::Leader));
+                }
                 // The event stays pending until the last batch has started.
                 self.kernel.metrics.open_changes.expect(occurrence.entry);
                 self.restart_batch(occurrence, slots);
@@ -659,7 +687,15 @@ impl<W: Watch> Simulation<'_, W> {
             }
             Action::Serf { who, what } => self.act_serf(occurrence, who, what),
             Action::App { .. } => self.act_app(occurrence),
-            Action::Block { who, transport, direction, refused } => {
+            Action::Program { who, fault } => {
+                let verb = if matches!(fault, ProgramFault::Disk(_)) { "disk" } else { "block" };
+                let slots = SlotSet::from_slots(self.record_targets(occurrence, who, verb));
+                self.with_programs(|programs, _| {
+                    programs.runtime.begin_fault(occurrence, slots, *fault);
+                });
+                self.schedule_end(occurrence, TemporaryFault::Program);
+            }
+            Action::Block { who, transport, direction, refused, .. } => {
                 let slots = self.record_targets(occurrence, who, "block");
                 let refusing = if *refused { slots.clone() } else { Vec::new() };
                 let condition = Condition::Block {
@@ -697,7 +733,7 @@ impl<W: Watch> Simulation<'_, W> {
                 self.report_attributes(slot, node.identity().attributes);
             }
             if !live {
-                self.restart_process(slot, RestartOptions::default(), &[]);
+                self.restart_process(slot, RestartOptions::default(), &[], &[]);
                 let [before, now] = [old, config].map(|index| &self.configs[index as usize]);
                 if accept_each_other(before, now) {
                     self.measure_start(occurrence, slot);
@@ -723,6 +759,12 @@ impl<W: Watch> Simulation<'_, W> {
         refusing: Vec<Slot>,
     ) {
         let id = self.kernel.net.apply(occurrence.entry, condition);
+        let action = &self.plan.timeline[usize::from(occurrence.entry)].action;
+        if !matches!(action, Action::Block { gossip_only: true, .. }) {
+            self.with_programs(|programs, _| {
+                programs.runtime.apply_condition(id, occurrence.entry, condition);
+            });
+        }
         if self.is_brief_fault(occurrence.entry) {
             self.kernel.net.mark_brief(id);
         }
@@ -787,6 +829,7 @@ impl<W: Watch> Simulation<'_, W> {
         match what {
             TemporaryFault::Condition(id, refusing) => {
                 self.kernel.net.remove(id);
+                self.with_programs(|programs, _| programs.runtime.remove_condition(id));
                 self.end_node_fault(occurrence, &refusing, NodeFault::Block);
                 self.update_reachability_later(occurrence);
             }
@@ -797,6 +840,11 @@ impl<W: Watch> Simulation<'_, W> {
                         self.jump_wall_clock(slot, -offset);
                     }
                 }
+            }
+            TemporaryFault::Program => {
+                self.with_programs(|programs, hosts| {
+                    programs.runtime.end_fault(hosts.now(), occurrence);
+                });
             }
             TemporaryFault::Receiver => {
                 self.world.delegates.app.receiver = self.script.receivers.end(occurrence);
@@ -840,7 +888,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// batch. Skips nodes that are stopped or leaving.
     fn restart_batch(&mut self, occurrence: Occurrence, rest: Vec<Slot>) {
         let plan = self.plan;
-        let Action::RollingRestart { parallel, every, down, leave, .. } =
+        let Action::RollingRestart { parallel, every, down, leave, wait, .. } =
             &plan.timeline[occurrence.entry as usize].action
         else {
             return;
@@ -852,7 +900,7 @@ impl<W: Watch> Simulation<'_, W> {
             self.report_continuation(occurrence, &batch);
         }
         self.record_start_request(&batch);
-        for slot in batch {
+        for &slot in &batch {
             if *leave {
                 self.await_start(occurrence, slot);
                 let timeout = self.default_leave_timeout(slot);
@@ -865,6 +913,8 @@ impl<W: Watch> Simulation<'_, W> {
         let rest: Vec<Slot> = rest.collect();
         if rest.is_empty() {
             self.kernel.metrics.open_changes.stop_expecting(occurrence.entry);
+        } else if let Some(wait) = *wait {
+            self.await_batch(occurrence, wait, batch, rest, self.kernel.now + *every);
         } else {
             self.schedule(self.kernel.now + *every, Task::RestartBatch { occurrence, rest });
         }

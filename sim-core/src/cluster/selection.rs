@@ -22,6 +22,7 @@ impl<W: Watch> Simulation<'_, W> {
         let Occurrence { entry, nth } = occurrence;
         let mut candidates: Vec<Slot> = match &selector.candidates {
             Candidates::Set(set) => set.iter().collect(),
+            Candidates::Role(role) => self.programs().map(|p| p.select(*role)).unwrap_or_default(),
             Candidates::Picked(other) => {
                 self.script.picks.get(&(*other, 0)).cloned().unwrap_or_default()
             }

@@ -23,8 +23,8 @@ use super::{
     addresses::Addresses,
     delegate::{Delegate, DelegateData, DelegateMeasures, DelegateStores, MetricsCollector},
     initial_address,
-    machines::{MachineFactory, Machines},
     outbox::{Kernel, LONGEST_DATAGRAM, NodeOutbox},
+    programs::Programs,
     script::{Script, Task},
     serf,
 };
@@ -76,11 +76,9 @@ pub fn empty_simulation<W: Watch>(
     keys: RngKeys,
     watch: W,
     modes: ReferenceModes,
-    factory: Option<Box<dyn MachineFactory>>,
 ) -> Simulation<'_, W> {
     let slots = plan.cluster.slots();
-    let measures = factory.as_ref().and_then(|factory| factory.measures());
-    let machines = Machines::new(factory, slots);
+    let programs = Programs::new(plan, keys).map(Box::new);
     let mut interner = Interner::new(plan.cluster.address_bytes);
     let mut hosts = vec_on_huge_pages(slots);
     // Members that start without a timeline event come first, so that a converged cluster's members
@@ -89,20 +87,26 @@ pub fn empty_simulation<W: Watch>(
     let mut slot_of = Vec::with_capacity(slots as usize);
     for absent in [false, true] {
         for (slot, group, index) in plan.cluster.each_slot() {
-            if (group.stopped || !machines.is_gossip_member(slot)) == absent {
+            if (group.stopped || programs.as_ref().is_some_and(|p| !p.is_gossip_member(slot)))
+                == absent
+            {
                 members[slot.index()] = interner.add_member(&group.node_name(index));
                 slot_of.push(slot);
             }
         }
     }
     for (slot, group, _) in plan.cluster.each_slot() {
-        hosts.push(Host::new(initial_address(slot), members[slot.index()], group.config));
+        hosts.push(Host::new(
+            initial_address(slot),
+            members[slot.index()],
+            plan.cluster.config_index(slot, group),
+        ));
     }
     let has_delegates = plan.cluster.configs.iter().any(|c| c.serf.is_some() || c.app.is_some());
     // dskit sends packets over TCP connections.
     let is_ring = |config: &Config| config.app.is_some_and(|app| app.kind == Kind::Ring);
     let uses_connections = plan.cluster.configs.iter().any(is_ring);
-    let metrics = MetricsCollector::new(plan, slots, DelegateMeasures::new(plan, measures));
+    let metrics = MetricsCollector::new(plan, slots, DelegateMeasures::new(plan));
     let net = Net::new(&plan.network, slots, keys);
     let queue = Queue::for_cluster(slots, net.least_latency(&plan.timeline));
     let kernel = Kernel {
@@ -145,7 +149,8 @@ pub fn empty_simulation<W: Watch>(
         configs: plan.cluster.configs.clone(),
         nodes,
         delegates: (0..if has_delegates { slots } else { 0 }).map(|_| Delegate::None).collect(),
-        machines,
+        programs,
+        programs_wake: NEVER,
         next_sample: if has_delegates { Time::ZERO } else { NEVER },
         next_compaction: Time::ZERO,
         views,
@@ -214,7 +219,7 @@ impl<W: Watch> Simulation<'_, W> {
     fn converge(&mut self, together: bool) {
         let running = self.initially_running();
         let (slots, without_gossip): (Vec<Slot>, Vec<Slot>) =
-            running.into_iter().partition(|&slot| self.machines.is_gossip_member(slot));
+            running.iter().partition(|&&slot| self.is_gossip_member(slot));
         let members = slots.len() as u32;
         let mut beliefs = Vec::with_capacity(slots.len());
         let mut attributes = Vec::with_capacity(slots.len());
@@ -255,6 +260,7 @@ impl<W: Watch> Simulation<'_, W> {
         for slot in without_gossip {
             self.start_without_gossip(slot);
         }
+        self.with_programs(|programs, hosts| programs.converge(hosts, &running));
     }
 
     /// Returns the identity of the next process on a slot.
@@ -300,7 +306,7 @@ impl<W: Watch> Simulation<'_, W> {
         );
         self.nodes[i] = Some(node);
         self.set_delegate(slot, delegate);
-        self.start_machines(slot);
+        self.with_programs(|programs, hosts| programs.start(hosts, slot));
         self.after_call(slot);
     }
 
@@ -327,7 +333,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Starts a new process that knows only itself, with the given start parameters.
     pub(super) fn start_process_as(&mut self, slot: Slot, process_start: ProcessStart) {
         self.take_pending_starts(slot);
-        if !self.machines.is_gossip_member(slot) {
+        if !self.is_gossip_member(slot) {
             self.start_without_gossip(slot);
             return;
         }

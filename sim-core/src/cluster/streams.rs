@@ -18,31 +18,9 @@ use wavetank_protocol::{
 use super::{EffectKind, Simulation};
 use crate::{
     Slot,
-    arena::Block,
-    host::{GOSSIP_PORT, InboxItem, Port, Presence},
+    host::{InboxItem, Presence},
     watch::Watch,
 };
-
-/// A message on a connection.
-#[derive(Clone, Copy, Debug)]
-pub enum Content {
-    /// A memberlist message.
-    Gossip(StreamMessage),
-    /// A message from a non-gossip machine.
-    Words(Block),
-}
-
-impl Content {
-    /// Returns the memberlist message, or `None` for a non-gossip message.
-    pub fn gossip(self) -> Option<StreamMessage> {
-        if let Self::Gossip(message) = self { Some(message) } else { None }
-    }
-
-    /// Returns the block of a non-gossip message, or `None` for a memberlist message.
-    pub fn words(self) -> Option<Block> {
-        if let Self::Words(block) = self { Some(block) } else { None }
-    }
-}
 
 /// The message that is in flight on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,8 +40,6 @@ pub enum Flight {
 /// A TCP connection, from the first attempt until both sides are done with it.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Connection {
-    /// The port of the machines at both ends.
-    pub port: Port,
     /// The dialer's slot.
     pub from: Slot,
     /// The dialer's process generation. Answers to an earlier process on the slot are dropped.
@@ -84,19 +60,19 @@ pub struct Connection {
     pub cut_attempts: u32,
     /// The message that is in flight or waiting for the connection to be accepted, and its length
     /// in bytes.
-    pub message: Option<(Content, u64)>,
+    pub message: Option<(StreamMessage, u64)>,
     /// Whether the dialer has closed the connection.
     pub closed: bool,
 }
 
 impl Connection {
     const fn key(&self) -> DialKey {
-        (self.from, self.from_generation, self.port, self.token)
+        (self.from, self.from_generation, self.token)
     }
 }
 
-/// A dialer's slot, generation, port and token.
-type DialKey = (Slot, u32, Port, u32);
+/// A dialer's slot, generation and token.
+type DialKey = (Slot, u32, u32);
 
 /// All open connections, indexed by reusable IDs.
 #[derive(Debug, Default)]
@@ -147,7 +123,7 @@ impl Connections {
     /// accepted.
     pub fn user_messages(&self) -> impl Iterator<Item = u32> + '_ {
         self.entries.iter().flatten().filter_map(|connection| match connection.message {
-            Some((Content::Gossip(StreamMessage::User { message_id }), _)) => Some(message_id),
+            Some((StreamMessage::User { message_id }, _)) => Some(message_id),
             _ => None,
         })
     }
@@ -176,10 +152,9 @@ impl<W: Watch> Simulation<'_, W> {
             self.handshake_completed(id, &c);
         }
         let host = &self.kernel.hosts[slot.index()];
-        // A paused process reads nothing. A gossip member still receives refusals, because its node
+        // A paused process reads nothing. It still receives refusals, because its node
         // models the pause itself.
-        let has_to_read = c.port != GOSSIP_PORT && flight != Flight::Attempt
-            || matches!(flight, Flight::Request | Flight::Accepted | Flight::Reply);
+        let has_to_read = matches!(flight, Flight::Request | Flight::Accepted | Flight::Reply);
         if host.is_frozen() && host.is_running() && has_to_read && !waited {
             let faults = self.kernel.host_faults[slot.index()].get_or_insert_default();
             faults.inbox.push(InboxItem::Connection(id));
@@ -196,7 +171,7 @@ impl<W: Watch> Simulation<'_, W> {
                 }
             }
             Flight::Attempt => match self.kernel.presence_at(slot, c.address) {
-                Presence::Running if self.listens_on(slot, c.port) => {
+                Presence::Running if self.nodes[slot.index()].is_some() => {
                     let generation = self.kernel.hosts[slot.index()].generation;
                     if let Some(connection) = self.kernel.connections.get(id) {
                         connection.to_generation = generation;
@@ -216,12 +191,12 @@ impl<W: Watch> Simulation<'_, W> {
                 } else {
                     self.kernel.metrics.counts.tcp_connect +=
                         u64::from(c.kind == StreamKind::State);
-                    self.stream_event(slot, &c, StreamEvent::Connected { token: c.token });
+                    self.stream_event(slot, StreamEvent::Connected { token: c.token });
                 }
             }
             Flight::Refused(why) if self.dialler_waits(id) => {
                 self.drop_connection(id);
-                self.stream_event(slot, &c, StreamEvent::Failed { token: c.token, why });
+                self.stream_event(slot, StreamEvent::Failed { token: c.token, why });
             }
             Flight::Request => {
                 if waited {
@@ -232,12 +207,12 @@ impl<W: Watch> Simulation<'_, W> {
             Flight::Reply if self.dialler_waits(id) => {
                 let envelope = self.envelope(c.to);
                 let rejected = self.config(slot).stream_reject_reason(envelope);
-                if let Some(why) = rejected.filter(|_| c.port == GOSSIP_PORT) {
+                if let Some(why) = rejected {
                     let why = StreamError::Unreadable(why);
-                    self.stream_event(slot, &c, StreamEvent::Failed { token: c.token, why });
+                    self.stream_event(slot, StreamEvent::Failed { token: c.token, why });
                 } else if let Some((message, _)) = c.message {
                     self.kernel.record_effect(slot, EffectKind::Stream, 3, 0);
-                    self.stream_event(slot, &c, StreamEvent::Reply { token: c.token, message });
+                    self.stream_event(slot, StreamEvent::Reply { token: c.token, message });
                 }
                 self.drop_connection(id);
             }
@@ -246,13 +221,9 @@ impl<W: Watch> Simulation<'_, W> {
         self.free_if_closed(id);
     }
 
-    /// Passes a connection event to its destination machine.
-    fn stream_event(&mut self, slot: Slot, c: &Connection, event: StreamEvent<Content>) {
-        if c.port != GOSSIP_PORT {
-            self.machine_stream(slot, c.port, event);
-        } else if let Some(event) = event.filter_map(Content::gossip) {
-            self.call(slot, Input::Stream(event));
-        }
+    /// Passes a connection event to the node on a slot.
+    fn stream_event(&mut self, slot: Slot, event: StreamEvent) {
+        self.call(slot, Input::Stream(event));
     }
 
     /// Completes the handshake when the answer reaches a dialer that is still waiting. The listener
@@ -285,10 +256,9 @@ impl<W: Watch> Simulation<'_, W> {
     /// Handles a request that has arrived.
     fn request_arrived(&mut self, slot: Slot, id: u32) {
         let Some(&mut c) = self.kernel.connections.get(id) else { return };
-        let Connection { port, from, address, to_generation, .. } = c;
+        let Connection { from, address, to_generation, .. } = c;
         let same_process = self.kernel.hosts[slot.index()].generation == to_generation;
         let failure = match self.kernel.presence_at(slot, address) {
-            Presence::Running if same_process && port != GOSSIP_PORT => None,
             Presence::Running if same_process => self.read_error(slot, from, id),
             Presence::Running | Presence::Stopped => Some(StreamError::Reset),
             // The dialer's deadline ends the connection.
@@ -301,7 +271,7 @@ impl<W: Watch> Simulation<'_, W> {
         let taken = self.kernel.connections.get(id).and_then(|c| c.message.take());
         let Some((message, _)) = taken else { return };
         self.kernel.record_effect(slot, EffectKind::Stream, 4, 0);
-        self.stream_event(slot, &c, StreamEvent::Request { stream: id, message });
+        self.stream_event(slot, StreamEvent::Request { stream: id, message });
         self.release_message(message);
         match self.kernel.connections.get(id) {
             Some(c) if c.flight.is_some() => {}
@@ -331,14 +301,10 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Frees the resources held by a message.
-    fn release_message(&mut self, message: Content) {
-        match message {
-            Content::Gossip(StreamMessage::State { members, user_state, .. }) => {
-                self.views.release(members);
-                self.release_state(user_state);
-            }
-            Content::Gossip(_) => {}
-            Content::Words(block) => self.kernel.arena.free(block),
+    fn release_message(&mut self, message: StreamMessage) {
+        if let StreamMessage::State { members, user_state, .. } = message {
+            self.views.release(members);
+            self.release_state(user_state);
         }
     }
 

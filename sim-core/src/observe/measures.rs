@@ -9,7 +9,7 @@ use std::fmt::Debug;
 use wavetank_protocol::{Time, belief::MemberId};
 
 use super::{ClusterRef, convergence::Convergence, levels::Levels, reachability::Reachability};
-use crate::{Slot, host::Port, outcome::Outcome, plan::EntryIndex, watch::MachineEvent};
+use crate::{Slot, outcome::Outcome, plan::EntryIndex};
 
 /// Metric state for one kind of delegate. The default method implementations do nothing.
 pub trait Measures: Debug {
@@ -37,9 +37,6 @@ pub trait Measures: Debug {
     /// Called when reachability changes because a process that relays between other nodes started
     /// or stopped.
     fn relays_changed(&mut self, _cuts: &Reachability, _now: Time) {}
-
-    /// Called when a non-gossip machine emits an event.
-    fn machine_event(&mut self, _slot: Slot, _port: Port, _event: MachineEvent, _now: Time) {}
 
     /// Drains the timeline events whose messages have reached all intended recipients.
     fn take_known_entries(&mut self) -> Vec<EntryIndex> {

@@ -75,6 +75,22 @@ pub struct Cluster {
     pub address_bytes: u8,
     /// Whether Serf nodes compute network coordinates. Acks are the same size either way.
     pub coordinates: bool,
+    /// The Consul or Nomad servers, or `None` if only gossip is simulated.
+    pub servers: Option<Servers>,
+}
+
+/// The nodes that run Raft. All other nodes are clients.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Servers {
+    /// The servers' slots.
+    pub slots: SlotSet,
+    /// The settings of all agents.
+    pub config: wavetank_protocol::consul::Config,
+    /// For each index into [`Cluster::configs`] that a group starts with, the index that its
+    /// servers use instead.
+    pub gossip_configs: Vec<u16>,
+    /// The number of clients that write once per second.
+    pub writers: u32,
 }
 
 impl Cluster {
@@ -131,7 +147,13 @@ impl Cluster {
 
     /// Returns a slot's settings at the start of the run.
     pub fn config(&self, slot: Slot) -> &Config {
-        &self.configs[usize::from(self.locate(slot).0.config)]
+        &self.configs[usize::from(self.config_index(slot, self.locate(slot).0))]
+    }
+
+    /// Returns the index of the settings with which a slot of this group starts.
+    pub fn config_index(&self, slot: Slot, group: &Group) -> u16 {
+        let servers = self.servers.as_ref().filter(|servers| servers.slots.contains(slot));
+        servers.map_or(group.config, |servers| servers.gossip_configs[usize::from(group.config)])
     }
 
     /// Returns the name of the node on a slot.

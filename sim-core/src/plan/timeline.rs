@@ -40,6 +40,39 @@ pub enum Candidates {
     /// The nodes that another timeline event picked (`{picked: NAME}`, where the other event has
     /// `as: NAME`).
     Picked(EntryIndex),
+    /// The running servers that have this role when the event occurs.
+    Role(Role),
+}
+
+/// A server's role in Raft.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// The leader with the highest term.
+    Leader,
+    /// Every other server.
+    Followers,
+}
+
+/// The condition on a restarted server for which a rolling restart waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wait {
+    /// The server knows a leader.
+    Leader,
+    /// It knows a leader, and a client's write has succeeded since it started.
+    Write,
+    /// It knows a leader and is a voter.
+    Voter,
+    /// It is a voter, and autopilot finds all servers healthy.
+    Healthy,
+}
+
+/// A fault that affects a process's program but not its gossip member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProgramFault {
+    /// Each disk write takes this long, or lasts until the fault ends.
+    Disk(Option<Nanos>),
+    /// A firewall drops the calls to the nodes, from them, or both.
+    Port(Direction),
 }
 
 /// How many candidates to pick.
@@ -138,6 +171,12 @@ pub struct RestartOptions {
     pub keep_incarnation: bool,
     /// Whether a Serf process starts from its snapshot file.
     pub from_snapshot: bool,
+    /// Whether a server gets a new node ID.
+    pub new_id: bool,
+    /// Whether a server loses its Raft state.
+    pub wipe_data: bool,
+    /// Whether a server gets a `peers.json` that lists the servers that restart with it.
+    pub recover: bool,
 }
 
 /// The direction in which traffic is blocked, relative to the first group or the selected nodes.
@@ -391,7 +430,8 @@ impl Action {
             | Self::Clock { .. }
             | Self::Fault { .. }
             | Self::Partition { .. }
-            | Self::Block { .. } => None,
+            | Self::Block { .. }
+            | Self::Program { .. } => None,
         }
     }
 
@@ -412,6 +452,7 @@ impl Action {
                 | Self::Fault { .. }
                 | Self::Partition { .. }
                 | Self::Block { .. }
+                | Self::Program { .. }
                 | Self::App { what: AppAction::Receiver(_), .. }
         )
     }
@@ -422,6 +463,7 @@ impl Action {
         let passes_on = matches!(
             self,
             Self::App { .. }
+                | Self::Program { .. }
                 | Self::Clock { drift: None, .. }
                 | Self::Serf { what: SerfAction::UserEvent { .. } | SerfAction::Query(_), .. }
         );
@@ -462,6 +504,10 @@ pub enum Action {
         down: Nanos,
         /// Whether nodes leave gracefully before they stop.
         leave: bool,
+        /// What each batch must reach before the next one stops.
+        wait: Option<Wait>,
+        /// The role that restarts last, or `None` for slot order.
+        last: Option<Role>,
         /// The state that the new processes keep or replace.
         options: RestartOptions,
         /// The seed nodes to join. If empty, the first other running nodes are used.
@@ -582,5 +628,14 @@ pub enum Action {
         /// Whether the nodes' own hosts reject outgoing UDP packets with an error, instead of the
         /// network silently dropping them.
         refused: bool,
+        /// Whether only the gossip port is blocked, so that programs can still call each other.
+        gossip_only: bool,
+    },
+    /// The programs on the selected nodes develop a fault.
+    Program {
+        /// The affected nodes.
+        who: Selector,
+        /// The fault.
+        fault: ProgramFault,
     },
 }

@@ -16,12 +16,20 @@ use wavetank::{
     Scenario,
     trace::{self, Filter, LineKind},
 };
-use wavetank_sim_core::{metrics::METRICS, outcome::Outcome};
+use wavetank_sim_core::{consul, metrics::METRICS, outcome::Outcome};
 
 use super::{
     Recount, application_scenarios::application, differences, random_scenarios::random_scenario,
     recount,
 };
+
+/// Returns the metrics that the recount covers: all but those of Consul and Nomad servers.
+pub fn metrics() -> impl Iterator<Item = &'static str> {
+    let is_covered = |metric| {
+        !consul::METRICS.contains(metric) && !consul::AgentCounts::METRICS.contains(metric)
+    };
+    METRICS.iter().filter(move |metric| is_covered(*metric)).map(|metric| metric.name)
+}
 
 /// Maximum number of scenarios to list.
 const LISTED: usize = 8;
@@ -180,7 +188,7 @@ impl Verdict {
     /// Returns the metrics that are nonzero in fewer than `least` scenarios.
     pub fn rarer_than(&self, least: u64) -> Vec<&'static str> {
         let many = |name| self.above_zero.get(name).copied().unwrap_or_default();
-        METRICS.iter().map(|metric| metric.name).filter(|name| many(*name) < least).collect()
+        metrics().filter(|name| many(*name) < least).collect()
     }
 }
 

@@ -45,7 +45,7 @@ fn shorten(plan: &mut Plan, nodes: u32) {
 }
 
 fn digest(modes: ReferenceModes, plan: &Plan, seed: u64) -> String {
-    let mut sim = Simulation::with(modes, None, plan, seed, NoWatch);
+    let mut sim = Simulation::with(modes, plan, seed, NoWatch);
     sim.advance(Time(plan.duration));
     sim.finish().0.digest
 }

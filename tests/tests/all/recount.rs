@@ -8,7 +8,7 @@ use wavetank::{
     Scenario,
     trace::{self, Filter},
 };
-use wavetank_sim_core::{metrics::METRICS, outcome::Outcome};
+use wavetank_sim_core::outcome::Outcome;
 use wavetank_tests::recount::{
     campaign::{Campaign, count_twice},
     differences,
@@ -103,7 +103,8 @@ fn falsify_expectations(outcome: &mut Outcome, _: &str) -> bool {
 #[test]
 fn a_wrong_number_of_any_metric_incident_or_curve_is_caught() {
     type Falsify = fn(&mut Outcome, &str) -> bool;
-    let metrics = METRICS.iter().map(|metric| (metric.name, falsify as Falsify));
+    let metrics =
+        wavetank_tests::recount::campaign::metrics().map(|metric| (metric, falsify as Falsify));
     let incidents = INCIDENTS.map(|metric| (metric, falsify_incident as Falsify));
     let curves = CURVES.map(|curve| (curve, falsify_curve as Falsify));
     let mut left: Vec<(&str, Falsify)> = metrics.chain(incidents).chain(curves).collect();

@@ -208,7 +208,7 @@ proptest! {
         run_checked(&plan, case.seed).map_err(TestCaseError::fail)?;
         // Nor do the reference implementations make a difference.
         let history = |modes| {
-            let mut sim = Simulation::with(modes, None, &plan, case.seed, NoWatch);
+            let mut sim = Simulation::with(modes, &plan, case.seed, NoWatch);
             sim.advance(Time(plan.duration));
             sim.finish().0.digest
         };

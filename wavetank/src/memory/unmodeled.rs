@@ -99,6 +99,7 @@ fn of_event(plan: &Plan, entry: &Entry) -> Modeled {
         // The number of suspicions that the following actions cause is unknown before the run.
         | Action::Fault { .. }
         | Action::Block { .. }
+        | Action::Program { .. }
         | Action::Slow { .. }
         | Action::Clock { .. }
         | Action::Scale { .. }

@@ -22,7 +22,7 @@ use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{
     Slot,
     plan::{Action, Candidates, Plan, Selector, SerfAction, Start},
-    watch::{EventContext, SerfStep, Watch},
+    watch::{EventContext, SerfStep, Severity, Watch},
 };
 
 use super::memberlist::MemberlistLog;
@@ -385,6 +385,17 @@ pub(super) fn query_name(payloads: &PayloadTable, params: QueryParamId) -> &str 
 impl Watch for Log<'_> {
     /// Enables the packet, stream and join callbacks.
     const DETAILED: bool = true;
+
+    fn program(&mut self, context: EventContext<'_>, severity: Severity, text: &str) {
+        let level = match severity {
+            Severity::Info => Level::Info,
+            Severity::Warning => Level::Warn,
+            Severity::Error => Level::Err,
+        };
+        if context.slot == self.slot {
+            self.write(context.now, level, text.to_owned());
+        }
+    }
 
     fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
         let SerfStep::Event(event) = step else { return };

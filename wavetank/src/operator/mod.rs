@@ -33,6 +33,10 @@ pub struct OperatorView {
     pub info: Vec<String>,
     /// The ring status page; empty without a dskit ring.
     pub ring: Vec<String>,
+    /// The Raft configuration, if the node is a Consul or Nomad server.
+    pub raft_peers: Vec<String>,
+    /// The name of the product's command, if the cluster has servers.
+    pub product: Option<&'static str>,
     /// Whether the node runs the `serf` agent rather than an application that embeds the library.
     pub is_agent: bool,
 }
@@ -51,7 +55,7 @@ impl OperatorView {
         let end = plan.duration.min(time.saturating_add(1));
         let mut sim = Simulation::new(plan, seed, Log::new(scenario, slot, level));
         sim.advance(Time(end));
-        let is_running = sim.node(slot).is_some();
+        let is_running = sim.host(slot).is_running();
         let members = match (is_running, sim.serf(slot)) {
             (false, _) => Vec::new(),
             (true, Some(_)) => tables::serf_members(&sim, slot, port),
@@ -60,8 +64,11 @@ impl OperatorView {
         let is_agent = scenario.preset.is_serf_agent();
         let info = tables::info(&sim, slot, is_agent);
         let ring = tables::ring(&sim, slot);
+        // Both products serve Raft on the port below their gossip port.
+        let raft_peers = tables::raft_peers(&sim, slot, port - 1);
+        let product = plan.cluster.servers.as_ref().map(|servers| servers.config.product.name());
         let (_, log) = sim.finish();
-        Self { log: log.lines, is_running, members, info, ring, is_agent }
+        Self { log: log.lines, is_running, members, info, ring, raft_peers, product, is_agent }
     }
 }
 
@@ -77,9 +84,17 @@ impl fmt::Display for OperatorView {
             return writeln!(f, "the agent is not running at this time");
         }
         let program = if self.is_agent { "serf " } else { "" };
-        writeln!(f, "$ {program}members")?;
+        match self.product {
+            Some("nomad") => writeln!(f, "$ nomad server members")?,
+            Some(product) => writeln!(f, "$ {product} members")?,
+            None => writeln!(f, "$ {program}members")?,
+        }
         for line in &self.members {
             writeln!(f, "{line}")?;
+        }
+        if let Some(product) = self.product.filter(|_| !self.raft_peers.is_empty()) {
+            let peers = self.raft_peers.join("\n");
+            writeln!(f, "\n$ {product} operator raft list-peers -stale\n{peers}")?;
         }
         if !self.ring.is_empty() {
             writeln!(f, "\n$ curl /ring\n{}", self.ring.join("\n"))?;

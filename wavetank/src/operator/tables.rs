@@ -6,7 +6,7 @@ use wavetank_protocol::{
         Entry,
         ring::{InstanceState, write_time},
     },
-    belief::{AttributesId, Interner, MemberId},
+    belief::{AddressId, AttributesId, Interner, MemberId},
     serf::{self, event::QueueName, payloads::PayloadTable},
 };
 use wavetank_reports::document::{Cell, Table};
@@ -24,6 +24,21 @@ pub(super) fn serf_members<W: Watch>(
         row(interner, port, member, record.attributes, status, |meta| tags(payloads, meta))
     };
     table(sim.serf_members(slot).into_iter().map(row).collect())
+}
+
+/// Returns the lines of `operator raft list-peers -stale`, or none if the node is no server.
+pub(super) fn raft_peers<W: Watch>(sim: &Simulation<'_, W>, slot: Slot, port: u16) -> Vec<String> {
+    let peers = sim.programs().map(|agents| agents.list_peers(slot)).unwrap_or_default();
+    let row = |(slot, id, address, is_leader, is_voter): (Slot, String, AddressId, bool, bool)| {
+        let name = sim.interner().name(sim.host(slot).member()).to_owned();
+        let state = if is_leader { "leader" } else { "follower" };
+        [name, id, address.text(port), state.to_owned(), is_voter.to_string()]
+    };
+    let head = ["Node", "ID", "Address", "State", "Voter"].map(str::to_owned);
+    if peers.is_empty() {
+        return Vec::new();
+    }
+    columns([head].into_iter().chain(peers.into_iter().map(row)).collect())
 }
 
 /// Returns the member list of a node without Serf.

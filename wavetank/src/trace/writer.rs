@@ -21,7 +21,7 @@ use wavetank_sim_core::{
     net::{DropReason, Net},
     plan::{Action, Plan, Start},
     sanitize::sanitize_json,
-    watch::{AppStep, EventContext, NodeFault, SerfStep, StreamStep, Watch},
+    watch::{AppStep, EventContext, NodeFault, SerfStep, Severity, StreamStep, Watch},
 };
 
 use super::{Filter, LineKind, network::RoundTrips};
@@ -561,6 +561,12 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
     fn leave_called(&mut self, context: EventContext<'_>) {
         if self.begin_at_node(context, LineKind::Process) {
             self.what("leaves").end();
+        }
+    }
+
+    fn program(&mut self, context: EventContext<'_>, _: Severity, text: &str) {
+        if self.begin_at_node(context, LineKind::Other) {
+            self.what("log").put("text", text).end();
         }
     }
 

@@ -20,6 +20,9 @@ use crate::scenario::Error;
 
 /// The number of fresh seeds for the scorecard, as a multiple of the number of search seeds.
 const SCORECARD_FACTOR: usize = 4;
+/// Clusters of up to this size get four times as many. Their runs are short, and their low
+/// retransmit limits make the tail hard to judge from few samples.
+const SMALL_CLUSTER: u32 = 50;
 /// The number of fresh runs for a limit on a minimum or maximum, which any further run can break.
 const EXTREME_RUNS: usize = 300;
 /// Maximum number of runs for a zero-event threshold, as a multiple of the number needed if no event
@@ -33,7 +36,8 @@ const RUNS_MARGIN: f64 = 1.001;
 impl Search<'_> {
     /// The number of fresh seeds on which options are compared with the current settings.
     pub fn scorecard_seeds(&self) -> usize {
-        SCORECARD_FACTOR * self.trials.request.seeds
+        let is_small = self.trials.slots <= SMALL_CLUSTER;
+        SCORECARD_FACTOR * self.trials.request.seeds * if is_small { 4 } else { 1 }
     }
 
     /// Returns the verdict of the fresh seeds on a trial's thresholds and guards.

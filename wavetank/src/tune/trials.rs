@@ -76,6 +76,8 @@ pub(super) struct Trials<'a> {
     /// The knobs, each with the current value among its values.
     pub knobs: Vec<Knob>,
     pub all: Vec<Trial>,
+    /// The number of nodes with the current settings.
+    pub slots: u32,
     /// The number of runs so far, including stored ones, indexed by [`Seeds`].
     pub run_counts: [usize; 2],
     /// The allowed rate of a zero-event threshold, per node-hour.
@@ -116,6 +118,7 @@ impl<'a> Trials<'a> {
             knobs,
             metrics: needed.flat_map(with_parts).collect(),
             by_positions: [(positions.clone(), Some(CURRENT))].into(),
+            slots: checked.plan.cluster.slots(),
             all: vec![Trial::new(positions, Vec::new(), checked)],
             run_counts: [0; 2],
             max_event_rate: request.max_event_rate,

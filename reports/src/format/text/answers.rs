@@ -6,7 +6,7 @@ use wavetank_sim_core::outcome::Unit;
 use super::{fit, screen::NO_LIMIT};
 use crate::{
     answers::{
-        Answer, CONVERGENCE_TIME, FALSE_POSITIVE_RATE, Times, TroubleCases, UNDECIDED,
+        ALWAYS_SHOWN, Answer, FALSE_POSITIVE_RATE, Times, TroubleCases, UNDECIDED,
         cases::{self, Case},
     },
     terminal::{
@@ -143,10 +143,10 @@ fn min_lines(rows: &[Row<'_>], folded: &[String]) -> usize {
 }
 
 /// Removes rows from the bottom until the rest fit in `limit` lines, and returns their labels.
-/// Problems, excused and pending counts, convergence time and false-positive rate are never removed.
+/// Problems, excused and pending counts, and the rows in [`ALWAYS_SHOWN`] are never removed.
 fn fold(rows: &mut Vec<Row<'_>>, limit: usize) -> Vec<String> {
     let is_optional = |row: &Row<'_>| {
-        let mut required = [CONVERGENCE_TIME, FALSE_POSITIVE_RATE].iter().chain(&UNDECIDED);
+        let mut required = ALWAYS_SHOWN.iter().chain(&UNDECIDED);
         row.answer.tone != Tone::Bad && required.all(|&subject| subject != row.answer.subject)
     };
     let mut folded = Vec::new();

@@ -4,8 +4,8 @@ use wavetank_protocol::Config;
 use wavetank_sim_core::{
     Slot,
     plan::{
-        Action, CPU_TIME_PER_MESSAGE, Candidates, CrashKind, RestartOptions, Selector, SerfAction,
-        SlotSet,
+        Action, CPU_TIME_PER_MESSAGE, Candidates, CrashKind, ProgramFault, RestartOptions, Role,
+        Selector, SerfAction, SlotSet, Wait,
     },
 };
 
@@ -29,6 +29,8 @@ const RESTART: &[Key] = keys! {
     "address": ValueType::Word(&["same", "new"]), "Whether the node keeps its address.";
     "incarnation": ValueType::Word(&["lost", "kept"]), "Whether the node keeps its incarnation number.";
     "state": ValueType::Word(&["lost", "snapshot"]), "Serf: `snapshot` restores the Lamport clocks and rejoins previously known members. Requires `snapshot: true`, set initially or by an earlier `set-config`.";
+    "data": ValueType::Word(&["kept", "wiped", "recovered"]), "Servers: what happens to the Raft state. `recovered` keeps it and adds a `peers.json` that lists the servers of this event.";
+    "node_id" otherwise "`new` if `data` is `wiped`": ValueType::Word(&["same", "new"]), "Servers: whether the node keeps its ID.";
 };
 
 pub(super) static VERBS: &[Verb] = &[
@@ -72,7 +74,9 @@ pub(super) static VERBS: &[Verb] = &[
             WHO,
             keys! {
                 "parallel" default "1": COUNT, "Nodes per batch.";
-                "every" required "30s": DURATION, "Time between batches.";
+                "every" required "30s": DURATION, "Time between batches. With `wait`, it is optional and a minimum.";
+                "wait" otherwise "no condition": ValueType::Word(&["leader", "write", "voter", "healthy"]), "Servers: the next batch waits until each restarted server knows a leader, a write succeeds, the server is a voter, or autopilot finds all servers healthy.";
+                "order": ValueType::Word(&["index", "leader-last", "leader-first"]), "Servers: the order of the restarts.";
                 "down" default "0s": DURATION, "Downtime per node.";
                 "leave" default "false": ValueType::Flag, "Leaves gracefully before stopping.";
             },
@@ -196,6 +200,23 @@ pub(super) static VERBS: &[Verb] = &[
         ..CONDITION
     },
     Verb {
+        name: "disk",
+        help: "Slows down or freezes the disks of servers. Raft's heartbeats do not use the disk.",
+        parameters: &[
+            WHO,
+            keys! {
+                "latency" otherwise "frozen": DURATION, "Time per write.";
+            },
+        ],
+        read: |v| {
+            v.require_servers(&v.fields.whole, "disk");
+            let who = v.who();
+            let latency = v.fields.optional::<Duration>("latency").map(|Duration(time)| time);
+            Some(Action::Program { who: who?, fault: ProgramFault::Disk(latency) })
+        },
+        ..CONDITION
+    },
+    Verb {
         name: "slow",
         help: "Slows down message processing.",
         parameters: &[
@@ -267,7 +288,18 @@ impl VerbReader<'_> {
         if new_address && !new_name && !leaves {
             self.warn_of_voting_servers();
         }
-        RestartOptions { new_name, new_address, keep_incarnation, from_snapshot }
+        let data = self.server_word("data", [(false, false), (true, false), (false, true)]);
+        let (wipe_data, recover) = data.unwrap_or_default();
+        let new_id = self.server_word("node_id", [false, true]).unwrap_or(wipe_data);
+        RestartOptions {
+            new_name,
+            new_address,
+            keep_incarnation,
+            from_snapshot,
+            new_id,
+            wipe_data,
+            recover,
+        }
     }
 
     /// Warns if every node in a Consul LAN pool resolves name conflicts by vote, which shuts down
@@ -301,7 +333,14 @@ impl VerbReader<'_> {
     fn rolling_restart(&mut self) -> Option<Action> {
         let who = self.who();
         let parallel = self.or_default::<u64>("parallel") as u32;
-        let every = self.fields.required::<Duration>("every");
+        let wait =
+            self.server_word("wait", [Wait::Leader, Wait::Write, Wait::Voter, Wait::Healthy]);
+        let last =
+            self.server_word("order", [None, Some(Role::Leader), Some(Role::Followers)]).flatten();
+        let every = match wait {
+            Some(_) => Some(self.fields.or_value("every", Duration(0))),
+            None => self.fields.required::<Duration>("every"),
+        };
         let (down, leave) = (self.time("down"), self.or_default("leave"));
         let options = self.restart_options(leave);
         let via = self.via()?;
@@ -314,6 +353,8 @@ impl VerbReader<'_> {
             every: every?.0,
             down,
             leave,
+            wait,
+            last,
             options,
             via,
         })

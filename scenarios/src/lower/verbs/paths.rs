@@ -1,7 +1,8 @@
 //! Actions on the network: path faults, partitions and blocked protocols.
 
 use wavetank_sim_core::plan::{
-    Action, Candidates, Cluster, Direction, PathFault, PathSelector, Selector, SlotSet, Transport,
+    Action, Candidates, Cluster, Direction, PathFault, PathSelector, ProgramFault, Selector,
+    SlotSet, Transport,
 };
 
 use super::{CONDITION, Verb, VerbReader, WHO};
@@ -95,14 +96,23 @@ pub(super) static VERBS: &[Verb] = &[
             keys! {
                 "protocol": ValueType::Word(&["udp", "tcp", "both"]), "Protocol to block.";
                 "direction": ValueType::Word(&["both", "in", "out"]), "Direction, relative to the nodes. For TCP, this is the direction in which the connection is opened, as with a firewall.";
+                "port" otherwise "all ports": ValueType::Word(&["gossip", "rpc"]), "Servers: blocks only the gossip port, over both protocols unless `protocol` is set, or only the port of Raft and RPCs.";
                 "refused" default "false": ValueType::Flag, "Outgoing UDP sends fail with an error, as when the local network is down.";
             },
         ],
         read: |v| {
-            let who = v.who();
-            let mut transport =
-                v.word("protocol", [Some(Transport::Udp), Some(Transport::Tcp), None]);
+            let (who, is_rpc) = (v.who(), v.server_word("port", [false, true]));
             let ways = [Direction::Both, Direction::To, Direction::From];
+            if is_rpc == Some(true) {
+                let fault = ProgramFault::Port(v.word("direction", ways));
+                return Some(Action::Program { who: who?, fault });
+            }
+            let gossip_only = is_rpc.is_some();
+            let mut transport = if gossip_only && !v.fields.has("protocol") {
+                None
+            } else {
+                v.word("protocol", [Some(Transport::Udp), Some(Transport::Tcp), None])
+            };
             let (direction, refused) = (v.word("direction", ways), v.or_default("refused"));
             if refused && (transport == Some(Transport::Tcp) || direction == Direction::To) {
                 let help = "set `protocol` to `udp` or `both`, and `direction` to `out` or `both`";
@@ -118,7 +128,7 @@ pub(super) static VERBS: &[Verb] = &[
                     transport = None;
                 }
             }
-            Some(Action::Block { who: who?, transport, direction, refused })
+            Some(Action::Block { who: who?, transport, direction, refused, gossip_only })
         },
         ..CONDITION
     },

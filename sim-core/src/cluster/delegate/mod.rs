@@ -325,14 +325,14 @@ pub struct DelegateMeasures {
     pub serf: Option<Box<SerfMeasures>>,
     /// Metrics for non-Serf applications.
     pub app: Option<Box<AppMeasures>>,
-    /// Metrics for non-gossip machines.
-    pub machines: Option<Box<dyn Measures>>,
+    /// Metrics for programs. They are added at the end of the run.
+    pub programs: Option<Box<dyn Measures>>,
 }
 
 impl DelegateMeasures {
     /// Creates the metric state for a run of a plan.
-    pub fn new(plan: &Plan, machines: Option<Box<dyn Measures>>) -> Self {
-        Self { serf: SerfMeasures::new(plan), app: AppMeasures::new(plan), machines }
+    pub fn new(plan: &Plan) -> Self {
+        Self { serf: SerfMeasures::new(plan), app: AppMeasures::new(plan), programs: None }
     }
 }
 
@@ -340,14 +340,14 @@ impl MeasureSet for DelegateMeasures {
     fn each(&self) -> impl Iterator<Item = &dyn Measures> {
         let serf = self.serf.iter().map(|serf| &**serf as &dyn Measures);
         let app = self.app.iter().map(|app| &**app as &dyn Measures);
-        serf.chain(app).chain(self.machines.as_deref())
+        serf.chain(app).chain(self.programs.as_deref())
     }
 
     fn each_mut(&mut self) -> impl Iterator<Item = &mut dyn Measures> {
         let serf = self.serf.iter_mut().map(|serf| &mut **serf as &mut dyn Measures);
         let app = self.app.iter_mut().map(|app| &mut **app as &mut dyn Measures);
-        let machines = self.machines.iter_mut().map(|m| &mut **m as &mut dyn Measures);
-        serf.chain(app).chain(machines)
+        let programs = self.programs.iter_mut().map(|m| &mut **m as &mut dyn Measures);
+        serf.chain(app).chain(programs)
     }
 }
 

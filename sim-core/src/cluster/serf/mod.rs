@@ -253,7 +253,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Returns the initial attributes of the first process on a slot.
     pub(super) fn first_serf_attributes(&mut self, slot: Slot) -> Attributes {
         let tags = self.plan.cluster.locate(slot).0.tags.clone();
-        self.attributes_with_tags(slot, tags)
+        self.attributes_with_tags(slot, self.with_program_tags(slot, tags))
     }
 
     /// Returns the attributes of a restarted process, which re-encodes its tags, possibly in a
@@ -261,12 +261,12 @@ impl<W: Watch> Simulation<'_, W> {
     pub(super) fn reencode_tags(&mut self, slot: Slot, attributes: Attributes) -> Attributes {
         match self.payloads().tags(attributes.meta) {
             [] => attributes,
-            tags => self.attributes_with_tags(slot, tags.to_vec()),
+            tags => self.attributes_with_tags(slot, self.with_program_tags(slot, tags.to_vec())),
         }
     }
 
     /// Returns a slot's attributes with the given tags as its metadata.
-    fn attributes_with_tags(&mut self, slot: Slot, mut tags: Tags) -> Attributes {
+    pub(super) fn attributes_with_tags(&mut self, slot: Slot, mut tags: Tags) -> Attributes {
         let config = self.config(slot);
         let (protocol, is_order_random) = (config.protocol_version, config.quirks.tag_order);
         let version = config.serf.map(|serf| serf.serf_protocol_version);
@@ -416,6 +416,9 @@ impl<W: Watch> Simulation<'_, W> {
     fn act_on_event(&mut self, slot: Slot, event: Event) {
         match event {
             Event::LeaveReturned { .. } => self.leave_returned(slot),
+            Event::Member { kind, member, attributes, .. } => {
+                self.tell_program(slot, kind, member, attributes);
+            }
             Event::Shutdown => {
                 let cluster = cluster_ref!(self);
                 self.kernel.metrics.record_quit(slot, &cluster);

@@ -1,0 +1,325 @@
+//! Consul and Nomad agents as [programs](crate::program): servers with Raft and autopilot, and
+//! clients that forward requests to them (`docs/spec/consul.md`).
+//!
+//! | File | Contents |
+//! |---|---|
+//! | `server.rs` | Raft's connection to the agent, `bootstrap_expect` and the graceful leave |
+//! | `leader.rs` | The leader's reconcile loop and autopilot |
+//! | `rpc.rs` | Forwarding, retries and keep-alives |
+//! | `client.rs` | The write workload and Nomad's heartbeats |
+
+mod client;
+mod config;
+mod leader;
+mod rpc;
+mod server;
+
+pub use config::{Cleanup, Config, Product, Version};
+
+use crate::{
+    NEVER, Nanos, Time,
+    belief::{AddressId, MemberId},
+    program::{Context, Input, Member, Program},
+    raft::{self, Configuration, Index, Raft, ServerId, Storage, Term},
+    serf::Status,
+    time::SECOND,
+};
+use client::Workload;
+use rpc::Router;
+use server::Server;
+
+/// The interval at which a writer starts writes. A write that takes longer is an outage.
+pub const WRITE_INTERVAL: Nanos = SECOND;
+
+/// A server, as another agent knows it from gossip.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Peer {
+    /// The server's name.
+    pub name: MemberId,
+    /// The node ID from its tags.
+    pub id: ServerId,
+    /// Its address.
+    pub address: AddressId,
+    /// Its status.
+    pub status: Status,
+}
+
+impl Peer {
+    /// Returns the `id` tag of a server: a UUID that ends in its node ID.
+    pub fn id_tag(id: ServerId) -> String {
+        format!("00000000-0000-0000-{:04x}-{:012x}", id.0 >> 48, id.0 & ((1 << 48) - 1))
+    }
+
+    /// Reads a member's tags. Returns `None` for a client, which has no `raft_vsn`.
+    fn parse(Member { name, address, status, tags }: Member<'_>) -> Option<Self> {
+        let tag = |key: &str| tags.iter().find(|tag| tag.0 == key).map(|tag| tag.1.as_str());
+        tag("raft_vsn")?;
+        let id = u64::from_str_radix(&tag("id")?.get(19..)?.replace('-', ""), 16).ok()?;
+        Some(Self { name, id: ServerId(id), address, status })
+    }
+
+    const fn is_alive(&self) -> bool {
+        matches!(self.status, Status::Alive | Status::Leaving)
+    }
+}
+
+/// An operation that only the leader can perform.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Operation {
+    /// A write, such as `consul kv put`.
+    Write,
+    /// A Nomad client's heartbeat.
+    Heartbeat(MemberId),
+}
+
+/// Why an operation failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Error {
+    /// No leader was known within `rpc_hold_timeout`.
+    NoLeader,
+    /// The client knows no server.
+    NoServers,
+    /// The leader stepped down before the write was committed.
+    LeadershipLost,
+    /// The connection to a server broke.
+    Connection,
+    /// The operation took too long.
+    Timeout,
+}
+
+impl Error {
+    /// Returns the error message of the real agent.
+    pub const fn text(self) -> &'static str {
+        match self {
+            Self::NoLeader => "No cluster leader",
+            Self::NoServers => "No known Consul servers",
+            Self::LeadershipLost => "leadership lost while committing log",
+            Self::Connection => "rpc error making call: EOF",
+            Self::Timeout => "i/o deadline reached",
+        }
+    }
+}
+
+/// The result of a successful [`Operation`]. Both fields are empty for a write.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Done {
+    /// The time until the client's next heartbeat, in nanoseconds.
+    pub ttl: Nanos,
+    /// The servers that the client should use.
+    pub servers: Vec<AddressId>,
+}
+
+/// A request between agents.
+#[derive(Clone, Debug)]
+pub enum Request {
+    /// A Raft RPC.
+    Raft(raft::Request),
+    /// An operation for the leader.
+    Forward(Operation),
+    /// `Status.Peers` and `Status.RaftStats`.
+    Stats,
+    /// The keep-alive of a connection.
+    Ping,
+}
+
+/// A server's Raft state, as autopilot and the bootstrap check read it.
+#[derive(Clone, Copy, Debug)]
+pub struct Stats {
+    /// The time since the last contact with the leader, or `None` if there was none.
+    pub last_contact: Option<Nanos>,
+    /// The term and index of the last log entry.
+    pub last: (Term, Index),
+    /// Whether the configuration has any server.
+    pub has_peers: bool,
+}
+
+/// The answer to a [`Request`].
+#[derive(Clone, Debug)]
+pub enum Response {
+    /// The answer to a Raft RPC.
+    Raft(raft::Response),
+    /// The result of an operation.
+    Forward(Result<Done, Error>),
+    /// The server's Raft state.
+    Stats(Stats),
+    /// The answer to a keep-alive, or from an agent that is no server.
+    Empty,
+}
+
+/// Identifies a call when its result comes back.
+#[derive(Clone, Copy, Debug)]
+pub enum Token {
+    /// A Raft RPC.
+    Raft(raft::Token),
+    /// The forwarding attempt with this number.
+    Forward(u64),
+    /// The keep-alive of the connection with this number.
+    Ping(u64),
+    /// The bootstrap check.
+    Peers,
+    /// Autopilot's health check of a server.
+    Health(ServerId),
+}
+
+/// Something that an agent reports to logs and metrics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Event {
+    /// An event of the server's Raft.
+    Raft(raft::Event),
+    /// The server found `bootstrap_expect` servers and wrote the first configuration.
+    Bootstrapped,
+    /// The server found an existing cluster and will wait to be added.
+    BootstrapDisabled,
+    /// Autopilot is forcing a failed server to leave.
+    RemovingFailed(MemberId),
+    /// Autopilot left dead servers in place, because too few voters would remain.
+    CleanupDenied,
+    /// The server started a graceful leave.
+    Leaving,
+    /// The workload started a write.
+    WriteStarted,
+    /// The workload's write ended.
+    WriteEnded(Result<(), Error>),
+    /// The Nomad leader marked a client as down.
+    ClientDown(MemberId),
+}
+
+/// The identity and duties of an agent's process.
+#[derive(Clone, Debug)]
+pub struct Start {
+    /// The agent's name.
+    pub name: MemberId,
+    /// The agent's node ID and address.
+    pub me: (ServerId, AddressId),
+    /// A server's data directory, or `None` for a client.
+    pub storage: Option<Storage>,
+    /// Whether the agent runs the write workload.
+    pub writes: bool,
+    /// The servers that it already knows.
+    pub peers: Vec<Peer>,
+    /// For a start in a running cluster: its configuration and its leader.
+    pub converged: Option<(Configuration, raft::Server)>,
+    /// The Nomad clients that are registered from the start.
+    pub clients: Vec<MemberId>,
+}
+
+/// A Consul or Nomad agent.
+#[derive(Debug)]
+pub struct Agent {
+    config: Config,
+    name: MemberId,
+    /// All servers in the gossip pool, whatever their status.
+    peers: Vec<Peer>,
+    router: Router,
+    server: Option<Box<Server>>,
+    workload: Workload,
+}
+
+impl Agent {
+    /// Starts an agent.
+    pub fn new(cx: &mut impl Context<Self>, config: Config, mut start: Start) -> Self {
+        let mut agent = Self {
+            config,
+            name: start.name,
+            peers: Vec::new(),
+            router: Router::new(cx, &start.peers),
+            workload: Workload::new(cx, &config, &start),
+            server: None,
+        };
+        if let Some(storage) = start.storage.take() {
+            agent.server = Some(Box::new(Server::new(cx, &config, &start, storage)));
+        }
+        agent.peers = start.peers;
+        agent.settle(cx);
+        agent
+    }
+
+    /// Stops the agent and returns a server's data directory.
+    pub fn into_storage(self) -> Option<Storage> {
+        self.server.map(|server| server.raft.into_storage())
+    }
+
+    /// Returns a server's Raft.
+    pub fn raft(&self) -> Option<&Raft> {
+        self.server.as_ref().map(|server| &server.raft)
+    }
+
+    /// Returns the servers that the agent knows from gossip.
+    pub fn peers(&self) -> &[Peer] {
+        &self.peers
+    }
+
+    /// Returns whether this agent is the leader and autopilot finds all servers healthy.
+    pub fn is_cluster_healthy(&self) -> bool {
+        let is_healthy = |s: &Server| s.leader.as_ref().is_some_and(|l| l.is_healthy(&s.raft));
+        self.server.as_deref().is_some_and(is_healthy)
+    }
+
+    fn member_changed(&mut self, cx: &mut impl Context<Self>, peer: Peer) {
+        let known = self.peers.iter().position(|known| known.name == peer.name);
+        if let Some(old) = known.map(|index| self.peers.remove(index))
+            && (old.address != peer.address || !peer.is_alive())
+        {
+            self.router.remove(old.address);
+        }
+        if peer.status != Status::None {
+            self.peers.push(peer);
+        }
+        if peer.is_alive() {
+            self.router.add(peer.address);
+        }
+        if let Some(server) = &mut self.server {
+            server.member_changed(cx, &self.config, &self.peers, peer);
+        }
+    }
+
+    /// Reacts to Raft's events, and lets waiting work proceed until nothing changes.
+    fn settle(&mut self, cx: &mut impl Context<Self>) {
+        while let Some(server) = &mut self.server {
+            let Some(event) = server.next_event(cx, &self.config, &self.peers) else { break };
+            self.raft_changed(cx, event);
+        }
+    }
+}
+
+impl Program for Agent {
+    type Token = Token;
+    type Request = Request;
+    type Response = Response;
+    type Event = Event;
+
+    fn next_wake(&self) -> Time {
+        let server = self.server.as_ref().map_or(NEVER, |server| server.next_wake());
+        server.min(self.router.next_wake()).min(self.workload.next_wake())
+    }
+
+    fn handle(&mut self, cx: &mut impl Context<Self>, input: Input<'_, Self>) {
+        match input {
+            Input::Member(member) => {
+                if let Some(peer) = Peer::parse(member) {
+                    self.member_changed(cx, peer);
+                }
+            }
+            Input::Request(call, Request::Forward(operation)) => {
+                self.begin(cx, operation, Some(call));
+            }
+            Input::Request(call, Request::Ping) => cx.reply(call, Response::Empty),
+            Input::Response(Token::Forward(attempt), result) => self.forwarded(cx, attempt, result),
+            Input::Response(Token::Ping(connection), result) => {
+                self.pinged(cx, connection, result.is_ok());
+            }
+            input => {
+                if matches!(input, Input::Wake) {
+                    self.wake_router(cx);
+                    self.wake_workload(cx);
+                }
+                match (&mut self.server, input) {
+                    (Some(server), input) => server.handle(cx, &self.config, &self.peers, input),
+                    (None, Input::Request(call, _)) => cx.reply(call, Response::Empty),
+                    (None, _) => {}
+                }
+            }
+        }
+        self.settle(cx);
+    }
+}

@@ -1,0 +1,394 @@
+//! Measures leadership, write availability and Nomad clients, and checks Raft's safety properties
+//! (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", figure 3).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use wavetank_protocol::{
+    Nanos, Time,
+    belief::MemberId,
+    consul::{Agent, Event, Product, WRITE_INTERVAL},
+    raft::{self, Configuration, Raft, Role, Term},
+};
+
+use super::{AgentCounts, Agents};
+use crate::{
+    Slot,
+    expectation::{Excuse, State, Tally},
+    observe::measures::{Measures, RunEnd},
+    outcome::{Counter, Curve, Gauge, Outcome, Sample},
+    plan::{Plan, SlotSet},
+    runtime::Runtime,
+};
+
+/// The maximum number of points in a curve.
+const MAX_POINTS: usize = 2000;
+
+/// A client that writes once per [`WRITE_INTERVAL`].
+#[derive(Debug, Default)]
+struct Writer {
+    /// When its process started or resumed, unless it is stopped or paused.
+    up_since: Option<Time>,
+    uptime: Nanos,
+    /// When the write in progress started.
+    write: Option<Time>,
+    /// When the first write started that has failed since the last success.
+    failing_since: Option<Time>,
+    /// The start and end of each outage.
+    outages: Vec<(Time, Time)>,
+}
+
+impl Writer {
+    /// Ends the current outage, if there is one, and returns whether there was.
+    fn end_outage(&mut self, now: Time) -> bool {
+        let slow = self.write.filter(|began| now - *began > WRITE_INTERVAL);
+        let began = self.failing_since.take().or(slow);
+        self.outages.extend(began.map(|began| (began, now)));
+        began.is_some()
+    }
+
+    fn suspend(&mut self, now: Time) -> bool {
+        let Some(since) = self.up_since.take() else { return false };
+        self.uptime += now - since;
+        self.end_outage(now)
+    }
+}
+
+/// Raft's safety properties, checked against everything that any server has committed.
+#[derive(Debug, Default)]
+struct Safety {
+    /// The terms in which a leader was elected.
+    led_terms: BTreeSet<Term>,
+    /// The term of each committed entry, and the highest term in which an entry was committed.
+    committed: Vec<Term>,
+    commit_term: Term,
+}
+
+impl Safety {
+    /// Checks election safety and leader completeness.
+    fn elected(&mut self, term: Term, log: &raft::Storage) -> bool {
+        let is_only = self.led_terms.insert(term);
+        // A vote can be delayed, so a leader of an old term may lack later entries.
+        let last = self.committed.last().copied().filter(|_| term > self.commit_term);
+        is_only && last.is_none_or(|last| log.term_at(self.committed.len() as u64) == last)
+    }
+
+    /// Checks state machine safety. Equal terms at an index imply equal entries up to it.
+    fn committed(&mut self, index: u64, log: &raft::Storage) -> bool {
+        let known = (self.committed.len() as u64).min(index);
+        let agrees = known == 0 || self.committed[known as usize - 1] == log.term_at(known);
+        if !agrees {
+            // Continue with the new history, so that one loss counts once.
+            self.committed.clear();
+        }
+        if index > self.committed.len() as u64 {
+            self.commit_term = log.term;
+            self.committed
+                .extend((self.committed.len() as u64 + 1..=index).map(|i| log.term_at(i)));
+        }
+        agrees
+    }
+}
+
+/// A server's name and the changes of its role and term.
+#[derive(Debug, Default)]
+struct History {
+    name: String,
+    roles: Vec<(Nanos, f64)>,
+    terms: Vec<(Nanos, f64)>,
+}
+
+/// Appends a point to a step curve if the value has changed.
+fn step(points: &mut Vec<(Nanos, f64)>, now: Time, value: f64) {
+    points.pop_if(|last| last.0 == now.0);
+    if points.last().is_none_or(|last| last.1 != value) && points.len() < MAX_POINTS {
+        points.push((now.0, value));
+    }
+}
+
+/// The state of the agents' metrics.
+#[derive(Debug, Default)]
+pub(super) struct AgentMeasures {
+    counts: AgentCounts,
+    is_nomad: bool,
+    servers: BTreeMap<Slot, History>,
+    writers: BTreeMap<Slot, Writer>,
+    writes: Tally,
+    /// When the latest successful write started.
+    last_write: Time,
+    /// When the current period without a leader began.
+    leaderless_since: Option<Time>,
+    /// When the latest such period ended.
+    led_since: Time,
+    downtime: Nanos,
+    term: Term,
+    /// The configuration of the latest leader.
+    configuration: Configuration,
+    tolerance: Vec<(Nanos, f64)>,
+    /// The Nomad clients that have stopped but are not yet marked down.
+    stopped_clients: BTreeMap<MemberId, Option<Time>>,
+    safety: Safety,
+    samples: Vec<(&'static str, Time, Option<Nanos>)>,
+}
+
+impl AgentMeasures {
+    pub fn new(plan: &Plan, servers: &SlotSet, product: Product) -> Self {
+        let history =
+            |slot| (slot, History { name: plan.cluster.name(slot), ..History::default() });
+        Self {
+            is_nomad: product == Product::Nomad,
+            servers: servers.iter().map(history).collect(),
+            leaderless_since: Some(Time::ZERO),
+            tolerance: vec![(0, 0.0)],
+            ..Self::default()
+        }
+    }
+
+    /// Forgets the election that a converged start assumes.
+    pub fn reset(&mut self) {
+        self.counts = AgentCounts::default();
+        self.samples.clear();
+    }
+
+    pub const fn last_write(&self) -> Time {
+        self.last_write
+    }
+
+    pub fn started(&mut self, slot: Slot, name: MemberId, writes: bool, now: Time) {
+        self.stopped_clients.remove(&name);
+        if writes {
+            self.writers.entry(slot).or_default().up_since = Some(now);
+        }
+    }
+
+    pub fn stopped(&mut self, slot: Slot, name: MemberId, now: Time) {
+        if let Some(writer) = self.writers.get_mut(&slot) {
+            writer.suspend(now);
+            if writer.write.take().is_some() {
+                self.writes.record(State::Excused(Excuse::Stopped));
+            }
+        }
+        if self.is_nomad && !self.servers.contains_key(&slot) {
+            self.stopped_clients.insert(name, Some(now));
+        }
+    }
+
+    /// A paused writer is not waiting for the servers, so its time does not count.
+    pub fn set_paused(&mut self, slot: Slot, is_paused: bool, now: Time) {
+        let Some(writer) = self.writers.get_mut(&slot) else { return };
+        if is_paused {
+            writer.suspend(now);
+        } else {
+            (writer.up_since, writer.write) = (Some(now), writer.write.map(|_| now));
+        }
+    }
+
+    pub fn event(&mut self, agents: &Runtime<Agent>, slot: Slot, event: Event, now: Time) {
+        match (event, self.writers.get_mut(&slot)) {
+            (Event::Raft(event), _) => self.raft_event(agents, slot, event, now),
+            (Event::WriteStarted, Some(writer)) => {
+                writer.write = Some(now);
+                self.writes.expected += 1;
+            }
+            (Event::WriteEnded(Ok(())), Some(writer)) => {
+                writer.end_outage(now);
+                self.last_write = self.last_write.max(writer.write.take().unwrap_or_default());
+                self.writes.record(State::Met);
+            }
+            (Event::WriteEnded(Err(_)), Some(writer)) => {
+                writer.failing_since = writer.failing_since.or(writer.write);
+                writer.write = None;
+                self.writes.record(State::Missed);
+            }
+            (Event::ClientDown(name), _) => match self.stopped_clients.get_mut(&name) {
+                Some(stopped) => {
+                    let sample = |since| ("clients.detection", since, Some(now - since));
+                    self.samples.extend(stopped.take().map(sample));
+                }
+                None => self.counts.clients_down += 1,
+            },
+            _ => {}
+        }
+    }
+
+    fn raft_event(&mut self, agents: &Runtime<Agent>, slot: Slot, event: raft::Event, now: Time) {
+        let Some(storage) = agents.program(slot).and_then(Agent::raft).map(Raft::storage) else {
+            return;
+        };
+        let is_safe = match event {
+            raft::Event::Committed(index) => self.safety.committed(index, storage),
+            raft::Event::Entered(Role::Leader, term) => {
+                self.counts.elections += 1;
+                if let Some(since) = self.leaderless_since {
+                    self.samples.push(("leader.election_time", since, Some(now - since)));
+                }
+                self.safety.elected(term, storage)
+            }
+            // A leader that cannot reach a quorum has been useless since its last contact.
+            raft::Event::LeaseExpired(since) if self.leader(agents).is_none() => {
+                self.leaderless_since.get_or_insert(since.max(self.led_since));
+                true
+            }
+            _ => true,
+        };
+        self.counts.violations += u64::from(!is_safe);
+        self.update(agents, slot, now);
+    }
+
+    /// Returns the leader with the highest term that is neither stopped nor paused.
+    fn leader<'a>(&self, agents: &'a Runtime<Agent>) -> Option<&'a Raft> {
+        let rafts = self.servers.keys().filter_map(|slot| agents.active(*slot)?.raft());
+        rafts.filter(|raft| raft.role() == Role::Leader).max_by_key(|raft| raft.storage().term)
+    }
+
+    /// Updates the leadership, the failure tolerance and the history after a change on a slot.
+    pub fn update(&mut self, agents: &Runtime<Agent>, slot: Slot, now: Time) {
+        let leader = self.leader(agents);
+        if let Some(leader) = leader {
+            self.configuration.clone_from(leader.configuration());
+            if let Some(since) = self.leaderless_since.take() {
+                (self.downtime, self.led_since) = (self.downtime + (now - since), now);
+            }
+        } else {
+            self.leaderless_since.get_or_insert(now);
+        }
+        let raft_on = |slot| agents.active(slot).and_then(Agent::raft);
+        let is_up = |voter: &raft::Server| {
+            raft_on(Agents::slot_of(voter.id)).is_some_and(|raft| raft.id() == voter.id)
+        };
+        let spare = self
+            .configuration
+            .voters()
+            .filter(is_up)
+            .count()
+            .saturating_sub(self.configuration.quorum());
+        step(&mut self.tolerance, now, spare as f64);
+
+        let Some(history) = self.servers.get_mut(&slot) else { return };
+        let Some(raft) = raft_on(slot) else { return step(&mut history.roles, now, 0.0) };
+        let role = match raft.role() {
+            Role::Follower if !raft.configuration().has_vote(raft.id()) => 1.0,
+            Role::Follower => 2.0,
+            Role::Candidate => 3.0,
+            Role::Leader => 4.0,
+        };
+        let term = raft.storage().term;
+        step(&mut history.roles, now, role);
+        step(&mut history.terms, now, term as f64);
+        self.counts.terms += term.saturating_sub(self.term);
+        self.term = self.term.max(term);
+    }
+
+    /// Returns the gauges of write availability, and adds the longest outage to the samples.
+    fn finish_writers(&mut self, now: Time) -> [Gauge; 2] {
+        let mut gauges = ["writes.unavailable", "writes.availability"].map(Gauge::new);
+        let mut longest = (Some(0), Time::ZERO);
+        for writer in self.writers.values_mut() {
+            let is_unending = writer.suspend(now);
+            let lengths = writer.outages.iter().map(|(from, to)| (Some(*to - *from), *from));
+            longest = match writer.outages.last() {
+                Some((from, _)) if is_unending => (None, *from),
+                _ if longest.0.is_none() => longest,
+                _ => lengths.fold(longest, std::cmp::max),
+            };
+            if writer.write.is_some() {
+                self.writes.record(State::Pending);
+            }
+            if writer.uptime > 0 {
+                let down: Nanos = writer.outages.iter().map(|(from, to)| *to - *from).sum();
+                gauges[0].add(down as f64 / writer.uptime as f64);
+                gauges[1].add((writer.uptime - down) as f64 / writer.uptime as f64);
+            }
+        }
+        if self.writes.expected > 0 {
+            self.samples.push(("writes.outage", longest.1, longest.0));
+        }
+        gauges
+    }
+
+    /// Returns the number of writers in an outage over time.
+    fn outage_curve(&self) -> Vec<(Nanos, f64)> {
+        let outages = self.writers.values().flat_map(|writer| &writer.outages);
+        let mut changes: Vec<(Time, i32)> =
+            outages.flat_map(|(from, to)| [(*from, 1), (*to, -1)]).collect();
+        changes.sort_unstable();
+        let (mut points, mut count) = (vec![(0, 0.0)], 0);
+        for (time, change) in changes {
+            count += change;
+            step(&mut points, time, f64::from(count));
+        }
+        points
+    }
+
+    fn tolerance_gauge(&self, now: Time) -> Gauge {
+        let ends = self.tolerance.iter().skip(1).map(|point| point.0).chain([now.0]);
+        let mut gauge = Gauge::new("raft.failure_tolerance");
+        self.tolerance.iter().for_each(|(_, level)| gauge.add(*level));
+        let area: f64 = self
+            .tolerance
+            .iter()
+            .zip(ends)
+            .map(|((from, level), to)| level * (to - from) as f64)
+            .sum();
+        Gauge { count: 1, sum: area / now.0.max(1) as f64, ..gauge }
+    }
+}
+
+impl Measures for AgentMeasures {
+    fn finish(&mut self, end: &RunEnd<'_>, outcome: &mut Outcome) {
+        let now = end.cluster.now;
+        let gauges = self.finish_writers(now).into_iter().chain([self.tolerance_gauge(now)]);
+        outcome.gauges.extend(gauges.filter(|gauge| gauge.count > 0));
+        let downtime = self.leaderless_since.is_none().then_some(self.downtime);
+        self.samples.push(("leader.downtime", Time::ZERO, downtime));
+        self.samples
+            .extend(self.leaderless_since.map(|since| ("leader.election_time", since, None)));
+        let undetected = self.stopped_clients.values().flatten();
+        self.samples.extend(undetected.map(|since| ("clients.detection", *since, None)));
+        outcome.samples.extend(self.samples.iter().map(|&(metric, time, value)| {
+            let (occurrence, subject, observer) = Default::default();
+            Sample { metric, occurrence, subject, observer, time: time.0, value }
+        }));
+
+        (self.counts.writes, self.counts.writes_failed) = (self.writes.met, self.writes.missed);
+        let counters =
+            self.counts.list().into_iter().filter(|c| self.is_nomad || c.0 != "clients.down");
+        outcome.counters.extend(counters.map(Counter::from));
+        outcome.add_expectations("writes", self.writes);
+
+        let curve = |curve, subject: &str, points: &[(Nanos, f64)]| Curve {
+            curve,
+            subject: subject.to_owned(),
+            points: points.to_vec(),
+            ..Curve::default()
+        };
+        outcome.curves.push(curve("writes.down", "", &self.outage_curve()));
+        outcome.curves.push(curve("raft.tolerance", "", &self.tolerance));
+        for History { name, roles, terms } in self.servers.values() {
+            outcome
+                .curves
+                .extend([curve("raft.role", name, roles), curve("raft.term", name, terms)]);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wavetank_protocol::raft::{Data, Entry, Storage};
+
+    use super::*;
+
+    fn log(terms: &[Term]) -> Storage {
+        let log = terms.iter().map(|&term| Entry { term, data: Data::Noop }).collect();
+        Storage { term: terms[terms.len() - 1], log, ..Storage::default() }
+    }
+
+    #[test]
+    fn each_safety_check_catches_its_violation() {
+        let mut safety = Safety::default();
+        assert!(safety.elected(2, &log(&[1])) && safety.committed(3, &log(&[1, 2, 2])));
+        assert!(!safety.elected(2, &log(&[1, 2, 2])), "two leaders in one term");
+        assert!(!safety.elected(3, &log(&[1, 2])), "a leader without a committed entry");
+        assert!(safety.committed(2, &log(&[1, 2, 3])));
+        assert!(!safety.committed(3, &log(&[1, 2, 3])), "two entries committed at one index");
+    }
+}

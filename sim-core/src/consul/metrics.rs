@@ -1,0 +1,37 @@
+//! The metrics of Consul and Nomad servers. `docs/metrics.md` has the definitions.
+
+use crate::{
+    expectation::{Family, families},
+    metric_table::{counters, metrics},
+    outcome::Metric,
+};
+
+/// The trends and gauges.
+pub const METRICS: &[Metric] = metrics! {
+    Trend "writes.outage" Nanoseconds "longest time in a run for which a client could not write"
+    Trend "leader.election_time" Nanoseconds "time from losing a leader until a server is elected"
+    Trend "leader.downtime" Nanoseconds "total time in a run without a leader"
+    Trend "clients.detection" Nanoseconds "time from stopping a Nomad client until it is marked down"
+    Gauge "writes.unavailable" Share "fraction of the time in which a client could not write"
+    Gauge "writes.availability" Share "fraction of the time in which a client could write"
+    Gauge "raft.failure_tolerance" Count "number of voters that could fail without losing the quorum, over time"
+};
+
+counters! {
+    /// The counters.
+    AgentCounts;
+    writes: "writes" Count "client writes that succeeded"
+    writes_failed: "writes.failed" Count "client writes that returned an error"
+    elections: "leader.elections" Count "elections that were won"
+    terms: "leader.terms" Count "increase of the highest Raft term"
+    violations: "raft.violations" Count "violations of Raft's safety properties, such as lost committed writes"
+    clients_down: "clients.down" Count "running Nomad clients that were marked down"
+}
+
+/// The families of expectations.
+pub const FAMILIES: &[Family] = families! {
+    "writes" "writes" "servers" "writes." "writes.failed" []
+};
+
+/// The values of the `raft.role` curve, in order from 0.
+pub const ROLES: [&str; 5] = ["down", "non-voter", "follower", "candidate", "leader"];

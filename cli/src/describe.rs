@@ -148,14 +148,19 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
         Action::Restart { who: w, delay, options, .. } => {
             format!("restart {} after {}{}", who(w), duration(*delay), restart_options(*options))
         }
-        Action::RollingRestart { who: w, parallel, every, down, leave, options, .. } => format!(
-            "rolling restart of {}: {parallel} every {}, down for {}{}{}",
-            who(w),
-            duration(*every),
-            duration(*down),
-            if *leave { ", leaving first" } else { "" },
-            restart_options(*options)
-        ),
+        Action::RollingRestart { who: w, parallel, every, down, leave, wait, options, .. } => {
+            format!(
+                "rolling restart of {}: {parallel} {}, down for {}{}{}",
+                who(w),
+                wait.map_or_else(
+                    || format!("every {}", duration(*every)),
+                    |wait| format!("at a time (wait: {wait:?})").to_lowercase()
+                ),
+                duration(*down),
+                if *leave { ", leaving first" } else { "" },
+                restart_options(*options)
+            )
+        }
         Action::Join { who: w, name_of, address_of, .. } => {
             let taken = [("with the name", name_of), ("at the address", address_of)];
             let taken = taken.into_iter().filter_map(|(what, slot)| {

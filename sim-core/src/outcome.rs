@@ -94,7 +94,7 @@ pub struct Unlisted {
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub curves: Vec<(String, u64)>,
     /// Timeline events that never ran, because the event they wait for did not occur or did not
-    /// reach all nodes in time.
+    /// reach all nodes in time. Also events that found no leader, and stalled rollouts.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub absent: Vec<String>,
 }

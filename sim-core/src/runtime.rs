@@ -273,6 +273,11 @@ impl<P: Program> Runtime<P> {
     pub fn stop(&mut self, hosts: &dyn Hosts, slot: Slot, kind: CrashKind) -> Option<P> {
         let process = self.processes[slot.index()].take()?;
         self.world.commands.retain(|(other, _)| *other != slot);
+        // Requests that are already on their way still arrive, but nothing retransmits them.
+        let is_own = |id: &u64| self.world.calls.get(id).is_some_and(|call| call.from.0 == slot);
+        self.world
+            .steps
+            .retain(|Reverse((_, step))| !matches!(step, Step::Retransmit(id) if is_own(id)));
         if kind == CrashKind::Process {
             // Every open call has a timeout in the queue.
             let open = self.world.steps.iter().filter_map(|Reverse((_, step))| {
@@ -407,6 +412,7 @@ impl<P: Program> Runtime<P> {
             (_, Presence::Running | Presence::Stopped) => {
                 self.world.respond(hosts, id, Err(CallError::Reset));
             }
+            _ if self.processes[call.from.0.index()].is_none() => {}
             (_, Presence::Absent | Presence::Silent) => {
                 self.world.retransmit_later(hosts.now(), id);
             }

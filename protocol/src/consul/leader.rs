@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::{Agent, Cleanup, Config, Event, Peer, Request, Stats, Token, server::RaftIo};
+use super::{Agent, Cleanup, Config, Event, Peer, Product, Request, Stats, Token, server::RaftIo};
 use crate::{
     NEVER, Nanos, Time,
     belief::MemberId,
@@ -226,7 +226,7 @@ impl Leader {
         is_old: bool,
     ) {
         let mut ready: BTreeSet<MemberId> = registered.iter().copied().collect();
-        for entry in raft.storage().log.iter().filter(|_| !registered.is_empty()) {
+        for entry in raft.storage().log.iter().filter(|_| config.product == Product::Nomad) {
             match entry.data {
                 Data::Command(command @ CLIENT_DOWN..) => ready.remove(&MemberId(command as u32)),
                 Data::Command(command @ CLIENT_READY..) => ready.insert(MemberId(command as u32)),

@@ -182,6 +182,8 @@ pub enum Event {
     WriteEnded(Result<(), Error>),
     /// The Nomad leader marked a client as down.
     ClientDown(MemberId),
+    /// The Nomad leader marked a new or down client as ready.
+    ClientReady(MemberId),
 }
 
 /// The identity and duties of an agent's process.

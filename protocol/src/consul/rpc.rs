@@ -4,7 +4,7 @@
 //! A call to a silent server has no answer and no error. It hangs until the keep-alive of its
 //! connection fails.
 
-use super::{Agent, Done, Error, Operation, Peer, Request, Response, Token, leader::WRITE};
+use super::{Agent, Done, Error, Event, Operation, Peer, Request, Response, Token, leader::WRITE};
 use crate::{
     NEVER, Nanos, Time,
     belief::AddressId,
@@ -173,6 +173,7 @@ impl Agent {
                 (Operation::Heartbeat(client), Some(leader)) => {
                     let (ttl, command) = leader.heartbeat(cx, &self.config, client);
                     if let Some(command) = command {
+                        cx.emit(Event::ClientReady(client));
                         server.with_raft(cx, &self.config, &self.peers, |r, io| {
                             r.propose(io, command)
                         });
@@ -192,7 +193,8 @@ impl Agent {
                 }
                 // A leader that has failed in gossip does not count, even while Raft follows it.
                 (_, None) => {
-                    let leader = server.raft.leader().map(|(_, address)| address);
+                    let leader = server.raft.leader().filter(|(id, _)| *id != server.raft.id());
+                    let leader = leader.map(|(_, address)| address);
                     leader
                         .filter(|leader| self.router.servers.contains(leader))
                         .ok_or(Error::NoLeader)

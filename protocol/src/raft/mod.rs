@@ -291,10 +291,15 @@ impl Raft {
         raft
     }
 
-    /// Writes the first configuration, unless the server has any state or is not a voter in it
+    /// Writes the first configuration, unless the server has any state, is not a voter in it, or it
+    /// lists an ID or address twice
     /// (`raft.go: liveBootstrap`). The timer keeps running.
     pub fn bootstrap(&mut self, configuration: Configuration) {
-        if self.storage == Storage::default() && configuration.has_vote(self.me.0) {
+        let servers = || configuration.0.iter();
+        let is_unique =
+            |a: &Server| servers().filter(|b| a.id == b.id || a.address == b.address).count() == 1;
+        let is_valid = configuration.has_vote(self.me.0) && servers().all(is_unique);
+        if self.storage == Storage::default() && is_valid {
             self.storage = Storage::bootstrapped(configuration);
             self.durable = 1;
             self.reload_configuration();

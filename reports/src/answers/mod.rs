@@ -221,7 +221,11 @@ fn unperformed_entries(report: &Report) -> Answer<'_> {
     }
     let count = entries.len() as u64;
     let names = document::abbreviated_names(&entries, count);
-    let text = format!("{names} (the preceding event did not reach all nodes in time)");
+    let why = match gauge(report, "raft.failure_tolerance") {
+        Some(_) => "there was no leader, or a wait did not end",
+        None => "the preceding event did not reach all nodes in time",
+    };
+    let text = format!("{names} ({why})");
     Answer::new("Skipped events", "", text).with_problem(count, "skipped timeline event")
 }
 

@@ -54,7 +54,7 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
         let failed = count(report, "writes.failed");
         let all = number(failed + count(report, "writes"));
         let text = format!("{mean}% (worst client {worst}%), {} of {all} failed", number(failed));
-        Answer::new("Write availability", "writes.availability", text)
+        Answer::new("Write availability", "writes.failed", text)
             .with_problem(failed, "failed write")
     }));
     answers.extend(TIMES.map(|[subject, metric, noun, note, never, failure]| {

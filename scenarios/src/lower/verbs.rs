@@ -205,6 +205,10 @@ impl VerbReader<'_> {
         }
     }
 
+    fn has_servers(&self) -> bool {
+        self.scope.cluster.is_some_and(|cluster| cluster.servers.is_some())
+    }
+
     /// Reports an error unless the cluster has servers. `what` names the action or key.
     fn require_servers(&self, at: &Value<'_>, what: &str) {
         if self.scope.cluster.is_some_and(|cluster| cluster.servers.is_none()) {

@@ -241,7 +241,11 @@ impl<'p, W: Watch> Simulation<'p, W> {
         self.finish_delegates();
         self.kernel.metrics.delegates.programs = self.programs.take().map(|p| p.into_measures());
         let (cluster, digest) = (cluster_ref!(self), &self.kernel.digest);
-        let outcome = self.kernel.metrics.finish(self.plan, self.seed, digest, &cluster, &METRICS);
+        let mut outcome =
+            self.kernel.metrics.finish(self.plan, self.seed, digest, &cluster, &METRICS);
+        let unfinished = self.script.unfinished.iter();
+        let ids = unfinished.map(|&entry| self.plan.timeline[usize::from(entry)].id.clone());
+        outcome.unlisted.absent.extend(ids);
         (outcome, self.watch)
     }
 

@@ -190,7 +190,12 @@ impl<W: Watch> Simulation<'_, W> {
         self.with_programs(|programs, _| programs.prepare(slot, options, together));
         self.start_process(slot, incarnation);
         // A process with a snapshot rejoins the members listed in it, unless `via` is given.
-        if options.from_snapshot && via.is_empty() && self.delegate_rejoins(slot) {
+        // Consul and Nomad agents also join the servers, as `retry_join` would.
+        if options.from_snapshot
+            && via.is_empty()
+            && self.delegate_rejoins(slot)
+            && self.programs.is_none()
+        {
             return;
         }
         if options.new_address {

@@ -173,8 +173,10 @@ impl<W: Watch> Simulation<'_, W> {
                 && self.programs().is_none_or(|programs| programs.is_ready(now, *slot, wait))
         };
         if batch.iter().all(is_ready) {
+            self.script.unfinished.remove(&occurrence.entry);
             self.schedule(now.max(earliest), Task::RestartBatch { occurrence, rest });
         } else {
+            self.script.unfinished.insert(occurrence.entry);
             self.schedule(
                 now + POLL_INTERVAL,
                 Task::AwaitBatch { occurrence, wait, batch, rest, earliest },

@@ -3,7 +3,7 @@
 //! Each event draws its random times and node selections from its own ChaCha stream, so adding an
 //! event does not affect the draws of any other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use wavetank_protocol::{
@@ -179,6 +179,8 @@ pub struct Script {
     /// For each slot whose program is leaving: the occurrence that asked for it, and how long the
     /// process stays up afterward.
     pub(super) departures: FxHashMap<Slot, (Occurrence, Nanos)>,
+    /// The timeline events that found no server to act on, or whose rollout is waiting.
+    pub(super) unfinished: BTreeSet<EntryIndex>,
     /// For each slot: the occurrences waiting to start a process there, either after a delay or
     /// once the current process has left and stopped. They are canceled when a process starts or
     /// crashes on the slot.

@@ -27,6 +27,9 @@ impl<W: Watch> Simulation<'_, W> {
                 self.script.picks.get(&(*other, 0)).cloned().unwrap_or_default()
             }
         };
+        if candidates.is_empty() && matches!(selector.candidates, Candidates::Role(_)) {
+            self.script.unfinished.insert(entry);
+        }
         if matches!(self.plan.timeline[entry as usize].action, Action::Restart { .. }) {
             candidates.retain(|&slot| self.was_started(slot));
         }

@@ -30,6 +30,7 @@ impl Agents {
             Event::WriteStarted => (15, 0),
             Event::WriteEnded(result) => (16, result.err().map_or(0, |error| error as u64 + 1)),
             Event::ClientDown(member) => (17, member.0.into()),
+            Event::ClientReady(member) => (18, member.0.into()),
         }
     }
 
@@ -97,6 +98,7 @@ impl Agents {
                 (Warning, format!("heartbeat: node TTL expired: node={}", names.name(member)))
             }
             Event::Raft(raft::Event::Committed(_))
+            | Event::ClientReady(_)
             | Event::WriteStarted
             | Event::WriteEnded(Ok(())) => return None,
         })

@@ -100,7 +100,7 @@ struct History {
 /// Appends a point to a step curve if the value has changed.
 fn step(points: &mut Vec<(Nanos, f64)>, now: Time, value: f64) {
     points.pop_if(|last| last.0 == now.0);
-    if points.last().is_none_or(|last| last.1 != value) && points.len() < MAX_POINTS {
+    if points.last().is_none_or(|last| last.1 != value) {
         points.push((now.0, value));
     }
 }
@@ -126,6 +126,10 @@ pub(super) struct AgentMeasures {
     tolerance: Vec<(Nanos, f64)>,
     /// The Nomad clients that have stopped but are not yet marked down.
     stopped_clients: BTreeMap<MemberId, Option<Time>>,
+    /// The running Nomad clients that are marked down.
+    down_clients: BTreeSet<MemberId>,
+    /// If the servers are the writers: since when all of them have been stopped.
+    all_stopped_since: Option<Time>,
     safety: Safety,
     samples: Vec<(&'static str, Time, Option<Nanos>)>,
 }
@@ -156,7 +160,10 @@ impl AgentMeasures {
     pub fn started(&mut self, slot: Slot, name: MemberId, writes: bool, now: Time) {
         self.stopped_clients.remove(&name);
         if writes {
-            self.writers.entry(slot).or_default().up_since = Some(now);
+            // The first server to return accounts for the time in which none could take a write.
+            let (since, writer) =
+                (self.all_stopped_since.take(), self.writers.entry(slot).or_default());
+            (writer.up_since, writer.failing_since) = (since.or(Some(now)), since);
         }
     }
 
@@ -166,9 +173,14 @@ impl AgentMeasures {
             if writer.write.take().is_some() {
                 self.writes.record(State::Excused(Excuse::Stopped));
             }
+            if self.servers.contains_key(&slot)
+                && self.writers.values().all(|w| w.up_since.is_none())
+            {
+                self.all_stopped_since.get_or_insert(now);
+            }
         }
         if self.is_nomad && !self.servers.contains_key(&slot) {
-            self.stopped_clients.insert(name, Some(now));
+            self.stopped_clients.insert(name, (!self.down_clients.contains(&name)).then_some(now));
         }
     }
 
@@ -179,6 +191,7 @@ impl AgentMeasures {
             writer.suspend(now);
         } else {
             (writer.up_since, writer.write) = (Some(now), writer.write.map(|_| now));
+            self.all_stopped_since = None;
         }
     }
 
@@ -204,8 +217,9 @@ impl AgentMeasures {
                     let sample = |since| ("clients.detection", since, Some(now - since));
                     self.samples.extend(stopped.take().map(sample));
                 }
-                None => self.counts.clients_down += 1,
+                None => self.counts.clients_down += u64::from(self.down_clients.insert(name)),
             },
+            (Event::ClientReady(name), _) => _ = self.down_clients.remove(&name),
             _ => {}
         }
     }
@@ -215,6 +229,15 @@ impl AgentMeasures {
             return;
         };
         let is_safe = match event {
+            // A single voter has already won by the time that its events arrive here.
+            raft::Event::Entered(Role::Candidate, _)
+                if agents
+                    .program(slot)
+                    .and_then(Agent::raft)
+                    .is_some_and(|raft| raft.role() == Role::Leader) =>
+            {
+                return;
+            }
             raft::Event::Committed(index) => self.safety.committed(index, storage),
             raft::Event::Entered(Role::Leader, term) => {
                 self.counts.elections += 1;
@@ -282,6 +305,11 @@ impl AgentMeasures {
     fn finish_writers(&mut self, now: Time) -> [Gauge; 2] {
         let mut gauges = ["writes.unavailable", "writes.availability"].map(Gauge::new);
         let mut longest = (Some(0), Time::ZERO);
+        if let (Some(since), Some(writer)) =
+            (self.all_stopped_since, self.writers.values_mut().next())
+        {
+            (writer.up_since, writer.failing_since) = (Some(since), Some(since));
+        }
         for writer in self.writers.values_mut() {
             let is_unending = writer.suspend(now);
             let lengths = writer.outages.iter().map(|(from, to)| (Some(*to - *from), *from));
@@ -358,7 +386,7 @@ impl Measures for AgentMeasures {
         let curve = |curve, subject: &str, points: &[(Nanos, f64)]| Curve {
             curve,
             subject: subject.to_owned(),
-            points: points.to_vec(),
+            points: points[..points.len().min(MAX_POINTS)].to_vec(),
             ..Curve::default()
         };
         outcome.curves.push(curve("writes.down", "", &self.outage_curve()));

@@ -407,6 +407,24 @@ fn report_blocking_the_leaders_port_takes_down_the_clients() {
 }
 
 #[test]
+fn nothing_is_left_out_of_the_results() {
+    let single = runs(
+        &cluster("consul 1.7.3", 1, 0, ""),
+        "60s",
+        &["at: 5s, restart: {nodes: all, delay: 30s}"],
+        1,
+    );
+    assert!(single.median("leader.election_time") > 35.0 && single.median("writes.outage") > 35.0);
+    let stalled = [
+        "at: 1s, disk: leader",
+        "at: 2s, id: roll, rolling-restart: {nodes: followers, wait: write}",
+    ];
+    assert_eq!(three("consul 1.7.3", "", "20s", &stalled).0[0].unlisted.absent, ["roll"]);
+    let twice = ["at: 1s, crash: leader", "at: 2s, id: again, crash: leader"];
+    assert_eq!(three("consul 1.7.3", "", "5s", &twice).0[0].unlisted.absent, ["again"]);
+}
+
+#[test]
 fn wiping_all_disks_loses_committed_writes() {
     let wipe = "at: 5s, restart: {nodes: servers, delay: 1s, data: wiped}";
     assert_eq!(

@@ -28,7 +28,7 @@ const RESTART: &[Key] = keys! {
     "name": ValueType::Word(&["same", "new"]), "Whether the node keeps its name.";
     "address": ValueType::Word(&["same", "new"]), "Whether the node keeps its address.";
     "incarnation": ValueType::Word(&["lost", "kept"]), "Whether the node keeps its incarnation number.";
-    "state": ValueType::Word(&["lost", "snapshot"]), "Serf: `snapshot` restores the Lamport clocks and rejoins previously known members. Requires `snapshot: true`, set initially or by an earlier `set-config`.";
+    "state": ValueType::Word(&["lost", "snapshot"]), "Serf: `snapshot` restores the Lamport clocks and rejoins previously known members. Requires `snapshot: true`, set initially or by an earlier `set-config`. In a cluster with servers, the default is `snapshot` unless `data` is `wiped`.";
     "data": ValueType::Word(&["kept", "wiped", "recovered"]), "Servers: what happens to the Raft state. `recovered` keeps it and adds a `peers.json` that lists the servers of this event.";
     "node_id" otherwise "`new` if `data` is `wiped`": ValueType::Word(&["same", "new"]), "Servers: whether the node keeps its ID.";
 };
@@ -261,8 +261,18 @@ impl VerbReader<'_> {
 
     /// Reads the restart options. `leaves` is whether nodes leave first, which frees their names.
     fn restart_options(&mut self, leaves: bool) -> RestartOptions {
-        let [new_name, new_address, keep_incarnation, from_snapshot] =
-            ["name", "address", "incarnation", "state"].map(|key| self.word(key, [false, true]));
+        let [new_name, new_address, keep_incarnation] =
+            ["name", "address", "incarnation"].map(|key| self.word(key, [false, true]));
+        let data = self.server_word("data", [(false, false), (true, false), (false, true)]);
+        let (wipe_data, recover) = data.unwrap_or_default();
+        let new_id = self.server_word("node_id", [false, true]).unwrap_or(wipe_data);
+        // The data directory of a Consul or Nomad agent includes its Serf snapshot.
+        let from_snapshot = if self.has_servers() && !self.fields.has("state") {
+            let snapshots = |config: &Config| config.serf.is_some_and(|serf| serf.snapshot);
+            !wipe_data && self.scope.cluster.is_some_and(|c| c.configs.iter().all(snapshots))
+        } else {
+            self.word("state", [false, true])
+        };
         // `snapshots::check` verifies that snapshots are enabled, after all events are read.
         if from_snapshot && self.fields.whole.cx.has_serf() == Some(false) {
             let help = "use a preset such as `serf-lan`, or `state: lost`";
@@ -288,9 +298,6 @@ impl VerbReader<'_> {
         if new_address && !new_name && !leaves {
             self.warn_of_voting_servers();
         }
-        let data = self.server_word("data", [(false, false), (true, false), (false, true)]);
-        let (wipe_data, recover) = data.unwrap_or_default();
-        let new_id = self.server_word("node_id", [false, true]).unwrap_or(wipe_data);
         RestartOptions {
             new_name,
             new_address,
@@ -335,6 +342,10 @@ impl VerbReader<'_> {
         let parallel = self.or_default::<u64>("parallel") as u32;
         let wait =
             self.server_word("wait", [Wait::Leader, Wait::Write, Wait::Voter, Wait::Healthy]);
+        let servers = self.scope.cluster.and_then(|cluster| cluster.servers.as_ref());
+        if wait == Some(Wait::Write) && servers.is_some_and(|servers| servers.writers == 0) {
+            self.fields.at("wait").error("no client writes", "set `writers` to 1 or more");
+        }
         let last =
             self.server_word("order", [None, Some(Role::Leader), Some(Role::Followers)]).flatten();
         let every = match wait {
@@ -344,7 +355,7 @@ impl VerbReader<'_> {
         let (down, leave) = (self.time("down"), self.or_default("leave"));
         let options = self.restart_options(leave);
         let via = self.via()?;
-        if leave && options.from_snapshot && via.is_empty() {
+        if leave && options.from_snapshot && via.is_empty() && !self.has_servers() {
             self.warn_empty_snapshot();
         }
         Some(Action::RollingRestart {

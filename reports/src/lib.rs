@@ -6,7 +6,6 @@
 
 pub mod answers;
 pub mod compare;
-pub mod dissemination;
 pub mod document;
 pub mod format;
 pub mod json;
@@ -24,7 +23,7 @@ pub mod units;
 pub mod vocabulary;
 
 pub use format::{Format, RenderOptions, render};
-pub use report::{Figure, Report, ScenarioInfo};
+pub use report::{Figure, Report, ScenarioInfo, dissemination};
 
 #[cfg(test)]
 #[path = "tests/synthetic.rs"]

@@ -10,11 +10,13 @@ use wavetank_sim_core::{
 };
 
 use crate::{
-    answers::capitalized,
     document::{Block, Cell, Table},
-    report::{Figure, NO_DATA, Report},
+    report::{
+        Figure, NO_DATA, Report,
+        dissemination::{Curve, Curves},
+    },
     terminal::Tone,
-    units::{brief, human, human_or_never},
+    units::{brief, capitalized, human, human_or_never},
     vocabulary::{full_name, noun},
 };
 
@@ -72,7 +74,7 @@ const ROWS: &[(&str, &str, Shown)] = &[
 ];
 
 /// The title of the scorecard's section. HTML reports show this section first.
-pub const TITLE: &str = "Scorecard";
+pub const TITLE: &str = crate::document::LEAD_SECTION;
 /// Explains the labels and units of [`table`].
 pub const LEGEND: &str = "Times are medians; a tail is the p99 time to reach all nodes. \
                           Bandwidth is per node, and /h means per node-hour.";
@@ -241,6 +243,22 @@ pub fn table(figures: &[Figure], columns: &[(&str, &Report)]) -> Table {
 pub fn blocks(table: Table, figures: &[Figure]) -> Vec<Block> {
     let notes = [LEGEND.to_owned()].into_iter().chain(not_measured(figures));
     vec![Block::Table(table), Block::Notes(notes.collect())]
+}
+
+impl Curves {
+    /// Returns a table of the times by which fractions of all deliveries have happened.
+    pub fn table(&self) -> Table {
+        let row = |curve: &Curve| {
+            let times = [0.5, 0.9, 0.99, 0.999, 1.0].map(|fraction| {
+                let point = curve.points.iter().find(|point| point.reached >= fraction);
+                let time = point.map(|point| brief(point.time_ns as f64, Unit::Nanoseconds));
+                time.unwrap_or_else(|| "never".to_owned()).into()
+            });
+            [curve.label.as_str().into()].into_iter().chain(times).collect()
+        };
+        let head = ["Time to reach", ">50%", ">90%", ">99%", ">99.9%", ">100%"];
+        Table::new(&head, self.curves.iter().map(row))
+    }
 }
 
 #[cfg(test)]

@@ -86,6 +86,13 @@ pub fn plural(n: impl fmt::Display, noun: &str) -> String {
     }
 }
 
+/// Capitalizes the first letter of `text`.
+pub(crate) fn capitalized(text: &str) -> String {
+    let mut chars = text.chars();
+    let first = chars.next().into_iter().flat_map(char::to_uppercase);
+    first.chain(chars).collect()
+}
+
 /// Lowercases the first letter of a label: `Stale DNS` becomes `stale DNS`.
 pub(crate) fn uncapitalized(subject: &str) -> String {
     let mut subject = subject.to_owned();

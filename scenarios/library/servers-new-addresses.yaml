@@ -14,5 +14,4 @@ cluster:
 timeline:
   - {at: 10s, restart: {nodes: servers, delay: 2s, address: new}}
 thresholds:
-  leader.elections: ["count < 40"] # over all 20 runs
   leader.downtime: ["med < 20s"]

@@ -25,8 +25,8 @@ fn the_answer_is_the_same_in_every_format() {
     let json: Value = serde_json::from_str(&shell.read("t/answer.json")).expect("JSON");
     let summary = json["summary"].as_str().expect("a sentence");
     assert!(summary.starts_with("use probe_interval 1250ms"), "{summary}");
-    // So few runs cannot confirm a limit on a maximum, so there is no check mark.
-    assert!(summary.ends_with("(low confidence): detection.all: max<60s"), "{summary}");
+    // A large trade-off rules out a check mark.
+    assert!(summary.contains("; largest trade-off: "), "{summary}");
     assert!(said.ends_with(&format!("○ {summary}.")), "{said}");
     assert!(said.contains("lower bandwidth (") && said.contains("Failure detection"), "{said}");
     let html = summary.replace('<', "&lt;");

@@ -26,6 +26,7 @@ use crate::{
     units::{brief, from_name, plural},
 };
 
+pub(crate) use crate::units::capitalized;
 use cases::Case;
 pub use times::{Times, only_about};
 
@@ -117,13 +118,6 @@ pub fn all(report: &Report) -> Vec<Answer<'_>> {
 /// Capitalizes `text` and adds a final period.
 pub fn sentence(text: &str) -> String {
     capitalized(text) + "."
-}
-
-/// Capitalizes the first letter of `text`.
-pub(crate) fn capitalized(text: &str) -> String {
-    let mut chars = text.chars();
-    let first = chars.next().into_iter().flat_map(char::to_uppercase);
-    first.chain(chars).collect()
 }
 
 fn counter<'a>(report: &'a Report, name: &str) -> Option<&'a CounterSummary> {

@@ -67,7 +67,7 @@ pub(super) fn render(
         page => Value::from(Serde(document)),
         plots => plots.iter().map(plot).collect::<Vec<_>>(),
         has_seeds => plots.iter().any(|plot| plot.svg.contains("class=\"seed\"")),
-        scorecard => crate::scorecard::TITLE,
+        scorecard => super::LEAD_SECTION,
         mark => document.tone.mark().0,
         data => script_safe(json),
         style => safe(&[BASE_STYLE, PLAYER_STYLE, STYLE].concat()),

@@ -18,6 +18,9 @@ use crate::{plots::Plot, replay::Replay, terminal::Tone};
 pub use headline::{Headline, MetricByRun};
 pub use table::{Cell, Table};
 
+/// The title of the section that HTML reports show first.
+pub(crate) const LEAD_SECTION: &str = "Scorecard";
+
 /// A human-readable report.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Document {

@@ -9,6 +9,7 @@ use std::{
 use serde::Serialize;
 use wavetank_sim_core::{metrics::METRICS, sanitize::sanitize_line};
 
+use crate::report::dissemination::{CSV_HEADER, Curves, Point};
 use crate::{
     report::{Number, Origin, Report, RunMetric},
     units,
@@ -124,6 +125,20 @@ pub(crate) fn quote(field: &str) -> Cow<'_, str> {
     }
     let sign = if formula { "'" } else { "" };
     Cow::Owned(format!("\"{sign}{}\"", field.replace('"', "\"\"")))
+}
+
+impl Curves {
+    /// Renders the curves as CSV, with one row per step.
+    pub fn csv(&self) -> String {
+        let mut out = format!("{CSV_HEADER}\n");
+        for curve in &self.curves {
+            let (label, message) = (quote(&curve.label), &self.message);
+            for Point { time_ns, reached, band: [low, high] } in &curve.points {
+                let _ = writeln!(out, "{label},{message},{time_ns},{reached},{low},{high}");
+            }
+        }
+        out
+    }
 }
 
 #[cfg(test)]

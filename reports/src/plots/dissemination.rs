@@ -12,8 +12,8 @@ use super::{
     ticks::{Axis, tick_label},
 };
 use crate::{
-    answers::capitalized,
-    dissemination::{Curve, Curves, Point},
+    report::dissemination::{Curve, Curves, Point},
+    units::capitalized,
 };
 
 /// The colors of the curves. Once they are used up, they repeat with dashes.
@@ -21,7 +21,14 @@ const COLORS: [Rgb; 7] = [BLUE, VERMILION, GREEN, PURPLE, ORANGE, SKY, INK];
 /// Round times in milliseconds for the ticks of the logarithmic axis.
 const LOG_TICKS: [f64; 9] = [0.01, 0.1, 1.0, 10.0, 100.0, 1e3, 1e4, 6e4, 6e5];
 
-pub(crate) fn plot(all: &Curves) -> Plot {
+impl Curves {
+    /// Plots the curves on shared axes, with a second panel for the tail.
+    pub fn plot(&self) -> Plot {
+        plot(self)
+    }
+}
+
+fn plot(all: &Curves) -> Plot {
     // Evenly spaced curves keep the first and the last setting.
     let (count, shown) = (all.curves.len(), all.curves.len().min(2 * COLORS.len()));
     let curves =

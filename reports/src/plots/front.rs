@@ -9,8 +9,7 @@ use super::{
 };
 use crate::{
     report::Figure,
-    scorecard,
-    units::plural,
+    units::{capitalized, plural},
     vocabulary::{full_name, noun},
 };
 
@@ -75,7 +74,7 @@ fn plot(nth: usize, all: &[Figure], pair: [usize; 2], candidates: &[Candidate]) 
         markers.map(|(m, s)| (Swatch::Marked(None, m), s.to_owned())).collect();
     legend.dedup_by(|a, b| a.1 == b.1);
     legend.extend((corners.len() > 1).then(|| (Swatch::Line(FRONT_LINE), "Pareto front".into())));
-    let title = format!("{} vs. {}", scorecard::label(&goals[1]), noun(&goals[0]));
+    let title = format!("{} vs. {}", capitalized(&noun(&goals[1])), noun(&goals[0]));
     let side = if goals[0].more_is_better() { "right" } else { "left" };
     let height = if goals[1].more_is_better() { "upper" } else { "lower" };
     let count = plural(candidates.len(), "candidate");

@@ -10,7 +10,7 @@ use wavetank_sim_core::{
 };
 
 use crate::{
-    dissemination::Curves,
+    report::dissemination::Curves,
     report::{Report, Run, RunMetric},
 };
 

@@ -39,7 +39,7 @@ use std::borrow::Cow;
 pub use input::{CommonEntry, ConvergenceFormula, Inputs, PlanFacts, Series, SpreadCurve};
 pub use lines::{LabelledAxis, Line, Lines};
 
-use crate::{dissemination::Curves, units::plural};
+use crate::{report::dissemination::Curves, units::plural};
 use levels::LevelCurve;
 use sheet::{BLUE, ORANGE, Sheet, VERMILION};
 use spread::SpreadLabels;

@@ -2,6 +2,8 @@
 
 use wavetank_protocol::Nanos;
 
+pub(crate) use crate::stats::quantile;
+
 /// The value of a curve at a time; 0 before its first point.
 pub(super) fn at(points: &[(Nanos, f64)], time: f64) -> f64 {
     let next = points.partition_point(|p| p.0 as f64 <= time);
@@ -41,20 +43,6 @@ pub(super) fn bins(points: &[(Nanos, f64)], end: f64, count: usize) -> Vec<Bin> 
             bin
         })
         .collect()
-}
-
-/// Returns the type 7 quantile of sorted values, or 0 if there are none. Values may be infinite.
-pub(crate) fn quantile(ascending: &[f64], share: f64) -> f64 {
-    let Some(last) = ascending.len().checked_sub(1) else { return 0.0 };
-    let place = share * last as f64;
-    let below = place.floor() as usize;
-    let (low, high) = (ascending[below], ascending[(below + 1).min(last)]);
-    let share = place - below as f64;
-    match share {
-        0.0 => low,
-        _ if high.is_infinite() => high,
-        _ => low + (high - low) * share,
-    }
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 //! nanoseconds of simulated time, and identical inputs produce identical bytes.
 
 mod build;
+pub mod dissemination;
 mod evidence;
 mod figure;
 mod number;
@@ -21,7 +22,8 @@ use wavetank_sim_core::{
     threshold::Threshold,
 };
 
-use crate::{dissemination::Delays, json, stats::Interval, units};
+use self::dissemination::Delays;
+use crate::{json, stats::Interval, units};
 
 pub(crate) use build::{MEDIAN, P99, depends_on_maximum};
 pub(crate) use evidence::excuses;

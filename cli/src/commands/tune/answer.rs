@@ -223,7 +223,11 @@ impl Answer<'_> {
                 let why = worst.no_data.as_ref().map(|why| format!(" ({why})")).unwrap_or_default();
                 format!("the closest has {} for {}{why}", actual(worst), threshold_text(worst))
             }
-            (None, None) => match self.trade_offs(closest).first() {
+            (None, None) => match self
+                .trade_offs(closest)
+                .iter()
+                .find(|c| Some(c.figure) != closest.goal)
+            {
                 Some(worst) if worst.factor() > self.max_regression => {
                     format!("the closest has {}, which --max-regression forbids", worst.describe())
                 }

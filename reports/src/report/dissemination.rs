@@ -1,19 +1,13 @@
 //! Dissemination curves: the fraction of nodes that a message has reached over time, for one or
 //! more settings.
 
-use std::{collections::BTreeMap, fmt::Write};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use wavetank_protocol::Nanos;
-use wavetank_sim_core::outcome::Unit;
 
-use crate::{
-    document::Table,
-    format::csv::quote,
-    plots::{self, Plot, steps::quantile},
-    report::{GroupedSamples, Report, RunCurve},
-    units::brief,
-};
+use super::{GroupedSamples, Report, RunCurve};
+use crate::stats::quantile;
 
 /// The name of the CSV file in a results directory.
 pub const CSV_FILE: &str = "dissemination.csv";
@@ -115,37 +109,6 @@ impl Curves {
         (!curves.is_empty()).then(|| Self { message: message.to_owned(), curves })
     }
 
-    /// Plots the curves on shared axes, with a second panel for the tail.
-    pub fn plot(&self) -> Plot {
-        plots::dissemination::plot(self)
-    }
-
-    /// Returns a table of the times by which fractions of all deliveries have happened.
-    pub fn table(&self) -> Table {
-        let row = |curve: &Curve| {
-            let times = [0.5, 0.9, 0.99, 0.999, 1.0].map(|fraction| {
-                let point = curve.points.iter().find(|point| point.reached >= fraction);
-                let time = point.map(|point| brief(point.time_ns as f64, Unit::Nanoseconds));
-                time.unwrap_or_else(|| "never".to_owned()).into()
-            });
-            [curve.label.as_str().into()].into_iter().chain(times).collect()
-        };
-        let head = ["Time to reach", ">50%", ">90%", ">99%", ">99.9%", ">100%"];
-        Table::new(&head, self.curves.iter().map(row))
-    }
-
-    /// Renders the curves as CSV, with one row per step.
-    pub fn csv(&self) -> String {
-        let mut out = format!("{CSV_HEADER}\n");
-        for curve in &self.curves {
-            let (label, message) = (quote(&curve.label), &self.message);
-            for Point { time_ns, reached, band: [low, high] } in &curve.points {
-                let _ = writeln!(out, "{label},{message},{time_ns},{reached},{low},{high}");
-            }
-        }
-        out
-    }
-
     /// Parses the output of [`Self::csv`].
     ///
     /// # Errors
@@ -223,10 +186,7 @@ fn points(runs: &[Delays]) -> Vec<Point> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        plots::tests::assert_legible,
-        report::{Run, RunWithCurves, ScenarioInfo},
-    };
+    use crate::report::{Run, RunWithCurves, ScenarioInfo};
 
     /// Returns a run in which an update for 4 other nodes reaches them at these times.
     fn report(times: &[Nanos]) -> Report {
@@ -246,7 +206,6 @@ mod tests {
         let reached = |curve: &Curve| curve.points.iter().map(|p| p.reached).collect::<Vec<_>>();
         assert_eq!(reached(&curves.curves[0]), [0.0, 0.25, 0.5, 0.75, 1.0]);
         assert_eq!(reached(&curves.curves[1]), [0.0, 0.25]);
-        assert_legible(&curves.plot());
         assert_eq!(Curves::from_csv(&curves.csv()), Ok(curves));
         assert_eq!(Curves::from_csv(&format!("{CSV_HEADER}\na,update,5,2,0,1")), Err(2));
     }

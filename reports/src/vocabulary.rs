@@ -6,7 +6,7 @@ use crate::report::{Figure, MEDIAN};
 
 /// The topic, metric name, display name and default aggregations of each metric, most important
 /// first. A summary sentence mentions each topic once. Unlisted metrics are shown by their name.
-const VOCABULARY: [(&str, &str, &str, &str); 82] = [
+const VOCABULARY: [(&str, &str, &str, &str); 83] = [
     ("Raft safety", "raft.violations", "Raft safety violations", "count"),
     ("write availability", "writes.unavailable", "write unavailability", "avg"),
     ("write availability", "writes.outage", "write outage time", "med"),
@@ -14,6 +14,7 @@ const VOCABULARY: [(&str, &str, &str, &str); 82] = [
     ("write availability", "writes.availability", "write availability", ""),
     ("leadership", "leader.downtime", "leaderless time", "med"),
     ("leadership", "leader.election_time", "election time", "med"),
+    ("leadership", "leader.elections", "elections", ""),
     ("failure tolerance", "raft.failure_tolerance", "failure tolerance", "avg"),
     ("Nomad clients", "clients.down", "running clients marked down", "count"),
     ("Nomad clients", "clients.detection", "client detection time", "med"),

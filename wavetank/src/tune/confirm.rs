@@ -50,7 +50,7 @@ impl Search<'_> {
         self.announce("confirming on fresh seeds", 0.75);
         self.trials.run(&[CURRENT, trial], Seeds::Fresh, runs)?;
         let is_guarded = self.broken_guard(trial, Seeds::Fresh, runs).is_none();
-        let status = loop {
+        let mut status = loop {
             let evaluation = self.trials.evaluate(trial, Seeds::Fresh, runs);
             if !is_guarded || !evaluation.holds() {
                 break Status::Failed;
@@ -67,6 +67,13 @@ impl Search<'_> {
             }
             self.trials.run(&[trial], Seeds::Fresh, runs)?;
         };
+        // The additional seeds can reveal a rare regression.
+        if status != Status::Failed && runs > first {
+            self.trials.run(&[CURRENT], Seeds::Fresh, runs)?;
+            if self.broken_guard(trial, Seeds::Fresh, runs).is_some() {
+                status = Status::Failed;
+            }
+        }
         self.statuses.insert(trial, status);
         Ok(status)
     }

@@ -450,7 +450,8 @@ impl<'a> Search<'a> {
     fn tighten(&mut self, trial: usize) -> bool {
         let fresh = self.trials.evaluate(trial, Seeds::Fresh, usize::MAX);
         let search = self.trials.evaluate(trial, Seeds::Search, self.seeds);
-        let mut can_help = self.broken_guard(trial, Seeds::Fresh, self.scorecard_seeds()).is_some();
+        let common = fresh.seeds.min(self.trials.all[CURRENT].runs[1].len());
+        let mut can_help = self.broken_guard(trial, Seeds::Fresh, common).is_some();
         if can_help {
             self.allowance *= 0.75;
         }

@@ -67,8 +67,8 @@ fn slots(set: &SlotSet, cluster: &Cluster) -> String {
 fn who(selector: &Selector, plan: &Plan) -> String {
     let candidates = match &selector.candidates {
         Candidates::Set(set) => slots(set, &plan.cluster),
-        Candidates::Role(Role::Leader) => "the leader".to_owned(),
-        Candidates::Role(Role::Followers) => "the followers".to_owned(),
+        Candidates::Role(Role::Leader, _) => "the leader".to_owned(),
+        Candidates::Role(Role::Followers, _) => "the followers".to_owned(),
         Candidates::Picked(entry) => {
             let id = plan.timeline.get(usize::from(*entry)).map_or("?", |e| e.id.as_str());
             format!("the nodes from {id}")
@@ -161,6 +161,11 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
                 restart_options(*options)
             )
         }
+        Action::RollingReplace { who: w, with, adds_first, .. } => {
+            let order = if *adds_first { "adding first" } else { "stopping first" };
+            format!("replace {} with {}, {order}", who(w), slots(with, &plan.cluster))
+        }
+        Action::DiscoveryOutage { who: w } => format!("fail DNS lookups on {}", who(w)),
         Action::Join { who: w, name_of, address_of, .. } => {
             let taken = [("with the name", name_of), ("at the address", address_of)];
             let taken = taken.into_iter().filter_map(|(what, slot)| {

@@ -42,10 +42,21 @@ pub enum CallError {
     Timeout,
 }
 
-/// A member of the process's gossip pool.
+/// One of the gossip pools in which a process can have a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PoolKind {
+    /// The pool of the process's datacenter.
+    Lan,
+    /// The pool of the servers of all datacenters.
+    Wan,
+}
+
+/// A member of one of the process's gossip pools.
 #[derive(Clone, Copy, Debug)]
 pub struct Member<'a> {
-    /// The member's name.
+    /// The pool.
+    pub pool: PoolKind,
+    /// The member's name, which is only meaningful within the pool.
     pub name: MemberId,
     /// The member's address.
     pub address: AddressId,
@@ -68,19 +79,25 @@ pub enum Input<'a, P: Program> {
     DiskWritten,
     /// A member joined, left, failed, changed its tags or was reaped.
     Member(Member<'a>),
+    /// A [`Command::UserEvent`] has arrived, with its name and sender.
+    UserEvent(&'static str, MemberId),
     /// The operator asks the process to leave gracefully.
     Leave,
     /// The gossip member has finished a [`Command::Leave`].
-    Left,
+    Left(PoolKind),
 }
 
 /// A program's command to its process or its gossip member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// Leave the gossip pool.
-    Leave,
+    /// Leave a pool. [`Input::Left`] follows, at once if the process is no member of it.
+    Leave(PoolKind),
     /// Force a failed member into the left state.
-    ForceLeave(MemberId),
+    ForceLeave(PoolKind, MemberId),
+    /// Join the WAN pool through these addresses.
+    JoinWan(Vec<AddressId>),
+    /// Gossip a user event in the LAN pool, with the node's name as its payload.
+    UserEvent(&'static str),
     /// Stop the process.
     Exit,
 }

@@ -49,6 +49,8 @@ builtins! {
     "rolling-upgrade"
     "servers-new-addresses"
     "lost-majority"
+    "consul-two-servers"
+    "consul-autopilot"
     "how-large"
     "queue-runaway"
     "ten-thousand"

@@ -8,17 +8,18 @@ use wavetank_protocol::{Config, serf};
 use crate::{
     config_keys::{CONFIG_KEYS, Layer},
     keys::{Key, KeyDefault, Keys, ValueType},
-    lower::{SECTIONS, cluster, config, consul, fuzz, network, timeline, verbs},
+    lower::{SECTIONS, cluster, config, consul, fuzz, network, retry_join, timeline, verbs},
     spell,
 };
 
 /// The maps that have a table, by marker name.
-const MAPS: [(&str, Keys); 13] = [
+const MAPS: [(&str, Keys); 14] = [
     ("fuzz", &[fuzz::FUZZ]),
     ("servers", consul::BOTH),
     ("a scenario", &[SECTIONS]),
     ("a cluster", cluster::CLUSTER),
     ("a group", cluster::GROUP),
+    ("retry_join", &[retry_join::RETRY_JOIN]),
     ("join", &[cluster::JOIN]),
     ("lifeguard", &[config::LIFEGUARD]),
     ("quirks", &[config::QUIRKS]),

@@ -203,6 +203,7 @@ fn definitions() -> Value {
         "config": config,
         "selector": selector(&[SELECTOR]),
         "fixed": selector(&[]),
+        "retry-join": or_list(either("fixed", &[crate::lower::retry_join::RETRY_JOIN])),
         "pick": {"anyOf": [{"type": "integer", "minimum": 1}, of("share")]},
         "nodes": {"anyOf": [{"type": "string"}, list(of("fixed"))]},
         "pair": {"type": "array", "items": of("selector"), "minItems": 2, "maxItems": 2},

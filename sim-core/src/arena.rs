@@ -1,6 +1,6 @@
 //! An arena allocator for in-flight packets, with power-of-two size classes and LIFO free lists.
 //!
-//! A packet is an opaque slice of 64-bit words; `cluster/packet.rs` defines the encoding. The most
+//! A packet is an opaque slice of 64-bit words; `pool/packet.rs` defines the encoding. The most
 //! recently freed block is reused first, because it is likely still in the CPU cache. The arena
 //! stops allocating once it has enough blocks.
 

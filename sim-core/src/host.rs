@@ -39,7 +39,7 @@ pub enum Traffic {
 }
 
 /// The slot state that nearly every event reads, packed into one cache line. It holds a few
-/// counters and, while the node is idle, its probe loop (`cluster::idle`).
+/// counters and, while the node is idle, its probe loop (`pool::idle`).
 #[derive(Clone, Copy, Debug, Default)]
 #[repr(C, align(64))]
 pub struct HotState {
@@ -78,7 +78,7 @@ pub struct HotState {
 /// Sentinel value for "no member".
 pub const NO_MEMBER: MemberId = MemberId(u32::MAX);
 
-/// Why a process cannot take the fast path (`cluster::fast_path`).
+/// Why a process cannot take the fast path (`pool::fast_path`).
 #[derive(Clone, Copy, Debug)]
 pub enum SlowPathReason {
     /// The process is paused.

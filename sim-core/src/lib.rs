@@ -1,8 +1,8 @@
 //! Wavetank's simulation core: a deterministic discrete-event kernel and the simulated cluster that
 //! runs on it.
 //!
-//! The `cluster` module runs a `plan` with a seed and produces an `outcome`. The `net` module
-//! models the network, and the `observe` module collects metrics.
+//! The `cluster` module runs a `plan` with a seed and produces an `outcome`. The `pool` module
+//! runs the gossip, `net` models the network, and `observe` collects metrics.
 
 pub mod arena;
 pub mod cluster;
@@ -16,6 +16,7 @@ pub mod net;
 pub mod observe;
 pub mod outcome;
 pub mod plan;
+pub mod pool;
 pub mod queue;
 pub mod runtime;
 pub mod sanitize;

@@ -6,15 +6,15 @@
 use std::sync::LazyLock;
 
 use crate::{
-    cluster::{
+    consul::{self, AgentCounts},
+    expectation::{Family, families},
+    metric_table::{counters, metrics},
+    observe::{Counts, results::DISSEMINATION},
+    outcome::Metric,
+    pool::{
         app::{self, AppCounts},
         serf::{self, SerfCounts},
     },
-    consul::{self, AgentCounts},
-    expectation::{Family, families},
-    metric_table::metrics,
-    observe::{Counts, results::DISSEMINATION},
-    outcome::Metric,
 };
 
 /// All metrics in report order: sorted by kind, with memberlist's first within each kind.
@@ -33,6 +33,7 @@ pub static METRICS: LazyLock<Vec<Metric>> = LazyLock::new(|| {
         AppCounts::METRICS,
         consul::METRICS,
         AgentCounts::METRICS,
+        JoinCounts::METRICS,
     ];
     let mut all = lists.concat();
     all.sort_by_key(|metric| metric.kind);
@@ -126,6 +127,14 @@ const MEMBERLIST: &[Metric] = metrics! {
     Gauge "queue.depth" Count "broadcast queue length per node, averaged over time"
     Gauge "queue.depth.max" Count "peak broadcast queue length per node"
 };
+
+counters! {
+    /// The counters of joins.
+    JoinCounts;
+    failed: "joins.failed" Count "attempts of `retry_join` that reached no node"
+    abandoned: "joins.abandoned" Count "processes that exited because `retry_join` used up its attempts"
+    refused: "merges.refused" Count "member lists refused for a foreign datacenter or a duplicate node ID"
+}
 
 /// Looks up a metric by name.
 pub fn metric(name: &str) -> Option<&'static Metric> {

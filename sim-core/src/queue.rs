@@ -23,7 +23,7 @@ use std::{
     collections::{BinaryHeap, VecDeque},
 };
 
-use wavetank_protocol::{Nanos, Time, time::SECOND};
+use wavetank_protocol::{NEVER, Nanos, Time, time::SECOND};
 
 /// Base-2 logarithm of the maximum window length in nanoseconds. An offset within a window must fit
 /// in a key.
@@ -296,6 +296,20 @@ impl Queue {
             self.len -= 1;
             return Some(Event { time, class: event_class, payload: near.payload });
         }
+    }
+
+    /// Returns a time before which there is no event: that of the next event, or the start of its
+    /// window or era.
+    pub fn earliest(&self) -> Time {
+        if self.len == 0 {
+            return NEVER;
+        }
+        let parts = [self.sorted.get(self.next), self.fifo.front(), self.heap.peek().map(|r| &r.0)];
+        if let Some(near) = parts.into_iter().flatten().min() {
+            return Time(self.window << self.window_bits | near.key >> TIE_BREAKER_BITS);
+        }
+        let era_end = (self.far_era - NEAR_ERAS + 1) << ERA_BITS;
+        Time(self.next_occupied(era_end).unwrap_or(era_end) << self.window_bits)
     }
 
     /// Returns the class and payload of the sorted event `ahead` positions after the next one, for

@@ -4,15 +4,17 @@
 //! a silent host delays it, because TCP retransmits until the caller's time limit. A host without a
 //! process resets it.
 
-use std::{cmp::Reverse, collections::BinaryHeap};
+use std::{
+    cmp::Reverse,
+    collections::{BinaryHeap, VecDeque},
+};
 
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::{AddressId, MemberId},
+    belief::AddressId,
     program::{CallError, CallId, Command, Context, Input, Member, Program},
     rng::{CounterRng, Rng, RngKeys},
-    serf::Status,
     time::MILLISECOND,
 };
 
@@ -75,7 +77,7 @@ struct Call<P: Program> {
 #[derive(Debug)]
 enum Held<P: Program> {
     Input(Input<'static, P>),
-    Member(MemberId, AddressId, Status, Vec<(String, String)>),
+    Member(Member<'static>, Vec<(String, String)>),
 }
 
 #[derive(Debug)]
@@ -103,7 +105,7 @@ struct World<P: Program> {
     call_count: u64,
     leg_count: u64,
     events: Vec<(Slot, P::Event)>,
-    commands: Vec<(Slot, Command)>,
+    commands: VecDeque<(Slot, Command)>,
 }
 
 /// The programs of all processes in a run.
@@ -152,7 +154,7 @@ impl<P: Program> Context<P> for ProcessContext<'_, P> {
     }
 
     fn command(&mut self, command: Command) {
-        self.world.commands.push((self.slot, command));
+        self.world.commands.push_back((self.slot, command));
     }
 
     fn emit(&mut self, event: P::Event) {
@@ -234,7 +236,7 @@ impl<P: Program> Runtime<P> {
             call_count: 0,
             leg_count: 0,
             events: Vec::new(),
-            commands: Vec::new(),
+            commands: VecDeque::new(),
         };
         Self { keys, processes: (0..slots).map(|_| None).collect(), world }
     }
@@ -311,8 +313,8 @@ impl<P: Program> Runtime<P> {
         for input in held {
             match input {
                 Held::Input(input) => self.deliver(hosts, slot, input),
-                Held::Member(name, address, status, tags) => {
-                    self.member_changed(hosts, slot, Member { name, address, status, tags: &tags });
+                Held::Member(member, tags) => {
+                    self.member_changed(hosts, slot, Member { tags: &tags, ..member });
                 }
             }
         }
@@ -322,12 +324,9 @@ impl<P: Program> Runtime<P> {
     pub fn member_changed(&mut self, hosts: &dyn Hosts, slot: Slot, member: Member<'_>) {
         match self.processes[slot.index()].as_mut().and_then(|process| process.held.as_mut()) {
             Some(held) => {
-                held.push(Held::Member(
-                    member.name,
-                    member.address,
-                    member.status,
-                    member.tags.to_vec(),
-                ));
+                let Member { pool, name, address, status, tags } = member;
+                let member = Member { pool, name, address, status, tags: &[] };
+                held.push(Held::Member(member, tags.to_vec()));
             }
             None => self.handle(hosts, slot, Input::Member(member)),
         }
@@ -352,8 +351,11 @@ impl<P: Program> Runtime<P> {
         }
     }
 
-    /// Returns the time of the next [`Self::step`].
+    /// Returns the time of the next [`Self::step`], or 0 if there is a [command](Self::next_command).
     pub fn next_wake(&mut self) -> Time {
+        if !self.world.commands.is_empty() {
+            return Time::ZERO;
+        }
         while let Some(&Reverse((at, step))) = self.world.steps.peek() {
             let is_obsolete = match step {
                 Step::Timeout(id) => !self.world.calls.contains_key(&id),
@@ -370,12 +372,9 @@ impl<P: Program> Runtime<P> {
         NEVER
     }
 
-    /// Performs the next step, or returns `false` if none is due.
-    pub fn step(&mut self, hosts: &dyn Hosts) -> bool {
-        if self.next_wake() > hosts.now() {
-            return false;
-        }
-        let Some(Reverse((_, step))) = self.world.steps.pop() else { return false };
+    /// Performs the step whose time [`Self::next_wake`] has just returned.
+    pub fn step(&mut self, hosts: &dyn Hosts) {
+        let Some(Reverse((_, step))) = self.world.steps.pop() else { return };
         match step {
             Step::Wake(slot) => {
                 if let Some(process) = &mut self.processes[slot.index()] {
@@ -393,7 +392,6 @@ impl<P: Program> Runtime<P> {
             Step::Arrive(id) => self.arrive(hosts, id),
             Step::Timeout(id) => self.end_call(hosts, id, Some(CallError::Timeout)),
         }
-        true
     }
 
     fn arrive(&mut self, hosts: &dyn Hosts, id: u64) {
@@ -436,9 +434,9 @@ impl<P: Program> Runtime<P> {
         events.append(&mut self.world.events);
     }
 
-    /// Returns the commands that programs have issued and that have yet to take effect.
-    pub fn commands(&mut self) -> &mut Vec<(Slot, Command)> {
-        &mut self.world.commands
+    /// Returns the oldest command that has yet to take effect.
+    pub fn next_command(&mut self) -> Option<(Slot, Command)> {
+        self.world.commands.pop_front()
     }
 
     /// Applies one of the kernel's network conditions to calls.

@@ -53,6 +53,24 @@ pub enum Severity {
     Error,
 }
 
+/// An event of a program.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Record {
+    /// The kind of event, such as `role`. `docs/trace.md` lists the kinds and their fields.
+    pub what: &'static str,
+    /// The details by name. Nodes appear with their names.
+    pub fields: Vec<(&'static str, String)>,
+    /// The line that the real program logs, if any.
+    pub log: Option<(Severity, String)>,
+}
+
+impl Record {
+    /// Returns the value of a field, or an empty string if there is none.
+    pub fn get(&self, key: &str) -> &str {
+        self.fields.iter().find(|field| field.0 == key).map_or("", |field| &field.1)
+    }
+}
+
 /// Serf activity on a node.
 #[derive(Clone, Copy, Debug)]
 pub enum SerfStep<'a> {
@@ -174,8 +192,8 @@ pub trait Watch {
     fn serf(&mut self, _context: EventContext<'_>, _step: SerfStep<'_>) {}
     /// Called on activity in a node's non-Serf application. Alerts are reported at the first node.
     fn app(&mut self, _context: EventContext<'_>, _step: AppStep<'_>) {}
-    /// Called when a program, such as a Consul server, logs a line.
-    fn program(&mut self, _context: EventContext<'_>, _severity: Severity, _text: &str) {}
+    /// Called when a program, such as a server, emits an event.
+    fn program(&mut self, _context: EventContext<'_>, _record: &Record) {}
     /// Called when a node's deadline expires.
     fn woke(&mut self, _context: EventContext<'_>, _node: &Node) {}
     /// Called for each step on a TCP connection to another slot.

@@ -258,6 +258,8 @@ fn selector(action: &Action) -> Option<&Selector> {
         Action::Crash { who, .. }
         | Action::Restart { who, .. }
         | Action::RollingRestart { who, .. }
+        | Action::RollingReplace { who, .. }
+        | Action::DiscoveryOutage { who }
         | Action::Join { who, .. }
         | Action::Leave { who, .. }
         | Action::Update { who, .. }
@@ -406,7 +408,7 @@ fn max_selected(who: &Selector, slots: u32) -> u32 {
     let candidates = match &who.candidates {
         Candidates::Set(set) => set.len(),
         Candidates::Picked(_) => slots,
-        Candidates::Role(_) => 1,
+        Candidates::Role(_, among) => among.len(),
     };
     match who.pick {
         None => candidates,

@@ -2,7 +2,7 @@
 //! (`nomad/client/client.go: registerAndHeartbeat`).
 
 use super::{
-    Agent, Config, Done, Error, Event, Operation, Product, Start, WRITE_INTERVAL,
+    Agent, Config, Datacenter, Done, Error, Event, Operation, Product, Start, WRITE_INTERVAL,
     leader::heartbeat_ttl,
 };
 use crate::{NEVER, Time, program::Context, time::SECOND};
@@ -10,6 +10,7 @@ use crate::{NEVER, Time, program::Context, time::SECOND};
 /// The times of an agent's next operations. Each is [`NEVER`] while the operation is in progress.
 #[derive(Debug)]
 pub(super) struct Workload {
+    target: Datacenter,
     write_at: Time,
     last_write: Time,
     heartbeat_at: Time,
@@ -27,8 +28,9 @@ impl Workload {
             (Product::Nomad, None, None) => now,
             _ => NEVER,
         };
-        let write_at = if start.writes { now + cx.random(WRITE_INTERVAL) } else { NEVER };
-        Self { write_at, last_write: now, heartbeat_at, heartbeat_due: heartbeat_at }
+        let write_at = start.writes.map_or(NEVER, |_| now + cx.random(WRITE_INTERVAL));
+        let target = start.writes.unwrap_or(start.datacenter);
+        Self { target, write_at, last_write: now, heartbeat_at, heartbeat_due: heartbeat_at }
     }
 
     pub fn next_wake(&self) -> Time {
@@ -42,7 +44,7 @@ impl Agent {
         if self.workload.write_at <= now {
             (self.workload.write_at, self.workload.last_write) = (NEVER, now);
             cx.emit(Event::WriteStarted);
-            self.begin(cx, Operation::Write, None);
+            self.begin(cx, Operation::Write(self.workload.target), None);
         }
         if self.workload.heartbeat_at <= now {
             self.workload.heartbeat_at = NEVER;
@@ -59,7 +61,7 @@ impl Agent {
     ) {
         let (now, workload) = (cx.now(), &mut self.workload);
         match (operation, result) {
-            (Operation::Write, result) => {
+            (Operation::Write(_), result) => {
                 cx.emit(Event::WriteEnded(result.map(|_| ())));
                 workload.write_at = now.max(workload.last_write + WRITE_INTERVAL);
             }

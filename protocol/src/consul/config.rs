@@ -59,8 +59,17 @@ pub struct Config {
     pub heartbeat_grace: Nanos,
     /// Nomad's `failover_heartbeat_ttl`.
     pub failover_heartbeat_ttl: Nanos,
-    /// The limit on removing dead servers.
-    pub cleanup: Cleanup,
+    /// Writes per second that the leader adds to its log, in addition to the clients' writes.
+    pub write_rate: u32,
+    /// The limit on removing dead servers, or `None` for a release without autopilot.
+    pub cleanup: Option<Cleanup>,
+    /// Whether `peers.json` is the list of peers (Consul before 0.7). Servers then bootstrap without
+    /// asking each other, and clear the list when they leave.
+    pub legacy_peers: bool,
+    /// Whether a new server has no vote until autopilot promotes it (Raft protocol 3).
+    pub adds_nonvoters: bool,
+    /// Whether servers join the WAN members of the servers in their LAN pool.
+    pub floods_wan: bool,
     /// Whether Raft dials the address that gossip has for a server's ID.
     pub dials_by_id: bool,
     /// Whether a server with a new address keeps its vote. Otherwise it is removed and added again.
@@ -85,17 +94,14 @@ impl Product {
     /// Returns the oldest and the newest release whose behavior is modeled.
     pub const fn versions(self) -> [Version; 2] {
         match self {
-            Self::Consul => [(1, 0, 0), (1, 22, 0)],
+            Self::Consul => [(0, 5, 0), (1, 22, 0)],
             Self::Nomad => [(1, 0, 0), (1, 11, 3)],
         }
     }
 
-    /// Returns the default `raft_multiplier`.
-    pub const fn raft_multiplier(self) -> u64 {
-        match self {
-            Self::Consul => 5,
-            Self::Nomad => 1,
-        }
+    /// Returns a release's default `raft_multiplier`.
+    pub fn raft_multiplier(self, version: Version) -> u64 {
+        if self == Self::Consul && version >= (0, 7, 0) { 5 } else { 1 }
     }
 }
 
@@ -107,6 +113,7 @@ impl Config {
             |consul: Version, nomad: Version| version >= if is_consul { consul } else { nomad };
         let consul_since = |first: Version| is_consul && version >= first;
         let backported = |minor, patch| (version.0, version.1) == (1, minor) && version.2 >= patch;
+        let legacy_peers = version < (0, 7, 0);
         Self {
             product,
             raft: raft::Config {
@@ -115,6 +122,9 @@ impl Config {
                 checks_candidates: since((1, 13, 0), (1, 4, 0)),
                 ignores_nonvoter_terms: consul_since((1, 13, 0)) && version < (1, 13, 4),
                 caps_heartbeat_backoff: since((1, 13, 4), (1, 5, 0)),
+                needs_peers: legacy_peers,
+                snapshot_interval: if is_consul { 30 * SECOND } else { 2 * MINUTE },
+                snapshot_threshold: if is_consul { 16_384 } else { 8192 },
                 ..raft::Config::scaled(raft_multiplier)
             },
             bootstrap_expect: 0,
@@ -122,18 +132,26 @@ impl Config {
             min_quorum: 0,
             last_contact_threshold: 200 * MILLISECOND,
             server_stabilization_time: 10 * SECOND,
-            rpc_hold_timeout: if is_consul { 7 * SECOND } else { 5 * SECOND },
+            rpc_hold_timeout: match product {
+                Product::Consul if legacy_peers => 0,
+                Product::Consul => 7 * SECOND,
+                Product::Nomad => 5 * SECOND,
+            },
             rpc_client_timeout: if consul_since((1, 13, 0)) { MINUTE } else { 60 * MINUTE },
-            leave_drain_time: if is_consul { 5 * SECOND } else { 0 },
+            leave_drain_time: if consul_since((1, 0, 0)) { 5 * SECOND } else { 0 },
             min_heartbeat_ttl: 10 * SECOND,
             heartbeat_grace: 10 * SECOND,
             failover_heartbeat_ttl: 5 * MINUTE,
+            write_rate: 0,
             cleanup: match (since((1, 9, 0), (1, 4, 0)), since((1, 7, 0), (1, 0, 0))) {
-                (true, _) => Cleanup::OneByOne,
-                (false, true) => Cleanup::Minority,
-                (false, false) => Cleanup::FewerThanHalf,
+                (true, _) => Some(Cleanup::OneByOne),
+                (false, true) => Some(Cleanup::Minority),
+                (false, false) => (version >= (0, 8, 0)).then_some(Cleanup::FewerThanHalf),
             },
-            dials_by_id: is_consul,
+            legacy_peers,
+            adds_nonvoters: since((1, 0, 0), (1, 3, 0)),
+            floods_wan: consul_since((0, 8, 0)),
+            dials_by_id: consul_since((1, 0, 0)),
             updates_addresses: consul_since((1, 9, 0)),
             transfers_on_leave: consul_since((1, 10, 4))
                 || is_consul && (backported(8, 17) || backported(9, 11)),

@@ -3,14 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::{Agent, Cleanup, Config, Event, Peer, Product, Request, Stats, Token, server::RaftIo};
+use super::{
+    Agent, Cleanup, Config, Event, Peer, Product, Request, Stats, Token, server::RaftIo, wan::Wan,
+};
 use crate::{
     NEVER, Nanos, Time,
     belief::MemberId,
-    program::{Command, Context},
+    program::{Command, Context, PoolKind},
     raft::{Change, Configuration, Data, Raft, Server, ServerId},
     serf::Status,
-    time::{MINUTE, SECOND},
+    time::{MILLISECOND, MINUTE, SECOND},
 };
 
 /// `ReconcileInterval`.
@@ -19,6 +21,8 @@ const RECONCILE_INTERVAL: Nanos = MINUTE;
 const HEALTH_INTERVAL: Nanos = 2 * SECOND;
 /// `max_trailing_logs`.
 const MAX_TRAILING_LOGS: u64 = 250;
+/// The interval at which the leader appends the entries of `write_rate`.
+const LOAD_INTERVAL: Nanos = 100 * MILLISECOND;
 /// Nomad's `max_heartbeats_per_second`.
 const MAX_HEARTBEATS_PER_SECOND: u64 = 50;
 
@@ -45,6 +49,7 @@ pub(super) struct Leader {
     reconcile_at: Time,
     health_at: Time,
     autopilot_at: Time,
+    load_at: Time,
     /// The time since which each healthy server has been healthy (`StableSince`).
     healthy_since: BTreeMap<ServerId, Time>,
     /// The deadline for each ready Nomad client's next heartbeat, by client and by time.
@@ -57,7 +62,7 @@ impl Leader {
     pub const INTERVAL: Nanos = 10 * SECOND;
 
     /// Starts the loops. Autopilot ticks at whole intervals before and after `origin`.
-    pub fn new(me: ServerId, now: Time, origin: Time) -> Self {
+    pub fn new(me: ServerId, config: &Config, now: Time, origin: Time) -> Self {
         let next = |interval| now + (interval - (now.0 + Self::INTERVAL - origin.0) % interval);
         Self {
             me,
@@ -65,6 +70,7 @@ impl Leader {
             reconcile_at: now,
             health_at: next(HEALTH_INTERVAL),
             autopilot_at: next(Self::INTERVAL),
+            load_at: if config.write_rate > 0 { now + LOAD_INTERVAL } else { NEVER },
             healthy_since: BTreeMap::new(),
             clients: BTreeMap::new(),
             deadlines: BTreeSet::new(),
@@ -73,7 +79,7 @@ impl Leader {
 
     pub fn next_wake(&self) -> Time {
         let client = self.deadlines.first().map_or(NEVER, |(deadline, _)| *deadline);
-        self.reconcile_at.min(self.health_at).min(self.autopilot_at).min(client)
+        self.reconcile_at.min(self.health_at).min(self.autopilot_at).min(self.load_at).min(client)
     }
 
     /// Returns whether every server in the configuration is healthy.
@@ -90,6 +96,7 @@ impl Leader {
         &mut self,
         raft: &mut Raft,
         io: &mut RaftIo<'_, impl Context<Agent>>,
+        config: &Config,
         peers: &[Peer],
     ) {
         let now = io.cx.now();
@@ -100,6 +107,12 @@ impl Leader {
             }
             is_due
         };
+        if is_due(&mut self.load_at, LOAD_INTERVAL) {
+            let until = |time: Time| time.0 / MILLISECOND * u64::from(config.write_rate) / 1000;
+            for _ in until(now)..until(now + LOAD_INTERVAL) {
+                raft.propose(io, WRITE);
+            }
+        }
         if is_due(&mut self.reconcile_at, RECONCILE_INTERVAL) {
             self.tasks.push_back(Task::ReconcileAll);
         }
@@ -157,6 +170,7 @@ impl Leader {
         io: &mut RaftIo<'_, impl Context<Agent>>,
         config: &Config,
         peers: &[Peer],
+        wan: &Wan,
     ) {
         while raft.is_stable()
             && let Some(task) = self.tasks.pop_front()
@@ -170,7 +184,9 @@ impl Leader {
                 Task::ReconcileAll => peers.iter().copied().map(Task::Reconcile).collect(),
                 Task::Reconcile(peer) => self.reconcile_server(servers, config, peer),
                 Task::Promote => self.promote(servers, io.cx.now(), config),
-                Task::Prune if config.cleanup_dead_servers => prune(io.cx, servers, config, peers),
+                Task::Prune if config.cleanup_dead_servers => {
+                    prune(io.cx, servers, config, peers, wan)
+                }
                 Task::Prune => continue,
             };
             next.into_iter().rev().for_each(|task| self.tasks.push_front(task));
@@ -184,6 +200,10 @@ impl Leader {
         let (entry, remove) = (servers.get(id), |id| Task::Change(Change::Remove(id)));
         match status {
             Status::Left | Status::None if entry.is_some() && id != self.me => vec![remove(id)],
+            // Two servers in bootstrap mode have each formed their own cluster.
+            Status::Alive if peer.is_bootstrap && config.bootstrap_expect == 1 && id != self.me => {
+                Vec::new()
+            }
             Status::Alive if entry.is_none_or(|entry| entry.address != address) => {
                 let is_in_the_way = |s: &&Server| {
                     if s.id == id { !config.updates_addresses } else { s.address == address }
@@ -198,7 +218,9 @@ impl Leader {
                 if is_refused {
                     return Vec::new();
                 }
-                let add = [Task::Change(Change::AddNonvoter(id, address)), Task::Prune];
+                let add =
+                    if config.adds_nonvoters { Change::AddNonvoter } else { Change::AddVoter };
+                let add = [Task::Change(add(id, address)), Task::Prune];
                 old.iter().map(|server| remove(server.id)).chain(add).collect()
             }
             _ => Vec::new(),
@@ -269,20 +291,22 @@ fn prune(
     servers: &Configuration,
     config: &Config,
     peers: &[Peer],
+    wan: &Wan,
 ) -> Vec<Task> {
-    let by_id = config.cleanup == Cleanup::OneByOne;
+    let Some(cleanup) = config.cleanup else { return Vec::new() };
+    let by_id = cleanup == Cleanup::OneByOne;
     let is_same = |s: &Server, p: &Peer| if by_id { s.id == p.id } else { s.address == p.address };
     let stale = servers.0.iter().filter(|server| !peers.iter().any(|peer| is_same(server, peer)));
     let stale = stale.map(|server| (server.is_voter || !by_id, Err(server.id)));
     let failed = peers.iter().filter(|peer| peer.status == Status::Failed).filter_map(|peer| {
         let entry = servers.0.iter().find(|server| is_same(server, peer));
         let counts = entry.map(|entry| entry.is_voter).or((!by_id).then_some(true))?;
-        Some((counts, Ok(peer.name)))
+        Some((counts, Ok(peer)))
     });
     // Each dead server, with whether the limit applies to it.
-    let dead: Vec<(bool, Result<MemberId, ServerId>)> = stale.chain(failed).collect();
+    let dead: Vec<(bool, Result<&Peer, ServerId>)> = stale.chain(failed).collect();
     let (voters, wanted) = (servers.voters().count(), dead.iter().filter(|dead| dead.0).count());
-    let minority = match config.cleanup {
+    let minority = match cleanup {
         Cleanup::FewerThanHalf => (voters / 2).saturating_sub(1),
         Cleanup::Minority | Cleanup::OneByOne => voters.saturating_sub(1) / 2,
     };
@@ -296,9 +320,10 @@ fn prune(
         let Some(rest) = allowed.checked_sub(usize::from(counts)) else { continue };
         allowed = rest;
         match server {
-            Ok(name) => {
-                cx.emit(Event::RemovingFailed(name));
-                cx.command(Command::ForceLeave(name));
+            Ok(peer) => {
+                cx.emit(Event::RemovingFailed(peer.name));
+                cx.command(Command::ForceLeave(PoolKind::Lan, peer.name));
+                wan.force_leave(cx, peer.id);
             }
             Err(id) => removals.push(Task::Change(Change::Remove(id))),
         }

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `server.rs` | Raft's connection to the agent, `bootstrap_expect` and the graceful leave |
 //! | `leader.rs` | The leader's reconcile loop and autopilot |
+//! | `wan.rs` | Flood joins and routes to other datacenters |
 //! | `rpc.rs` | Forwarding, retries and keep-alives |
 //! | `client.rs` | The write workload and Nomad's heartbeats |
 
@@ -13,13 +14,14 @@ mod config;
 mod leader;
 mod rpc;
 mod server;
+mod wan;
 
 pub use config::{Cleanup, Config, Product, Version};
 
 use crate::{
     NEVER, Nanos, Time,
     belief::{AddressId, MemberId},
-    program::{Context, Input, Member, Program},
+    program::{Context, Input, Member, PoolKind, Program},
     raft::{self, Configuration, Index, Raft, ServerId, Storage, Term},
     serf::Status,
     time::SECOND,
@@ -30,6 +32,21 @@ use server::Server;
 
 /// The interval at which a writer starts writes. A write that takes longer is an outage.
 pub const WRITE_INTERVAL: Nanos = SECOND;
+
+/// The user event with which a new leader announces itself.
+const NEW_LEADER: &str = "consul:new-leader";
+
+/// Identifies a datacenter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Datacenter(u64);
+
+impl Datacenter {
+    /// Returns the datacenter with this name, as its FNV-1a hash.
+    pub fn named(name: &str) -> Self {
+        let add = |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+        Self(name.bytes().fold(0xcbf2_9ce4_8422_2325, add))
+    }
+}
 
 /// A server, as another agent knows it from gossip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +59,10 @@ pub struct Peer {
     pub address: AddressId,
     /// Its status.
     pub status: Status,
+    /// Its datacenter.
+    pub datacenter: Datacenter,
+    /// Whether it forms a cluster by itself, because its `bootstrap_expect` is 1.
+    pub is_bootstrap: bool,
 }
 
 impl Peer {
@@ -51,11 +72,12 @@ impl Peer {
     }
 
     /// Reads a member's tags. Returns `None` for a client, which has no `raft_vsn`.
-    fn parse(Member { name, address, status, tags }: Member<'_>) -> Option<Self> {
+    fn parse(Member { name, address, status, tags, .. }: Member<'_>) -> Option<Self> {
         let tag = |key: &str| tags.iter().find(|tag| tag.0 == key).map(|tag| tag.1.as_str());
         tag("raft_vsn")?;
         let id = u64::from_str_radix(&tag("id")?.get(19..)?.replace('-', ""), 16).ok()?;
-        Some(Self { name, id: ServerId(id), address, status })
+        let (datacenter, is_bootstrap) = (Datacenter::named(tag("dc")?), tag("expect")? == "1");
+        Some(Self { name, id: ServerId(id), address, status, datacenter, is_bootstrap })
     }
 
     const fn is_alive(&self) -> bool {
@@ -66,8 +88,8 @@ impl Peer {
 /// An operation that only the leader can perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// A write, such as `consul kv put`.
-    Write,
+    /// A write to a datacenter, such as `consul kv put`.
+    Write(Datacenter),
     /// A Nomad client's heartbeat.
     Heartbeat(MemberId),
 }
@@ -79,6 +101,8 @@ pub enum Error {
     NoLeader,
     /// The client knows no server.
     NoServers,
+    /// The server knows no server in the datacenter.
+    NoPath,
     /// The leader stepped down before the write was committed.
     LeadershipLost,
     /// The connection to a server broke.
@@ -93,6 +117,7 @@ impl Error {
         match self {
             Self::NoLeader => "No cluster leader",
             Self::NoServers => "No known Consul servers",
+            Self::NoPath => "No path to datacenter",
             Self::LeadershipLost => "leadership lost while committing log",
             Self::Connection => "rpc error making call: EOF",
             Self::Timeout => "i/o deadline reached",
@@ -176,6 +201,10 @@ pub enum Event {
     CleanupDenied,
     /// The server started a graceful leave.
     Leaving,
+    /// The agent heard that this server has become the leader.
+    NewLeader(MemberId),
+    /// The status of a server in the WAN pool changed.
+    WanMember(ServerId, Status),
     /// The workload started a write.
     WriteStarted,
     /// The workload's write ended.
@@ -195,8 +224,12 @@ pub struct Start {
     pub me: (ServerId, AddressId),
     /// A server's data directory, or `None` for a client.
     pub storage: Option<Storage>,
-    /// Whether the agent runs the write workload.
-    pub writes: bool,
+    /// The agent's datacenter.
+    pub datacenter: Datacenter,
+    /// The datacenter that the agent writes to, if it runs the write workload.
+    pub writes: Option<Datacenter>,
+    /// The servers of all datacenters. Unless the start is converged, they are only seeds to join.
+    pub wan: Vec<Peer>,
     /// The servers that it already knows.
     pub peers: Vec<Peer>,
     /// For a start in a running cluster: its configuration and its leader.
@@ -210,6 +243,7 @@ pub struct Start {
 pub struct Agent {
     config: Config,
     name: MemberId,
+    datacenter: Datacenter,
     /// All servers in the gossip pool, whatever their status.
     peers: Vec<Peer>,
     router: Router,
@@ -223,6 +257,7 @@ impl Agent {
         let mut agent = Self {
             config,
             name: start.name,
+            datacenter: start.datacenter,
             peers: Vec::new(),
             router: Router::new(cx, &start.peers),
             workload: Workload::new(cx, &config, &start),
@@ -297,11 +332,12 @@ impl Program for Agent {
 
     fn handle(&mut self, cx: &mut impl Context<Self>, input: Input<'_, Self>) {
         match input {
-            Input::Member(member) => {
-                if let Some(peer) = Peer::parse(member) {
-                    self.member_changed(cx, peer);
-                }
-            }
+            Input::Member(member) => match (Peer::parse(member), member.pool, &mut self.server) {
+                (Some(peer), PoolKind::Lan, _) => self.member_changed(cx, peer),
+                (Some(peer), PoolKind::Wan, Some(server)) => server.wan.member_changed(cx, peer),
+                _ => {}
+            },
+            Input::UserEvent(_, leader) => cx.emit(Event::NewLeader(leader)),
             Input::Request(call, Request::Forward(operation)) => {
                 self.begin(cx, operation, Some(call));
             }

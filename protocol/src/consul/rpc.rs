@@ -181,7 +181,10 @@ impl Agent {
                     let servers = self.router.servers.clone();
                     return self.end(cx, pending, Ok(Done { ttl, servers }));
                 }
-                (Operation::Write, Some(_)) => {
+                (Operation::Write(to), _) if to != self.datacenter => {
+                    server.wan.route(to).ok_or(Error::NoPath)
+                }
+                (Operation::Write(_), Some(_)) => {
                     let index = server
                         .with_raft(cx, &self.config, &self.peers, |r, io| r.propose(io, WRITE));
                     if let Some(index) = index {
@@ -217,11 +220,12 @@ impl Agent {
     /// Retries an operation that found no leader, within `rpc_hold_timeout`. Other errors are final,
     /// because the write may have been applied.
     fn fail(&mut self, cx: &mut impl Context<Self>, mut pending: Pending, error: Error) {
-        if let Waiting::Server(_, address) = pending.waiting
-            && self.server.is_none()
-            && self.router.servers.first() == Some(&address)
-        {
-            self.router.servers.rotate_left(1);
+        if let Waiting::Server(_, address) = pending.waiting {
+            if let Some(server) = &mut self.server {
+                server.wan.demote(address);
+            } else if self.router.servers.first() == Some(&address) {
+                self.router.servers.rotate_left(1);
+            }
         }
         let hold = self.config.rpc_hold_timeout;
         if error != Error::NoLeader || cx.now() - pending.began >= hold {

@@ -4,16 +4,16 @@
 use std::collections::VecDeque;
 
 use super::{
-    Agent, Config, Event, Peer, Product, Request, Response, Start, Stats, Token, leader::Leader,
+    Agent, Config, Event, NEW_LEADER, Peer, Product, Request, Response, Start, Stats, Token,
+    leader::Leader, wan::Wan,
 };
 use crate::{
     NEVER, Nanos, Time,
     belief::{AddressId, MemberId},
-    formulas::retransmit_limit,
-    program::{CallId, Command, Context, Input},
+    program::{CallId, Command, Context, Input, PoolKind},
     raft::{self, Change, Configuration, RPC_TIMEOUT, Raft, Role, ServerId, Storage},
     serf::Status,
-    time::{MILLISECOND, SECOND},
+    time::SECOND,
 };
 
 /// `maxPeerRetries`: how often the bootstrap check retries a server, after 1s, 2s, 4s and so on.
@@ -49,10 +49,16 @@ impl<C: Context<Agent>> raft::Io for RaftIo<'_, C> {
         self.cx.random(limit)
     }
 
-    fn send(&mut self, to: raft::Server, token: raft::Token, request: raft::Request) {
+    fn send(
+        &mut self,
+        to: raft::Server,
+        token: raft::Token,
+        request: raft::Request,
+        timeout: Nanos,
+    ) {
         let peer = self.peers.iter().rfind(|peer| peer.id == to.id && peer.is_alive());
         let address = peer.map_or(to.address, |peer| peer.address);
-        self.cx.call(address, Token::Raft(token), Request::Raft(request), RPC_TIMEOUT);
+        self.cx.call(address, Token::Raft(token), Request::Raft(request), timeout);
     }
 
     fn reply(&mut self, call: CallId, response: raft::Response) {
@@ -86,14 +92,14 @@ enum Phase {
     Transferring,
     /// The leader is removing itself from the configuration.
     Resigning,
-    /// The server is leaving the WAN pool.
-    Wan,
-    /// The server is leaving the LAN pool.
-    Lan,
+    /// The server is leaving the WAN pool and then the LAN pool.
+    Pools,
     /// The server refuses requests for `leave_drain_time`.
     Draining,
     /// The server waits to be removed from the configuration.
     Removal,
+    /// The process is about to exit.
+    Exiting,
 }
 
 /// The part of an agent that only servers have.
@@ -101,6 +107,7 @@ enum Phase {
 pub(super) struct Server {
     pub raft: Raft,
     pub leader: Option<Leader>,
+    pub wan: Wan,
     me: (ServerId, AddressId),
     /// When the process started, modulo autopilot's interval.
     started: Time,
@@ -139,6 +146,7 @@ impl Server {
             is_converging: is_converging && raft.role() == Role::Leader,
             raft,
             leader: None,
+            wan: Wan::new(cx, config, start),
             me: start.me,
             started: cx.now() + if is_converging { cx.random(Leader::INTERVAL) } else { 0 },
             clients: start.clients.clone(),
@@ -163,14 +171,14 @@ impl Server {
 
     /// Returns whether the server refuses requests because it is about to exit.
     pub fn is_draining(&self) -> bool {
-        matches!(self.leave, Some((Phase::Draining | Phase::Removal, _)))
+        matches!(self.leave, Some((Phase::Draining | Phase::Removal | Phase::Exiting, _)))
     }
 
     pub fn next_wake(&self) -> Time {
         let leader = self.leader.as_ref().map_or(NEVER, Leader::next_wake);
         let bootstrap = self.bootstrap.as_ref().map_or(NEVER, |bootstrap| bootstrap.retry_at);
         let leave = self.leave.map_or(NEVER, |(_, deadline)| deadline);
-        self.raft.next_wake().min(leader).min(bootstrap).min(leave)
+        self.raft.next_wake().min(leader).min(bootstrap).min(leave).min(self.wan.next_wake())
     }
 
     pub fn handle(
@@ -185,8 +193,9 @@ impl Server {
             Input::Wake => {
                 self.raft.wake(&mut io);
                 if let Some(leader) = &mut self.leader {
-                    leader.wake(&mut self.raft, &mut io, peers);
+                    leader.wake(&mut self.raft, &mut io, config, peers);
                 }
+                self.wan.wake(cx, peers);
                 if self.bootstrap.as_ref().is_some_and(|check| check.retry_at <= cx.now()) {
                     self.ask_for_peers(cx);
                 }
@@ -228,8 +237,11 @@ impl Server {
                 }
                 self.leave = Some((Phase::Transferring, NEVER));
             }
-            Input::Left => self.leave = Some((Phase::Draining, cx.now() + config.leave_drain_time)),
-            Input::Member(_) => {}
+            Input::Left(PoolKind::Wan) => cx.command(Command::Leave(PoolKind::Lan)),
+            Input::Left(PoolKind::Lan) => {
+                self.leave = Some((Phase::Draining, cx.now() + config.leave_drain_time));
+            }
+            Input::Member(_) | Input::UserEvent(..) => {}
         }
     }
 
@@ -243,12 +255,19 @@ impl Server {
         if let Some(leader) = &mut self.leader {
             leader.reconcile(peer);
         }
+        if peer.status == Status::Alive {
+            self.wan.flood(cx, peers);
+        }
         if peer.status != Status::Alive || self.expect == 0 || self.bootstrap.is_some() {
             return;
         }
         if self.raft.storage().last_index() > 0 {
             self.expect = 0;
-        } else if peers.len() >= config.bootstrap_expect as usize {
+        } else if peers.len() >= self.expect as usize && config.legacy_peers {
+            self.raft.set_peers(voters(peers));
+            cx.emit(Event::Bootstrapped);
+            self.expect = 0;
+        } else if peers.len() >= self.expect as usize {
             let servers = peers.to_vec();
             self.bootstrap = Some(Bootstrap { servers, asked: 0, failures: 0, retry_at: NEVER });
             self.ask_for_peers(cx);
@@ -262,9 +281,7 @@ impl Server {
         if let Some(next) = check.servers.get(check.asked) {
             return cx.call(next.address, Token::Peers, Request::Stats, RPC_TIMEOUT);
         }
-        let voter =
-            |peer: &Peer| raft::Server { id: peer.id, address: peer.address, is_voter: true };
-        self.raft.bootstrap(Configuration(check.servers.iter().map(voter).collect()));
+        self.raft.bootstrap(voters(&check.servers));
         cx.emit(Event::Bootstrapped);
         (self.bootstrap, self.expect) = (None, 0);
     }
@@ -303,6 +320,7 @@ impl Server {
                     &mut RaftIo::new(cx, config, peers, &mut self.events),
                     config,
                     peers,
+                    &self.wan,
                 );
             }
         }
@@ -312,7 +330,10 @@ impl Server {
                 let is_old = std::mem::take(&mut self.is_converging);
                 let from_start = config.autopilot_ticks_from_start || is_old;
                 let origin = if from_start { self.started } else { cx.now() };
-                let mut leader = Leader::new(self.me.0, cx.now(), origin);
+                let mut leader = Leader::new(self.me.0, config, cx.now(), origin);
+                if config.product == Product::Consul && !is_old {
+                    cx.command(Command::UserEvent(NEW_LEADER));
+                }
                 leader.expect_clients(&self.raft, cx.now(), config, &self.clients, is_old);
                 leader
             });
@@ -339,22 +360,22 @@ impl Server {
                 Phase::Resigning if is_leader => return,
                 Phase::Transferring | Phase::Resigning => {
                     self.has_resigned |= is_leader;
-                    (Phase::Wan, now + wan_leave_time(cx, config, peers))
+                    cx.command(Command::Leave(PoolKind::Wan));
+                    (Phase::Pools, NEVER)
                 }
                 Phase::Removal
                     if self.has_resigned
                         || deadline <= now
                         || servers.0.iter().all(|server| server.address != self.me.1) =>
                 {
+                    if config.legacy_peers {
+                        self.raft.set_peers(Configuration::default());
+                    }
                     cx.command(Command::Exit);
-                    (Phase::Lan, NEVER)
+                    (Phase::Exiting, NEVER)
                 }
                 _ if deadline > now => return,
-                Phase::Wan => {
-                    cx.command(Command::Leave);
-                    (Phase::Lan, NEVER)
-                }
-                Phase::Lan | Phase::Draining | Phase::Removal => {
+                Phase::Pools | Phase::Draining | Phase::Removal | Phase::Exiting => {
                     (Phase::Removal, now + REMOVE_GRACE)
                 }
             });
@@ -362,18 +383,8 @@ impl Server {
     }
 }
 
-/// Returns how long a Consul server takes to leave the WAN pool, which is not simulated. It gossips
-/// its intent and then its leave, each until the retransmit limit, and waits `LeavePropagateDelay`.
-fn wan_leave_time(cx: &mut impl Context<Agent>, config: &Config, peers: &[Peer]) -> Nanos {
-    const GOSSIP_INTERVAL: Nanos = 500 * MILLISECOND;
-    const PROPAGATE_DELAY: Nanos = 3 * SECOND;
-    let servers = peers.iter().filter(|peer| peer.is_alive()).count() as u32;
-    match (config.product, servers.saturating_sub(1).min(3)) {
-        (Product::Nomad, _) => 0,
-        (Product::Consul, 0) => PROPAGATE_DELAY,
-        (Product::Consul, targets) => {
-            let rounds = 2 * u64::from(retransmit_limit(4, servers).div_ceil(targets));
-            rounds * GOSSIP_INTERVAL - cx.random(GOSSIP_INTERVAL) + PROPAGATE_DELAY
-        }
-    }
+/// Returns the configuration in which all these servers vote.
+fn voters(peers: &[Peer]) -> Configuration {
+    let voter = |peer: &Peer| raft::Server { id: peer.id, address: peer.address, is_voter: true };
+    Configuration(peers.iter().map(voter).collect())
 }

@@ -1,8 +1,8 @@
 //! Elections: the follower's timer, candidates, and votes (`raft.go: runFollower, runCandidate`).
 
 use super::{
-    Ballot, Event, Index, Io, Purpose, Raft, Request, Response, Role, Rpc, ServerId, State, Term,
-    Token,
+    Ballot, Event, Index, Io, Purpose, RPC_TIMEOUT, Raft, Request, Response, Role, Rpc, ServerId,
+    State, Term, Token,
 };
 
 /// A candidate's current round.
@@ -29,7 +29,11 @@ impl Raft {
         }
         self.leader = None;
         let may_have_vote = self.config.nonvoters_campaign && !self.is_configuration_committed;
-        if self.configuration.has_vote(self.me.0) || may_have_vote {
+        if self.configuration.0.len() <= usize::from(self.config.needs_peers) {
+            if !std::mem::replace(&mut self.has_warned, true) {
+                io.emit(Event::NoPeers);
+            }
+        } else if self.configuration.has_vote(self.me.0) || may_have_vote {
             self.campaign(io, self.first_ballot());
         }
     }
@@ -51,7 +55,7 @@ impl Raft {
         for voter in self.configuration.voters().filter(|voter| voter.id != self.me.0) {
             let rpc = Rpc::Vote { last: self.storage.last(), ballot };
             let token = Token { owner: round, purpose: Purpose::Vote };
-            io.send(voter, token, Request { from: self.me, term, rpc });
+            io.send(voter, token, Request { from: self.me, term, rpc }, RPC_TIMEOUT);
         }
         self.tally(io);
     }

@@ -2,8 +2,8 @@
 //! transfer (`raft.go: leaderLoop`, `replication.go`).
 
 use super::{
-    Change, Data, Entry, Event, Index, Io, Purpose, Raft, Response, Role, Rpc, Server, ServerId,
-    State, Token,
+    Change, Data, Entry, Event, Index, Io, Purpose, RPC_TIMEOUT, Raft, Response, Role, Rpc, Server,
+    ServerId, State, Token,
 };
 use crate::{NEVER, Nanos, Time, time::MILLISECOND};
 
@@ -114,7 +114,10 @@ impl Raft {
         self.timer = io.now() + self.config.leader_lease_timeout;
         io.emit(Event::Entered(Role::Leader, self.storage.term));
         self.update_followers(io, first_index);
-        self.dispatch(io, Data::Noop);
+        // Peers that were set without a log entry reach the other servers with the first one.
+        let is_logged = self.configuration_index > 0;
+        let peers = Data::Configuration(self.configuration.clone());
+        self.dispatch(io, if is_logged { Data::Noop } else { peers });
     }
 
     /// Starts and stops streams to match the configuration. `index` is that of the next entry
@@ -176,12 +179,20 @@ impl Raft {
         let message = |rpc| super::Request { rpc, ..heartbeat.clone() };
         leadership.transfer.take_if(|(deadline, _)| *deadline <= now);
         for follower in &mut leadership.followers {
-            let token = |purpose| Token { owner: follower.stream, purpose };
+            let (server, owner) = (follower.server, follower.stream);
+            let mut send = |purpose, rpc, extra_time| {
+                io.send(server, Token { owner, purpose }, message(rpc), RPC_TIMEOUT + extra_time);
+            };
             if follower.heartbeat_at <= now {
                 follower.heartbeat_at = NEVER;
-                io.send(follower.server, token(Purpose::Heartbeat), message(Rpc::Heartbeat));
+                send(Purpose::Heartbeat, Rpc::Heartbeat, 0);
             }
-            if follower.append_at <= now {
+            if follower.append_at <= now && follower.next_index <= self.storage.compacted {
+                follower.append_at = NEVER;
+                let last = self.storage.snapshot;
+                let rpc = Rpc::InstallSnapshot(self.storage.log[..last as usize].to_vec());
+                send(Purpose::Append(last), rpc, self.config.snapshot_time);
+            } else if follower.append_at <= now {
                 follower.append_at = NEVER;
                 let from = follower.next_index - 1;
                 let end = follower.removed_at.unwrap_or(Index::MAX).min(self.durable);
@@ -191,13 +202,13 @@ impl Raft {
                     entries: self.storage.log[from as usize..to as usize].to_vec(),
                     commit: self.commit,
                 };
-                io.send(follower.server, token(Purpose::Append(to)), message(rpc));
+                send(Purpose::Append(to), rpc, 0);
             }
             if let Some((_, target)) = &mut leadership.transfer
                 && follower.next_index > self.storage.last_index()
                 && target.take_if(|id| *id == follower.server.id).is_some()
             {
-                io.send(follower.server, token(Purpose::TimeoutNow), message(Rpc::TimeoutNow));
+                send(Purpose::TimeoutNow, Rpc::TimeoutNow, 0);
             }
         }
     }

@@ -101,7 +101,7 @@ pub struct Entry {
     pub data: Data,
 }
 
-/// A server's persistent state. The log is never compacted.
+/// A server's persistent state. Compacted entries stay in `log`, where they stand for the snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Storage {
     /// The current term.
@@ -110,6 +110,10 @@ pub struct Storage {
     pub vote: Option<(Term, ServerId)>,
     /// The log. The entry with index 1 comes first.
     pub log: Vec<Entry>,
+    /// The last index in the latest snapshot.
+    pub snapshot: Index,
+    /// The last index that was deleted from the log, so that it cannot be replicated.
+    pub compacted: Index,
     /// The configuration from `peers.json`, and the last index that it overrides.
     pub recovered: Option<(Index, Configuration)>,
 }

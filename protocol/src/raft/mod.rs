@@ -38,6 +38,16 @@ pub struct Config {
     pub leader_lease_timeout: Nanos,
     /// `CommitTimeout`, in nanoseconds: the shortest interval of idle replication.
     pub commit_timeout: Nanos,
+    /// `SnapshotInterval`, in nanoseconds: the shortest time between two checks for a snapshot.
+    pub snapshot_interval: Nanos,
+    /// `SnapshotThreshold`: the number of new entries from which a snapshot is taken.
+    pub snapshot_threshold: Index,
+    /// `TrailingLogs`: the number of entries that compaction keeps.
+    pub trailing_logs: Index,
+    /// The time to send and restore a snapshot, in nanoseconds.
+    pub snapshot_time: Nanos,
+    /// Whether a server without peers never campaigns (`EnableSingleNode` off, before raft 1.0).
+    pub needs_peers: bool,
     /// Whether a candidate asks for pre-votes before it raises its term (from raft 1.7.0).
     pub pre_vote: bool,
     /// Whether a non-voter campaigns while its configuration is uncommitted (before 1.3.3).
@@ -58,6 +68,11 @@ impl Config {
             election_timeout: multiplier * SECOND,
             leader_lease_timeout: multiplier * SECOND / 2,
             commit_timeout: 50 * MILLISECOND,
+            snapshot_interval: 30 * SECOND,
+            snapshot_threshold: 16_384,
+            trailing_logs: 10_240,
+            snapshot_time: 0,
+            needs_peers: false,
             pre_vote: true,
             nonvoters_campaign: false,
             checks_candidates: true,
@@ -103,6 +118,8 @@ pub enum Rpc {
         /// The leader's commit index.
         commit: Index,
     },
+    /// `InstallSnapshot`, with the entries that the snapshot stands for.
+    InstallSnapshot(Vec<Entry>),
     /// `RequestVote` or `RequestPreVote`.
     Vote {
         /// The term and index of the candidate's last entry.
@@ -166,6 +183,12 @@ pub enum Event {
     RefusedVote(ServerId),
     /// The leader appended a configuration change.
     Changed(Change),
+    /// The server cannot campaign because it knows no peers. This is reported once.
+    NoPeers,
+    /// The server began to restore a snapshot from the leader, which ends at this index.
+    Restoring(Index),
+    /// The server has restored a snapshot.
+    Restored,
     /// The commit index advanced.
     Committed(Index),
 }
@@ -176,8 +199,8 @@ pub trait Io {
     fn now(&self) -> Time;
     /// Returns a uniform random duration in `0..limit`.
     fn random(&mut self, limit: Nanos) -> Nanos;
-    /// Sends a request. [`Raft::response`] must follow within [`RPC_TIMEOUT`].
-    fn send(&mut self, to: Server, token: Token, request: Request);
+    /// Sends a request. [`Raft::response`] must follow within `timeout`.
+    fn send(&mut self, to: Server, token: Token, request: Request, timeout: Nanos);
     /// Answers a request.
     fn reply(&mut self, call: CallId, response: Response);
     /// Starts writing the [`Storage`] to disk. Unless this returns `true`, [`Raft::stored`] must
@@ -228,6 +251,10 @@ pub struct Raft {
     /// The last index of the write in progress, which blocks the main thread.
     storing: Option<Index>,
     deferred: VecDeque<Deferred>,
+    /// When to check for a snapshot, and when the snapshot that blocks the main thread is restored.
+    snapshot_at: Time,
+    restored_at: Time,
+    has_warned: bool,
     /// The number of election rounds and replication streams so far.
     owners: u64,
 }
@@ -248,7 +275,7 @@ impl Raft {
             state: State::Follower,
             leader: None,
             last_contact: None,
-            commit: 0,
+            commit: storage.snapshot,
             configuration,
             configuration_index,
             is_configuration_committed,
@@ -256,6 +283,9 @@ impl Raft {
             durable: storage.last_index(),
             storing: None,
             deferred: VecDeque::new(),
+            snapshot_at: io.random_timeout(config.snapshot_interval),
+            restored_at: NEVER,
+            has_warned: false,
             owners: 0,
             storage,
         };
@@ -306,6 +336,17 @@ impl Raft {
         }
     }
 
+    /// Replaces the configuration without a log entry (`SetPeers`, before raft 1.0).
+    pub fn set_peers(&mut self, configuration: Configuration) {
+        self.storage.recovered = Some((self.storage.last_index(), configuration));
+        self.reload_configuration();
+    }
+
+    /// Returns whether the server is restoring a snapshot.
+    pub fn is_restoring(&self) -> bool {
+        self.restored_at != NEVER
+    }
+
     /// Stops the server and returns its persistent state.
     pub fn into_storage(self) -> Storage {
         self.storage
@@ -347,7 +388,8 @@ impl Raft {
 
     /// Returns the time of the next call to [`Self::wake`].
     pub fn next_wake(&self) -> Time {
-        let main = if self.storing.is_some() { NEVER } else { self.timer };
+        let main = if self.storing.is_some() { self.restored_at } else { self.timer };
+        let main = main.min(self.snapshot_at);
         match &self.state {
             State::Leader(leadership) => main.min(leadership.next_wake()),
             State::Follower | State::Candidate(_) => main,
@@ -356,6 +398,16 @@ impl Raft {
 
     /// Handles all expired timers.
     pub fn wake(&mut self, io: &mut impl Io) {
+        if self.restored_at <= io.now() {
+            self.restored_at = NEVER;
+            self.advance_commit(io, self.storage.snapshot);
+            io.emit(Event::Restored);
+            self.stored(io);
+        }
+        if self.snapshot_at <= io.now() {
+            self.snapshot_at = io.random_timeout(self.config.snapshot_interval);
+            self.take_snapshot();
+        }
         if self.timer <= io.now() && self.storing.is_none() {
             match self.state {
                 State::Follower => self.check_leader(io),
@@ -375,7 +427,11 @@ impl Raft {
         let (term, last_index) = (self.storage.term, self.storage.last_index());
         let Request { from, rpc, .. } = request;
         let success = match rpc {
-            Rpc::Heartbeat | Rpc::Append { .. } if request.term < term => false,
+            Rpc::Heartbeat | Rpc::Append { .. } | Rpc::InstallSnapshot(_)
+                if request.term < term =>
+            {
+                false
+            }
             Rpc::Heartbeat => {
                 self.follow(io, from, request.term);
                 self.last_contact = Some(io.now());
@@ -384,6 +440,11 @@ impl Raft {
             Rpc::Append { previous, entries, commit } => {
                 self.follow(io, from, request.term);
                 self.append(io, previous, entries, commit)
+            }
+            Rpc::InstallSnapshot(entries) => {
+                self.follow(io, from, request.term);
+                self.install_snapshot(io, entries);
+                true
             }
             Rpc::Vote { last, ballot } => self.vote(io, from.0, request.term, last, ballot),
             Rpc::TimeoutNow => {
@@ -495,6 +556,33 @@ impl Raft {
         self.advance_commit(io, commit.min(last_new));
         self.last_contact = Some(io.now());
         true
+    }
+
+    /// Takes a snapshot and compacts the log if it has grown enough (`snapshot.go: shouldSnapshot,
+    /// compactLogs`).
+    fn take_snapshot(&mut self) {
+        let Storage { snapshot, compacted, ref log, .. } = self.storage;
+        let last = log.len() as Index;
+        if last >= snapshot + self.config.snapshot_threshold && self.commit > snapshot {
+            self.storage.snapshot = self.commit;
+            let deleted = self.commit.min(last.saturating_sub(self.config.trailing_logs));
+            self.storage.compacted = compacted.max(deleted);
+        }
+    }
+
+    /// Replaces the log with a leader's snapshot, which blocks the main thread for `snapshot_time`.
+    fn install_snapshot(&mut self, io: &mut impl Io, entries: Vec<Entry>) {
+        let last = entries.len() as Index;
+        if entries.last().is_some_and(|entry| entry.term != self.storage.term_at(last)) {
+            (self.storage.log, self.storage.recovered) = (entries, None);
+            self.reload_configuration();
+        }
+        self.storage.snapshot = self.storage.snapshot.max(last);
+        self.storage.compacted = self.storage.compacted.max(last);
+        self.storing = Some(self.storage.last_index());
+        self.restored_at = io.now() + self.config.snapshot_time;
+        self.last_contact = Some(io.now());
+        io.emit(Event::Restoring(last));
     }
 
     fn reload_configuration(&mut self) {

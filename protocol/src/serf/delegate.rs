@@ -10,7 +10,9 @@ use crate::{
     message::{AckPayload, Message, Packet, Primary},
     order::MemberOrder,
     rng::{Rng, RngKeys},
-    swim::{DelegateBudget, Event, Includes, Outbox, ProbeEnd, StreamAction, UserState, World},
+    swim::{
+        DelegateBudget, Event, Includes, Outbox, ProbeEnd, Refusal, StreamAction, UserState, World,
+    },
     time::Nanos,
     view::View,
 };
@@ -104,6 +106,15 @@ impl<O: SerfOutbox> Outbox for SerfDelegate<'_, O> {
     #[inline]
     fn can_send(&self) -> bool {
         self.inner.can_send()
+    }
+
+    #[inline]
+    fn checks_members(&self) -> bool {
+        self.inner.checks_members()
+    }
+
+    fn refusal(&self, members: &[MemberId]) -> Option<(MemberId, Refusal)> {
+        self.inner.refusal(members)
     }
 
     #[inline]

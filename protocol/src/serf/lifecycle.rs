@@ -173,7 +173,9 @@ impl Serf {
         serf.pipeline = Pipeline::converged(count);
         if config.snapshot && !env.world.delegates.part().no_snapshots {
             let mut text = String::new();
-            for member in (0..count).map(MemberId) {
+            let mut known = Vec::new();
+            env.view.members(&mut known);
+            for member in known {
                 let record = member_record(&mut env, member);
                 let address = env.world.interner.attributes(record.attributes).address;
                 let name = env.world.interner.name(member);

@@ -144,15 +144,17 @@ pub struct MemberSummary {
 
 impl MemberSummary {
     /// Returns the summary for a converged cluster, along with each member's record ID. All members
-    /// are alive and joined in order. `attributes` is indexed by member.
+    /// are alive and joined in order. `attributes` are those of the members from `first` on.
     pub fn converged(
         interner: &Interner,
+        first: MemberId,
         attributes: &[AttributesId],
         records: &mut RecordInterner,
     ) -> (Self, Vec<BeliefId>) {
         let (mut summary, mut ids) = (Self::default(), Vec::with_capacity(attributes.len()));
-        for (member, &attributes) in (0..).map(MemberId).zip(attributes) {
-            let record = Record { ltime: member.0.into(), attributes, status: Status::Alive };
+        for (member, &attributes) in (first.0..).map(MemberId).zip(attributes) {
+            let ltime = (member.0 - first.0).into();
+            let record = Record { ltime, attributes, status: Status::Alive };
             summary.count_change(interner, member, NO_RECORD, record);
             ids.push(records.intern(record));
         }

@@ -146,7 +146,9 @@ impl Node {
             return;
         }
         let about_self = a.member == self.me();
-        if self.has_left && about_self {
+        if self.has_left && about_self
+            || env.out.checks_members() && env.out.refusal(&[a.member]).is_some()
+        {
             return;
         }
         let old_record = old.map(|id| env.world.interner.belief(id));

@@ -398,6 +398,13 @@ pub enum Event {
         /// The cause of the failure.
         why: StreamError,
     },
+    /// The node refused to merge a peer's member list in a join.
+    MergeRefused {
+        /// The first member that it objected to.
+        member: MemberId,
+        /// The objection.
+        why: Refusal,
+    },
     /// A TCP fallback ping failed.
     StreamPingFailed {
         /// The connection's token.
@@ -405,6 +412,15 @@ pub enum Event {
         /// The cause of the failure.
         why: StreamError,
     },
+}
+
+/// The reason why a node does not accept a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// The member belongs to another datacenter.
+    Datacenter,
+    /// The member has the same node ID as this node or as another member in the list.
+    NodeId,
 }
 
 /// The initiator of a join.
@@ -475,6 +491,17 @@ pub trait Outbox {
     #[inline]
     fn can_send(&self) -> bool {
         true
+    }
+
+    /// Returns whether [`Self::refusal`] applies to alive messages and to joins.
+    #[inline]
+    fn checks_members(&self) -> bool {
+        false
+    }
+
+    /// Returns the first unacceptable member, if any (`AliveDelegate`, `MergeDelegate`).
+    fn refusal(&self, _members: &[MemberId]) -> Option<(MemberId, Refusal)> {
+        None
     }
 
     /// Returns whether a member may be selected for gossip and push/pull syncs

@@ -4,7 +4,7 @@
 
 use super::{Env, Event, Identity, Node, Outbox, RngPurpose, Via, handlers::Origin};
 use crate::{
-    belief::{AttributesId, Belief, Status},
+    belief::{AttributesId, Belief, MemberId, Status},
     config::Config,
     order::MemberOrder,
     queue::Notify,
@@ -40,8 +40,7 @@ pub struct ConvergedStart {
     /// The time since the probe and gossip tickers started, modulo their common cycle. Only the
     /// phase matters.
     pub ticker_age: Nanos,
-    /// The number of members. They have IDs `0 .. members` and all know each other at incarnation
-    /// 1.
+    /// The number of members. They have consecutive IDs and all know each other at incarnation 1.
     pub members: u32,
     /// The total length in bytes of all records, as encoded in a push/pull sync.
     pub state_bytes: u64,
@@ -102,7 +101,7 @@ impl Node {
         let mut rng = node.rng(env, RngPurpose::Order);
         let view = &*env.view;
         let members = |out: &mut Vec<_>| view.members(out);
-        let is_dense = true; // Their ids are `0 .. members`.
+        let is_dense = view.get(MemberId(0)).is_some();
         node.order = MemberOrder::shuffled(start.members, is_dense, members, &mut rng);
         node.cursor = rng.below(start.members.max(1));
         let ticks = start.cluster_age.and_then(|age| age.checked_div(env.config.probe_interval));

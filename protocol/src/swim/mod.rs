@@ -40,7 +40,7 @@ use gossip::Gossip;
 pub use handlers::is_redundant;
 pub use idle_probe::IdleProbe;
 pub use interface::{
-    DelegateBudget, DialPurpose, Event, Includes, Input, JoinInitiator, Outbox, Source,
+    DelegateBudget, DialPurpose, Event, Includes, Input, JoinInitiator, Outbox, Refusal, Source,
     StreamAction, StreamError, StreamEvent, StreamKind, StreamMessage, UserState, Via,
 };
 use lifecycle::PendingCalls;

@@ -86,6 +86,21 @@ fn abandon_exchange<V, O: Outbox>(env: &mut Env<'_, V, O>, token: u32) {
     env.out.emit(Event::PushPullFailed { token, why: StreamError::TimedOut });
 }
 
+/// Returns whether the delegate objects to a member list in a join, and reports it if so
+/// (`net.go: mergeRemoteState`). Only members that are new or changed and have not left are checked.
+fn refuses_merge<V: View, O: Outbox>(env: &mut Env<'_, V, O>, theirs: PushPullStateId) -> bool {
+    if !env.out.checks_members() {
+        return false;
+    }
+    let mut differences = Vec::new();
+    env.view.differences(theirs, &mut std::iter::empty(), &mut differences);
+    differences.retain(|(_, id)| env.world.interner.belief(*id).status != Status::Left);
+    let members: Vec<MemberId> = differences.iter().map(|(member, _)| *member).collect();
+    let Some((member, why)) = env.out.refusal(&members) else { return false };
+    env.out.emit(Event::MergeRefused { member, why });
+    true
+}
+
 impl Node {
     /// Starts the push/pull loop. It first waits for a random fraction of the interval (the
     /// stagger), then for a full period (`state.go: pushPullTrigger`; memberlist 3.4).
@@ -321,6 +336,9 @@ impl Node {
         let StreamMessage::State { members, user_state, .. } = message else { return };
         let join = self.join_of(token);
         if let Some(i) = join {
+            if refuses_merge(env, members) {
+                return self.join_next(env, i);
+            }
             self.joins[i].successes += 1;
             self.joins[i].exchange = Exchange::default();
         }
@@ -362,6 +380,9 @@ impl Node {
                 // The reply contains the state from before the merge (memberlist 9.3).
                 let (message, len) = self.local_state(env, join);
                 env.out.stream_action(StreamAction::Reply { stream, message, len });
+                if join && refuses_merge(env, theirs) {
+                    return;
+                }
                 self.merge_state(env, theirs);
                 env.out.emit(Event::Merged { join, user_state });
             }

@@ -177,7 +177,8 @@ impl Pool {
             all.push(attributes);
         }
         let World { interner, delegates: serf, .. } = &mut pool.world;
-        let (summary, record_ids) = MemberSummary::converged(interner, &all, &mut serf.records);
+        let (summary, record_ids) =
+            MemberSummary::converged(interner, MemberId(0), &all, &mut serf.records);
         let ticker_age = 0;
         let start = ConvergedStart { ticker_age, members: known, state_bytes, cluster_age: None };
         for m in 0..running {

@@ -104,6 +104,8 @@ pub fn all(report: &Report) -> Vec<Answer<'_>> {
         key_operations(report),
         quit_agents(report),
         refused_joins(report),
+        failed_joins(report),
+        refused_merges(report),
         unperformed_entries(report),
     ]);
     answers.extend(apps::all(report));
@@ -195,6 +197,25 @@ fn refused_joins(report: &Report) -> Answer<'_> {
         number(count)
     );
     Answer::new("Refused joins", "", text).with_problem(count, "refused join")
+}
+
+/// Reports attempts of `retry_join` that reached no node. Only giving up is a problem.
+fn failed_joins(report: &Report) -> Answer<'_> {
+    let [failed, abandoned] = ["joins.failed", "joins.abandoned"].map(|name| count(report, name));
+    let mut text = format!("{} reached no node", plural(number(failed), "attempt"));
+    if abandoned > 0 {
+        text += &format!(", and {} gave up", plural(number(abandoned), "agent"));
+    }
+    let answer = Answer::new("Failed joins", "joins.abandoned", text);
+    if failed == 0 { Answer::default() } else { answer.with_problem(abandoned, "abandoned join") }
+}
+
+/// Reports member lists that an agent refused to merge.
+fn refused_merges(report: &Report) -> Answer<'_> {
+    let count = count(report, "merges.refused");
+    let text = format!("{} (foreign datacenter or duplicate node ID)", number(count));
+    let answer = Answer::new("Refused merges", "merges.refused", text);
+    if count == 0 { Answer::default() } else { answer.with_problem(count, "refused merge") }
 }
 
 /// Reports timeline events that never ran, so the report does not show their effect.

@@ -44,6 +44,16 @@ const TIMES: [[&str; 6]; 4] = [
     ],
 ];
 
+/// The result that is only shown with several datacenters.
+const WAN_DETECTION: [&str; 6] = [
+    "WAN detection",
+    "wan.detection",
+    "crash",
+    "all servers mark it dead",
+    "never detected in the WAN pool",
+    "undetected WAN crash",
+];
+
 /// Returns the servers' results, or nothing if the cluster has no servers.
 pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     let Some(tolerance) = gauge(report, "raft.failure_tolerance") else { return Vec::new() };
@@ -67,7 +77,16 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     let [mean, min] = [tolerance.mean, tolerance.min].map(|level| brief(level, Unit::Count));
     let text = format!("{mean} servers on average, minimum {min}");
     answers.push(Answer::new("Failure tolerance", "raft.failure_tolerance", text));
+    if report.runs.iter().any(|run| run.preconditions.contains("separate clusters")) {
+        let [subject, metric, noun, note, never, failure] = WAN_DETECTION;
+        answers.push(Timing { subject, metric, noun, failure, note, never }.answer(report));
+    }
+    let snapshots = count(report, "raft.snapshots");
+    let text = format!("{} (a follower was behind the leader's log)", number(snapshots));
+    answers
+        .extend((snapshots > 0).then(|| Answer::new("Snapshots restored", "raft.snapshots", text)));
     for (subject, metric, why, noun) in [
+        ("WAN false positives", "wan.false_positives", "running servers", "WAN false positive"),
         (
             "Raft violations",
             "raft.violations",

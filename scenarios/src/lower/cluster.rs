@@ -46,7 +46,7 @@ pub(crate) const GROUP: Keys = &[
     keys! {
         "name" required "a": ValueType::Text(NAME_PATTERN), "Group name.";
         "nodes" required "40": ValueType::Number(1, MAX_NODES), "Number of nodes, including those that start later.";
-        "labels" otherwise "none": ValueType::Definition("labels"), "Labels for selectors, such as zone, rack or role. They are never gossiped. Nodes with the same `service` label discover each other through DNS.";
+        "labels" otherwise "none": ValueType::Definition("labels"), "Labels for selectors, such as zone, rack or role. They are never gossiped. Nodes with the same `service` label discover each other through DNS. With Consul servers, `datacenter` assigns the group to a datacenter.";
         "config": ValueType::Definition("config"), "Settings that override the cluster's.";
         "start": ValueType::Word(&["running", "stopped"]), "Initial state. Stopped nodes do not run until a `join` or `scale` starts them.";
     },
@@ -62,6 +62,7 @@ pub(crate) const CLUSTER: Keys = &[
         "start": ValueType::Word(&["converged", "empty", "joining"]), "Initial cluster state.";
         "started": ValueType::Word(&["apart", "together"]), "With `start: converged`: nodes that were started `together` run their push/pull syncs at similar times.";
         "join": ValueType::Map(&[JOIN]), "With `start: joining`: how nodes join.";
+        "retry_join" otherwise "one join through running nodes": ValueType::Definition("retry-join"), "How a new process finds the cluster: a selector, a map, a list of maps, or `none`.";
         "address_bytes" otherwise "from the preset": ValueType::Definition("address-bytes"), "Encoded address size in bytes. memberlist's default bind address uses 16.";
         "coordinates" otherwise "`true` up to 10,000 nodes": ValueType::Flag, "Serf: whether to compute network coordinates. Acks are the same size either way.";
         "consul" otherwise "gossip only": ValueType::Map(super::consul::CONSUL), "Consul servers, with Raft and autopilot. Requires the preset `consul-lan`.";
@@ -142,9 +143,17 @@ fn cluster(fields: &mut Fields<'_>) -> Option<Cluster> {
         address_bytes: address_bytes as u8,
         coordinates: true,
         servers: None,
+        members: None,
+        datacenters: Vec::new(),
+        retry_joins: Vec::new(),
     };
     super::consul::read(fields, preset.name, &mut cluster);
-    cluster.coordinates = coordinates.unwrap_or(cluster.slots() <= MAX_NODES_WITH_COORDINATES);
+    // Coordinates of different datacenters are unrelated, so their error would be meaningless.
+    let is_usual = cluster.slots() <= MAX_NODES_WITH_COORDINATES && cluster.datacenters.len() < 2;
+    cluster.coordinates = coordinates.unwrap_or(is_usual);
+    cluster.retry_joins = fields
+        .read("retry_join", |value| super::retry_join::read(value, &cluster))
+        .unwrap_or_default();
     match (start, join) {
         (Some("joining"), _) => cluster.start = joining(fields, &cluster),
         (Some(_), Some(join)) => {

@@ -1,10 +1,21 @@
 //! Reads `cluster.consul` and `cluster.nomad`: which nodes are servers, and the agents' settings.
 
-use wavetank_protocol::consul::{Config, Product, Version};
-use wavetank_sim_core::plan::{Cluster, Servers, SlotSet};
+use std::{cmp::Reverse, collections::BTreeMap};
 
+use wavetank_protocol::{
+    Nanos,
+    consul::{Config, Product, Version},
+    time::MILLISECOND,
+};
+use wavetank_sim_core::{
+    Slot,
+    plan::{Cluster, Servers, SlotSet},
+};
+
+use super::config;
 use crate::{
     keys::{DURATION, Key, Keys, ValueType, keys},
+    presets,
     read::{Duration, Fields, Value},
     resolved::ResolvedValue,
 };
@@ -16,18 +27,25 @@ const COMMON: &[Key] = keys! {
     "version" otherwise "the newest release": ValueType::Definition("scalar"), "Release whose behavior is simulated, such as `\"1.7.3\"`.";
     "servers" required "3": ValueType::Definition("scalars"), "Number of servers, which are the first nodes. With `groups`, the name of the server group or a list of names.";
     "raft_multiplier" otherwise "Consul: 5, Nomad: 1": ValueType::Number(1, 10), "Scales Raft's heartbeat timeout (1s), election timeout (1s) and leader lease (500ms).";
-    "bootstrap_expect" otherwise "the servers that run at the start": ValueType::Number(0, 64), "Number of servers that form a new cluster. With 0, a server waits to be added.";
+    "bootstrap_expect" otherwise "the servers with which the datacenter starts": ValueType::Number(0, 64), "Number of servers that form a new cluster. With 0, a server waits to be added.";
     "pre_vote" otherwise "from `version`": ValueType::Flag, "Whether a candidate asks for pre-votes before it raises its term.";
     "cleanup_dead_servers" default "true": ValueType::Flag, "Whether autopilot removes failed servers from Raft.";
     "min_quorum" default "0": ValueType::Number(0, 64), "Number of voters below which autopilot removes no server.";
     "last_contact_threshold" default "200ms": DURATION, "Longest time without contact to the leader for a healthy server.";
     "server_stabilization_time" default "10s": DURATION, "Time for which a new server must be healthy before it becomes a voter.";
     "rpc_hold_timeout" otherwise "Consul: `7s`, Nomad: `5s`": DURATION, "Time for which a request waits for a leader.";
-    "writers" default "5": ValueType::Number(0, 1000), "Number of clients that write once per second to measure availability. Without clients, the servers write.";
+    "raft_snapshot_interval" otherwise "Consul: `30s`, Nomad: `2m`": DURATION, "A server checks whether to take a snapshot every one to two of these intervals.";
+    "raft_snapshot_threshold" otherwise "Consul: 16384, Nomad: 8192": ValueType::Number(1, 1 << 32), "Number of new log entries from which a server takes a snapshot.";
+    "raft_trailing_logs" default "10240": ValueType::Number(0, 1 << 32), "Number of log entries that a server keeps after a snapshot. A follower that is further behind needs the snapshot.";
+    "snapshot_time" default "0s": DURATION, "Time to send and restore a snapshot, which depends on the size of the state.";
+    "write_rate" default "0": ValueType::Number(0, 10_000), "Writes per second that fill the log, in addition to those of the `writers`.";
+    "writers" default "5": ValueType::Number(0, 1000), "Number of clients per datacenter that write once per second to measure availability. Without clients, the servers write.";
 };
 
 const CONSUL_KEYS: &[Key] = keys! {
-    "leave_drain_time" default "5s": DURATION, "Consul: time for which a leaving server refuses requests before it exits.";
+    "leave_drain_time" otherwise "`5s`": DURATION, "Consul: time for which a leaving server refuses requests before it exits.";
+    "gossip_wan" otherwise "the preset `consul-wan`": ValueType::Definition("config"), "Consul: settings of the WAN pool, which joins the servers of all datacenters.";
+    "write_to" otherwise "their own": ValueType::Definition("scalar"), "Consul: the datacenter that all `writers` write to.";
 };
 
 const NOMAD_KEYS: &[Key] = keys! {
@@ -78,30 +96,91 @@ fn servers(
     let mut config = Config::new(
         product,
         version,
-        fields.or_value("raft_multiplier", product.raft_multiplier()),
+        fields.or_value("raft_multiplier", product.raft_multiplier(version)),
     );
-    let initial = slots.iter().filter(|slot| !cluster.locate(*slot).0.stopped).count();
-    config.bootstrap_expect = fields.or_value("bootstrap_expect", initial as u64) as u32;
+    let bootstrap_expect = fields.optional::<u64>("bootstrap_expect").map(|count| count as u32);
     // The resolved scenario leaves this to `version`, so that changing the version changes it.
     config.raft.pre_vote = fields.optional("pre_vote").unwrap_or(config.raft.pre_vote);
     config.cleanup_dead_servers = fields.or_default("cleanup_dead_servers");
     config.min_quorum = fields.or_default::<u64>("min_quorum") as u32;
     config.last_contact_threshold = fields.or_default::<Duration>("last_contact_threshold").0;
     config.server_stabilization_time = fields.or_default::<Duration>("server_stabilization_time").0;
-    config.rpc_hold_timeout =
-        fields.or_value("rpc_hold_timeout", Duration(config.rpc_hold_timeout)).0;
+    config.rpc_hold_timeout = release_time(fields, "rpc_hold_timeout", config.rpc_hold_timeout);
+    let raft = &mut config.raft;
+    // Without a pause between two checks, the clock would stop.
+    let interval = fields.or_value("raft_snapshot_interval", Duration(raft.snapshot_interval));
+    raft.snapshot_interval = interval.0.max(MILLISECOND);
+    raft.snapshot_threshold = fields.or_value("raft_snapshot_threshold", raft.snapshot_threshold);
+    raft.trailing_logs = fields.or_default("raft_trailing_logs");
+    raft.snapshot_time = fields.or_default::<Duration>("snapshot_time").0;
+    config.write_rate = fields.or_default::<u64>("write_rate") as u32;
     let writers = fields.or_default::<u64>("writers") as u32;
-    let mut time = |key| fields.or_default::<Duration>(key).0;
+    let (mut wan, mut write_to) = (None, None);
     match product {
-        Product::Consul => config.leave_drain_time = time("leave_drain_time"),
+        Product::Consul => {
+            config.leave_drain_time =
+                release_time(fields, "leave_drain_time", config.leave_drain_time);
+            cluster.datacenters = datacenters(fields, cluster, &slots);
+            write_to = fields.read("write_to", |value| {
+                let (name, index) =
+                    value.word(cluster.datacenters.iter().map(String::as_str).zip(0..))?;
+                Some((index, ResolvedValue::Text(name.to_owned())))
+            });
+            wan = Some(wan_config(fields, cluster));
+            // `LeavePropagateDelay` came with release 1.0.
+            for config in cluster.configs.iter_mut().chain(&mut wan).filter(|_| version < (1, 0, 0))
+            {
+                config.serf.iter_mut().for_each(|serf| serf.leave_propagate_delay = 0);
+            }
+        }
         Product::Nomad => {
+            cluster.members = Some(slots.clone());
+            let mut time = |key| fields.or_default::<Duration>(key).0;
             // A client that sends heartbeats without a pause would stop the clock.
-            config.min_heartbeat_ttl = time("min_heartbeat_ttl").max(1_000_000);
+            config.min_heartbeat_ttl = time("min_heartbeat_ttl").max(MILLISECOND);
             config.heartbeat_grace = time("heartbeat_grace");
             config.failover_heartbeat_ttl = time("failover_heartbeat_ttl");
         }
     }
-    Servers { slots, config, gossip_configs: gossip_configs(cluster), writers }
+    let gossip_configs = gossip_configs(cluster);
+    Servers { slots, config, bootstrap_expect, gossip_configs, wan, writers, write_to }
+}
+
+/// Reads a duration whose default depends on `version`. The resolved scenario omits that default.
+fn release_time(fields: &mut Fields<'_>, key: &'static str, default: Nanos) -> Nanos {
+    fields.optional::<Duration>(key).map_or(default, |time| time.0)
+}
+
+/// Returns the names of the datacenters, largest first. Each must have a server.
+fn datacenters(fields: &Fields<'_>, cluster: &Cluster, servers: &SlotSet) -> Vec<String> {
+    let mut sizes: BTreeMap<&str, (u32, bool)> = BTreeMap::new();
+    let mut first = 0;
+    for group in &cluster.groups {
+        let (size, has_server) = sizes.entry(group.datacenter()).or_default();
+        *has_server |= servers.contains(Slot(first));
+        (*size, first) = (*size + group.nodes, first + group.nodes);
+    }
+    if let Some((name, _)) =
+        sizes.iter().find(|(_, (_, has_server))| !has_server && sizes.len() > 1)
+    {
+        let help = "list one of its groups here; groups without a `datacenter` label are in `dc1`";
+        fields.at("servers").error(format!("datacenter `{name}` has no servers"), help);
+    }
+    let mut names: Vec<&str> = sizes.keys().copied().collect();
+    names.sort_by_key(|name| Reverse(sizes[name].0));
+    names.into_iter().map(str::to_owned).collect()
+}
+
+/// Returns the settings of the WAN pool, which shares the LAN pool's keys and memberlist release.
+fn wan_config(fields: &mut Fields<'_>, cluster: &Cluster) -> wavetank_protocol::Config {
+    let mut wan = presets::get("consul-wan").expect("a built-in preset").config.clone();
+    (wan.encryption, wan.compat) = (cluster.configs[0].encryption, cluster.configs[0].compat);
+    let Some(patch) = fields.value("gossip_wan").map(|value| config::read(&value)) else {
+        return wan;
+    };
+    let wan = patch.apply_to(&wan);
+    fields.put("gossip_wan", ResolvedValue::Map(patch.resolved));
+    wan
 }
 
 /// Adds a variant of each of the cluster's settings for servers, which never shut down over a name

@@ -6,6 +6,7 @@ pub(crate) mod consul;
 pub(crate) mod faults;
 pub(crate) mod fuzz;
 pub(crate) mod network;
+pub(crate) mod retry_join;
 pub(crate) mod selector;
 mod snapshots;
 pub(crate) mod tags;

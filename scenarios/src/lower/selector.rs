@@ -23,7 +23,7 @@ pub(crate) const RESERVED: &[&str] =
 /// The keys of a selector; all other keys are labels.
 pub(crate) const SELECTOR: &[Key] = keys! {
     "group": ValueType::Definition("scalars"), "Group name, or a list of names.";
-    "nodes": ValueType::Word(&["all", "servers", "clients", "leader", "followers"]), "Nodes to pick from. All words but `all` require Consul or Nomad servers.";
+    "nodes": ValueType::Word(&["all", "servers", "clients", "leader", "followers"]), "Nodes to pick from or to filter by group and labels. All words but `all` require Consul or Nomad servers.";
     "pick": ValueType::Definition("pick"), "Number or percentage of matching nodes to pick at random.";
     "repick" default "false": ValueType::Flag, "Picks again on each repetition, from the running nodes (for `join`, the stopped nodes).";
     "as": ValueType::Text(""), "Name for the picked nodes, for use with `picked`.";
@@ -89,11 +89,10 @@ impl<'a> SelectorScope<'a> {
             let first = end;
             end += group.nodes;
             let nodes = match &who.candidates {
-                Candidates::Set(set) => {
-                    let ranges = set.ranges().iter();
-                    SlotSet::from_ranges(ranges.map(|&(from, to)| (from.max(first), to.min(end))))
+                Candidates::Set(set) | Candidates::Role(_, set) => {
+                    set.intersection(&SlotSet::range(first, end))
                 }
-                Candidates::Picked(_) | Candidates::Role(_) => SlotSet::range(first, end),
+                Candidates::Picked(_) => SlotSet::range(first, end),
             };
             (group, &cluster.configs[usize::from(group.config)], nodes)
         });
@@ -176,8 +175,8 @@ impl<'a> SelectorScope<'a> {
                     "expected a fixed set of nodes",
                 );
             }
-            "leader" => Candidates::Role(Role::Leader),
-            _ => Candidates::Role(Role::Followers),
+            "leader" => Candidates::Role(Role::Leader, servers),
+            _ => Candidates::Role(Role::Followers, servers),
         };
         if candidates == Candidates::Set(SlotSet::default()) {
             return value.reject("selector matches no nodes", "all nodes are servers");
@@ -265,13 +264,15 @@ impl<'a> SelectorScope<'a> {
         let candidates = match (picked, keyword) {
             (Some(entry), None) if conditions.is_empty() => Candidates::Picked(entry),
             (None, Some(candidates)) if conditions.is_empty() => candidates,
-            (_, Some(_)) => {
-                let message = "`nodes` cannot be combined with `picked`, `group` or labels";
-                return value.reject(message, "remove the other conditions");
+            (None, Some(Candidates::Role(role, among))) => {
+                Candidates::Role(role, self.matching_among(&fields, &conditions, &among)?)
             }
-            (Some(_), None) => {
+            (None, Some(Candidates::Set(among))) => {
+                Candidates::Set(self.matching_among(&fields, &conditions, &among)?)
+            }
+            (Some(_), _) | (_, Some(Candidates::Picked(_))) => {
                 return value.reject(
-                    "`picked` cannot be combined with `group` or labels",
+                    "`picked` cannot be combined with `nodes`, `group` or labels",
                     "remove the other conditions",
                 );
             }
@@ -302,6 +303,22 @@ impl<'a> SelectorScope<'a> {
                 key.unknown_word_error("unknown label", &pair.key, valid);
             }
         }
+    }
+
+    /// Returns the nodes in a set that meet all conditions.
+    fn matching_among(
+        &self,
+        fields: &Fields<'_>,
+        conditions: &[(&str, Vec<&str>)],
+        among: &SlotSet,
+    ) -> Option<SlotSet> {
+        let set = self.matching(fields, conditions)?.intersection(among);
+        if set.is_empty() && self.cluster.is_some() {
+            return fields
+                .whole
+                .reject("selector matches no nodes", "none meets all of the conditions");
+        }
+        Some(set)
     }
 
     /// Returns the nodes that meet all conditions. A condition is a key and its allowed values.

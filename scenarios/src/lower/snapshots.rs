@@ -75,7 +75,7 @@ fn keeps_after_change(change: &Entry, restart: &Entry, nodes: &SlotSet) -> Keeps
     let restart_to = if restart.repeat.is_some() { Nanos::MAX } else { restart_to };
     let (others, fixed) = match &who.candidates {
         Candidates::Set(set) => (nodes.minus(set), who.pick.is_none()),
-        Candidates::Picked(_) | Candidates::Role(_) => (SlotSet::default(), false),
+        Candidates::Picked(_) | Candidates::Role(..) => (SlotSet::default(), false),
     };
     if change_from > restart_to || others == *nodes {
         KeepsSnapshot::No

@@ -84,10 +84,12 @@ type SampleSource = (&'static str, fn(&Entry) -> bool);
 
 /// Returns the events that produce a metric's samples, or `None` if any run can produce them.
 fn sample_source(name: &str) -> Option<SampleSource> {
-    let crashes = |e: &Entry| matches!(e.action, Action::Crash { .. });
+    let crashes = |e: &Entry| {
+        matches!(e.action, Action::Crash { .. } | Action::RollingReplace { leave: false, .. })
+    };
     let leaves = |e: &Entry| match e.action {
         Action::Leave { .. } | Action::Scale { .. } => true,
-        Action::RollingRestart { leave, .. } => leave,
+        Action::RollingRestart { leave, .. } | Action::RollingReplace { leave, .. } => leave,
         _ => false,
     };
     let changes = |e: &Entry| {
@@ -96,6 +98,7 @@ fn sample_source(name: &str) -> Option<SampleSource> {
                 e.action,
                 Action::Update { .. }
                     | Action::Join { .. }
+                    | Action::RollingReplace { .. }
                     | Action::Leave { .. }
                     | Action::Scale { .. }
                     | Action::SetConfig { live: false, .. }

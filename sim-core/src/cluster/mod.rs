@@ -1,157 +1,85 @@
-//! The simulated cluster: SWIM nodes that run on the kernel, driven by a plan.
+//! A run: the timeline, and the processes that it starts, stops and harms.
 //!
-//! [`Simulation`] owns the nodes and their views. `outbox::Kernel` owns the layers below them:
-//! time, the event queue, the network and the hosts. The event loop pops the next event, calls the
-//! affected node and applies the node's effects. Each node has at most one valid wakeup in the
-//! queue; superseded wakeups are ignored.
+//! A *process* runs on a slot. It has a member in the LAN [`Pool`], possibly another in the WAN
+//! pool, and possibly a [program](wavetank_protocol::program). They start, freeze and stop together.
+//! Each pool and the programs have their own event queue, and [`Simulation`] runs them in time
+//! order. A slot has the same number and address everywhere.
 
-/// Borrows the state that the metrics collector may read. This is a macro because the collector is
-/// also a field of the simulation and is borrowed mutably at the same time.
-macro_rules! cluster_ref {
-    ($sim:expr) => {
-        crate::observe::ClusterRef {
-            now: $sim.kernel.now,
-            interner: &$sim.world.interner,
-            hosts: &$sim.kernel.hosts,
-            nodes: &$sim.nodes,
-            net: &$sim.kernel.net,
-            slot_of: &$sim.slot_of,
-            configs: &$sim.configs,
-            views: &$sim.views,
+/// Evaluates an expression for each pool in which a slot's process has a member.
+macro_rules! each_pool {
+    ($sim:expr, $slot:expr, |$pool:ident| $body:expr) => {{
+        let $pool = &mut $sim.lan;
+        $body;
+        if let Some($pool) = $sim.wan.as_deref_mut().filter(|wan| wan.is_member($slot)) {
+            $body;
         }
-    };
+    }};
 }
 
-/// Builds the context (time and slot) for a watcher callback.
-macro_rules! event_context {
-    ($sim:expr, $slot:expr) => {
-        crate::watch::EventContext {
-            now: $sim.kernel.now,
-            slot: $slot,
-            interner: &$sim.world.interner,
-            payloads: &$sim.world.delegates.serf.payloads,
-        }
-    };
-}
-
-mod addresses;
-pub mod app;
-pub(crate) mod delegate;
-mod fast_path;
-mod idle;
+mod app;
 mod in_force;
-mod inspect;
-mod outbox;
-mod packet;
+mod joins;
 mod processes;
 mod programs;
+mod rollouts;
 mod script;
 mod selection;
-pub(crate) mod serf;
-mod start;
-mod streams;
+mod serf;
 
-use wavetank_protocol::{
-    Config, NEVER, Nanos, Time,
-    belief::AddressId,
-    message::{Envelope, Message},
-    order::Permutation,
-    rng::RngKeys,
-    swim::{Env, Event, Input, Node, Source, World},
-    time::MILLISECOND,
+use std::{
+    borrow::Cow,
+    ops::{Deref, DerefMut},
 };
 
+use wavetank_protocol::{NEVER, Nanos, Time, program::PoolKind, time::MILLISECOND};
+
+pub use crate::{
+    host::{Host, Presence, Traffic},
+    pool::{LONGEST_DATAGRAM, MemoryLimit, ReferenceModes, ResourceUse},
+};
 use crate::{
-    Slot,
-    arena::Block,
     metrics::METRICS,
-    net::DropReason,
-    observe::Occurrence,
     outcome::Outcome,
     plan::Plan,
-    queue::{self, Class, Key},
-    views::{NodeView, Views},
-    watch::Watch,
+    pool::{Notice, Pause, Pool, start::empty_pool},
+    watch::{NoWatch, Watch},
 };
-
-use crate::host::{Clock, InboxItem};
-pub use crate::host::{Host, Presence, Traffic};
-use addresses::Endpoint;
-use delegate::{Delegate, DelegateData};
-pub use inspect::ResourceUse;
-pub use outbox::LONGEST_DATAGRAM;
-use outbox::{
-    CONNECTION, EffectKind, Kernel, LOST_AT_SOCKET, LOST_WITHOUT_PROCESS, LogEntry, NodeOutbox,
-};
+use joins::Joins;
 use programs::Programs;
 use script::Script;
 
-/// Simulated time between view compactions.
-const COMPACTION_INTERVAL: Nanos = 100 * MILLISECOND;
-/// Number of events between two checks of the memory limit.
-const MEMORY_CHECK_INTERVAL: u32 = 32;
-/// Timer payload (low half) for the next wakeup of a node and its delegate.
-const WAKE: u64 = 0;
-/// Timer payload for the next message in a slow node's handoff queues.
-const DRAIN: u64 = 1;
-/// Timer payload for the next step of any program.
-const PROGRAMS: u64 = 2;
-/// Timer payload for the first packet in a slow process's socket.
-const READ: u64 = 32;
-/// Size of a process's socket receive buffer, in bytes (`net_transport.go: udpRecvBufSize`).
-const SOCKET_BUFFER: u64 = 2 << 20;
+/// How often a task checks a condition that it waits for.
+const POLL_INTERVAL: Nanos = 250 * MILLISECOND;
+/// Makes the WAN pool's random draws independent of the LAN pool's.
+const WAN_SEED: u64 = 0x57a4 << 48;
 
-/// Selects simple reference implementations instead of the optimized ones. Both produce the same
-/// digest, which tests verify.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ReferenceModes {
-    /// Gives each node its own member table and disables the idle probe loop optimization.
-    pub plain_views: bool,
-    /// Keeps all events, including probe timeouts, in a single queue.
-    pub plain_queue: bool,
-}
-
-/// A memory limit for a run.
-#[derive(Clone, Copy, Debug)]
-pub struct MemoryLimit {
-    /// Returns the run's current memory use, in bytes.
-    pub in_use: fn() -> i64,
-    /// Maximum memory use, in bytes.
-    pub max: i64,
-}
-
-/// A run in progress.
+/// A run in progress. It dereferences to its LAN pool.
 #[derive(Debug)]
 pub struct Simulation<'p, W> {
     plan: &'p Plan,
     seed: u64,
-    kernel: Kernel,
-    world: World<DelegateData>,
-    configs: Vec<Config>,
-    nodes: Vec<Option<Node>>,
-    /// Each node's delegate. Empty if the plan has no delegates.
-    delegates: Vec<Delegate>,
+    /// The pool of all gossip members. Each datacenter is a separate cluster in it.
+    lan: Pool<'p, W>,
+    /// The pool that joins the servers of all datacenters, if there is one.
+    wan: Option<Box<Pool<'p, NoWatch>>>,
     /// The programs that run next to the nodes, if the plan has any.
     programs: Option<Box<Programs>>,
-    /// Time of the programs' scheduled wakeup.
-    programs_wake: Time,
-    /// Time of the next delegate sample.
-    next_sample: Time,
-    /// Time of the next view compaction.
-    next_compaction: Time,
-    views: Views,
-    /// The slot of each member.
-    slot_of: Vec<Slot>,
-    /// A permutation sized for the typical member list, reused across nodes.
-    permutation_cache: Permutation,
-    /// Reusable buffer for a packet's messages. It is moved out while the packet is handled.
-    message_buffer: Vec<Message>,
     script: Script,
-    /// `None` means no limit.
-    memory_limit: Option<MemoryLimit>,
-    /// Whether nodes are audited periodically.
-    audits: bool,
-    watch: W,
+    joins: Joins,
+}
+
+impl<'p, W> Deref for Simulation<'p, W> {
+    type Target = Pool<'p, W>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.lan
+    }
+}
+
+impl<W> DerefMut for Simulation<'_, W> {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.lan
+    }
 }
 
 impl<'p, W: Watch> Simulation<'p, W> {
@@ -169,461 +97,94 @@ impl<'p, W: Watch> Simulation<'p, W> {
 
     /// Creates a simulation at time 0 with the given reference modes.
     pub fn with(modes: ReferenceModes, plan: &'p Plan, seed: u64, watch: W) -> Self {
-        let keys = RngKeys::new(seed);
-        let mut sim = start::empty_simulation(plan, seed, keys, watch, modes);
+        let wan = |plan| Box::new(empty_pool(Cow::Owned(plan), seed ^ WAN_SEED, NoWatch, modes));
+        let mut sim = Self {
+            plan,
+            seed,
+            lan: empty_pool(Cow::Borrowed(plan), seed, watch, modes),
+            wan: Programs::wan_plan(plan).map(wan),
+            programs: Programs::new(plan, seed).map(Box::new),
+            script: Script::default(),
+            joins: Joins::default(),
+        };
+        sim.connect_programs();
         sim.populate();
         sim.update_reachability(None);
         sim.schedule_timeline();
         sim
     }
 
-    /// Enables or disables periodic node audits. They are on by default when debug assertions are
-    /// enabled.
-    pub fn set_audits(&mut self, audits: bool) {
-        self.audits = audits;
-    }
-
-    /// Sets a memory limit. [`Self::advance`] returns early once the run exceeds it.
-    pub fn limit_memory(&mut self, limit: MemoryLimit) {
-        self.memory_limit = Some(limit);
-    }
-
-    /// Returns whether the run has exceeded its memory limit. Once it has, the result stays `true`,
-    /// because a timeline action may have been cut short.
-    pub fn exceeds_memory(&mut self) -> bool {
-        let Some(limit) = &mut self.memory_limit else { return false };
-        let is_exceeded = (limit.in_use)() > limit.max;
-        if is_exceeded {
-            limit.max = i64::MIN;
-        }
-        is_exceeded
+    /// Returns the WAN pool, if the run has one.
+    pub fn wan(&self) -> Option<&Pool<'p, NoWatch>> {
+        self.wan.as_deref()
     }
 
     /// Handles all events before `until`. Stops early if the run exceeds its memory limit.
     pub fn advance(&mut self, until: Time) {
-        let mut unchecked = 0;
-        while let Some(event) = self.next_event(until) {
-            if event.time >= self.next_sample {
-                self.sample_delegates(event.time);
+        loop {
+            let wan_next = self.wan.as_ref().map_or(NEVER, |wan| wan.next_event_time());
+            let programs_next = self.programs.as_mut().map_or(NEVER, |p| p.runtime.next_wake());
+            let next = wan_next.min(programs_next).max(self.now());
+            let pause = self.lan.run(until.min(next));
+            if let Some(wan) = &mut self.wan {
+                wan.kernel.now = self.lan.now();
             }
-            if event.time >= self.next_compaction {
-                self.views.compact(Some(&self.world.interner));
-                self.kernel.delegates.compact();
-                self.next_compaction = event.time + COMPACTION_INTERVAL;
-            }
-            self.kernel.now = event.time;
-            match event.class {
-                Class::Arrival => self.handle_arrival(event.payload),
-                Class::Timer => self.handle_timer(event.payload),
-                Class::Script => self.run_task(event.payload as u32),
+            match pause {
+                Pause::OutOfMemory => return,
+                Pause::Task(task) => self.run_task(task),
+                Pause::Notices => {
+                    while let Some(notice) = self.lan.notices.pop_front() {
+                        self.handle_notice(PoolKind::Lan, notice);
+                    }
+                }
+                Pause::Reached if next >= until => break,
+                Pause::Reached if wan_next <= next => self.run_wan(),
+                Pause::Reached => self.run_programs(),
             }
             if W::DETAILED {
-                self.report_log();
+                self.lan.report_log();
             }
-            unchecked += 1;
-            if unchecked == MEMORY_CHECK_INTERVAL || event.class == Class::Script {
-                unchecked = 0;
-                if self.exceeds_memory() {
-                    return;
-                }
+            if self.lan.exceeds_memory() {
+                return;
             }
         }
-        if self.next_sample < until {
-            // There are no more events before `until`, but delegates are sampled at fixed times.
-            self.sample_delegates(until - 1);
+        self.lan.kernel.delegates.apply_pending();
+    }
+
+    /// Handles the WAN pool's events at the current time.
+    fn run_wan(&mut self) {
+        let now = self.now();
+        let Some(wan) = &mut self.wan else { return };
+        wan.run(now + 1);
+        wan.kernel.now = now;
+        while let Some(notice) = self.wan.as_mut().and_then(|wan| wan.notices.pop_front()) {
+            self.handle_notice(PoolKind::Wan, notice);
         }
-        self.kernel.now = self.kernel.now.max(until);
-        self.kernel.delegates.apply_pending();
+    }
+
+    fn handle_notice(&mut self, pool: PoolKind, notice: Notice) {
+        match (notice, pool) {
+            (Notice::Member(slot, kind, member, attributes), _) => {
+                self.tell_program(pool, slot, kind, member, attributes);
+            }
+            (Notice::LeaveReturned(slot), _) => self.leave_returned(pool, slot),
+            (_, PoolKind::Wan) => {}
+            (Notice::UserEvent(slot, body), _) => self.pass_user_event(slot, body),
+            (Notice::Known(entry), _) => self.schedule_dependents(entry, true),
+            (Notice::Joined(slot, successes), _) => self.join_ended(slot, successes > 0),
+            (Notice::MergeRefused, _) => self.joins.counts.refused += 1,
+            (Notice::Shutdown(slot), _) => self.stop_later(slot, 0),
+        }
     }
 
     /// Ends the run and returns its outcome.
     pub fn finish(mut self) -> (Outcome, W) {
-        self.finish_delegates();
-        self.kernel.metrics.delegates.programs = self.programs.take().map(|p| p.into_measures());
-        let (cluster, digest) = (cluster_ref!(self), &self.kernel.digest);
-        let mut outcome =
-            self.kernel.metrics.finish(self.plan, self.seed, digest, &cluster, &METRICS);
-        let unfinished = self.script.unfinished.iter();
+        self.finish_programs();
+        let (mut outcome, watch) = self.lan.into_outcome(&METRICS);
+        self.joins.finish(self.plan, &mut outcome);
+        let unfinished = self.script.unfinished.union(&self.script.stalled);
         let ids = unfinished.map(|&entry| self.plan.timeline[usize::from(entry)].id.clone());
         outcome.unlisted.absent.extend(ids);
-        (outcome, self.watch)
+        (outcome, watch)
     }
-
-    /// Returns the current simulated time.
-    pub fn now(&self) -> Time {
-        self.kernel.now
-    }
-
-    /// Returns the node on a slot, if a process is running there.
-    pub fn node(&self, slot: Slot) -> Option<&Node> {
-        self.nodes[slot.index()].as_ref()
-    }
-
-    /// Returns the total number of queued messages across all nodes, and the number of running
-    /// nodes that have not left.
-    pub fn queued(&self) -> (u64, u64) {
-        self.kernel.metrics.queued()
-    }
-
-    /// Records in the outcome that the run is ending early, and why.
-    pub fn record_early_end(&mut self, why: String) {
-        self.kernel.metrics.record_early_end(why, self.kernel.now);
-    }
-
-    /// Returns the current counter values.
-    pub fn counts(&self) -> &crate::observe::Counts {
-        &self.kernel.metrics.counts
-    }
-
-    /// Returns the number of effects so far.
-    pub fn effects(&self) -> u64 {
-        self.kernel.digest.effects()
-    }
-
-    /// Recomputes reachability between slots after a network or host change. `ended` is the
-    /// occurrence whose condition just ended, or that changed settings.
-    fn update_reachability(&mut self, ended: Option<Occurrence>) {
-        self.watch.network(self.kernel.now, &self.kernel.net);
-        // Another condition may have started at the same instant.
-        let ended = ended.or(self.script.ended_condition);
-        let cluster = cluster_ref!(self);
-        let map = self.kernel.metrics.update_reachability(ended, &cluster);
-        if let Some(map) = map.filter(|_| W::DETAILED) {
-            let (groups, apart) = map.disconnected();
-            self.watch.reachability(cluster.now, &groups, &apart);
-        }
-    }
-
-    /// Calls a node that has no delegate and applies the resulting effects.
-    fn with_node(
-        &mut self,
-        slot: Slot,
-        act: impl FnOnce(&mut Node, &mut Env<'_, NodeView<'_>, NodeOutbox<'_>>),
-    ) {
-        self.exit_idle(slot);
-        let i = slot.index();
-        let Some(node) = &mut self.nodes[i] else { return };
-        let now = local_time(&self.kernel, slot);
-        let config = &self.configs[self.kernel.hosts[i].hot.config as usize];
-        let mut out = NodeOutbox { slot, kernel: &mut self.kernel };
-        let mut view = self.views.view(slot);
-        let mut env = Env { now, config, world: &mut self.world, view: &mut view, out: &mut out };
-        act(node, &mut env);
-        self.after_call(slot);
-    }
-
-    /// Runs after every node call: schedules the node's next wakeup and handles the events it
-    /// emitted.
-    #[inline]
-    fn after_call(&mut self, slot: Slot) {
-        self.audit_sometimes(slot);
-        let i = slot.index();
-        let Some(node) = &self.nodes[i] else { return };
-        let host = &mut self.kernel.hosts[i];
-        let depth = node.queued();
-        if depth != host.queue_depth {
-            host.queue_depth = depth;
-            self.kernel.metrics.levels.queue_changed(slot, self.kernel.now, depth);
-            let context = event_context!(self, slot);
-            self.watch.queue(context, depth);
-        }
-        self.schedule_wake(slot);
-        if self.kernel.hosts[i].is_slow_or_drifting() {
-            self.schedule_drain(slot);
-        }
-        if !self.kernel.pending_events.is_empty() {
-            self.handle_events(slot);
-        }
-        self.after_delegate_call(slot);
-        if W::DETAILED {
-            self.report_log();
-        }
-        self.free_closed_connections();
-        if !W::DETAILED {
-            self.enter_idle(slot);
-        }
-    }
-
-    /// Handles the events that a node emitted during its call.
-    fn handle_events(&mut self, slot: Slot) {
-        let mut events = std::mem::take(&mut self.kernel.pending_events);
-        for event in events.drain(..) {
-            self.watch.event(event_context!(self, slot), &event);
-            self.handle_event(slot, event);
-        }
-        // Handling an event may have called another node, whose events were handled at that point.
-        if self.kernel.pending_events.is_empty() {
-            self.kernel.pending_events = events;
-        }
-    }
-
-    fn handle_event(&mut self, slot: Slot, event: Event) {
-        if let Some((effect, a, b)) = outbox::digest_words(&self.world.interner, event) {
-            self.kernel.record_effect(slot, effect, a, b);
-        }
-        if matches!(event, Event::LeaveReturned { .. }) {
-            self.leave_returned(slot);
-        }
-        let cluster = cluster_ref!(self);
-        self.kernel.metrics.on_event(slot, event, &cluster);
-        self.release_waiting_entries();
-    }
-
-    fn handle_timer(&mut self, payload: u64) {
-        let slot = Slot((payload >> 32) as u32);
-        let i = slot.index();
-        let timer = payload & 0xffff_ffff;
-        if timer == READ {
-            self.read_from_socket(slot);
-            return;
-        }
-        if timer == PROGRAMS {
-            self.run_programs();
-            return;
-        }
-        if timer == DRAIN {
-            let (now, faults) = (self.kernel.now, self.kernel.host_faults[i].as_mut());
-            if faults.is_some_and(|f| f.next_drain.take_if(|at| *at == now).is_some()) {
-                self.call(slot, Input::Drain);
-            }
-            return;
-        }
-        if self.kernel.hosts[i].hot.idle && self.handle_idle_timer(slot) {
-            return;
-        }
-        let now = self.kernel.now;
-        let host = &mut self.kernel.hosts[i];
-        if host.scheduled_wake != now {
-            return;
-        }
-        host.scheduled_wake = NEVER;
-        host.hot.in_timeout_fifo = false;
-        let Some(node) = &self.nodes[i] else { return };
-        let wake = node.next_wake().min(self.delegate_wake(slot));
-        if wake > local_time(&self.kernel, slot) {
-            // The deadline has moved since this wakeup was scheduled. `after_call` schedules the
-            // new one.
-            self.after_call(slot);
-            return;
-        }
-        if W::DETAILED {
-            let context = event_context!(self, slot);
-            self.watch.woke(context, node);
-        }
-        self.call(slot, Input::Wake);
-    }
-
-    fn handle_arrival(&mut self, payload: u64) {
-        let endpoint = Endpoint::from_payload(payload);
-        let slot = endpoint.slot();
-        let low = payload & 0xffff_ffff;
-        if low & CONNECTION != 0 {
-            let waited = false;
-            self.connection_step(slot, (low & !CONNECTION) as u32, waited);
-            return;
-        }
-        let block = block_of(payload);
-        let has_address = self.kernel.is_current(endpoint);
-        if has_address && self.try_shortcut(slot, block) {
-            return;
-        }
-        let host = &self.kernel.hosts[slot.index()];
-        if !host.is_running() || !has_address {
-            self.discard_undeliverable(slot, block);
-        } else if host.is_frozen() {
-            let faults = self.kernel.host_faults[slot.index()].get_or_insert_default();
-            faults.inbox.push(InboxItem::Packet(block));
-        } else if !(host.is_slow_or_drifting() && self.queue_for_service(slot, block)) {
-            self.deliver(slot, block);
-        }
-    }
-
-    /// Delivers the first packet in a slow process's socket and starts on the next one. Does
-    /// nothing if the process is paused or still busy.
-    fn read_from_socket(&mut self, slot: Slot) {
-        let Some(faults) = &mut self.kernel.host_faults[slot.index()] else { return };
-        if self.kernel.hosts[slot.index()].is_frozen() || self.kernel.now < faults.busy_until {
-            return;
-        }
-        let Some(block) = faults.socket.pop_front() else { return };
-        faults.waiting_bytes -= u64::from(packet::len(self.kernel.arena.get(block)));
-        self.begin_reading(slot);
-        self.deliver(slot, block);
-    }
-
-    /// Starts a slow process on the first packet in its socket, if any.
-    fn begin_reading(&mut self, slot: Slot) {
-        let Some(faults) = &mut self.kernel.host_faults[slot.index()] else { return };
-        if !faults.socket.is_empty() {
-            let at = self.kernel.now + faults.service_time;
-            faults.busy_until = at;
-            self.kernel.push_timer(slot, at, READ);
-        }
-    }
-
-    /// Drops a UDP packet that has no process to receive it.
-    fn discard_undeliverable(&mut self, slot: Slot, block: Block) {
-        let word = self.kernel.arena.get(block)[1];
-        self.kernel.record_effect(slot, EffectKind::Lost, word, LOST_WITHOUT_PROCESS);
-        self.count_lost(slot, block, None);
-        self.kernel.arena.free(block);
-    }
-
-    /// Counts a UDP packet that was lost at its destination and notifies the watcher. `why` is
-    /// `None` if no process was listening. Duplicates created by the network are not counted.
-    fn count_lost(&mut self, slot: Slot, block: Block, why: Option<DropReason>) {
-        if self.kernel.arena.is_duplicate(block) {
-            return;
-        }
-        let counts = &mut self.kernel.metrics.counts;
-        match why {
-            None => counts.packets_unheard += 1,
-            Some(_) => counts.packets_lost += 1,
-        }
-        if W::DETAILED {
-            let from = self.kernel.slot_at(packet::source(self.kernel.arena.get(block)));
-            self.watch.lost(event_context!(self, from), slot, why);
-        }
-    }
-
-    fn deliver(&mut self, slot: Slot, block: Block) {
-        let mut buffer = std::mem::take(&mut self.message_buffer);
-        let words = self.kernel.arena.get(block);
-        let (first, second) = (words[0], words[1]);
-        let (from, packet) = packet::decode(words, &mut buffer);
-        self.kernel.arena.free(block);
-        self.kernel.record_effect(slot, EffectKind::Delivered, second, first);
-        if W::DETAILED {
-            let context = event_context!(self, slot);
-            self.watch.delivered(context, self.kernel.slot_at(from), &packet);
-            if let Some(why) = self.config(slot).reject_reason(packet.envelope) {
-                self.watch.unreadable(context, Source::Packet(from), why);
-            }
-        }
-        self.call(slot, Input::Packet { from, packet });
-        self.message_buffer = buffer;
-    }
-
-    /// Queues a UDP packet in a slow process's socket. Returns `false` if the process is not slow.
-    fn queue_for_service(&mut self, slot: Slot, block: Block) -> bool {
-        let len = u64::from(packet::len(self.kernel.arena.get(block)));
-        let Some(faults) = &mut self.kernel.host_faults[slot.index()] else { return false };
-        if faults.service_time == 0 {
-            return false;
-        }
-        if faults.waiting_bytes + len > SOCKET_BUFFER {
-            self.kernel.record_effect(slot, EffectKind::Lost, len, LOST_AT_SOCKET);
-            self.count_lost(slot, block, Some(DropReason::QueueFull));
-            self.kernel.arena.free(block);
-            return true;
-        }
-        faults.waiting_bytes += len;
-        faults.socket.push_back(block);
-        if faults.socket.len() == 1 {
-            self.begin_reading(slot);
-        }
-        true
-    }
-
-    /// Returns whether a node can handle a message from its handoff queues. Messages must wait
-    /// while the delegate is blocked.
-    fn can_drain(&self, slot: Slot) -> bool {
-        let can_drain = |node: &Node| node.handoff_depth() > 0 && !node.is_delegate_blocked();
-        self.nodes[slot.index()].as_ref().is_some_and(can_drain)
-    }
-
-    fn schedule_drain(&mut self, slot: Slot) {
-        let can_drain = self.can_drain(slot) && !self.kernel.hosts[slot.index()].is_frozen();
-        let Some(faults) = &mut self.kernel.host_faults[slot.index()] else { return };
-        if can_drain && faults.next_drain.is_none() {
-            let at = self.kernel.now + faults.service_time.max(1);
-            faults.next_drain = Some(at);
-            self.kernel.push_timer(slot, at, DRAIN);
-        }
-    }
-
-    /// Returns a slot's current settings.
-    pub fn config(&self, slot: Slot) -> &Config {
-        &self.configs[self.kernel.hosts[slot.index()].hot.config as usize]
-    }
-
-    /// Returns the label and encryption key for a slot's outgoing traffic.
-    fn envelope(&self, slot: Slot) -> Envelope {
-        self.config(slot).envelope()
-    }
-
-    fn report_log(&mut self) {
-        let mut log = self.kernel.log.take().unwrap_or_default();
-        for entry in log.drain(..) {
-            let context_at = |slot| event_context!(self, slot);
-            match entry {
-                LogEntry::Sent((from, to), words, why) => {
-                    let context = context_at(from);
-                    let mut buffer = Vec::new();
-                    self.watch.sent(context, to, &packet::decode(&words, &mut buffer).1);
-                    if why.is_some() {
-                        self.watch.lost(context, to, why);
-                    }
-                }
-                LogEntry::Refused((from, to), words) => {
-                    let mut buffer = Vec::new();
-                    let (_, packet) = packet::decode(&words, &mut buffer);
-                    self.watch.refused(context_at(from), to, &packet);
-                }
-                LogEntry::Stream((from, to), step) => self.watch.stream(context_at(from), to, step),
-            }
-        }
-        self.kernel.log = Some(log);
-    }
-}
-
-/// Returns the arena block that holds an arrival's packet.
-#[inline]
-const fn block_of(payload: u64) -> Block {
-    Block { offset: payload as u32 }
-}
-
-/// Returns the current time on the clock of a slot's process.
-#[inline]
-fn local_time(kernel: &Kernel, slot: Slot) -> Time {
-    if kernel.hosts[slot.index()].is_slow_or_drifting()
-        && let Some(clock) = kernel.clock(slot)
-    {
-        return clock.to_local_time(kernel.now);
-    }
-    kernel.now
-}
-
-impl Kernel {
-    /// Returns the clock of a slot's process, if it has ever drifted.
-    fn clock(&self, slot: Slot) -> Option<Clock> {
-        self.host_faults[slot.index()].as_ref().and_then(|faults| faults.clock)
-    }
-
-    /// Returns the true time at which a slot's process clock reads `at`.
-    fn true_time(&self, slot: Slot, at: Time) -> Time {
-        match self.clock(slot) {
-            Some(clock) => clock.to_true_time(at).max(self.now),
-            None => at,
-        }
-    }
-
-    #[inline]
-    fn push_timer(&mut self, slot: Slot, at: Time, timer: u64) {
-        let key = Key { time: at, class: Class::Timer, source: slot.0, seq: timer as u32 };
-        self.queue.push(key, u64::from(slot) << 32 | timer);
-    }
-
-    /// Schedules a timeline task. Simultaneous tasks are ordered by rank (0 to 3), then by position
-    /// in the timeline, then by task number.
-    fn push_task(&mut self, at: Time, task: u32, (rank, place): (u32, u32)) {
-        let source = queue::MAX_SOURCES - 4 + rank;
-        let key = Key { time: at, class: Class::Script, source, seq: place };
-        self.queue.push(key, u64::from(task));
-    }
-}
-
-/// Returns a slot's address at the start of the run.
-const fn initial_address(slot: Slot) -> AddressId {
-    AddressId(slot.0)
 }

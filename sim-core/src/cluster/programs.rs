@@ -1,19 +1,26 @@
-//! Connects the programs of a run to its processes, gossip members and timeline.
+//! Connects the programs of a run to its processes and pools.
 
 use wavetank_protocol::{
-    NEVER, Nanos, Time,
+    Time,
     belief::{AddressId, AttributesId, MemberId},
-    program::{Command, Input, Member},
-    serf::{Status, event::MemberEvent, payloads::Tags},
-    time::MILLISECOND,
+    program::{Command, Input, Member, PoolKind},
+    serf::{Status, event::MemberEvent, payloads::MessageBodyId},
 };
 
-use super::{EffectKind, PROGRAMS, Presence, Simulation, outbox::Kernel, script::Task};
+use super::{Presence, Simulation};
 pub use crate::consul::Agents as Programs;
-use crate::{Slot, host::Host, observe::Occurrence, plan::Wait, runtime::Hosts, watch::Watch};
-
-/// How often a rollout checks whether it may continue.
-const POLL_INTERVAL: Nanos = 250 * MILLISECOND;
+use crate::{
+    Slot,
+    digest::hash_words,
+    host::Host,
+    metrics::METRICS,
+    pool::{
+        event_context,
+        outbox::{EffectKind, Kernel},
+    },
+    runtime::Hosts,
+    watch::Watch,
+};
 
 impl Hosts for Kernel {
     fn now(&self) -> Time {
@@ -36,151 +43,128 @@ impl<W: Watch> Simulation<'_, W> {
         self.programs.as_deref()
     }
 
-    /// Returns whether the processes on a slot are gossip members.
-    pub(super) fn is_gossip_member(&self, slot: Slot) -> bool {
-        self.programs().is_none_or(|programs| programs.is_gossip_member(slot))
+    /// Makes the pools report their events, and gives the servers their tags.
+    pub(super) fn connect_programs(&mut self) {
+        for slot in self.plan.cluster.servers.iter().flat_map(|servers| servers.slots.iter()) {
+            each_pool!(self, slot, |pool| pool.reports_events = true);
+            self.update_identity(slot);
+        }
     }
 
-    /// Calls the programs, if the run has any, and then reports their events and schedules them.
+    /// Tells the pools the node ID and tags of a slot's next process.
+    pub(super) fn update_identity(&mut self, slot: Slot) {
+        let Some(programs) = self.programs.as_deref() else { return };
+        let member = self.lan.host(slot).member();
+        if let Some((_, id)) = self.lan.kernel.identities.get_mut(member.index()) {
+            *id = programs.id(slot).0;
+        }
+        if let Some(tags) = programs.tags(slot) {
+            each_pool!(self, slot, |pool| pool.own_tags.insert(slot, tags.clone()));
+        }
+    }
+
+    /// Calls the programs, if the run has any, and then reports their events.
     #[inline]
-    pub(super) fn with_programs<R>(
-        &mut self,
-        call: impl FnOnce(&mut Programs, &dyn Hosts) -> R,
-    ) -> Option<R> {
-        let result = call(self.programs.as_deref_mut()?, &self.kernel);
-        self.after_programs();
-        Some(result)
+    pub(super) fn with_programs(&mut self, call: impl FnOnce(&mut Programs, &dyn Hosts)) {
+        if let Some(programs) = self.programs.as_deref_mut() {
+            call(programs, &self.lan.kernel);
+            self.report_program_events();
+        }
     }
 
-    fn after_programs(&mut self) {
+    fn report_program_events(&mut self) {
         let Some(programs) = self.programs.as_deref_mut() else { return };
-        programs.observe(&self.kernel);
-        for (slot, event) in programs.events.drain(..) {
-            let (kind, value) = Programs::digest_words(event);
-            self.kernel.record_effect(slot, EffectKind::Program, kind, value);
-            if W::DETAILED
-                && let Some((severity, text)) =
-                    Programs::log_line(&self.kernel, &self.world.interner, event)
-            {
-                self.watch.program(event_context!(self, slot), severity, &text);
+        programs.observe(&self.lan.kernel);
+        let mut events = std::mem::take(&mut programs.events);
+        for (slot, event) in events.drain(..) {
+            let (kind, value) = Programs::digest_words(&event);
+            self.lan.kernel.record_effect(slot, EffectKind::Program, kind, value);
+            if W::DETAILED {
+                let record = programs.record(&self.lan.kernel, &self.lan.world.interner, &event);
+                self.lan.watch.program(event_context!(self.lan, slot), &record);
             }
         }
-        let has_commands = !programs.runtime.commands().is_empty();
-        let at = if has_commands { self.kernel.now } else { programs.runtime.next_wake() };
-        if at < self.programs_wake {
-            self.programs_wake = at;
-            self.kernel.push_timer(Slot(0), at, PROGRAMS);
-        }
+        programs.events = events;
     }
 
-    /// Performs the programs' steps that are due, and then their commands.
+    /// Performs the programs' next step, or else their commands.
     pub(super) fn run_programs(&mut self) {
-        if self.programs_wake != self.kernel.now {
-            return;
-        }
-        while let Some(programs) = self.programs.as_deref_mut()
-            && programs.runtime.step(&self.kernel)
-        {
-            programs.observe(&self.kernel);
-        }
-        let commands = self.programs.as_mut().map(|p| std::mem::take(p.runtime.commands()));
-        for (slot, command) in commands.unwrap_or_default() {
-            match (command, self.script.departures.get(&slot).copied()) {
-                (Command::ForceLeave(member), _) => {
-                    self.with_agent(slot, |agent| agent.force_leave(member, false));
-                }
-                (Command::Leave, Some((occurrence, _))) => self.leave_pool(occurrence, slot, 0, 0),
-                (Command::Exit, Some((_, stop_after))) => self.stop_later(slot, stop_after),
-                (Command::Leave | Command::Exit, None) => {}
+        let Some(programs) = self.programs.as_deref_mut() else { return };
+        let Some((slot, command)) = programs.runtime.next_command() else {
+            return self.with_programs(|programs, hosts| programs.runtime.step(hosts));
+        };
+        let departure = self.script.departures.get(&slot).copied();
+        match (command, departure, self.wan.as_deref_mut()) {
+            (Command::ForceLeave(PoolKind::Lan, member), ..) => {
+                self.lan.with_agent(slot, |agent| agent.force_leave(member, false));
             }
+            (Command::ForceLeave(PoolKind::Wan, member), _, Some(wan)) => {
+                wan.with_agent(slot, |agent| agent.force_leave(member, false));
+            }
+            (Command::JoinWan(addresses), _, Some(wan)) => wan.join(slot, &addresses),
+            (Command::UserEvent(name), ..) => {
+                let sender = self.host(slot).member();
+                let payload = self.interner().name(sender).as_bytes().to_vec();
+                let body = self.intern_body(name, Some(&payload));
+                self.script.announcements.insert(body, (name, sender));
+                self.lan.with_agent(slot, |agent| agent.user_event(body, false));
+            }
+            (Command::Leave(PoolKind::Lan), Some((occurrence, _)), _) => {
+                self.lan.leave(occurrence, slot, 0);
+            }
+            (Command::Leave(PoolKind::Wan), Some((occurrence, _)), Some(wan)) => {
+                wan.leave(occurrence, slot, 0);
+            }
+            (Command::Leave(PoolKind::Wan), _, None) => self.leave_returned(PoolKind::Wan, slot),
+            (Command::Exit, Some((_, stop_after)), _) => self.stop_later(slot, stop_after),
+            _ => {}
         }
-        self.programs_wake = NEVER;
-        self.after_programs();
-    }
-
-    /// Tells a slot's program that its gossip member has left. Returns `false` if the program does
-    /// not control the leave.
-    pub(super) fn program_left_pool(&mut self, slot: Slot) -> bool {
-        let is_departing = self.script.departures.contains_key(&slot);
-        if is_departing {
-            self.with_programs(|programs, hosts| {
-                programs.runtime.deliver(hosts, slot, Input::Left);
-            });
-        }
-        is_departing
     }
 
     /// Passes a member event of a slot's Serf to its program.
     pub(super) fn tell_program(
         &mut self,
+        pool: PoolKind,
         slot: Slot,
         kind: MemberEvent,
         name: MemberId,
         attributes: AttributesId,
     ) {
         let Some(programs) = self.programs.as_deref_mut() else { return };
-        if programs.runtime.program(slot).is_none() {
-            return;
-        }
         let status = match kind {
             MemberEvent::Join | MemberEvent::Update => Status::Alive,
             MemberEvent::Leave => Status::Left,
             MemberEvent::Failed => Status::Failed,
             MemberEvent::Reap => Status::None,
         };
-        let attributes = self.world.interner.attributes(attributes);
-        let tags = self.world.delegates.serf.payloads.tags(attributes.meta);
-        let member = Member { name, address: attributes.address, status, tags };
-        programs.runtime.member_changed(&self.kernel, slot, member);
-        self.after_programs();
-    }
-
-    /// Adds the tags of a slot's program to `tags`. They replace the preset's filler tag.
-    pub(super) fn with_program_tags(&self, slot: Slot, mut tags: Tags) -> Tags {
-        let Some(own) = self.programs().and_then(|programs| programs.tags(slot)) else {
-            return tags;
+        let world = match &self.wan {
+            Some(wan) if pool == PoolKind::Wan => &wan.world,
+            _ => &self.lan.world,
         };
-        tags.retain(|(key, _)| key != "meta" && own.iter().all(|tag| tag.0 != *key));
-        tags.extend(own);
-        tags.sort();
-        tags
+        let attributes = world.interner.attributes(attributes);
+        let tags = world.delegates.serf.payloads.tags(attributes.meta);
+        let member = Member { pool, name, address: attributes.address, status, tags };
+        programs.runtime.member_changed(&self.lan.kernel, slot, member);
+        self.report_program_events();
     }
 
-    /// Starts a process without a gossip member.
-    pub(super) fn start_without_gossip(&mut self, slot: Slot) {
-        let host = &mut self.kernel.hosts[slot.index()];
-        host.generation += 1;
-        host.set_presence(Presence::Running);
-        let member = host.member();
-        self.kernel.record_effect(slot, EffectKind::Process, 1, u64::from(member.0));
-        self.watch.process(event_context!(self, slot), member, "started");
-        self.with_programs(|programs, hosts| programs.start(hosts, slot));
-    }
-
-    /// Continues a rolling restart once the last batch is ready, but not before `earliest`. A node
-    /// that stopped for another reason blocks the rollout, as it would a real one.
-    pub(super) fn await_batch(
-        &mut self,
-        occurrence: Occurrence,
-        wait: Wait,
-        batch: Vec<Slot>,
-        rest: Vec<Slot>,
-        earliest: Time,
-    ) {
-        let now = self.kernel.now;
-        let is_ready = |slot: &Slot| {
-            self.is_active(*slot)
-                && self.programs().is_none_or(|programs| programs.is_ready(now, *slot, wait))
-        };
-        if batch.iter().all(is_ready) {
-            self.script.unfinished.remove(&occurrence.entry);
-            self.schedule(now.max(earliest), Task::RestartBatch { occurrence, rest });
-        } else {
-            self.script.unfinished.insert(occurrence.entry);
-            self.schedule(
-                now + POLL_INTERVAL,
-                Task::AwaitBatch { occurrence, wait, batch, rest, earliest },
-            );
+    /// Passes a user event to a slot's program, if another program sent it.
+    pub(super) fn pass_user_event(&mut self, slot: Slot, body: MessageBodyId) {
+        if let Some(&(name, sender)) = self.script.announcements.get(&body) {
+            self.with_programs(|programs, hosts| {
+                programs.runtime.deliver(hosts, slot, Input::UserEvent(name, sender));
+            });
         }
+    }
+
+    /// Ends the WAN pool and the programs, and adds their results to the LAN pool's.
+    pub(super) fn finish_programs(&mut self) {
+        let wan = self.wan.take().map(|wan| wan.into_outcome(&METRICS).0);
+        if let Some(wan) = &wan {
+            let words: Vec<u64> = wan.digest.bytes().map(u64::from).collect();
+            self.lan.kernel.record_effect(Slot(0), EffectKind::Program, 0, hash_words(&words));
+        }
+        let measures = self.programs.take().map(|programs| programs.into_measures(wan));
+        self.lan.kernel.metrics.delegates.programs = measures;
     }
 }

@@ -9,8 +9,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use wavetank_protocol::{
     Nanos, Time,
     app::alertmanager::Receiver,
-    belief::Attributes,
+    belief::{AddressId, MemberId},
     rng::{Rng, chacha},
+    serf::payloads::MessageBodyId,
     swim::ProcessStart,
 };
 
@@ -18,18 +19,17 @@ use super::{
     Simulation,
     app::{AlertGroup, AlertTask},
     in_force::InForce,
-    start::purpose,
+    rollouts::Step,
 };
 use crate::{
     Slot,
-    host::SlowPathReason,
     net::{Condition, ConditionId},
-    observe::ClusterChange,
-    observe::{ChangeKind, Occurrence, reachability::accept_each_other},
+    observe::{ClusterChange, Occurrence, reachability::accept_each_other},
     plan::{
         Action, Alerts, CPU_TIME_PER_MESSAGE, CrashKind, EntryIndex, ProgramFault, RepeatInterval,
-        RepeatLimit, RestartOptions, Role, Selector, SlotSet, Start, Wait, When,
+        RepeatLimit, RestartOptions, Selector, SlotSet, Wait, When,
     },
+    pool::{cluster_ref, start::purpose},
     watch::{NodeFault, Watch},
 };
 
@@ -79,6 +79,15 @@ pub enum Task {
         /// The slots to join through.
         via: Vec<Slot>,
     },
+    /// Makes an attempt of a process's `retry_join`, after all other tasks at that instant.
+    RetryJoin {
+        /// The slot.
+        slot: Slot,
+        /// The process generation. The task does not affect later generations.
+        generation: u32,
+    },
+    /// Continues a rolling replacement with these steps, which are in reverse order.
+    Replace(Occurrence, Vec<Step>),
     /// Runs the next batch of a rolling restart.
     RestartBatch {
         /// The occurrence that scheduled this task.
@@ -120,10 +129,14 @@ impl Task {
             Self::EndFault { occurrence, .. }
             | Self::UpdateReachability(occurrence)
             | Self::ExpectNotification(occurrence, _)
+            | Self::Replace(occurrence, _)
             | Self::Restart { occurrence, .. }
             | Self::AwaitBatch { occurrence, .. }
             | Self::RestartBatch { occurrence, .. } => Some(occurrence.entry),
-            Self::Join { .. } | Self::JoinAtNewAddress { .. } | Self::Stop { .. } => None,
+            Self::Join { .. }
+            | Self::JoinAtNewAddress { .. }
+            | Self::RetryJoin { .. }
+            | Self::Stop { .. } => None,
         }
     }
 }
@@ -138,6 +151,8 @@ pub enum TemporaryFault {
     Nodes(NodeFault, Vec<Slot>),
     /// A fault in the notification receiver.
     Receiver,
+    /// Failing DNS lookups on these slots.
+    Lookups(Vec<Slot>),
     /// A fault in programs.
     Program,
 }
@@ -163,24 +178,17 @@ pub struct Script {
     pub(super) last_silence: Option<u32>,
     /// The firing alert groups by key, each with the time it was first sent to the Alertmanagers.
     pub(super) firing: BTreeMap<u32, (Alerts, Time)>,
-    /// The occurrence whose condition just ended. Set while a [`Task::UpdateReachability`] is
-    /// pending for the current instant.
-    pub(super) ended_condition: Option<Occurrence>,
-    /// The last attributes announced on each slot whose process was started, updated or stopped
-    /// during the run. The next process announces them again.
-    pub(super) attributes: FxHashMap<Slot, Attributes>,
-    /// Last incarnations of stopped processes, by slot.
-    pub(super) incarnations: FxHashMap<Slot, u32>,
     /// The address at which each slot's process last stopped.
-    pub(super) last_addresses: FxHashMap<Slot, wavetank_protocol::belief::AddressId>,
-    /// For each slot with a leaving process: when leave was called, and how long the process stays
-    /// up after the call returns.
-    pub(super) leaving: FxHashMap<Slot, (Time, Nanos)>,
-    /// For each slot whose program is leaving: the occurrence that asked for it, and how long the
+    pub(super) last_addresses: FxHashMap<Slot, AddressId>,
+    /// The name and sender of each user event that a program has sent.
+    pub(super) announcements: FxHashMap<MessageBodyId, (&'static str, MemberId)>,
+    /// For each slot whose process is leaving: the occurrence that asked for it, and how long the
     /// process stays up afterward.
     pub(super) departures: FxHashMap<Slot, (Occurrence, Nanos)>,
-    /// The timeline events that found no server to act on, or whose rollout is waiting.
+    /// The timeline events that found too few nodes to act on.
     pub(super) unfinished: BTreeSet<EntryIndex>,
+    /// The timeline events whose rollout is waiting.
+    pub(super) stalled: BTreeSet<EntryIndex>,
     /// For each slot: the occurrences waiting to start a process there, either after a delay or
     /// once the current process has left and stopped. They are canceled when a process starts or
     /// crashes on the slot.
@@ -225,12 +233,12 @@ impl<W: Watch> Simulation<'_, W> {
         let rank = match task {
             Task::EndFault { .. } => 1,
             Task::UpdateReachability(_) => 2,
-            Task::JoinAtNewAddress { .. } => 3,
+            Task::JoinAtNewAddress { .. } | Task::RetryJoin { .. } => 3,
             _ => 0,
         };
         let place = task.entry().map_or(0, |entry| u32::from(entry) + 1);
         let id = self.script.add(task);
-        self.kernel.push_task(at, id, (rank, place));
+        self.lan.kernel.push_task(at, id, (rank, place));
     }
 
     /// Schedules the first occurrence of each timeline event that does not depend on another event.
@@ -276,6 +284,8 @@ impl<W: Watch> Simulation<'_, W> {
             Task::UpdateReachability(_)
             | Task::Stop { .. }
             | Task::AwaitBatch { .. }
+            | Task::RetryJoin { .. }
+            | Task::Replace(..)
             | Task::Alert(..)
             | Task::ExpectNotification(..) => false,
             Task::Join { slot, .. } => !self.is_running(slot),
@@ -290,14 +300,14 @@ impl<W: Watch> Simulation<'_, W> {
                 Task::Occur { entry, .. } if starts_fault(entry) => ClusterChange::FaultStart,
                 _ => ClusterChange::Other,
             };
-            self.kernel.metrics.cluster_changing(change, self.kernel.now);
+            self.lan.kernel.metrics.cluster_changing(change, self.lan.kernel.now);
         }
-        self.kernel.metrics.set_running_task(true);
+        self.lan.kernel.metrics.set_running_task(true);
         match task {
             Task::Occur { entry, nth } => self.run_occurrence(entry, nth),
             Task::EndFault { occurrence, what } => self.end_fault(occurrence, what),
             Task::UpdateReachability(occurrence) => {
-                self.script.ended_condition = None;
+                self.lan.ended_condition = None;
                 self.update_reachability(Some(occurrence));
             }
             Task::Join { slot, ticker_age } => {
@@ -308,11 +318,16 @@ impl<W: Watch> Simulation<'_, W> {
             }
             Task::Restart { slot, occurrence } => self.restart(slot, occurrence),
             Task::JoinAtNewAddress { slot, generation, via } => {
-                if self.is_running(slot) && self.kernel.hosts[slot.index()].generation == generation
-                {
+                if self.is_same_process(slot, generation) {
                     self.join_through(slot, &via);
                 }
             }
+            Task::RetryJoin { slot, generation } => {
+                if self.is_same_process(slot, generation) {
+                    self.attempt_join(slot);
+                }
+            }
+            Task::Replace(occurrence, steps) => self.continue_replacing(occurrence, steps),
             Task::RestartBatch { occurrence, rest } => self.restart_batch(occurrence, rest),
             Task::AwaitBatch { occurrence, wait, batch, rest, earliest } => {
                 self.await_batch(occurrence, wait, batch, rest, earliest);
@@ -322,14 +337,13 @@ impl<W: Watch> Simulation<'_, W> {
                 self.expect_notifications(occurrence, group);
             }
             Task::Stop { slot, generation } => {
-                if self.is_running(slot) && self.kernel.hosts[slot.index()].generation == generation
-                {
+                if self.is_same_process(slot, generation) {
                     self.stop_after_leave(slot);
                 }
             }
         }
-        self.kernel.metrics.set_running_task(false);
-        self.release_waiting_entries();
+        self.lan.kernel.metrics.set_running_task(false);
+        self.lan.release_waiting_entries();
     }
 
     /// Returns whether convergence time is measured from a timeline event.
@@ -344,18 +358,8 @@ impl<W: Watch> Simulation<'_, W> {
         let interval = entry.repeat.map_or(Nanos::MAX, |repeat| match repeat.every {
             RepeatInterval::Fixed(interval) | RepeatInterval::Poisson(interval) => interval,
         });
-        let limit = interval.min(self.configs[0].probe_timeout);
+        let limit = interval.min(self.lan.configs[0].probe_timeout);
         entry.action.is_condition() && entry.duration.is_some_and(|time| time < limit)
-    }
-
-    /// Joins a node in a joining cluster through the scenario's seed nodes that are running. The
-    /// first node has no running seeds.
-    fn join_cluster(&mut self, slot: Slot) {
-        let Start::Joining { via, .. } = &self.plan.cluster.start else { return };
-        let running: Vec<Slot> = via.iter().filter(|&s| s != slot && self.is_running(s)).collect();
-        if !running.is_empty() {
-            self.join_through(slot, &running);
-        }
     }
 
     /// Starts a process on a slot as its timeline event specifies, unless the start was canceled.
@@ -377,66 +381,72 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Joins the node on a slot as its timeline event specifies, starting it first if necessary. If
     /// the node is leaving, this is deferred until its process has stopped.
-    fn start_and_join(&mut self, occurrence: Occurrence, slot: Slot) {
+    pub(super) fn start_and_join(&mut self, occurrence: Occurrence, slot: Slot) {
         if self.is_running(slot) && !self.is_active(slot) {
             return self.await_start(occurrence, slot);
         }
-        let (via, name_of, address_of) = match &self.plan.timeline[occurrence.entry as usize].action
-        {
-            Action::Join { via, name_of, address_of, .. } => {
-                (via.iter().collect(), *name_of, *address_of)
+        let action = &self.plan.timeline[occurrence.entry as usize].action;
+        let (via, [name_of, address_of, node_id_of]) = match action {
+            Action::Join { via, name_of, address_of, node_id_of, .. } => {
+                (via.iter().collect(), [*name_of, *address_of, *node_id_of])
             }
-            _ => (Vec::new(), None, None),
+            _ => (Vec::new(), [None; 3]),
         };
-        let member = |slot: Slot| self.kernel.hosts[slot.index()].member();
+        let member = |slot: Slot| self.lan.kernel.hosts[slot.index()].member();
         let keeps_name =
             self.is_running(slot) && name_of.is_some_and(|other| member(other) != member(slot));
-        if keeps_name || address_of.is_some_and(|other| !self.take_address(slot, other)) {
-            let cluster = cluster_ref!(self);
-            return self.kernel.metrics.record_refused_join(slot, &cluster);
+        if keeps_name || address_of.is_some_and(|other| !self.take_address_of(slot, other)) {
+            let cluster = cluster_ref!(self.lan);
+            return self.lan.kernel.metrics.record_refused_join(slot, &cluster);
         }
-        if !self.is_running(slot) {
+        let starts = !self.is_running(slot);
+        if starts {
+            if let Some(other) = node_id_of {
+                self.with_programs(|programs, _| programs.copy_id(slot, other));
+            }
             if let Some(other) = name_of {
                 // Both nodes now share this name, so other nodes' records for it refer to both.
-                let member = self.kernel.hosts[other.index()].member();
-                self.set_member(slot, member);
-                self.views.set_addresses_match_members(false);
+                let member = self.lan.kernel.hosts[other.index()].member();
+                self.lan.set_member(slot, member);
+                self.lan.views.set_addresses_match_members(false);
             } else {
-                self.return_borrowed_name(slot);
+                self.lan.return_borrowed_name(slot);
             }
             // A process starts from its predecessor's snapshot only if the timeline event asks for
             // it.
-            self.forget_snapshot(slot);
+            each_pool!(self, slot, |pool| pool.forget_snapshot(slot));
             self.start_process(slot, 1);
         }
         self.measure_start(occurrence, slot);
-        self.join_through(slot, &via);
+        if !(starts && via.is_empty() && self.has_retry_join(slot)) {
+            self.join_through(slot, &via);
+        }
     }
 
     /// Records that the nodes on these slots start or join together.
-    fn record_start_request(&mut self, slots: &[Slot]) {
-        let now = self.kernel.now;
+    pub(super) fn record_start_request(&mut self, slots: &[Slot]) {
+        let now = self.lan.kernel.now;
         self.script.start_requested_at.extend(slots.iter().map(|&slot| (slot, now)));
         self.script.first_not_starting = (None, 0);
     }
 
     /// Schedules an occurrence to start a process on a slot after a delay.
-    fn start_later(&mut self, occurrence: Occurrence, slot: Slot, after: Nanos) {
+    pub(super) fn start_later(&mut self, occurrence: Occurrence, slot: Slot, after: Nanos) {
         self.await_start(occurrence, slot);
-        self.schedule(self.kernel.now + after, Task::Restart { slot, occurrence });
+        self.schedule(self.lan.kernel.now + after, Task::Restart { slot, occurrence });
     }
 
     /// Records that an occurrence is waiting to start a process on a slot.
-    fn await_start(&mut self, occurrence: Occurrence, slot: Slot) {
+    pub(super) fn await_start(&mut self, occurrence: Occurrence, slot: Slot) {
         self.script.pending_starts.entry(slot).or_default().push(occurrence);
-        self.kernel.metrics.open_changes.expect(occurrence.entry);
+        self.lan.kernel.metrics.open_changes.expect(occurrence.entry);
     }
 
     /// Cancels a slot's pending starts and returns their occurrences.
     pub(super) fn take_pending_starts(&mut self, slot: Slot) -> Vec<Occurrence> {
         let starts = self.script.pending_starts.remove(&slot).unwrap_or_default();
         for start in &starts {
-            self.kernel.metrics.open_changes.stop_expecting(start.entry);
+            self.lan.kernel.metrics.open_changes.stop_expecting(start.entry);
         }
         starts
     }
@@ -459,7 +469,7 @@ impl<W: Watch> Simulation<'_, W> {
     fn run_occurrence(&mut self, index: EntryIndex, nth: u32) {
         let plan = self.plan;
         let entry = &plan.timeline[index as usize];
-        let now = self.kernel.now;
+        let now = self.lan.kernel.now;
         let occurrence = Occurrence { entry: index, nth };
         self.perform_action(occurrence);
         let known_to_all = false;
@@ -486,7 +496,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Schedules the timeline events that depend on `awaited`. If `known_to_all` is set, these are
     /// the events that wait for its change to reach all nodes. Otherwise, they are the events that
     /// wait for it to occur.
-    fn schedule_dependents(&mut self, awaited: EntryIndex, known_to_all: bool) {
+    pub(super) fn schedule_dependents(&mut self, awaited: EntryIndex, known_to_all: bool) {
         for dependent in 0..self.plan.timeline.len() as EntryIndex {
             let When::After { entry: other, known: waits_until_known, delay: (least, most) } =
                 self.plan.timeline[dependent as usize].when
@@ -499,25 +509,8 @@ impl<W: Watch> Simulation<'_, W> {
             }
             let delay = least + self.entry_rng(dependent, 0).below_u64(most - least + 1);
             let first = Occurrence { entry: dependent, nth: 0 };
-            self.schedule_occurrence(self.kernel.now + delay, first);
+            self.schedule_occurrence(self.lan.kernel.now + delay, first);
         }
-    }
-
-    /// Schedules the timeline events that wait for a change that has just reached all nodes.
-    pub(super) fn release_waiting_entries(&mut self) {
-        let known_to_all = true;
-        while let Some(entry) = self.kernel.metrics.pop_known_entry() {
-            self.schedule_dependents(entry, known_to_all);
-        }
-    }
-
-    /// Starts measuring the dissemination of a member change.
-    pub(super) fn begin_change(&mut self, occurrence: Occurrence, slot: Slot, kind: ChangeKind) {
-        if !self.is_gossip_member(slot) {
-            return;
-        }
-        let cluster = cluster_ref!(self);
-        self.kernel.metrics.begin_change(occurrence, slot, kind, &cluster);
     }
 
     /// Notifies the watcher and the metrics that a timeline event acts on these slots.
@@ -528,15 +521,19 @@ impl<W: Watch> Simulation<'_, W> {
         slots: &[Slot],
     ) {
         let entry = &self.plan.timeline[occurrence.entry as usize];
-        self.watch.script(self.kernel.now, &entry.id, verb, slots);
-        let cluster = cluster_ref!(self);
-        self.kernel.metrics.record_action(occurrence, verb, slots, &cluster);
+        self.lan.watch.script(self.lan.kernel.now, &entry.id, verb, slots);
+        let cluster = cluster_ref!(self.lan);
+        self.lan.kernel.metrics.record_action(occurrence, verb, slots, &cluster);
     }
 
     /// Notifies the watcher that an occurrence is continuing.
-    fn report_continuation(&mut self, Occurrence { entry, nth }: Occurrence, slots: &[Slot]) {
-        self.watch.script_continued(
-            self.kernel.now,
+    pub(super) fn report_continuation(
+        &mut self,
+        Occurrence { entry, nth }: Occurrence,
+        slots: &[Slot],
+    ) {
+        self.lan.watch.script_continued(
+            self.lan.kernel.now,
             (&self.plan.timeline[entry as usize].id, nth),
             slots,
         );
@@ -545,12 +542,12 @@ impl<W: Watch> Simulation<'_, W> {
     /// Schedules the end of a fault, if its timeline event has a duration.
     pub(super) fn schedule_end(&mut self, occurrence: Occurrence, what: TemporaryFault) {
         if let Some(duration) = self.plan.timeline[occurrence.entry as usize].duration {
-            self.schedule(self.kernel.now + duration, Task::EndFault { occurrence, what });
+            self.schedule(self.lan.kernel.now + duration, Task::EndFault { occurrence, what });
         }
     }
 
     /// Selects the slots that an occurrence acts on, and records the action.
-    fn record_targets(
+    pub(super) fn record_targets(
         &mut self,
         occurrence: Occurrence,
         who: &Selector,
@@ -583,8 +580,7 @@ impl<W: Watch> Simulation<'_, W> {
                     slots.partition(|&slot| self.is_running(slot));
                 self.record_action(occurrence, "crash", &running);
                 for slot in running {
-                    self.stop(slot, *kind);
-                    self.begin_change(occurrence, slot, ChangeKind::Crashed);
+                    self.kill(occurrence, slot, *kind);
                 }
                 // A host can go down after its process has already stopped.
                 for slot in others {
@@ -601,15 +597,13 @@ impl<W: Watch> Simulation<'_, W> {
                     self.start_later(occurrence, slot, *delay);
                 }
             }
-            Action::RollingRestart { who, last, .. } => {
-                let mut slots = self.record_targets(occurrence, who, "rolling-restart");
-                if let (Some(last), Some(programs)) = (last, self.programs()) {
-                    let leader = programs.leader();
-                    slots.sort_by_key(|slot| (Some(*slot) == leader) == (*last == Role::Leader));
-                }
-                // The event stays pending until the last batch has started.
-                self.kernel.metrics.open_changes.expect(occurrence.entry);
-                self.restart_batch(occurrence, slots);
+            Action::RollingRestart { .. } | Action::RollingReplace { .. } => {
+                self.begin_rollout(occurrence);
+            }
+            Action::DiscoveryOutage { who } => {
+                let slots = self.record_targets(occurrence, who, "discovery-outage");
+                self.lan.kernel.failing_lookups.extend(&slots);
+                self.schedule_end(occurrence, TemporaryFault::Lookups(slots));
             }
             Action::Join { who, .. } => {
                 let slots = self.record_targets(occurrence, who, "join");
@@ -626,8 +620,8 @@ impl<W: Watch> Simulation<'_, W> {
             Action::Scale { group, to } => self.scale(occurrence, *group, *to),
             Action::Update { who, meta_bytes } => {
                 for slot in self.record_running_targets(occurrence, who, "update") {
-                    self.measure_update(occurrence, slot);
-                    self.update(slot, *meta_bytes);
+                    self.lan.measure_update(occurrence, slot);
+                    self.lan.update(slot, *meta_bytes);
                 }
             }
             Action::SetConfig { who, new_configs, live } => {
@@ -645,10 +639,10 @@ impl<W: Watch> Simulation<'_, W> {
             Action::Clock { who, offset, drift } => {
                 let slots = self.record_targets(occurrence, who, "clock");
                 for &slot in &slots {
-                    self.jump_wall_clock(slot, *offset);
+                    self.lan.jump_wall_clock(slot, *offset);
                 }
-                if self.kernel.now == Time::ZERO {
-                    self.backdate_wall_clocks();
+                if self.lan.kernel.now == Time::ZERO {
+                    self.lan.backdate_wall_clocks();
                 }
                 if let Some(drift) = *drift {
                     self.begin_node_fault(occurrence, &slots, NodeFault::Clock, drift);
@@ -674,7 +668,7 @@ impl<W: Watch> Simulation<'_, W> {
                 }
                 if *rest {
                     let named = |slot: &Slot| sets.iter().any(|set| set.contains(*slot));
-                    let all = Slot::all(self.kernel.hosts.len());
+                    let all = Slot::all(self.lan.kernel.hosts.len());
                     let others = SlotSet::from_slots(all.filter(|slot| !named(slot)));
                     sets.push(others);
                 }
@@ -726,17 +720,17 @@ impl<W: Watch> Simulation<'_, W> {
         // Nodes that restart with a label or key that is incompatible with their previous one.
         let mut moved = Vec::new();
         for slot in slots {
-            let old = self.kernel.hosts[slot.index()].hot.config;
-            let config = self.changed_config(old, new_configs);
+            let old = self.lan.kernel.hosts[slot.index()].hot.config;
+            let config = self.lan.changed_config(old, new_configs);
             // A leaving process is not restarted.
             let live = live || !self.is_active(slot);
-            self.configure(slot, config, live);
+            self.lan.configure(slot, config, live);
             if live && let Some(node) = self.node(slot) {
-                self.report_attributes(slot, node.identity().attributes);
+                self.lan.report_attributes(slot, node.identity().attributes);
             }
             if !live {
                 self.restart_process(slot, RestartOptions::default(), &[], &[]);
-                let [before, now] = [old, config].map(|index| &self.configs[index as usize]);
+                let [before, now] = [old, config].map(|index| &self.lan.configs[index as usize]);
                 if accept_each_other(before, now) {
                     self.measure_start(occurrence, slot);
                 } else {
@@ -760,7 +754,9 @@ impl<W: Watch> Simulation<'_, W> {
         condition: &Condition,
         refusing: Vec<Slot>,
     ) {
-        let id = self.kernel.net.apply(occurrence.entry, condition);
+        // All pools see the same conditions, so they assign the same IDs.
+        let id = self.lan.kernel.net.apply(occurrence.entry, condition);
+        self.wan.iter_mut().for_each(|wan| _ = wan.kernel.net.apply(occurrence.entry, condition));
         let action = &self.plan.timeline[usize::from(occurrence.entry)].action;
         if !matches!(action, Action::Block { gossip_only: true, .. }) {
             self.with_programs(|programs, _| {
@@ -768,7 +764,7 @@ impl<W: Watch> Simulation<'_, W> {
             });
         }
         if self.is_brief_fault(occurrence.entry) {
-            self.kernel.net.mark_brief(id);
+            self.lan.kernel.net.mark_brief(id);
         }
         self.begin_node_fault(occurrence, &refusing, NodeFault::Block, 1);
         self.update_reachability(None);
@@ -809,28 +805,14 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Sets a node fault. `value` is a service time, a drift or 1. A value of 0 ends the fault.
-    fn set_fault(&mut self, slot: Slot, fault: NodeFault, value: i64) {
-        match fault {
-            NodeFault::Pause if value == 0 => self.thaw(slot),
-            NodeFault::Pause => self.freeze(slot),
-            NodeFault::Block => {
-                self.exit_idle(slot);
-                self.kernel.hosts[slot.index()]
-                    .set_slow_path(SlowPathReason::RefusesSends, value != 0);
-            }
-            NodeFault::Slow => self.set_service_time(slot, value as Nanos),
-            NodeFault::Clock => self.set_clock_drift(slot, value),
-        }
-    }
-
     /// Ends a fault or condition that an occurrence imposed.
     fn end_fault(&mut self, occurrence: Occurrence, what: TemporaryFault) {
         let entry = &self.plan.timeline[occurrence.entry as usize];
-        self.watch.script(self.kernel.now, &entry.id, "end", &[]);
+        self.lan.watch.script(self.lan.kernel.now, &entry.id, "end", &[]);
         match what {
             TemporaryFault::Condition(id, refusing) => {
-                self.kernel.net.remove(id);
+                self.lan.kernel.net.remove(id);
+                self.wan.iter_mut().for_each(|wan| wan.kernel.net.remove(id));
                 self.with_programs(|programs, _| programs.runtime.remove_condition(id));
                 self.end_node_fault(occurrence, &refusing, NodeFault::Block);
                 self.update_reachability_later(occurrence);
@@ -839,8 +821,14 @@ impl<W: Watch> Simulation<'_, W> {
                 self.end_node_fault(occurrence, &slots, fault);
                 if let Action::Clock { offset, .. } = entry.action {
                     for slot in slots {
-                        self.jump_wall_clock(slot, -offset);
+                        self.lan.jump_wall_clock(slot, -offset);
                     }
+                }
+            }
+            TemporaryFault::Lookups(slots) => {
+                let failing = &mut self.lan.kernel.failing_lookups;
+                for slot in slots {
+                    failing.iter().position(|other| *other == slot).map(|i| failing.swap_remove(i));
                 }
             }
             TemporaryFault::Program => {
@@ -849,7 +837,7 @@ impl<W: Watch> Simulation<'_, W> {
                 });
             }
             TemporaryFault::Receiver => {
-                self.world.delegates.app.receiver = self.script.receivers.end(occurrence);
+                self.lan.world.delegates.app.receiver = self.script.receivers.end(occurrence);
             }
         }
     }
@@ -857,9 +845,9 @@ impl<W: Watch> Simulation<'_, W> {
     /// Recomputes reachability after all conditions that end at this instant have ended, so that
     /// partitions that end together heal together.
     fn update_reachability_later(&mut self, occurrence: Occurrence) {
-        if self.script.ended_condition.is_none() {
-            self.script.ended_condition = Some(occurrence);
-            self.schedule(self.kernel.now, Task::UpdateReachability(occurrence));
+        if self.lan.ended_condition.is_none() {
+            self.lan.ended_condition = Some(occurrence);
+            self.schedule(self.lan.kernel.now, Task::UpdateReachability(occurrence));
         }
     }
 
@@ -883,42 +871,6 @@ impl<W: Watch> Simulation<'_, W> {
         for slot in leave {
             let timeout = self.default_leave_timeout(slot);
             self.leave(occurrence, slot, timeout, 0);
-        }
-    }
-
-    /// Stops the next batch of a rolling restart, and schedules its restart and the following
-    /// batch. Skips nodes that are stopped or leaving.
-    fn restart_batch(&mut self, occurrence: Occurrence, rest: Vec<Slot>) {
-        let plan = self.plan;
-        let Action::RollingRestart { parallel, every, down, leave, wait, .. } =
-            &plan.timeline[occurrence.entry as usize].action
-        else {
-            return;
-        };
-        let mut rest = rest.into_iter();
-        let active = rest.by_ref().filter(|&slot| self.is_active(slot));
-        let batch: Vec<Slot> = active.take(*parallel as usize).collect();
-        if !batch.is_empty() {
-            self.report_continuation(occurrence, &batch);
-        }
-        self.record_start_request(&batch);
-        for &slot in &batch {
-            if *leave {
-                self.await_start(occurrence, slot);
-                let timeout = self.default_leave_timeout(slot);
-                self.leave(occurrence, slot, timeout, 0);
-            } else {
-                self.stop(slot, CrashKind::Process);
-                self.start_later(occurrence, slot, *down);
-            }
-        }
-        let rest: Vec<Slot> = rest.collect();
-        if rest.is_empty() {
-            self.kernel.metrics.open_changes.stop_expecting(occurrence.entry);
-        } else if let Some(wait) = *wait {
-            self.await_batch(occurrence, wait, batch, rest, self.kernel.now + *every);
-        } else {
-            self.schedule(self.kernel.now + *every, Task::RestartBatch { occurrence, rest });
         }
     }
 }

@@ -22,12 +22,15 @@ impl<W: Watch> Simulation<'_, W> {
         let Occurrence { entry, nth } = occurrence;
         let mut candidates: Vec<Slot> = match &selector.candidates {
             Candidates::Set(set) => set.iter().collect(),
-            Candidates::Role(role) => self.programs().map(|p| p.select(*role)).unwrap_or_default(),
+            Candidates::Role(role, among) => {
+                let all = self.programs().into_iter().flat_map(|programs| programs.select(*role));
+                all.filter(|slot| among.contains(*slot)).collect()
+            }
             Candidates::Picked(other) => {
                 self.script.picks.get(&(*other, 0)).cloned().unwrap_or_default()
             }
         };
-        if candidates.is_empty() && matches!(selector.candidates, Candidates::Role(_)) {
+        if candidates.is_empty() && matches!(selector.candidates, Candidates::Role(..)) {
             self.script.unfinished.insert(entry);
         }
         if matches!(self.plan.timeline[entry as usize].action, Action::Restart { .. }) {
@@ -89,6 +92,7 @@ impl<W: Watch> Simulation<'_, W> {
                 if !repick => {}
             // These faults may start before their nodes do.
             Action::Slow { .. }
+            | Action::DiscoveryOutage { .. }
             | Action::Clock { .. }
             | Action::Fault { .. }
             | Action::Partition { .. }

@@ -1,19 +1,35 @@
-//! Turns the agents' events into log lines, with the wording of the real agents, and into words for
-//! the digest.
+//! Turns the agents' events into words for the digest, and into records for traces and logs. Log
+//! lines have the wording of the real agents.
 
 use wavetank_protocol::{
     belief::Interner,
     consul::Event,
     raft::{self, Change, Role, ServerId},
+    serf::Status,
 };
 
 use super::Agents;
-use crate::{runtime::Hosts, watch::Severity};
+use crate::{
+    runtime::Hosts,
+    watch::{Record, Severity},
+};
+
+/// Creates a record from its kind and fields, optionally followed by its log level and line.
+macro_rules! record {
+    ($what:literal $(, $key:ident = $value:expr)* $(; $level:ident $($line:tt)*)?) => {{
+        $(let $key = $value;)*
+        Record {
+            what: $what,
+            log: None$(.or(Some((Severity::$level, format!($($line)*)))))?,
+            fields: vec![$((stringify!($key), $key.to_string())),*],
+        }
+    }};
+}
 
 impl Agents {
     /// Returns an event's kind and value for the digest.
-    pub fn digest_words(event: Event) -> (u64, u64) {
-        match event {
+    pub fn digest_words(event: &Event) -> (u64, u64) {
+        match *event {
             Event::Raft(raft::Event::Entered(role, term)) => (role as u64, term),
             Event::Raft(raft::Event::LeaseExpired(since)) => (3, since.0),
             Event::Raft(raft::Event::NewerTerm(id)) => (4, id.0),
@@ -31,76 +47,86 @@ impl Agents {
             Event::WriteEnded(result) => (16, result.err().map_or(0, |error| error as u64 + 1)),
             Event::ClientDown(member) => (17, member.0.into()),
             Event::ClientReady(member) => (18, member.0.into()),
+            Event::Raft(raft::Event::NoPeers) => (19, 0),
+            Event::Raft(raft::Event::Restoring(index)) => (20, index),
+            Event::Raft(raft::Event::Restored) => (21, 0),
+            Event::NewLeader(member) => (22, member.0.into()),
+            Event::WanMember(id, status) => (23, id.0 << 3 | status as u64),
         }
     }
 
-    /// Returns an event's log line, or `None` if the real agent logs nothing.
-    pub fn log_line(
-        hosts: &dyn Hosts,
-        names: &Interner,
-        event: Event,
-    ) -> Option<(Severity, String)> {
-        use Severity::{Error, Info, Warning};
-        let name = |id: ServerId| names.name(hosts.host(Self::slot_of(id)).member());
-        Some(match event {
-            Event::Raft(raft::Event::Entered(role, term)) => {
-                let role = match role {
-                    Role::Follower => "follower",
-                    Role::Candidate => "candidate",
-                    Role::Leader => "leader",
+    /// Returns an event's record.
+    pub fn record(&self, hosts: &dyn Hosts, names: &Interner, event: &Event) -> Record {
+        let server_name = |id: ServerId| names.name(hosts.host(Self::slot_of(id)).member());
+        match *event {
+            Event::Raft(event) => raft_record(event, server_name),
+            Event::Bootstrapped => record!("bootstrapped";
+                Info "server: Found expected number of peers, attempting bootstrap"),
+            Event::BootstrapDisabled => record!("bootstrap disabled";
+                Info "server: Existing Raft peers reported, disabling bootstrap mode"),
+            Event::RemovingFailed(member) => record!("removing server", about = names.name(member);
+                Info "autopilot: Attempting removal of failed server node: name={about}"),
+            Event::CleanupDenied => record!("cleanup denied";
+                Warning "autopilot: Failed to remove dead servers: too few voters would remain"),
+            Event::Leaving => record!("server leaving"; Info "server: server starting leave"),
+            Event::NewLeader(member) => record!("new leader", about = names.name(member);
+                Info "agent: New leader elected: payload={about}"),
+            Event::WanMember(id, status) => {
+                let event = match status {
+                    Status::Alive | Status::Leaving => "Join",
+                    Status::Failed => "Failed",
+                    Status::Left => "Leave",
+                    Status::None => "Reap",
                 };
-                (Info, format!("raft: entering {role} state: term={term}"))
+                let datacenter = &self.datacenter_of(Self::slot_of(id)).name;
+                record!("wan member", about = server_name(id), status = status.name();
+                    Info "serf.wan: EventMember{event}: {about}.{datacenter}")
             }
-            Event::Raft(raft::Event::LeaseExpired(_)) => {
-                (Warning, "raft: failed to contact quorum of nodes, stepping down".to_owned())
-            }
-            Event::Raft(raft::Event::NewerTerm(id)) => (
-                Error,
-                format!("raft: peer has newer term, stopping replication: peer={}", name(id)),
-            ),
-            Event::Raft(raft::Event::RefusedVote(id)) => (
-                Warning,
-                format!("raft: rejecting vote request since we have a leader: from={}", name(id)),
-            ),
-            Event::Raft(raft::Event::Changed(change)) => {
-                let (command, id) = match change {
-                    Change::AddVoter(id, _) => ("AddVoter", id),
-                    Change::AddNonvoter(id, _) => ("AddNonvoter", id),
-                    Change::Remove(id) => ("RemoveServer", id),
-                };
-                (
-                    Info,
-                    format!("raft: updating configuration: command={command} server={}", name(id)),
-                )
-            }
-            Event::Bootstrapped => {
-                (Info, "server: Found expected number of peers, attempting bootstrap".to_owned())
-            }
-            Event::BootstrapDisabled => {
-                (Info, "server: Existing Raft peers reported, disabling bootstrap mode".to_owned())
-            }
-            Event::RemovingFailed(member) => (
-                Info,
-                format!(
-                    "autopilot: Attempting removal of failed server node: name={}",
-                    names.name(member)
-                ),
-            ),
-            Event::CleanupDenied => (
-                Warning,
-                "autopilot: Failed to remove dead servers: too few voters would remain".to_owned(),
-            ),
-            Event::Leaving => (Info, "server: server starting leave".to_owned()),
-            Event::WriteEnded(Err(error)) => {
-                (Error, format!("agent: RPC failed: error=\"{}\"", error.text()))
-            }
-            Event::ClientDown(member) => {
-                (Warning, format!("heartbeat: node TTL expired: node={}", names.name(member)))
-            }
-            Event::Raft(raft::Event::Committed(_))
-            | Event::ClientReady(_)
-            | Event::WriteStarted
-            | Event::WriteEnded(Ok(())) => return None,
-        })
+            Event::WriteStarted => record!("write started"),
+            Event::WriteEnded(Ok(())) => record!("write succeeded"),
+            Event::WriteEnded(Err(error)) => record!("write failed", error = error.text();
+                Error "agent: RPC failed: error=\"{error}\""),
+            Event::ClientDown(member) => record!("client down", about = names.name(member);
+                Warning "heartbeat: node TTL expired: node={about}"),
+            Event::ClientReady(member) => record!("client ready", about = names.name(member)),
+        }
+    }
+}
+
+fn raft_record<'a>(event: raft::Event, name: impl Fn(ServerId) -> &'a str) -> Record {
+    match event {
+        raft::Event::Entered(role, term) => {
+            let role = match role {
+                Role::Follower => "follower",
+                Role::Candidate => "candidate",
+                Role::Leader => "leader",
+            };
+            record!("raft role", role = role, term = term;
+                Info "raft: entering {role} state: term={term}")
+        }
+        raft::Event::LeaseExpired(since) => record!("lease expired", contact_ns = since.0;
+            Warning "raft: failed to contact quorum of nodes, stepping down"),
+        raft::Event::NewerTerm(id) => record!("newer term", about = name(id);
+            Error "raft: peer has newer term, stopping replication: peer={about}"),
+        raft::Event::RefusedVote(id) => record!("vote refused", about = name(id);
+            Warning "raft: rejecting vote request since we have a leader: from={about}"),
+        raft::Event::Changed(change) => {
+            let (command, id) = match change {
+                Change::AddVoter(id, _) => ("AddVoter", id),
+                Change::AddNonvoter(id, _) => ("AddNonvoter", id),
+                Change::Remove(id) => ("RemoveServer", id),
+            };
+            record!("raft configuration", command = command, about = name(id);
+                Info "raft: updating configuration: command={command} server={about}")
+        }
+        raft::Event::NoPeers => {
+            record!("no peers"; Warning "raft: no known peers, aborting election")
+        }
+        raft::Event::Restoring(index) => record!("restoring snapshot", index = index;
+            Info "raft: copied to local snapshot: index={index}"),
+        raft::Event::Restored => {
+            record!("restored snapshot"; Info "raft: Installed remote snapshot")
+        }
+        raft::Event::Committed(index) => record!("committed", index = index),
     }
 }

@@ -10,7 +10,7 @@ use wavetank_protocol::{
     raft::{self, Configuration, Raft, Role, Term},
 };
 
-use super::{AgentCounts, Agents};
+use super::{AgentCounts, Agents, wan};
 use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
@@ -93,6 +93,8 @@ impl Safety {
 #[derive(Debug, Default)]
 struct History {
     name: String,
+    /// The index of its datacenter.
+    home: usize,
     roles: Vec<(Nanos, f64)>,
     terms: Vec<(Nanos, f64)>,
 }
@@ -105,6 +107,21 @@ fn step(points: &mut Vec<(Nanos, f64)>, now: Time, value: f64) {
     }
 }
 
+/// The state of one datacenter's Raft cluster.
+#[derive(Debug, Default)]
+struct Leadership {
+    /// When the current period without a leader began.
+    leaderless_since: Option<Time>,
+    /// When the latest such period ended.
+    led_since: Time,
+    downtime: Nanos,
+    term: Term,
+    /// The configuration of the latest leader.
+    configuration: Configuration,
+    tolerance: usize,
+    safety: Safety,
+}
+
 /// The state of the agents' metrics.
 #[derive(Debug, Default)]
 pub(super) struct AgentMeasures {
@@ -115,14 +132,8 @@ pub(super) struct AgentMeasures {
     writes: Tally,
     /// When the latest successful write started.
     last_write: Time,
-    /// When the current period without a leader began.
-    leaderless_since: Option<Time>,
-    /// When the latest such period ended.
-    led_since: Time,
-    downtime: Nanos,
-    term: Term,
-    /// The configuration of the latest leader.
-    configuration: Configuration,
+    datacenters: Vec<Leadership>,
+    /// The lowest failure tolerance of any datacenter, over time.
     tolerance: Vec<(Nanos, f64)>,
     /// The Nomad clients that have stopped but are not yet marked down.
     stopped_clients: BTreeMap<MemberId, Option<Time>>,
@@ -130,18 +141,22 @@ pub(super) struct AgentMeasures {
     down_clients: BTreeSet<MemberId>,
     /// If the servers are the writers: since when all of them have been stopped.
     all_stopped_since: Option<Time>,
-    safety: Safety,
+    pub wan: Option<Outcome>,
     samples: Vec<(&'static str, Time, Option<Nanos>)>,
 }
 
 impl AgentMeasures {
     pub fn new(plan: &Plan, servers: &SlotSet, product: Product) -> Self {
-        let history =
-            |slot| (slot, History { name: plan.cluster.name(slot), ..History::default() });
+        let history = |slot| {
+            let (name, home) = (plan.cluster.name(slot), plan.cluster.datacenter(slot).into());
+            (slot, History { name, home, ..History::default() })
+        };
+        let leaderless =
+            |_| Leadership { leaderless_since: Some(Time::ZERO), ..Leadership::default() };
         Self {
             is_nomad: product == Product::Nomad,
             servers: servers.iter().map(history).collect(),
-            leaderless_since: Some(Time::ZERO),
+            datacenters: (0..plan.cluster.datacenters.len().max(1)).map(leaderless).collect(),
             tolerance: vec![(0, 0.0)],
             ..Self::default()
         }
@@ -228,6 +243,9 @@ impl AgentMeasures {
         let Some(storage) = agents.program(slot).and_then(Agent::raft).map(Raft::storage) else {
             return;
         };
+        let home = self.servers[&slot].home;
+        let has_leader = self.leader(agents, home).is_some();
+        let cluster = &mut self.datacenters[home];
         let is_safe = match event {
             // A single voter has already won by the time that its events arrive here.
             raft::Event::Entered(Role::Candidate, _)
@@ -238,17 +256,21 @@ impl AgentMeasures {
             {
                 return;
             }
-            raft::Event::Committed(index) => self.safety.committed(index, storage),
+            raft::Event::Committed(index) => cluster.safety.committed(index, storage),
             raft::Event::Entered(Role::Leader, term) => {
                 self.counts.elections += 1;
-                if let Some(since) = self.leaderless_since {
+                if let Some(since) = cluster.leaderless_since {
                     self.samples.push(("leader.election_time", since, Some(now - since)));
                 }
-                self.safety.elected(term, storage)
+                cluster.safety.elected(term, storage)
             }
             // A leader that cannot reach a quorum has been useless since its last contact.
-            raft::Event::LeaseExpired(since) if self.leader(agents).is_none() => {
-                self.leaderless_since.get_or_insert(since.max(self.led_since));
+            raft::Event::LeaseExpired(since) if !has_leader => {
+                cluster.leaderless_since.get_or_insert(since.max(cluster.led_since));
+                true
+            }
+            raft::Event::Restoring(_) => {
+                self.counts.snapshots += 1;
                 true
             }
             _ => true,
@@ -257,34 +279,37 @@ impl AgentMeasures {
         self.update(agents, slot, now);
     }
 
-    /// Returns the leader with the highest term that is neither stopped nor paused.
-    fn leader<'a>(&self, agents: &'a Runtime<Agent>) -> Option<&'a Raft> {
-        let rafts = self.servers.keys().filter_map(|slot| agents.active(*slot)?.raft());
+    /// Returns a datacenter's leader with the highest term that is neither stopped nor paused.
+    fn leader<'a>(&self, agents: &'a Runtime<Agent>, home: usize) -> Option<&'a Raft> {
+        let servers = self.servers.iter().filter(|(_, history)| history.home == home);
+        let rafts = servers.filter_map(|(slot, _)| agents.active(*slot)?.raft());
         rafts.filter(|raft| raft.role() == Role::Leader).max_by_key(|raft| raft.storage().term)
     }
 
     /// Updates the leadership, the failure tolerance and the history after a change on a slot.
     pub fn update(&mut self, agents: &Runtime<Agent>, slot: Slot, now: Time) {
-        let leader = self.leader(agents);
+        let Some(home) = self.servers.get(&slot).map(|history| history.home) else { return };
+        let (leader, cluster) = (self.leader(agents, home), &mut self.datacenters[home]);
         if let Some(leader) = leader {
-            self.configuration.clone_from(leader.configuration());
-            if let Some(since) = self.leaderless_since.take() {
-                (self.downtime, self.led_since) = (self.downtime + (now - since), now);
+            cluster.configuration.clone_from(leader.configuration());
+            if let Some(since) = cluster.leaderless_since.take() {
+                (cluster.downtime, cluster.led_since) = (cluster.downtime + (now - since), now);
             }
         } else {
-            self.leaderless_since.get_or_insert(now);
+            cluster.leaderless_since.get_or_insert(now);
         }
         let raft_on = |slot| agents.active(slot).and_then(Agent::raft);
         let is_up = |voter: &raft::Server| {
-            raft_on(Agents::slot_of(voter.id)).is_some_and(|raft| raft.id() == voter.id)
+            let raft = raft_on(Agents::slot_of(voter.id));
+            raft.is_some_and(|raft| raft.id() == voter.id && !raft.is_restoring())
         };
-        let spare = self
-            .configuration
-            .voters()
-            .filter(is_up)
-            .count()
-            .saturating_sub(self.configuration.quorum());
-        step(&mut self.tolerance, now, spare as f64);
+        let up = cluster.configuration.voters().filter(is_up).count();
+        cluster.tolerance = up.saturating_sub(cluster.configuration.quorum());
+        let term = raft_on(slot).map_or(0, |raft| raft.storage().term);
+        self.counts.terms += term.saturating_sub(cluster.term);
+        cluster.term = cluster.term.max(term);
+        let lowest = self.datacenters.iter().map(|cluster| cluster.tolerance).min();
+        step(&mut self.tolerance, now, lowest.unwrap_or(0) as f64);
 
         let Some(history) = self.servers.get_mut(&slot) else { return };
         let Some(raft) = raft_on(slot) else { return step(&mut history.roles, now, 0.0) };
@@ -294,11 +319,8 @@ impl AgentMeasures {
             Role::Candidate => 3.0,
             Role::Leader => 4.0,
         };
-        let term = raft.storage().term;
         step(&mut history.roles, now, role);
         step(&mut history.terms, now, term as f64);
-        self.counts.terms += term.saturating_sub(self.term);
-        self.term = self.term.max(term);
     }
 
     /// Returns the gauges of write availability, and adds the longest outage to the samples.
@@ -366,10 +388,12 @@ impl Measures for AgentMeasures {
         let now = end.cluster.now;
         let gauges = self.finish_writers(now).into_iter().chain([self.tolerance_gauge(now)]);
         outcome.gauges.extend(gauges.filter(|gauge| gauge.count > 0));
-        let downtime = self.leaderless_since.is_none().then_some(self.downtime);
-        self.samples.push(("leader.downtime", Time::ZERO, downtime));
-        self.samples
-            .extend(self.leaderless_since.map(|since| ("leader.election_time", since, None)));
+        for Leadership { leaderless_since, downtime, .. } in &self.datacenters {
+            let downtime = leaderless_since.is_none().then_some(*downtime);
+            self.samples.push(("leader.downtime", Time::ZERO, downtime));
+            self.samples
+                .extend(leaderless_since.map(|since| ("leader.election_time", since, None)));
+        }
         let undetected = self.stopped_clients.values().flatten();
         self.samples.extend(undetected.map(|since| ("clients.detection", *since, None)));
         outcome.samples.extend(self.samples.iter().map(|&(metric, time, value)| {
@@ -378,6 +402,7 @@ impl Measures for AgentMeasures {
         }));
 
         (self.counts.writes, self.counts.writes_failed) = (self.writes.met, self.writes.missed);
+        self.wan.iter().for_each(|wan| wan::add_metrics(wan, outcome));
         let counters =
             self.counts.list().into_iter().filter(|c| self.is_nomad || c.0 != "clients.down");
         outcome.counters.extend(counters.map(Counter::from));
@@ -391,7 +416,7 @@ impl Measures for AgentMeasures {
         };
         outcome.curves.push(curve("writes.down", "", &self.outage_curve()));
         outcome.curves.push(curve("raft.tolerance", "", &self.tolerance));
-        for History { name, roles, terms } in self.servers.values() {
+        for History { name, roles, terms, .. } in self.servers.values() {
             outcome
                 .curves
                 .extend([curve("raft.role", name, roles), curve("raft.term", name, terms)]);

@@ -7,14 +7,15 @@
 mod log;
 mod measures;
 mod metrics;
+mod wan;
 
 use std::collections::BTreeMap;
 
 use wavetank_protocol::{
     Time,
-    belief::AddressId,
-    consul::{Agent, Config, Event, Peer, Product, Start},
-    program::Input,
+    belief::{AddressId, MemberId},
+    consul::{self, Agent, Config, Event, Peer, Product, Start},
+    program::{Input, PoolKind},
     raft::{self, Configuration, Raft, ServerId, Storage},
     rng::{Rng, RngKeys},
     serf::{Status, payloads::Tags},
@@ -24,6 +25,7 @@ use wavetank_protocol::{
 use crate::{
     Slot,
     observe::measures::Measures,
+    outcome::Outcome,
     plan::{self, CrashKind, Plan, RestartOptions, Role, SlotSet, Wait},
     runtime::{Hosts, Runtime},
 };
@@ -36,13 +38,20 @@ const LEADER_STREAM: u64 = 52;
 /// What a server keeps across restarts.
 #[derive(Debug, Default)]
 struct DataDirectory {
-    /// How often the node ID has been replaced.
-    renewals: u32,
     storage: Storage,
+    /// The server's `bootstrap_expect`.
+    expect: u32,
     /// The servers in `peers.json`, if there is one.
     peers_file: Option<Vec<Slot>>,
     /// When the latest process started.
     started: Time,
+}
+
+/// A datacenter's name and servers.
+#[derive(Debug)]
+struct Datacenter {
+    name: String,
+    servers: Vec<Slot>,
 }
 
 /// All agents of a run.
@@ -53,11 +62,16 @@ pub struct Agents {
     config: Config,
     keys: RngKeys,
     directories: BTreeMap<Slot, DataDirectory>,
+    datacenters: Vec<Datacenter>,
+    /// The index of each slot's datacenter.
+    homes: Vec<u16>,
+    /// Each slot's node ID.
+    ids: Vec<ServerId>,
     writers: SlotSet,
+    /// The index of the datacenter that all writers write to, if it is not their own.
+    write_to: Option<u16>,
     /// The Nomad clients that run from the start.
     registered: Vec<Slot>,
-    /// Whether a converged start has yet to create the first agents.
-    is_converging: bool,
     measures: AgentMeasures,
     /// The events that the metrics have seen, but the digest and the watcher have not.
     pub events: Vec<(Slot, Event)>,
@@ -65,27 +79,50 @@ pub struct Agents {
 
 impl Agents {
     /// Creates the agents of a plan, or returns `None` if it has no servers.
-    pub fn new(plan: &Plan, keys: RngKeys) -> Option<Self> {
-        let plan::Servers { slots, config, writers, .. } = plan.cluster.servers.as_ref()?;
-        let initial = plan.cluster.each_slot().filter(|(_, group, _)| !group.stopped);
-        let clients: Vec<Slot> =
-            initial.map(|(slot, ..)| slot).filter(|s| !slots.contains(*s)).collect();
-        let candidates = if clients.is_empty() { slots.iter().collect() } else { clients.clone() };
-        // The writers are spread evenly, so that all groups have their part.
-        let count = candidates.len().min(*writers as usize);
-        let writers =
-            SlotSet::from_slots((0..count).map(|i| candidates[i * candidates.len() / count]));
+    pub fn new(plan: &Plan, seed: u64) -> Option<Self> {
+        let (cluster, keys) = (&plan.cluster, RngKeys::new(seed));
+        let settings @ plan::Servers { slots, config, .. } = cluster.servers.as_ref()?;
+        let homes: Vec<u16> =
+            cluster.each_slot().map(|(_, g, _)| cluster.datacenter_of(g)).collect();
+        let initial = cluster.each_slot().filter(|(_, group, _)| !group.stopped);
+        let (initial, clients): (Vec<Slot>, Vec<Slot>) =
+            initial.map(|(slot, ..)| slot).partition(|slot| slots.contains(*slot));
+        let (mut datacenters, mut directories) = (Vec::new(), BTreeMap::new());
+        let mut writers = Vec::new();
+        for index in 0..cluster.datacenters.len().max(1) {
+            let is_local = |slot: &Slot| usize::from(homes[slot.index()]) == index;
+            let servers: Vec<Slot> = slots.iter().filter(is_local).collect();
+            let count = initial.iter().copied().filter(is_local).count() as u32;
+            for &slot in &servers {
+                // A later server that expected one server would form a second cluster.
+                let usual = if count == 1 && !initial.contains(&slot) { 0 } else { count };
+                let expect = settings.bootstrap_expect.unwrap_or(usual);
+                directories.insert(slot, DataDirectory { expect, ..DataDirectory::default() });
+            }
+            let clients: Vec<Slot> = clients.iter().copied().filter(is_local).collect();
+            let candidates = if clients.is_empty() { &servers } else { &clients };
+            writers.extend(spread_evenly(candidates, settings.writers));
+            let name = cluster.datacenters.get(index).map_or("dc1", String::as_str).to_owned();
+            datacenters.push(Datacenter { name, servers });
+        }
         Some(Self {
             runtime: Runtime::new(plan, keys),
             config: *config,
             keys,
-            directories: slots.iter().map(|slot| (slot, DataDirectory::default())).collect(),
+            directories,
             measures: AgentMeasures::new(plan, slots, config.product),
-            writers,
+            datacenters,
+            ids: cluster.all_slots().map(|slot| ServerId(slot.into())).collect(),
+            homes,
+            writers: SlotSet::from_slots(writers),
+            write_to: settings.write_to,
             registered: if config.product == Product::Nomad { clients } else { Vec::new() },
-            is_converging: matches!(plan.cluster.start, plan::Start::Converged { .. }),
             events: Vec::new(),
         })
+    }
+
+    fn datacenter_of(&self, slot: Slot) -> &Datacenter {
+        &self.datacenters[usize::from(self.homes[slot.index()])]
     }
 
     /// Returns whether a slot runs a server.
@@ -93,26 +130,27 @@ impl Agents {
         self.directories.contains_key(&slot)
     }
 
-    /// Iterates over the servers' slots.
-    pub fn servers(&self) -> impl Iterator<Item = Slot> {
-        self.directories.keys().copied()
-    }
-
     /// Returns whether the processes on a slot are gossip members.
-    pub fn is_gossip_member(&self, slot: Slot) -> bool {
+    fn is_gossip_member(&self, slot: Slot) -> bool {
         self.config.product == Product::Consul || self.is_server(slot)
     }
 
-    /// Returns a slot's current node ID. Its low 24 bits are the slot.
-    fn id(&self, slot: Slot) -> ServerId {
-        let renewals = self.directories.get(&slot).map_or(0, |directory| directory.renewals);
-        ServerId(u64::from(renewals) << 24 | u64::from(slot))
+    /// Returns a slot's current node ID. Its low 24 bits are the slot that first had it.
+    pub fn id(&self, slot: Slot) -> ServerId {
+        self.ids[slot.index()]
+    }
+
+    /// Gives a slot the node ID of another.
+    pub fn copy_id(&mut self, slot: Slot, from: Slot) {
+        self.ids[slot.index()] = self.id(from);
     }
 
     /// Returns the tags that a server announces, or `None` for a client.
     pub fn tags(&self, slot: Slot) -> Option<Tags> {
-        let (id, expect) = (Peer::id_tag(self.id(slot)), self.config.bootstrap_expect.to_string());
-        let common = [("dc", "dc1"), ("expect", &expect), ("id", &id), ("raft_vsn", "3")];
+        let (id, expect) =
+            (Peer::id_tag(self.id(slot)), self.directories.get(&slot)?.expect.to_string());
+        let datacenter = self.datacenter_of(slot).name.as_str();
+        let common = [("dc", datacenter), ("expect", &expect), ("id", &id), ("raft_vsn", "3")];
         let own: &[(&str, &str)] = match self.config.product {
             Product::Consul => &[
                 ("port", "8300"),
@@ -129,15 +167,19 @@ impl Agents {
         };
         let all =
             common.iter().chain(own).map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-        self.is_server(slot).then(|| all.collect())
+        Some(all.collect())
     }
 
-    /// Changes a stopped server's data directory as a restart asks. `together` are all nodes that
+    /// Changes a stopped agent's data directory as a restart asks. `together` are all nodes that
     /// the same timeline event restarts.
     pub fn prepare(&mut self, slot: Slot, options: RestartOptions, together: &[Slot]) {
-        let listed: Vec<Slot> = together.iter().copied().filter(|s| self.is_server(*s)).collect();
+        if options.new_id {
+            let renewals = (self.id(slot).0 >> 24) + 1;
+            self.ids[slot.index()] = ServerId(renewals << 24 | u64::from(slot));
+        }
+        let mut listed = self.datacenter_of(slot).servers.clone();
+        listed.retain(|server| together.contains(server));
         let Some(directory) = self.directories.get_mut(&slot) else { return };
-        directory.renewals += u32::from(options.new_id);
         if options.wipe_data {
             directory.storage = Storage::default();
         }
@@ -156,6 +198,8 @@ impl Agents {
                 id: self.id(slot),
                 address: host.address,
                 status: Status::Alive,
+                datacenter: consul::Datacenter::named(&self.datacenter_of(slot).name),
+                is_bootstrap: self.directories[&slot].expect == 1,
             }
         };
         slots.map(peer).collect()
@@ -163,15 +207,19 @@ impl Agents {
 
     /// Starts the agents of a converged cluster, in which all running servers are voters.
     pub fn converge(&mut self, hosts: &dyn Hosts, slots: &[Slot]) {
-        self.is_converging = false;
-        let servers: Vec<Slot> =
-            slots.iter().copied().filter(|slot| self.is_server(*slot)).collect();
-        let voters = Configuration(servers.iter().map(|slot| self.server(hosts, *slot)).collect());
-        let choice = self.keys.stream(LEADER_STREAM).below(servers.len() as u32);
-        let converged = voters.0.get(choice as usize).map(|leader| (voters.clone(), *leader));
-        let peers = self.peers(hosts, servers.into_iter());
-        for &slot in slots {
-            self.start_with(hosts, slot, &peers, converged.clone());
+        let mut rng = self.keys.stream(LEADER_STREAM);
+        for index in 0..self.datacenters.len() {
+            let mut servers = self.datacenters[index].servers.clone();
+            servers.retain(|slot| hosts.host(*slot).is_running());
+            let voters = Configuration(servers.iter().map(|s| self.server(hosts, *s)).collect());
+            let leader = voters.0.get(rng.below(servers.len() as u32) as usize);
+            let converged = leader.map(|leader| (voters.clone(), *leader));
+            let peers = self.peers(hosts, servers.into_iter());
+            for &slot in slots {
+                if usize::from(self.homes[slot.index()]) == index {
+                    self.start_with(hosts, slot, &peers, converged.clone());
+                }
+            }
         }
         self.observe(hosts);
         self.measures.reset();
@@ -180,14 +228,17 @@ impl Agents {
 
     /// Starts the agent of a new process.
     pub fn start(&mut self, hosts: &dyn Hosts, slot: Slot) {
-        if !self.is_converging {
-            // A Nomad client has the servers' addresses in its configuration.
-            let configured =
-                self.directories.keys().copied().filter(|_| !self.is_gossip_member(slot));
-            let peers = self.peers(hosts, configured);
-            self.start_with(hosts, slot, &peers, None);
-            self.observe(hosts);
-        }
+        // A Nomad client has the servers' addresses in its configuration.
+        let configured = self.directories.keys().copied().filter(|_| !self.is_gossip_member(slot));
+        let peers = self.peers(hosts, configured);
+        self.start_with(hosts, slot, &peers, None);
+    }
+
+    /// Returns the members of the WAN pool. In a converged start, they are numbered in this order.
+    fn wan_peers(&self, hosts: &dyn Hosts, is_converged: bool) -> Vec<Peer> {
+        let is_listed = |slot: &Slot| !is_converged || hosts.host(*slot).is_running();
+        let peers = self.peers(hosts, self.directories.keys().copied().filter(is_listed));
+        (0..).map(MemberId).zip(peers).map(|(name, peer)| Peer { name, ..peer }).collect()
     }
 
     fn start_with(
@@ -213,17 +264,29 @@ impl Agents {
             std::mem::take(&mut directory.storage)
         });
         let clients = self.registered.iter().filter(|_| storage.is_some());
+        let named =
+            |index: u16| consul::Datacenter::named(&self.datacenters[usize::from(index)].name);
+        let home = self.homes[slot.index()];
         let start = Start {
+            datacenter: named(home),
+            wan: if storage.is_some() {
+                self.wan_peers(hosts, converged.is_some())
+            } else {
+                Vec::new()
+            },
             name: hosts.host(slot).member(),
             me: (self.id(slot), hosts.host(slot).address),
             clients: clients.map(|client| hosts.host(*client).member()).collect(),
             storage,
-            writes,
+            writes: writes.then(|| named(self.write_to.unwrap_or(home))),
             peers: peers.to_vec(),
             converged,
         };
         self.measures.started(slot, start.name, writes, hosts.now());
-        self.runtime.start(hosts, slot, |cx| Agent::new(cx, self.config, start));
+        let mut config = self.config;
+        config.bootstrap_expect = self.directories.get(&slot).map_or(0, |own| own.expect);
+        config.raft.needs_peers &= config.bootstrap_expect != 1;
+        self.runtime.start(hosts, slot, |cx| Agent::new(cx, config, start));
     }
 
     /// Stops the agent on a slot and keeps its data directory.
@@ -250,13 +313,19 @@ impl Agents {
         self.measures.update(&self.runtime, slot, hosts.now());
     }
 
-    /// Asks a server to leave. Returns `false` if the slot is no server, whose gossip member leaves
-    /// on its own.
-    pub fn leave(&mut self, hosts: &dyn Hosts, slot: Slot) -> bool {
-        if self.is_server(slot) {
-            self.runtime.deliver(hosts, slot, Input::Leave);
-        }
+    /// Returns whether a slot's agent decides when its members leave. Otherwise, they do at once.
+    pub fn controls_leave(&self, slot: Slot) -> bool {
         self.is_server(slot)
+    }
+
+    /// Asks the agent on a slot to leave.
+    pub fn leave(&mut self, hosts: &dyn Hosts, slot: Slot) {
+        self.runtime.deliver(hosts, slot, Input::Leave);
+    }
+
+    /// Tells the agent on a slot that its member has left a pool.
+    pub fn left(&mut self, hosts: &dyn Hosts, slot: Slot, pool: PoolKind) {
+        self.runtime.deliver(hosts, slot, Input::Left(pool));
     }
 
     /// Passes the agents' new events to the metrics and adds them to [`Self::events`].
@@ -278,9 +347,9 @@ impl Agents {
         Slot(id.0 as u32 & ((1 << 24) - 1))
     }
 
-    /// Returns the leader with the highest term.
-    pub fn leader(&self) -> Option<Slot> {
-        let leaders = self.directories.keys().filter_map(|&slot| {
+    /// Returns the leader with the highest term in a slot's datacenter.
+    fn leader(&self, near: Slot) -> Option<Slot> {
+        let leaders = self.datacenter_of(near).servers.iter().filter_map(|&slot| {
             let raft = self.raft(slot).filter(|raft| raft.role() == raft::Role::Leader)?;
             Some((raft.storage().term, slot))
         });
@@ -289,15 +358,15 @@ impl Agents {
 
     /// Returns the running servers that have a role now.
     pub fn select(&self, role: Role) -> Vec<Slot> {
-        let (leader, servers) = (self.leader(), self.directories.keys().copied());
-        let has_role = |slot: &Slot| (Some(*slot) == leader) == (role == Role::Leader);
+        let servers = self.directories.keys().copied();
+        let has_role = |slot: &Slot| (Some(*slot) == self.leader(*slot)) == (role == Role::Leader);
         servers.filter(|slot| self.raft(*slot).is_some()).filter(has_role).collect()
     }
 
     /// Returns whether a rollout may continue after restarting a slot. Clients are always ready.
     pub fn is_ready(&self, now: Time, slot: Slot, wait: Wait) -> bool {
         let Some(directory) = self.directories.get(&slot) else { return true };
-        let leader = self.leader().and_then(|leader| self.runtime.program(leader));
+        let leader = self.leader(slot).and_then(|leader| self.runtime.program(leader));
         let is_voter = || {
             leader.and_then(Agent::raft).is_some_and(|r| r.configuration().has_vote(self.id(slot)))
         };
@@ -332,8 +401,15 @@ impl Agents {
         raft.configuration().0.iter().map(row).collect()
     }
 
-    /// Ends the run and returns the state of the metrics.
-    pub fn into_measures(self) -> Box<dyn Measures> {
+    /// Ends the run and returns the state of the metrics, which includes the WAN pool's outcome.
+    pub fn into_measures(mut self, wan: Option<Outcome>) -> Box<dyn Measures> {
+        self.measures.wan = wan;
         Box::new(self.measures)
     }
+}
+
+/// Returns up to `count` evenly spaced slots, so that all groups have their part.
+fn spread_evenly(slots: &[Slot], count: u32) -> impl Iterator<Item = Slot> {
+    let count = slots.len().min(count as usize);
+    (0..count).map(move |i| slots[i * slots.len() / count])
 }

@@ -183,13 +183,16 @@ impl Convergence {
                 suspecting: 0,
                 latest_incarnation: 1,
                 attributes: Some(attributes),
-                cluster: 0,
+                cluster: self.tally(member).cluster,
                 is_active: true,
             };
         }
-        self.active_nodes = members.len() as u64;
-        self.active_by_cluster = vec![self.active_nodes];
-        self.correct_records = self.active_nodes * u64::from(others);
+        let (cluster, count) =
+            (usize::from(self.tally(members[0].0).cluster), members.len() as u64);
+        self.active_by_cluster.resize(self.active_by_cluster.len().max(cluster + 1), 0);
+        self.active_by_cluster[cluster] = count;
+        self.active_nodes += count;
+        self.correct_records += count * u64::from(others);
         self.required_records = self.correct_records;
     }
 

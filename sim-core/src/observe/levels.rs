@@ -244,7 +244,7 @@ impl Levels {
 
     /// Initializes the record counts for a converged cluster of `members` members.
     pub fn start_converged(&mut self, members: usize) {
-        self.records[0] = members.pow(2) as i64;
+        self.records[0] += members.pow(2) as i64;
     }
 
     /// Finalizes all levels and returns the total uptime of all slots.

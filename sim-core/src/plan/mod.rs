@@ -3,6 +3,7 @@
 //! In a plan, durations are nanoseconds, selectors are slot sets, and presets and overrides are
 //! complete [`Config`]s. A plan is always valid, so it never causes the simulation to fail.
 
+mod consul;
 mod network;
 mod timeline;
 
@@ -12,6 +13,7 @@ use wavetank_protocol::{Config, Nanos};
 
 use crate::Slot;
 
+pub use consul::*;
 pub use network::*;
 pub use timeline::*;
 
@@ -48,7 +50,8 @@ impl Plan {
         }
         for entry in &self.timeline {
             match &entry.action {
-                Action::Join { who: Selector { candidates: Candidates::Set(set), .. }, .. } => {
+                Action::Join { who: Selector { candidates: Candidates::Set(set), .. }, .. }
+                | Action::RollingReplace { with: set, .. } => {
                     ranges.extend(set.ranges());
                 }
                 Action::Scale { group, to } => {
@@ -75,22 +78,33 @@ pub struct Cluster {
     pub address_bytes: u8,
     /// Whether Serf nodes compute network coordinates. Acks are the same size either way.
     pub coordinates: bool,
-    /// The Consul or Nomad servers, or `None` if only gossip is simulated.
+    /// The servers, or `None` if only gossip is simulated.
     pub servers: Option<Servers>,
+    /// The slots whose processes are gossip members, or `None` for all.
+    pub members: Option<SlotSet>,
+    /// The names of the datacenters, largest first, if each is a cluster that refuses to merge with
+    /// the others. A group's `datacenter` label assigns it to one.
+    pub datacenters: Vec<String>,
+    /// How new processes find the cluster. If several apply to a slot, the last one wins.
+    pub retry_joins: Vec<RetryJoin>,
 }
 
-/// The nodes that run Raft. All other nodes are clients.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Servers {
-    /// The servers' slots.
-    pub slots: SlotSet,
-    /// The settings of all agents.
-    pub config: wavetank_protocol::consul::Config,
-    /// For each index into [`Cluster::configs`] that a group starts with, the index that its
-    /// servers use instead.
-    pub gossip_configs: Vec<u16>,
-    /// The number of clients that write once per second.
-    pub writers: u32,
+/// A loop that joins a new process until one attempt reaches any node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RetryJoin {
+    /// The nodes that use this setting.
+    pub on: SlotSet,
+    /// The nodes to join. If empty, new processes join no node.
+    pub seeds: SlotSet,
+    /// Whether a node uses only the seeds in its own cluster.
+    pub is_local: bool,
+    /// How long DNS takes to reflect that a seed started or stopped, in nanoseconds, or `None` to
+    /// use the seeds' initial addresses.
+    pub dns_lag: Option<Nanos>,
+    /// The wait after a failed attempt, in nanoseconds.
+    pub interval: Nanos,
+    /// The number of retries after which the process exits, or 0 for no limit.
+    pub max: u32,
 }
 
 impl Cluster {
@@ -99,7 +113,11 @@ impl Cluster {
     ///
     /// Groups with different `service` labels are separate clusters, unless the run starts with
     /// them in one cluster. That cluster has the number 0 and includes groups without the label.
+    /// Datacenters take precedence.
     pub fn separate_clusters(&self) -> Vec<u16> {
+        if self.datacenters.len() > 1 {
+            return self.each_slot().map(|(_, group, _)| self.datacenter_of(group)).collect();
+        }
         fn service(group: &Group) -> Option<&str> {
             group.labels.iter().find(|(key, _)| key == "service").map(|(_, name)| name.as_str())
         }
@@ -115,6 +133,21 @@ impl Cluster {
             std::iter::repeat_n(index.map_or(0, |index| index as u16 + 1), group.nodes as usize)
         };
         self.groups.iter().flat_map(of_group).collect()
+    }
+
+    /// Returns the index of a group's datacenter, or 0 if there are none.
+    pub fn datacenter_of(&self, group: &Group) -> u16 {
+        self.datacenters.iter().position(|name| name == group.datacenter()).unwrap_or(0) as u16
+    }
+
+    /// Returns the index of a slot's datacenter, or 0 if there are none.
+    pub fn datacenter(&self, slot: Slot) -> u16 {
+        if self.datacenters.len() < 2 { 0 } else { self.datacenter_of(self.locate(slot).0) }
+    }
+
+    /// Returns whether the processes on a slot are gossip members.
+    pub fn is_member(&self, slot: Slot) -> bool {
+        self.members.as_ref().is_none_or(|members| members.contains(slot))
     }
 
     /// Returns the number of slots.
@@ -186,6 +219,11 @@ pub struct Group {
 }
 
 impl Group {
+    /// Returns the group's `datacenter` label, or `dc1` if it has none.
+    pub fn datacenter(&self) -> &str {
+        self.labels.iter().find(|(key, _)| key == "datacenter").map_or("dc1", |(_, name)| name)
+    }
+
     /// Returns the name of the group's node number `index`, zero-padded to the width of the group's
     /// last index.
     pub fn node_name(&self, index: u32) -> String {
@@ -282,6 +320,15 @@ impl SlotSet {
     /// Iterates over the slots in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = Slot> + '_ {
         self.ranges.iter().flat_map(|&(from, to)| from..to).map(Slot)
+    }
+
+    /// Returns the slots that are in both sets.
+    #[must_use]
+    pub fn intersection(&self, other: &Self) -> Self {
+        let overlap = |&(from, to): &(u32, u32)| {
+            other.ranges.iter().map(move |&(first, end)| (from.max(first), to.min(end)))
+        };
+        Self::from_ranges(self.ranges.iter().flat_map(overlap))
     }
 
     /// Returns the slots in this set that are not in `other`.

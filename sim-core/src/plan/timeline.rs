@@ -40,14 +40,14 @@ pub enum Candidates {
     /// The nodes that another timeline event picked (`{picked: NAME}`, where the other event has
     /// `as: NAME`).
     Picked(EntryIndex),
-    /// The running servers that have this role when the event occurs.
-    Role(Role),
+    /// The running nodes in a set that have this role when the event occurs.
+    Role(Role, SlotSet),
 }
 
 /// A server's role in Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// The leader with the highest term.
+    /// A datacenter's leader with the highest term.
     Leader,
     /// Every other server.
     Followers,
@@ -420,6 +420,8 @@ impl Action {
             Self::Crash { .. }
             | Self::Join { .. }
             | Self::Leave { .. }
+            | Self::RollingReplace { .. }
+            | Self::DiscoveryOutage { .. }
             | Self::Scale { .. }
             | Self::Update { .. }
             | Self::Serf { .. }
@@ -438,7 +440,13 @@ impl Action {
     /// Returns whether the action can start a new process on a node that has run before.
     pub const fn starts_processes(&self) -> bool {
         self.restart().is_some()
-            || matches!(self, Self::Join { .. } | Self::Scale { .. } | Self::SetConfig { .. })
+            || matches!(
+                self,
+                Self::Join { .. }
+                    | Self::Scale { .. }
+                    | Self::SetConfig { .. }
+                    | Self::RollingReplace { .. }
+            )
     }
 
     /// Returns whether the action is a fault that lasts for its event's duration, or until the end
@@ -453,6 +461,7 @@ impl Action {
                 | Self::Partition { .. }
                 | Self::Block { .. }
                 | Self::Program { .. }
+                | Self::DiscoveryOutage { .. }
                 | Self::App { what: AppAction::Receiver(_), .. }
         )
     }
@@ -464,6 +473,7 @@ impl Action {
             self,
             Self::App { .. }
                 | Self::Program { .. }
+                | Self::DiscoveryOutage { .. }
                 | Self::Clock { drift: None, .. }
                 | Self::Serf { what: SerfAction::UserEvent { .. } | SerfAction::Query(_), .. }
         );
@@ -513,6 +523,30 @@ pub enum Action {
         /// The seed nodes to join. If empty, the first other running nodes are used.
         via: SlotSet,
     },
+    /// Stopped nodes replace running ones, one batch after another.
+    RollingReplace {
+        /// The nodes to stop, in slot order.
+        who: Selector,
+        /// The nodes to start, in slot order.
+        with: SlotSet,
+        /// Whether a batch starts before the nodes that it replaces stop.
+        adds_first: bool,
+        /// Number of nodes per batch.
+        parallel: u32,
+        /// The pause after a batch has started and has reached `wait`.
+        every: Nanos,
+        /// Whether nodes leave gracefully. Otherwise, their hosts shut down.
+        leave: bool,
+        /// What each new node must reach before the rollout continues.
+        wait: Option<Wait>,
+        /// The role that stops last, or `None` for slot order.
+        last: Option<Role>,
+    },
+    /// The DNS lookups by which nodes find their peers fail.
+    DiscoveryOutage {
+        /// The nodes whose lookups fail.
+        who: Selector,
+    },
     /// Stopped nodes start and join. Running nodes rejoin.
     Join {
         /// The joining nodes.
@@ -524,6 +558,8 @@ pub enum Action {
         name_of: Option<Slot>,
         /// Reuses the address of the node on this slot, which must not be running.
         address_of: Option<Slot>,
+        /// Reuses the node ID of the node on this slot, as a cloned disk would.
+        node_id_of: Option<Slot>,
     },
     /// Nodes leave and then stop.
     Leave {

@@ -196,6 +196,26 @@ impl Views {
         }
     }
 
+    /// Initializes the views of the slots in `holders` with the given states for the members from
+    /// `first` on. The members from 0 on become the baseline, so they must come first.
+    pub fn converge_from(
+        &mut self,
+        first: MemberId,
+        beliefs: Vec<BeliefId>,
+        holders: &[Slot],
+        interner: Option<&Interner>,
+    ) {
+        if first == MemberId(0) {
+            return self.converge(beliefs, holders, interner);
+        }
+        for &slot in holders {
+            self.start(slot);
+            for (member, &belief) in (first.0..).zip(&beliefs) {
+                self.set(slot, MemberId(member), belief);
+            }
+        }
+    }
+
     /// Creates an empty view for a process that is starting on a slot.
     pub fn start(&mut self, slot: Slot) {
         if self.known_members == 0 && !self.always_private {

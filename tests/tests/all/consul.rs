@@ -299,15 +299,16 @@ fn report_leaving_on_terminate_makes_a_statefulset_rollout_safe() {
 fn report_old_servers_must_outlast_the_promotion_of_new_ones() {
     let cluster = "preset: consul-lan, consul: {version: \"1.0.3\", servers: [old, new]}, \
                    groups: [{name: old, nodes: 3}, {name: new, nodes: 3, start: stopped}]";
-    let with_wait = |wait: u32| {
-        let stop = format!(
-            "at: {}s, every: 3s, times: 3, leave: {{nodes: {{group: old, pick: 3}}}}",
-            1 + wait
+    let survives = |pace: &str| {
+        let replace = format!(
+            "at: 1s, rolling-replace: {{nodes: {{group: old}}, with: {{group: new}}, {pace}}}"
         );
-        runs(cluster, "2m", &["at: 1s, join: {nodes: {group: new}}", &stop], 10)
-            .fraction(has_leader)
+        runs(cluster, "3m", &[&replace], 8).fraction(has_leader)
     };
-    assert!(with_wait(2) < 0.5 && with_wait(25) == 1.0, "{} {}", with_wait(2), with_wait(25));
+    assert_eq!(survives("parallel: 3, every: 2s"), 0.0);
+    assert_eq!(survives("every: 2s"), 0.0);
+    assert_eq!(survives("every: 45s"), 1.0);
+    assert_eq!(survives("wait: voter, leave: true"), 1.0);
 }
 
 /// hashicorp/nomad#12926: Nomad dials the configured addresses, whereas Consul asks gossip.
@@ -382,6 +383,22 @@ fn report_a_leader_with_a_frozen_disk_stays_leader() {
     assert_eq!((runs.disrupted(), runs.sorted("writes.outage")[0]), (0.0, f64::INFINITY));
 }
 
+/// hashicorp/consul#9609: the leader compacts its log faster than a follower restores a snapshot.
+#[test]
+fn report_a_follower_never_catches_up_without_enough_trailing_logs() {
+    let restart = "at: 40s, restart: {nodes: {nodes: followers, pick: 1}, delay: 60s}";
+    let snapshots = |trailing: u32| {
+        let keys = format!(
+            "write_rate: 50, raft_snapshot_threshold: 500, raft_snapshot_interval: 5s, \
+             snapshot_time: 30s, raft_trailing_logs: {trailing}, min_quorum: 3"
+        );
+        let runs = runs(&cluster("consul 1.9.0", 3, 0, &keys), "5m", &[restart], 1);
+        count(&runs.0[0], "raft.snapshots")
+    };
+    assert!(snapshots(500) >= 6, "{}", snapshots(500));
+    assert_eq!([snapshots(2500), snapshots(10_000)], [1, 0]);
+}
+
 /// hashicorp/consul#4664: a write to a silent server hangs until the keep-alive fails.
 #[test]
 fn report_only_the_clients_of_a_silent_server_hang() {
@@ -404,6 +421,104 @@ fn report_blocking_the_leaders_port_takes_down_the_clients() {
     );
     let crashed = runs(&cluster("nomad 1.5.6", 3, 2, ""), "90s", &[KILL_LEADER], 10);
     assert_eq!(crashed.fraction(|run| count(run, "clients.down") == 0), 1.0);
+}
+
+const DATACENTERS: &str = "preset: consul-lan, groups: [\
+    {name: a, nodes: 3, labels: {datacenter: dc1}}, {name: b, nodes: 3, labels: {datacenter: dc2}}, \
+    {name: c, nodes: 3, labels: {datacenter: dc3}}, {name: app, nodes: 70, labels: {datacenter: dc2}}, \
+    {name: web, nodes: 2, labels: {datacenter: dc1}}, \
+    {name: late, nodes: 1, start: stopped, labels: {datacenter: dc1}}]";
+
+fn datacenters(keys: &str, duration: &str, timeline: &[&str]) -> Runs {
+    runs(&format!("{DATACENTERS}, consul: {{servers: [a, b, c], {keys}}}"), duration, timeline, 3)
+}
+
+#[test]
+fn datacenters_start_converged_and_detect_a_server_in_both_pools() {
+    for run in datacenters("", "40s", &[]).0 {
+        let problems = ["suspicions", "wan.false_positives", "foreign_members", "leader.elections"];
+        assert_eq!(problems.map(|metric| count(&run, metric)), [0; 4]);
+        assert_eq!(seconds(&run, "convergence"), [0.0]);
+    }
+    let runs = datacenters("", "4m", &["at: 5s, crash: {nodes: {nodes: leader, datacenter: dc3}}"]);
+    assert_within(runs.median("detection.all"), 5.0, 8.0);
+    assert_within(runs.median("wan.detection"), 35.0, 60.0);
+    assert_eq!(runs.fraction(|run| count(run, "leader.elections") == 1), 1.0);
+}
+
+#[test]
+fn writes_to_another_datacenter_depend_on_its_servers() {
+    let crash = ["at: 5s, crash: {nodes: {group: c}}"];
+    let unavailable = |keys| {
+        let run = &datacenters(keys, "25s", &crash).0[0];
+        count(run, "writes.failed")
+    };
+    assert_eq!(unavailable("write_to: dc2"), 0);
+    assert!(unavailable("write_to: dc3") > 100);
+}
+
+#[test]
+fn new_servers_find_the_other_datacenters() {
+    let cluster =
+        format!("{DATACENTERS}, start: joining, consul: {{servers: [a, b, c], write_to: dc3}}");
+    let runs = runs(&cluster, "40s", &[], 2);
+    assert_eq!(runs.fraction(has_leader), 1.0);
+    assert_within(runs.median("writes.outage"), 1.0, 20.0);
+}
+
+#[test]
+fn merges_are_refused_for_a_foreign_datacenter_or_a_duplicate_id() {
+    for (join, is_refused) in [("via: b-0", true), ("node_id_of: web-0", true), ("via: a-0", false)]
+    {
+        let run =
+            &datacenters("", "9s", &[&format!("at: 1s, join: {{nodes: late-0, {join}}}")]).0[0];
+        assert_eq!(count(run, "merges.refused") > 0, is_refused, "{join}");
+        assert_eq!(count(run, "foreign_members"), 0);
+        assert_eq!(seconds(run, "convergence")[0].is_infinite(), is_refused, "{join}");
+    }
+}
+
+#[test]
+fn two_servers_that_each_expect_one_stay_two_clusters() {
+    let cluster = cluster("consul 1.4.0", 2, 0, "bootstrap_expect: 1") + ", start: empty";
+    for run in runs(&cluster, "60s", &["at: 20s, join: {nodes: node-1, via: node-0}"], 3).0 {
+        let roles = run.curves.iter().filter(|curve| curve.curve == "raft.role");
+        assert!(roles.map(|curve| curve.points.last().unwrap().1).eq([4.0, 4.0]));
+    }
+}
+
+#[test]
+fn retry_join_stops_after_reaching_any_node_even_itself() {
+    let restart = "at: 5s, restart: {nodes: node-0, delay: 60s}";
+    let isolate = "at: 60s, for: 50s, partition: {nodes: node-0}";
+    let run = |retry_join: &str| {
+        let cluster = format!("preset: memberlist-lan, nodes: 4, retry_join: {retry_join}");
+        runs(&cluster, "200s", &[restart, isolate], 1).0.remove(0)
+    };
+    let converges = |run: &Outcome| seconds(run, "convergence")[0].is_finite();
+    let (others, all) = (run("[node-1, node-2]"), run("all"));
+    assert!(converges(&others) && count(&others, "joins.failed") == 1);
+    assert!(!converges(&all) && count(&all, "joins.failed") == 0);
+    assert_eq!(count(&run("{nodes: node-1, interval: 1s, max: 2}"), "joins.abandoned"), 1);
+}
+
+#[test]
+fn discovery_can_lag_or_fail() {
+    let restart = "at: 5s, restart: {nodes: all, delay: 1s, address: new}";
+    let failures = |keys: &str, more: &[&str]| {
+        let cluster = format!(
+            "preset: serf-lan, nodes: 3, retry_join: {{nodes: node-0, interval: 5s, {keys}}}"
+        );
+        let run = runs(&cluster, "100s", &[&[restart], more].concat(), 1).0.remove(0);
+        (count(&run, "joins.failed"), seconds(&run, "convergence")[0].is_finite())
+    };
+    assert!(!failures("discovery: static", &[]).1);
+    assert_eq!(failures("discovery: dns", &[]), (0, true));
+    assert_eq!(failures("discovery: dns, dns_lag: 12s", &[]), (9, true));
+    assert_eq!(
+        failures("discovery: dns", &["at: 1s, for: 12s, discovery-outage: node-1"]),
+        (2, true)
+    );
 }
 
 #[test]

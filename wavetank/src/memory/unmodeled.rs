@@ -100,6 +100,8 @@ fn of_event(plan: &Plan, entry: &Entry) -> Modeled {
         | Action::Fault { .. }
         | Action::Block { .. }
         | Action::Program { .. }
+        | Action::RollingReplace { .. }
+        | Action::DiscoveryOutage { .. }
         | Action::Slow { .. }
         | Action::Clock { .. }
         | Action::Scale { .. }

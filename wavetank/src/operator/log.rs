@@ -22,7 +22,7 @@ use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{
     Slot,
     plan::{Action, Candidates, Plan, Selector, SerfAction, Start},
-    watch::{EventContext, SerfStep, Severity, Watch},
+    watch::{EventContext, Record, SerfStep, Severity, Watch},
 };
 
 use super::memberlist::MemberlistLog;
@@ -386,14 +386,15 @@ impl Watch for Log<'_> {
     /// Enables the packet, stream and join callbacks.
     const DETAILED: bool = true;
 
-    fn program(&mut self, context: EventContext<'_>, severity: Severity, text: &str) {
+    fn program(&mut self, context: EventContext<'_>, record: &Record) {
+        let Some((severity, text)) = &record.log else { return };
         let level = match severity {
             Severity::Info => Level::Info,
             Severity::Warning => Level::Warn,
             Severity::Error => Level::Err,
         };
         if context.slot == self.slot {
-            self.write(context.now, level, text.to_owned());
+            self.write(context.now, level, text.clone());
         }
     }
 

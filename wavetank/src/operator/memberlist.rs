@@ -10,7 +10,7 @@ use wavetank_protocol::{
     belief::{AddressId, AttributesId, Belief, BeliefId, Interner, MemberId},
     config::RejectReason,
     message::{MessageKind, Packet, Primary, Purpose},
-    swim::{DialPurpose, Event, JoinInitiator, ProbeEnd, Source, StreamError},
+    swim::{DialPurpose, Event, JoinInitiator, ProbeEnd, Refusal, Source, StreamError},
     wire::MessageType,
 };
 use wavetank_scenarios::CheckedScenario;
@@ -304,6 +304,15 @@ impl<'p> MemberlistLog<'p> {
                     }
                 };
                 (Level::Warn, text)
+            }
+            Event::MergeRefused { member, why } => {
+                let why = match why {
+                    Refusal::Datacenter => "part of wrong datacenter",
+                    Refusal::NodeId => "has conflicting node ID",
+                };
+                let text = format!("Merge canceled: Member '{}' {why}", name(member));
+                self.join_errors.push(text.clone());
+                (Level::Err, format!("Failed push/pull merge: {text}"))
             }
             Event::Misaddressed { target, from } => {
                 let quote = if matches!(from, Source::Packet(_)) { "'" } else { "" };

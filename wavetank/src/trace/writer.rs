@@ -14,14 +14,14 @@ use wavetank_protocol::{
     belief::{AttributesId, Interner, MemberId, Status},
     message::{Message, MessageKind, Packet, Primary, Purpose},
     serf::event::QueueName,
-    swim::{Event, Node, ProbeEnd, StreamError, StreamKind, Via},
+    swim::{Event, Node, ProbeEnd, Refusal, StreamError, StreamKind, Via},
 };
 use wavetank_sim_core::{
     Slot,
     net::{DropReason, Net},
     plan::{Action, Plan, Start},
     sanitize::sanitize_json,
-    watch::{AppStep, EventContext, NodeFault, SerfStep, Severity, StreamStep, Watch},
+    watch::{AppStep, EventContext, NodeFault, Record, SerfStep, StreamStep, Watch},
 };
 
 use super::{Filter, LineKind, network::RoundTrips};
@@ -382,6 +382,10 @@ impl<'a, O: Write> TraceWriter<'a, O> {
             Event::StreamPingFailed { why, .. } => {
                 self.what("stream ping failed").put("why", stream_error(why))
             }
+            Event::MergeRefused { member, why } => {
+                let why = if why == Refusal::NodeId { "node ID" } else { "datacenter" };
+                self.what("merge refused").member("about", interner, member).put("conflict", why)
+            }
             Event::Misaddressed { target, .. } => {
                 self.what("ping for another name").member("about", interner, target)
             }
@@ -564,9 +568,20 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         }
     }
 
-    fn program(&mut self, context: EventContext<'_>, _: Severity, text: &str) {
+    fn program(&mut self, context: EventContext<'_>, record: &Record) {
         if self.begin_at_node(context, LineKind::Other) {
-            self.what("log").put("text", text).end();
+            self.what(record.what);
+            for (key, value) in &record.fields {
+                match (*key, value.parse::<u64>()) {
+                    ("about", _) => {
+                        self.matches_about = self.filter.about.as_ref() == Some(value);
+                        self.put(key, value)
+                    }
+                    (_, Ok(number)) => self.put(key, number),
+                    (_, Err(_)) => self.put(key, value),
+                };
+            }
+            self.end();
         }
     }
 

@@ -419,7 +419,15 @@ impl<'a> Search<'a> {
             let mut limits = limits.filter(|limit| limit.metric == figure.metric);
             *figure != self.goal && limits.all(|l| rank(l.aggregate) < rank(figure.aggregate))
         };
-        let figures = scorecard::all().filter(is_guarded);
+        // A p99 jumps once 1% of the updates wait for a push/pull sync. The fresh seeds must also
+        // pass at p99.5, so that a rate just above 1% cannot slip through by chance.
+        let with_margin = |figure: Figure| {
+            let is_tail =
+                seeds == Seeds::Fresh && rank(figure.aggregate) == Percent::thousandths(99_000);
+            let aggregate = Aggregate::Percentile(Percent::thousandths(99_500));
+            [Some(figure), is_tail.then_some(Figure { aggregate, ..figure })]
+        };
+        let figures = scorecard::all().filter(is_guarded).flat_map(with_margin).flatten();
         let mut changes: Vec<Change> =
             figures.map(|figure| Change::new(figure, [&a, &b])).collect();
         changes.sort_by(|a, b| b.factor().total_cmp(&a.factor()));

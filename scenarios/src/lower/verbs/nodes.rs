@@ -12,11 +12,11 @@ use wavetank_sim_core::{
 use super::{CHANGE, CONDITION, VIA, Verb, VerbReader, WHO};
 use crate::{
     config_keys::Layer,
-    keys::{COUNT, DURATION, Key, SHARE, ValueType, keys},
+    keys::{COUNT, DURATION, FIXED_SELECTOR, Key, SHARE, ValueType, keys},
     lower::{
         cluster::{MAX_META, MAX_NODES},
         config,
-        selector::PickRules,
+        selector::{PickRules, fixed_slots},
         tags::check_min_meta,
     },
     read::{Drift, Duration, Offset, Scalar, Share},
@@ -30,7 +30,7 @@ const RESTART: &[Key] = keys! {
     "incarnation": ValueType::Word(&["lost", "kept"]), "Whether the node keeps its incarnation number.";
     "state": ValueType::Word(&["lost", "snapshot"]), "Serf: `snapshot` restores the Lamport clocks and rejoins previously known members. Requires `snapshot: true`, set initially or by an earlier `set-config`. In a cluster with servers, the default is `snapshot` unless `data` is `wiped`.";
     "data": ValueType::Word(&["kept", "wiped", "recovered"]), "Servers: what happens to the Raft state. `recovered` keeps it and adds a `peers.json` that lists the servers of this event.";
-    "node_id" otherwise "`new` if `data` is `wiped`": ValueType::Word(&["same", "new"]), "Servers: whether the node keeps its ID.";
+    "node_id" otherwise "`new` if `data` is `wiped`": ValueType::Word(&["same", "new"]), "With servers: whether the node keeps its ID. Consul agents refuse a known ID under a new name.";
 };
 
 pub(super) static VERBS: &[Verb] = &[
@@ -87,6 +87,31 @@ pub(super) static VERBS: &[Verb] = &[
         ..CHANGE
     },
     Verb {
+        name: "rolling-replace",
+        help: "Replaces nodes with stopped ones in batches, as an autoscaling group does.",
+        parameters: &[
+            WHO,
+            keys! {
+                "with" required "{group: new}": FIXED_SELECTOR, "Stopped nodes that replace them, in order.";
+                "strategy": ValueType::Word(&["add-first", "stop-first"]), "Whether a batch starts before or after the nodes that it replaces stop.";
+                "parallel" default "1": COUNT, "Nodes per batch.";
+                "every" required "30s": DURATION, "Pause after a batch has started. With `wait`, it is optional and follows the wait.";
+                "wait" otherwise "no condition": ValueType::Word(&["leader", "write", "voter", "healthy"]), "Servers: the condition that each new server must reach, as in `rolling-restart`.";
+                "order": ValueType::Word(&["index", "leader-last", "leader-first"]), "Servers: the order in which nodes stop.";
+                "leave" default "false": ValueType::Flag, "Leaves gracefully. Otherwise, the host shuts down.";
+            },
+        ],
+        read: |v| v.rolling_replace(),
+        ..CHANGE
+    },
+    Verb {
+        name: "discovery-outage",
+        help: "Makes the DNS lookups fail by which nodes find their peers, in `retry_join`, dskit and Alertmanager.",
+        parameters: &[WHO],
+        read: |v| Some(Action::DiscoveryOutage { who: v.who()? }),
+        ..CONDITION
+    },
+    Verb {
         name: "join",
         help: "Starts stopped nodes and joins them to the cluster. Running nodes join again.",
         parameters: &[
@@ -95,13 +120,17 @@ pub(super) static VERBS: &[Verb] = &[
             keys! {
                 "name_of" otherwise "unchanged": ValueType::Text(""), "Starts with this node's name, which causes a name conflict if that node is running.";
                 "address_of" otherwise "unchanged": ValueType::Text(""), "Starts at the address that this node had when it last stopped, as a new pod might, and receives traffic meant for it. The join is refused if a running node has that address.";
+                "node_id_of" otherwise "unchanged": ValueType::Text(""), "Servers: starts with this node's ID, as a cloned disk would. Consul agents refuse to merge with a duplicate ID.";
             },
         ],
         read: |v| {
             let (who, via) = (v.who(), v.via());
-            let [name_of, address_of] =
-                ["name_of", "address_of"].map(|key| v.other_node(key, who.as_ref()));
-            Some(Action::Join { who: who?, via: via?, name_of, address_of })
+            let [name_of, address_of, node_id_of] =
+                ["name_of", "address_of", "node_id_of"].map(|key| v.other_node(key, who.as_ref()));
+            if node_id_of.is_some() {
+                v.require_servers(&v.fields.at_key("node_id_of"), "node_id_of");
+            }
+            Some(Action::Join { who: who?, via: via?, name_of, address_of, node_id_of })
         },
         ..CHANGE
     },
@@ -337,8 +366,8 @@ impl VerbReader<'_> {
         }
     }
 
-    fn rolling_restart(&mut self) -> Option<Action> {
-        let who = self.who();
+    /// Reads a rollout's `parallel`, `wait`, `order` and `every`.
+    fn pace(&mut self) -> (u32, Option<Wait>, Option<Role>, Option<Duration>) {
         let parallel = self.or_default::<u64>("parallel") as u32;
         let wait =
             self.server_word("wait", [Wait::Leader, Wait::Write, Wait::Voter, Wait::Healthy]);
@@ -352,6 +381,26 @@ impl VerbReader<'_> {
             Some(_) => Some(self.fields.or_value("every", Duration(0))),
             None => self.fields.required::<Duration>("every"),
         };
+        (parallel, wait, last, every)
+    }
+
+    fn rolling_replace(&mut self) -> Option<Action> {
+        let who = self.who();
+        let with = self.fields.required_value("with");
+        let with = with.and_then(|_| self.fields.read("with", |with| self.scope.read_fixed(with)));
+        let adds_first = self.word("strategy", [true, false]);
+        let ((parallel, wait, last, every), leave) = (self.pace(), self.or_default("leave"));
+        let (who, with, every) = (who?, with?, every?.0);
+        if fixed_slots(&who).is_some_and(|old| !old.intersection(&with).is_empty()) {
+            let help = "use a group with `start: stopped`, or use `rolling-restart`";
+            self.fields.at("with").error("nodes cannot replace themselves", help);
+        }
+        Some(Action::RollingReplace { who, with, adds_first, parallel, every, leave, wait, last })
+    }
+
+    fn rolling_restart(&mut self) -> Option<Action> {
+        let who = self.who();
+        let (parallel, wait, last, every) = self.pace();
         let (down, leave) = (self.time("down"), self.or_default("leave"));
         let options = self.restart_options(leave);
         let via = self.via()?;

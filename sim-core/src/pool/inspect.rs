@@ -2,7 +2,7 @@
 
 use wavetank_protocol::belief::{Belief, Interner, MemberId};
 
-use super::{Host, Simulation};
+use super::{Host, Pool};
 use crate::{Slot, watch::Watch};
 
 /// Audits run only when the effect count (see `digest.rs`) is a multiple of this value, because an
@@ -22,7 +22,7 @@ pub struct ResourceUse {
     pub push_pull_states: usize,
 }
 
-impl<W: Watch> Simulation<'_, W> {
+impl<W: Watch> Pool<'_, W> {
     /// Returns the interner for names, attributes and member states.
     pub fn interner(&self) -> &Interner {
         &self.world.interner
@@ -78,7 +78,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Audits the node that was just called, if an audit is due ([`AUDIT_INTERVAL`]).
     #[inline]
-    pub(super) fn audit_sometimes(&mut self, slot: Slot) {
+    pub(crate) fn audit_sometimes(&mut self, slot: Slot) {
         if self.audits && self.kernel.digest.effects().is_multiple_of(AUDIT_INTERVAL) {
             let audit = self.audit_node(slot);
             assert!(audit.is_ok(), "{audit:?}");

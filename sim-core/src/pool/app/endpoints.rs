@@ -12,12 +12,12 @@ use wavetank_protocol::{Nanos, Time, app::Event};
 use super::measures::{EntryKey, EntryKind};
 use crate::{
     Slot,
-    cluster::delegate::MetricsCollector,
     observe::{
         ClusterRef, MAX_LISTED_NAMES, Occurrence, measures::RunEnd, reachability::Reachability,
         slot_bits::SlotBits, spread::Spread,
     },
     outcome::{Incident, Outcome, Sample},
+    pool::delegate::MetricsCollector,
 };
 
 /// The kind of error in a node's DNS record for an endpoint.

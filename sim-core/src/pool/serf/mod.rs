@@ -1,12 +1,11 @@
 //! Starts, calls and stops Serf nodes, and handles their events.
 //!
-//! `verbs` implements the timeline actions, `metrics` lists the metrics, `measures` computes them,
-//! and `digest` encodes Serf events for the run's digest.
+//! `metrics` lists the metrics, `measures` computes them, and `digest` encodes Serf events for the
+//! run's digest.
 
 mod digest;
 pub mod measures;
 mod metrics;
-mod verbs;
 
 use std::collections::BTreeMap;
 
@@ -30,7 +29,7 @@ use wavetank_protocol::{
 };
 
 use super::{
-    EffectKind, ReferenceModes, Simulation,
+    EffectKind, Notice, Pool, ReferenceModes,
     delegate::{ApplicationCall, Delegate},
     outbox::NodeOutbox,
     start::{purpose, ticker_cycle},
@@ -118,7 +117,7 @@ impl SerfOutbox for NodeOutbox<'_> {
     }
 }
 
-impl<W: Watch> Simulation<'_, W> {
+impl<W: Watch> Pool<'_, W> {
     /// Returns the Serf node running on a slot, if any.
     pub fn serf(&self, slot: Slot) -> Option<&Serf> {
         match self.delegate(slot) {
@@ -135,7 +134,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Updates the coordinate of an idle node after its ping was answered
     /// (`PingDelegate.NotifyPingComplete`).
     #[inline]
-    pub(super) fn ping_completed(
+    pub(crate) fn ping_completed(
         &mut self,
         slot: Slot,
         payload: AckPayload,
@@ -149,28 +148,29 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Initializes the member tables of the Serf nodes on these slots. All members are alive and
-    /// have the given attributes, indexed by member.
+    /// Initializes the member tables of the Serf nodes on these slots. The members from `first` on
+    /// are alive and have the given attributes.
     pub(super) fn converge_serf(
         &mut self,
         slots: &[Slot],
+        first: MemberId,
         attributes: &[AttributesId],
     ) -> ConvergedSerfState {
-        let ages = chacha(self.seed, purpose::SERF_PHASES);
+        let ages = chacha(self.seed, purpose::SERF_PHASES + (u64::from(first.0) << 32));
         if self.delegates.is_empty() {
             return ConvergedSerfState { members: MemberSummary::default(), ages };
         }
         let World { interner, delegates, .. } = &mut self.world;
         let (members, record_ids) =
-            MemberSummary::converged(interner, attributes, &mut delegates.serf.records);
+            MemberSummary::converged(interner, first, attributes, &mut delegates.serf.records);
         let mut serf_slots = slots.to_vec();
         serf_slots.retain(|&slot| self.config(slot).serf.is_some());
-        self.kernel.delegates.serf.views.converge(record_ids, &serf_slots, None);
+        self.kernel.delegates.serf.views.converge_from(first, record_ids, &serf_slots, None);
         ConvergedSerfState { members, ages }
     }
 
     /// Starts a Serf node in a converged cluster.
-    pub(super) fn create_converged_serf(
+    pub(crate) fn create_converged_serf(
         &mut self,
         slot: Slot,
         identity: Identity,
@@ -194,7 +194,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Starts a Serf node that knows only itself and the contents of its snapshot.
-    pub(super) fn create_new_serf(&mut self, slot: Slot, identity: Identity, start: ProcessStart) {
+    pub(crate) fn create_new_serf(&mut self, slot: Slot, identity: Identity, start: ProcessStart) {
         let Some(config) = self.config(slot).serf else { return };
         let snapshot = self.take_snapshot(slot);
         self.kernel.delegates.serf.views.start(slot);
@@ -214,7 +214,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Stops the Serf node on a slot and keeps its snapshot file. A node whose Serf state is still
     /// alive is treated as crashed.
-    pub(super) fn stop_serf(&mut self, slot: Slot, mut serf: Serf) {
+    pub(crate) fn stop_serf(&mut self, slot: Slot, mut serf: Serf) {
         self.kernel.delegates.serf.coordinates.close(slot.0);
         self.kernel.delegates.serf.views.stop(slot);
         let now = super::local_time(&self.kernel, slot);
@@ -226,7 +226,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Deletes the snapshot file left by the previous process on a slot.
-    pub(super) fn forget_snapshot(&mut self, slot: Slot) {
+    pub(crate) fn forget_snapshot(&mut self, slot: Slot) {
         self.kernel.delegates.serf.snapshot_files.remove(&slot);
     }
 
@@ -251,22 +251,31 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Returns the initial attributes of the first process on a slot.
-    pub(super) fn first_serf_attributes(&mut self, slot: Slot) -> Attributes {
+    pub(crate) fn first_serf_attributes(&mut self, slot: Slot) -> Attributes {
         let tags = self.plan.cluster.locate(slot).0.tags.clone();
-        self.attributes_with_tags(slot, self.with_program_tags(slot, tags))
+        self.attributes_with_tags(slot, self.with_own_tags(slot, tags))
     }
 
     /// Returns the attributes of a restarted process, which re-encodes its tags, possibly in a
     /// different order.
-    pub(super) fn reencode_tags(&mut self, slot: Slot, attributes: Attributes) -> Attributes {
+    pub(crate) fn reencode_tags(&mut self, slot: Slot, attributes: Attributes) -> Attributes {
         match self.payloads().tags(attributes.meta) {
             [] => attributes,
-            tags => self.attributes_with_tags(slot, self.with_program_tags(slot, tags.to_vec())),
+            tags => self.attributes_with_tags(slot, self.with_own_tags(slot, tags.to_vec())),
         }
     }
 
+    /// Adds a slot's own tags to `tags`. They replace the preset's filler tag.
+    pub(super) fn with_own_tags(&self, slot: Slot, mut tags: Tags) -> Tags {
+        let Some(own) = self.own_tags.get(&slot) else { return tags };
+        tags.retain(|(key, _)| key != "meta" && own.iter().all(|tag| tag.0 != *key));
+        tags.extend(own.iter().cloned());
+        tags.sort();
+        tags
+    }
+
     /// Returns a slot's attributes with the given tags as its metadata.
-    pub(super) fn attributes_with_tags(&mut self, slot: Slot, mut tags: Tags) -> Attributes {
+    pub(crate) fn attributes_with_tags(&mut self, slot: Slot, mut tags: Tags) -> Attributes {
         let config = self.config(slot);
         let (protocol, is_order_random) = (config.protocol_version, config.quirks.tag_order);
         let version = config.serf.map(|serf| serf.serf_protocol_version);
@@ -292,7 +301,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Passes an application call to the Serf node on a slot.
-    pub(super) fn call_serf(&mut self, slot: Slot, call: ApplicationCall<'_>) {
+    pub(crate) fn call_serf(&mut self, slot: Slot, call: ApplicationCall<'_>) {
         self.with_agent(slot, |agent| match call {
             ApplicationCall::Join(addresses) => agent.join(addresses),
             ApplicationCall::Leave(timeout) => agent.leave(timeout),
@@ -302,7 +311,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Calls the Serf node on a slot, then handles the events that it emitted.
-    pub(super) fn with_agent<R>(
+    pub(crate) fn with_agent<R>(
         &mut self,
         slot: Slot,
         call: impl FnOnce(&mut Agent<'_, NodeView<'_>, NodeOutbox<'_>>) -> R,
@@ -313,7 +322,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Calls the Serf node on a slot. The caller must then call [`Self::after_call`].
-    fn call_agent<R>(
+    pub(crate) fn call_agent<R>(
         &mut self,
         slot: Slot,
         call: impl FnOnce(&mut Agent<'_, NodeView<'_>, NodeOutbox<'_>>) -> R,
@@ -334,7 +343,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Runs after each call: measures the queues and clocks if they may have changed, and handles
     /// events.
     #[inline]
-    pub(super) fn after_serf_call(&mut self, slot: Slot) {
+    pub(crate) fn after_serf_call(&mut self, slot: Slot) {
         if let Some(Delegate::Serf(serf)) = self.delegates.get_mut(slot.index())
             && serf.take_metrics_dirty()
         {
@@ -368,7 +377,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Reports the coordinate of the node on a slot to a watcher.
-    pub(super) fn report_coordinate(&mut self, slot: Slot) {
+    pub(crate) fn report_coordinate(&mut self, slot: Slot) {
         if W::DETAILED
             && let Some(&coordinate) = self.coordinate(slot)
         {
@@ -383,7 +392,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Adds the final coordinates to the digest.
-    pub(super) fn record_coordinates(&mut self) {
+    pub(crate) fn record_coordinates(&mut self) {
         for slot in Slot::all(self.delegates.len()) {
             let Some(coordinate) = self.coordinate(slot) else { continue };
             let word = hash_words(&coordinate.to_words());
@@ -412,17 +421,21 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Stops the process or changes its settings if a Serf event requires it.
+    /// Notifies the pool's owner, or changes the node's settings, if a Serf event requires it.
     fn act_on_event(&mut self, slot: Slot, event: Event) {
         match event {
             Event::LeaveReturned { .. } => self.leave_returned(slot),
-            Event::Member { kind, member, attributes, .. } => {
-                self.tell_program(slot, kind, member, attributes);
+            Event::Member { kind, member, attributes, .. } if self.reports_events => {
+                self.notify(Notice::Member(slot, kind, member, attributes));
             }
+            Event::User { body, .. } if self.reports_events => {
+                self.notify(Notice::UserEvent(slot, body));
+            }
+            Event::Joined { successes } => self.notify(Notice::Joined(slot, successes)),
             Event::Shutdown => {
                 let cluster = cluster_ref!(self);
                 self.kernel.metrics.record_quit(slot, &cluster);
-                self.stop_later(slot, 0);
+                self.notify(Notice::Shutdown(slot));
             }
             Event::Keyring { new } => {
                 let mut config = self.config(slot).clone();
@@ -437,7 +450,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Takes a periodic sample of all Serf nodes.
-    pub(super) fn sample_serf(&mut self, now: Time) {
+    pub(crate) fn sample_serf(&mut self, now: Time) {
         let (delegates, coordinates) =
             (&self.delegates, &mut self.kernel.delegates.serf.coordinates);
         coordinates.apply_pending();
@@ -456,7 +469,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Checks that a Serf node's state is consistent. Returns a description of the first
     /// inconsistency as the error.
-    pub(super) fn audit_serf(&self, slot: Slot, serf: &Serf) -> Result<(), String> {
+    pub(crate) fn audit_serf(&self, slot: Slot, serf: &Serf) -> Result<(), String> {
         let Some(config) = &self.config(slot).serf else { return Ok(()) };
         let now = super::local_time(&self.kernel, slot);
         serf.audit(config, &self.world, &self.serf_members(slot), now)

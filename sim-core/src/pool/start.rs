@@ -1,11 +1,12 @@
-//! Run initialization: creates the slots, names and settings, and starts a converged, empty or
-//! joining cluster.
+//! Creates a pool with its slots, names and settings, and starts its processes.
 
 use std::{
+    borrow::Cow,
     collections::VecDeque,
     sync::{Arc, LazyLock},
 };
 
+use rustc_hash::FxHashMap;
 use wavetank_protocol::{
     Config, NEVER, Nanos, Time,
     app::Kind,
@@ -19,13 +20,12 @@ use wavetank_protocol::{
 };
 
 use super::{
-    ReferenceModes, Simulation,
+    Pool, ReferenceModes,
     addresses::Addresses,
     delegate::{Delegate, DelegateData, DelegateMeasures, DelegateStores, MetricsCollector},
     initial_address,
     outbox::{Kernel, LONGEST_DATAGRAM, NodeOutbox},
-    programs::Programs,
-    script::{Script, Task},
+    processes::History,
     serf,
 };
 use crate::{
@@ -34,7 +34,7 @@ use crate::{
     digest::Digest,
     host::Host,
     net::Net,
-    plan::{Cluster, Group, Plan, Start},
+    plan::{Cluster, Group, Plan},
     queue::Queue,
     views::{NodeView, Views},
     watch::Watch,
@@ -69,32 +69,34 @@ const DAY: Nanos = 86_400 * SECOND;
 /// Cache of compressed lengths. All runs share it because many have the same members.
 static LENGTHS: LazyLock<Arc<MeasuredLengths>> = LazyLock::new(Arc::default);
 
-/// Creates a simulation with all of its slots but no processes.
-pub fn empty_simulation<W: Watch>(
-    plan: &Plan,
+/// Creates a pool with all of its slots but no processes.
+pub fn empty_pool<W: Watch>(
+    owned_plan: Cow<'_, Plan>,
     seed: u64,
-    keys: RngKeys,
     watch: W,
     modes: ReferenceModes,
-) -> Simulation<'_, W> {
+) -> Pool<'_, W> {
+    let (plan, keys) = (&*owned_plan, RngKeys::new(seed));
     let slots = plan.cluster.slots();
-    let programs = Programs::new(plan, keys).map(Box::new);
     let mut interner = Interner::new(plan.cluster.address_bytes);
     let mut hosts = vec_on_huge_pages(slots);
-    // Members that start without a timeline event come first, so that a converged cluster's members
-    // are `0 .. n`.
+    // Members that start without a timeline event come first, datacenter by datacenter, so that the
+    // members of a converged cluster are a range.
     let mut members = vec![MemberId(0); slots as usize];
     let mut slot_of = Vec::with_capacity(slots as usize);
-    for absent in [false, true] {
+    let datacenters = plan.cluster.datacenters.len().max(1) as u16;
+    for part in (0..datacenters).map(Some).chain([None]) {
         for (slot, group, index) in plan.cluster.each_slot() {
-            if (group.stopped || programs.as_ref().is_some_and(|p| !p.is_gossip_member(slot)))
-                == absent
-            {
+            let is_initial = !group.stopped && plan.cluster.is_member(slot);
+            if is_initial.then(|| plan.cluster.datacenter_of(group)) == part {
                 members[slot.index()] = interner.add_member(&group.node_name(index));
                 slot_of.push(slot);
             }
         }
     }
+    let identity = |&slot: &Slot| (plan.cluster.datacenter(slot), u64::from(slot));
+    let checked = if plan.cluster.datacenters.is_empty() { &[][..] } else { &slot_of };
+    let identities = checked.iter().map(identity).collect();
     for (slot, group, _) in plan.cluster.each_slot() {
         hosts.push(Host::new(
             initial_address(slot),
@@ -123,6 +125,8 @@ pub fn empty_simulation<W: Watch>(
         addresses: Addresses::new(slots),
         zone_labels: label_numbers(&plan.cluster, "zone", 2),
         service_labels: label_numbers(&plan.cluster, "service", 1),
+        failing_lookups: Vec::new(),
+        identities,
         longest_packet: if uses_connections { u32::MAX } else { LONGEST_DATAGRAM },
         handshake_delay: None,
         connections: super::streams::Connections::default(),
@@ -141,32 +145,34 @@ pub fn empty_simulation<W: Watch>(
     world.delegates.serf.no_snapshots = serf::needs_no_snapshots(plan);
     let mut nodes = vec_on_huge_pages(slots);
     nodes.resize_with(slots as usize, || None);
-    Simulation {
-        plan,
+    Pool {
         seed,
         kernel,
         world,
         configs: plan.cluster.configs.clone(),
         nodes,
         delegates: (0..if has_delegates { slots } else { 0 }).map(|_| Delegate::None).collect(),
-        programs,
-        programs_wake: NEVER,
         next_sample: if has_delegates { Time::ZERO } else { NEVER },
         next_compaction: Time::ZERO,
         views,
         slot_of,
         permutation_cache: Permutation::new(0, 1),
         message_buffer: Vec::new(),
-        script: Script::default(),
+        history: History::default(),
+        own_tags: FxHashMap::default(),
+        notices: VecDeque::new(),
+        reports_events: false,
+        ended_condition: None,
         memory_limit: None,
         audits: cfg!(debug_assertions),
         watch,
+        plan: owned_plan,
     }
 }
 
-impl<W: Watch> Simulation<'_, W> {
+impl<W: Watch> Pool<'_, W> {
     /// Returns the attributes that the process on a slot announces on first start.
-    pub(super) fn initial_attributes(&mut self, slot: Slot) -> Attributes {
+    pub(crate) fn initial_attributes(&mut self, slot: Slot) -> Attributes {
         if let Some(attributes) = self.delegate_attributes(slot) {
             return attributes;
         }
@@ -180,51 +186,49 @@ impl<W: Watch> Simulation<'_, W> {
         }
     }
 
-    /// Starts the plan's initial processes or schedules their starts.
-    pub(super) fn populate(&mut self) {
-        match self.plan.cluster.start.clone() {
-            Start::Converged { together } => self.converge(together),
-            Start::Empty => {
-                for slot in self.initially_running() {
-                    self.start_process(slot, 1);
-                }
-            }
-            Start::Joining { via, every } => {
-                // Each node starts at a random time within its turn, so that tickers are not
-                // synchronized.
-                let mut rng = chacha(self.seed, purpose::JOINS);
-                for (turn, slot) in self.initially_running().into_iter().enumerate() {
-                    let first = via.contains(slot);
-                    let within = rng.below_u64(every.max(1));
-                    let at = if first { 0 } else { turn as u64 * every + within };
-                    // The node's tickers start at that random time. Nodes that start at time 0
-                    // would be synchronized, so their tickers are backdated.
-                    let ticker_age =
-                        if first || every == 0 { self.random_ticker_age(slot) } else { 0 };
-                    self.schedule(Time(at), Task::Join { slot, ticker_age });
-                }
-            }
-        }
-    }
-
     /// Returns the slots whose processes start without a timeline event, either immediately or, in
     /// a joining cluster, one after another.
-    fn initially_running(&self) -> Vec<Slot> {
+    pub(crate) fn initially_running(&self) -> Vec<Slot> {
         let all = self.plan.cluster.each_slot();
         all.filter(|(_, group, _)| !group.stopped).map(|(slot, ..)| slot).collect()
     }
 
-    /// Starts a converged cluster. All nodes know each other at incarnation 1, and each node's
-    /// tickers are at a random point in their cycle.
-    fn converge(&mut self, together: bool) {
-        let running = self.initially_running();
-        let (slots, without_gossip): (Vec<Slot>, Vec<Slot>) =
-            running.iter().partition(|&&slot| self.is_gossip_member(slot));
+    /// Starts the initial processes in a converged cluster, or in one for each datacenter.
+    pub(crate) fn converge(&mut self, together: bool) {
+        let (members, others): (Vec<Slot>, Vec<Slot>) =
+            self.initially_running().into_iter().partition(|&slot| self.is_member(slot));
+        let mut datacenters = vec![Vec::new(); self.plan.cluster.datacenters.len().max(1)];
+        for slot in members {
+            datacenters[usize::from(self.plan.cluster.datacenter(slot))].push(slot);
+        }
+        let mut first = MemberId(0);
+        for slots in datacenters {
+            self.converge_cluster(first, &slots, together);
+            first.0 += slots.len() as u32;
+        }
+        for slot in others {
+            self.start_without_gossip(slot);
+        }
+    }
+
+    /// Starts a process that is no member of the pool.
+    fn start_without_gossip(&mut self, slot: Slot) {
+        let host = &mut self.kernel.hosts[slot.index()];
+        host.generation += 1;
+        host.set_presence(super::Presence::Running);
+        let member = host.member();
+        self.kernel.record_effect(slot, super::EffectKind::Process, 1, u64::from(member.0));
+        self.watch.process(event_context!(self, slot), member, "started");
+    }
+
+    /// Starts a converged cluster, whose members are numbered from `first`. All nodes know each
+    /// other at incarnation 1, and each node's tickers are at a random point in their cycle.
+    fn converge_cluster(&mut self, first: MemberId, slots: &[Slot], together: bool) {
         let members = slots.len() as u32;
         let mut beliefs = Vec::with_capacity(slots.len());
         let mut attributes = Vec::with_capacity(slots.len());
         let mut state_bytes = 0;
-        for &slot in &slots {
+        for &slot in slots {
             let announced = self.initial_attributes(slot);
             let id = self.world.interner.intern_attributes(announced);
             attributes.push(id);
@@ -237,10 +241,10 @@ impl<W: Watch> Simulation<'_, W> {
             beliefs.push(self.world.interner.intern_belief(belief));
             state_bytes += u64::from(self.world.sizes.state_entry(&self.world.interner, belief));
         }
-        self.views.converge(beliefs, &slots, Some(&self.world.interner));
-        let mut serfs = self.converge_serf(&slots, &attributes);
+        self.views.converge_from(first, beliefs, slots, Some(&self.world.interner));
+        let mut serfs = self.converge_serf(slots, first, &attributes);
         let cluster_age = together.then(|| chacha(self.seed, purpose::CLUSTER_AGE).below_u64(DAY));
-        let mut rng = chacha(self.seed, purpose::PHASES);
+        let mut rng = chacha(self.seed, purpose::PHASES + (u64::from(first.0) << 32));
         for (i, &slot) in slots.iter().enumerate() {
             let config = &self.configs[self.kernel.hosts[slot.index()].hot.config as usize];
             let ticker_age = rng.below_u64(ticker_cycle(config));
@@ -255,16 +259,12 @@ impl<W: Watch> Simulation<'_, W> {
             .map(|(&slot, &id)| (self.kernel.hosts[slot.index()].member(), id))
             .collect();
         self.kernel.metrics.start_converged(&known, Time::ZERO);
-        self.converge_apps(&slots);
-        self.watch.converged(self.kernel.now, &slots);
-        for slot in without_gossip {
-            self.start_without_gossip(slot);
-        }
-        self.with_programs(|programs, hosts| programs.converge(hosts, &running));
+        self.converge_apps(slots);
+        self.watch.converged(self.kernel.now, slots);
     }
 
     /// Returns the identity of the next process on a slot.
-    pub(super) fn identity(&self, slot: Slot, attributes: AttributesId) -> Identity {
+    pub(crate) fn identity(&self, slot: Slot, attributes: AttributesId) -> Identity {
         let host = &self.kernel.hosts[slot.index()];
         // The RNG stream depends on the generation, so that a restarted process gets fresh random
         // numbers.
@@ -282,7 +282,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Creates a new process's node and delegate with `make`, and starts them.
-    pub(super) fn create_node(
+    pub(crate) fn create_node(
         &mut self,
         slot: Slot,
         make: impl FnOnce(Env<'_, NodeView<'_>, NodeOutbox<'_>>) -> (Node, Delegate),
@@ -306,14 +306,13 @@ impl<W: Watch> Simulation<'_, W> {
         );
         self.nodes[i] = Some(node);
         self.set_delegate(slot, delegate);
-        self.with_programs(|programs, hosts| programs.start(hosts, slot));
         self.after_call(slot);
     }
 
     /// Returns the assumed age of the tickers for a slot's next process: a random fraction of a
     /// [`ticker_cycle`]. Scenario start times are round numbers, which would otherwise synchronize
     /// all tickers with each other and with the timeline.
-    fn random_ticker_age(&self, slot: Slot) -> Nanos {
+    pub(crate) fn random_ticker_age(&self, slot: Slot) -> Nanos {
         let generation = self.kernel.hosts[slot.index()].generation;
         let stream = u64::from(slot) << 8 | CREATION_STREAM;
         self.world
@@ -323,25 +322,17 @@ impl<W: Watch> Simulation<'_, W> {
             .below_u64(ticker_cycle(self.config(slot)))
     }
 
-    /// Starts a new process that knows only itself, at a time set by the scenario. Its tickers get
-    /// a random phase.
-    pub(super) fn start_process(&mut self, slot: Slot, incarnation: u32) {
-        let ticker_age = self.random_ticker_age(slot);
-        self.start_process_as(slot, ProcessStart { incarnation, ticker_age });
-    }
-
     /// Starts a new process that knows only itself, with the given start parameters.
-    pub(super) fn start_process_as(&mut self, slot: Slot, process_start: ProcessStart) {
-        self.take_pending_starts(slot);
-        if !self.is_gossip_member(slot) {
+    pub(crate) fn start(&mut self, slot: Slot, process_start: ProcessStart) {
+        if !self.is_member(slot) {
             self.start_without_gossip(slot);
             return;
         }
-        if self.delegate_renames(slot) && self.script.incarnations.contains_key(&slot) {
+        if self.delegate_renames(slot) && self.history.incarnations.contains_key(&slot) {
             self.rename(slot);
         }
         let i = slot.index();
-        let attributes = if let Some(attributes) = self.script.attributes.get(&slot) {
+        let attributes = if let Some(attributes) = self.history.attributes.get(&slot) {
             let mut attributes = *attributes;
             attributes.address = self.kernel.hosts[i].address;
             attributes.protocol =
@@ -350,7 +341,7 @@ impl<W: Watch> Simulation<'_, W> {
         } else {
             self.initial_attributes(slot)
         };
-        self.script.attributes.insert(slot, attributes);
+        self.history.attributes.insert(slot, attributes);
         let id = self.world.interner.intern_attributes(attributes);
         self.kernel.hosts[i].generation += 1;
         self.views.start(slot);
@@ -358,7 +349,6 @@ impl<W: Watch> Simulation<'_, W> {
         self.report_start(slot, identity);
         self.kernel.record_effect(slot, super::EffectKind::Process, 1, u64::from(identity.me.0));
         self.create_new_node(slot, identity, process_start);
-        self.send_alerts_again(slot);
     }
 }
 

@@ -15,7 +15,7 @@ use wavetank_protocol::{
     swim::{Input, Source, StreamError, StreamEvent, StreamKind, StreamMessage},
 };
 
-use super::{EffectKind, Simulation};
+use super::{EffectKind, Pool};
 use crate::{
     Slot,
     host::{InboxItem, Presence},
@@ -142,7 +142,7 @@ impl Connections {
     }
 }
 
-impl<W: Watch> Simulation<'_, W> {
+impl<W: Watch> Pool<'_, W> {
     /// Handles the arrival of a connection's in-flight message. `waited` is set if the message was
     /// queued at a paused process.
     pub(super) fn connection_step(&mut self, slot: Slot, id: u32, waited: bool) {

@@ -12,20 +12,20 @@ use wavetank_protocol::{
     },
 };
 
-use super::measures::MessageKey;
+use super::Simulation;
 use crate::{
     Slot,
-    cluster::Simulation,
     observe::Occurrence,
     plan::{self, KeyOperation, Selector, SerfAction},
+    pool::{cluster_ref, serf::measures::MessageKey},
     watch::Watch,
 };
 
 impl<W: Watch> Simulation<'_, W> {
     /// Interns a name and payload and returns their ID.
-    fn intern_body(&mut self, name: &str, payload: Option<&Vec<u8>>) -> MessageBodyId {
+    pub(super) fn intern_body(&mut self, name: &str, payload: Option<&Vec<u8>>) -> MessageBodyId {
         let body = MessageBody { name: name.to_owned(), payload: payload.cloned() };
-        self.world.delegates.serf.payloads.intern_body(body)
+        self.lan.world.delegates.serf.payloads.intern_body(body)
     }
 
     /// Adds a planned query's parameters to the shared payload table.
@@ -43,16 +43,11 @@ impl<W: Watch> Simulation<'_, W> {
             answer: query.answer.clone(),
             internal,
         };
-        self.world.delegates.serf.payloads.add_query_param(params)
+        self.lan.world.delegates.serf.payloads.add_query_param(params)
     }
 
     /// Performs an action on the agents that `who` selects.
-    pub(in crate::cluster) fn act_serf(
-        &mut self,
-        occurrence: Occurrence,
-        who: &Selector,
-        what: &SerfAction,
-    ) {
+    pub(super) fn act_serf(&mut self, occurrence: Occurrence, who: &Selector, what: &SerfAction) {
         match what {
             SerfAction::UserEvent { name, payload, unique_payload, coalesce } => {
                 for slot in self.record_running_targets(occurrence, who, "user-event") {
@@ -60,7 +55,8 @@ impl<W: Watch> Simulation<'_, W> {
                     if let (Some(payload), true) = (&mut payload, *unique_payload) {
                         // Make the payload unique, because Serf deduplicates identical events with
                         // the same Lamport time (serf S8).
-                        let number = self.world.delegates.serf.payloads.body_count().to_string();
+                        let number =
+                            self.lan.world.delegates.serf.payloads.body_count().to_string();
                         for (byte, digit) in payload.iter_mut().zip(number.bytes().rev()) {
                             *byte = digit;
                         }
@@ -97,17 +93,17 @@ impl<W: Watch> Simulation<'_, W> {
                 self.record_action(occurrence, "force-leave", &slots);
                 for (slot, by) in targets {
                     for member in self.members_to_force(slot, by) {
-                        self.with_agent(by, |agent| agent.force_leave(member, *prune));
+                        self.lan.with_agent(by, |agent| agent.force_leave(member, *prune));
                     }
                 }
             }
             SerfAction::RotateKey { key, operation, relay_factor } => {
                 for slot in self.record_running_targets(occurrence, who, "rotate-key") {
-                    if let Some(measures) = &mut self.kernel.metrics.delegates.serf {
+                    if let Some(measures) = &mut self.lan.kernel.metrics.delegates.serf {
                         // The operation counts as failed until all members have succeeded.
                         measures.counts.keys_failed += 1;
                     }
-                    self.with_agent(slot, |agent| {
+                    self.lan.with_agent(slot, |agent| {
                         let step = match operation {
                             KeyOperation::Rotate => return agent.rotate_key(*key, *relay_factor),
                             KeyOperation::Install => InternalQuery::InstallKey(*key),
@@ -125,9 +121,10 @@ impl<W: Watch> Simulation<'_, W> {
     /// Returns the default agent for force-leaving a slot: the first other running agent. A paused
     /// or leaving agent might not broadcast the leave, so it is used only as a last resort.
     fn default_force_leave_agent(&self, slot: Slot) -> Option<Slot> {
-        let all = Slot::all(self.kernel.hosts.len());
+        let all = Slot::all(self.lan.kernel.hosts.len());
         let mut others = all.filter(|&s| s != slot && self.serf(s).is_some());
-        let is_able = |&s: &Slot| self.is_active(s) && !self.kernel.hosts[s.index()].is_frozen();
+        let is_able =
+            |&s: &Slot| self.is_active(s) && !self.lan.kernel.hosts[s.index()].is_frozen();
         others.clone().find(is_able).or_else(|| others.next())
     }
 
@@ -136,15 +133,15 @@ impl<W: Watch> Simulation<'_, W> {
     /// to the slot's current name.
     fn members_to_force(&self, slot: Slot, by: Slot) -> Vec<MemberId> {
         let is_failed = |&member: &MemberId| {
-            let record = self.kernel.delegates.serf.views.get(by, member);
+            let record = self.lan.kernel.delegates.serf.views.get(by, member);
             record.is_some_and(|id| {
-                self.world.delegates.serf.records.get(id).status == Status::Failed
+                self.lan.world.delegates.serf.records.get(id).status == Status::Failed
             })
         };
-        let names = (0..).map(MemberId).zip(&self.slot_of);
+        let names = (0..).map(MemberId).zip(&self.lan.slot_of);
         let own = names.filter(|&(_, &owner)| owner == slot).map(|(member, _)| member);
         let failed: Vec<MemberId> = own.filter(is_failed).collect();
-        if failed.is_empty() { vec![self.kernel.hosts[slot.index()].member()] } else { failed }
+        if failed.is_empty() { vec![self.lan.kernel.hosts[slot.index()].member()] } else { failed }
     }
 
     /// Sends a user event from a slot and measures its dissemination.
@@ -158,30 +155,33 @@ impl<W: Watch> Simulation<'_, W> {
         // Start measuring before the call, because the sender receives its own event during the
         // call.
         let Some(ltime) = self.serf(slot).map(|serf| serf.clocks()[1]) else { return };
-        let cluster = cluster_ref!(self);
+        let cluster = cluster_ref!(self.lan);
         let key = MessageKey::Event(ltime, body);
-        self.kernel.metrics.begin_spread(occurrence, slot, key, &cluster);
-        let sent = self.call_agent(slot, |agent| agent.user_event(body, coalesce));
+        self.lan.kernel.metrics.begin_spread(occurrence, slot, key, &cluster);
+        let sent = self.lan.call_agent(slot, |agent| agent.user_event(body, coalesce));
         // The event was too large.
         if sent == Some(None)
-            && let Some(measures) = &mut self.kernel.metrics.delegates.serf
+            && let Some(measures) = &mut self.lan.kernel.metrics.delegates.serf
         {
-            measures.spreads.drop_refused(slot, self.kernel.now);
+            measures.spreads.drop_refused(slot, self.lan.kernel.now);
         }
-        self.after_call(slot);
+        self.lan.after_call(slot);
     }
 
     /// Sends a query from a slot and measures its dissemination and answers.
     fn send_query(&mut self, occurrence: Occurrence, slot: Slot, params: QueryParamId) {
-        let Some(sent) = self.call_agent(slot, |agent| agent.query(params)) else { return };
+        let Some(sent) = self.lan.call_agent(slot, |agent| agent.query(params)) else { return };
         // Start measuring before handling the call's events, which may include the originator's own
         // response.
         if let Some(query) = sent {
-            let cluster = cluster_ref!(self);
-            let payloads = &self.world.delegates.serf.payloads;
-            self.kernel.metrics.begin_query(occurrence, slot, query, params, payloads, &cluster);
+            let cluster = cluster_ref!(self.lan);
+            let payloads = &self.lan.world.delegates.serf.payloads;
+            self.lan
+                .kernel
+                .metrics
+                .begin_query(occurrence, slot, query, params, payloads, &cluster);
         }
-        self.after_call(slot);
+        self.lan.after_call(slot);
     }
 
     /// Changes the tags of the agent on a slot and measures the change's dissemination.
@@ -193,8 +193,8 @@ impl<W: Watch> Simulation<'_, W> {
         delete: &[String],
     ) {
         let Some(node) = self.node(slot) else { return };
-        let meta = self.world.interner.attributes(node.identity().attributes).meta;
-        let old = self.world.delegates.serf.payloads.tags(meta);
+        let meta = self.lan.world.interner.attributes(node.identity().attributes).meta;
+        let old = self.lan.world.delegates.serf.payloads.tags(meta);
         let mut tags: BTreeMap<String, String> =
             old.iter().filter(|(k, _)| !delete.contains(k)).cloned().collect();
         tags.extend(set.iter().cloned());
@@ -203,8 +203,8 @@ impl<W: Watch> Simulation<'_, W> {
         if tags::encoded_len(&tags) as usize > tags::META_MAX_SIZE {
             return;
         }
-        let attributes = self.attributes_with_tags(slot, tags);
-        self.measure_update(occurrence, slot);
-        self.announce(slot, attributes);
+        let attributes = self.lan.attributes_with_tags(slot, tags);
+        self.lan.measure_update(occurrence, slot);
+        self.lan.announce(slot, attributes);
     }
 }

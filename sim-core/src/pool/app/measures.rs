@@ -12,7 +12,6 @@ use wavetank_protocol::{
 use super::{endpoints::Endpoints, metrics::AppCounts};
 use crate::{
     Slot,
-    cluster::delegate::MetricsCollector,
     expectation::{Deadline, Excuse, State, Tally},
     observe::{
         ClusterRef, MAX_LISTED_NAMES, Occurrence,
@@ -25,6 +24,7 @@ use crate::{
     },
     outcome::{Counter, Incident, Outcome, Sample},
     plan::{EntryIndex, Group, Plan},
+    pool::delegate::MetricsCollector,
 };
 
 /// The kinds of entries whose dissemination is measured.

@@ -1,13 +1,11 @@
 //! Drives nodes that run a non-Serf application on top of memberlist (a custom program,
 //! Alertmanager, the dskit ring or Docker's NetworkDB) and handles their events.
 //!
-//! `verbs` implements the timeline actions, `metrics` lists the metrics, and `measures` and
-//! `endpoints` compute them.
+//! `metrics` lists the metrics, and `measures` and `endpoints` compute them.
 
 mod endpoints;
 pub mod measures;
 mod metrics;
-mod verbs;
 
 use std::collections::BTreeMap;
 
@@ -25,7 +23,7 @@ use wavetank_protocol::{
 };
 
 use super::{
-    EffectKind, Presence, Simulation,
+    EffectKind, Pool, Presence,
     delegate::{ApplicationCall, Delegate},
     outbox::{Kernel, NodeOutbox},
 };
@@ -36,7 +34,6 @@ use crate::{
     watch::{AppStep, Watch},
 };
 pub use metrics::{AppCounts, FAMILIES, METRICS, SPREAD_TIMES};
-pub use verbs::{AlertGroup, AlertTask};
 
 impl AppOutbox for NodeOutbox<'_> {
     #[inline]
@@ -78,16 +75,17 @@ impl Kernel {
     }
 
     /// Returns a slot's wall-clock time when its process clock reads `now`.
-    fn wall_time(&self, slot: Slot, now: Time) -> Time {
+    pub fn wall_time(&self, slot: Slot, now: Time) -> Time {
         (self.wall_start + now.since_start()).saturating_add_signed(self.wall_clock_offset(slot))
     }
 
     /// Returns the DNS addresses for a slot's service: those of all other slots in the service
-    /// whose presence matches `has`.
+    /// whose presence matches `has`. There are none while the slot's lookups fail.
     fn peers(&self, slot: Slot, has: impl Fn(Presence) -> bool) -> impl Iterator<Item = AddressId> {
         let service = |slot: Slot| self.service_labels.get(slot.index()).copied().unwrap_or(0);
         let own = service(slot);
-        let is_peer = move |other: Slot| other != slot && service(other) == own;
+        let resolves = !self.failing_lookups.contains(&slot);
+        let is_peer = move |other: Slot| resolves && other != slot && service(other) == own;
         let hosts = (0..).map(Slot).zip(&self.hosts);
         let peers = hosts.filter(move |(other, host)| is_peer(*other) && has(host.presence()));
         peers.map(|(_, host)| host.address)
@@ -112,7 +110,7 @@ impl Kernel {
     }
 }
 
-impl<W: Watch> Simulation<'_, W> {
+impl<W: Watch> Pool<'_, W> {
     /// Returns the non-Serf application of the node on a slot, if any.
     pub fn app(&self, slot: Slot) -> Option<&App> {
         match self.delegate(slot) {
@@ -136,7 +134,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Calls the node on a slot and its application, then handles the events that they emitted.
-    pub(super) fn with_app(
+    pub(crate) fn with_app(
         &mut self,
         slot: Slot,
         act: impl FnOnce(&mut AppNode<'_, NodeView<'_>, NodeOutbox<'_>>),
@@ -157,7 +155,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Passes an application call (join, leave, attribute update or reconfiguration) to the node on
     /// a slot.
-    pub(super) fn call_app(&mut self, slot: Slot, call: ApplicationCall<'_>) {
+    pub(crate) fn call_app(&mut self, slot: Slot, call: ApplicationCall<'_>) {
         let kind = self.config(slot).app.map(|app| app.kind);
         self.with_app(slot, |app| match call {
             ApplicationCall::Join(addresses) if kind == Some(Kind::Ring) => {
@@ -183,7 +181,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Runs after each call: records changes in the broadcast queue length, handles events, and
     /// frees unused messages once enough have accumulated.
     #[inline]
-    pub(super) fn after_app_call(&mut self, slot: Slot) {
+    pub(crate) fn after_app_call(&mut self, slot: Slot) {
         if let Some(app) = self.app(slot) {
             let depth = app.queued();
             if self.kernel.metrics.update_app_queue(slot, self.kernel.now, depth) {
@@ -242,7 +240,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Returns the addresses that a starting process joins, if its application chooses them. A
     /// dskit ring instance resolves them from DNS, and an Alertmanager joins all peers listed in
     /// its flags.
-    pub(super) fn app_join_addresses(&mut self, slot: Slot) -> Option<Vec<AddressId>> {
+    pub(crate) fn app_join_addresses(&mut self, slot: Slot) -> Option<Vec<AddressId>> {
         match self.config(slot).app?.kind {
             Kind::Ring => {
                 let mut addresses = None;
@@ -265,7 +263,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Emits an event for each incorrect instance in a node's dskit ring at the end of the run:
     /// either the instance is present but its process is gone, or it is marked unhealthy but its
     /// process is running.
-    pub(super) fn report_wrong_instances(&mut self) {
+    pub(crate) fn report_wrong_instances(&mut self) {
         let shared = &self.world.delegates.app;
         let instances: BTreeMap<u32, MemberId> =
             shared.instances().map(|(member, key)| (key, member)).collect();
@@ -297,7 +295,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Returns an event for each running instance that the node on a slot considers unhealthy, by
     /// instance key.
-    pub(super) fn unhealthy_instances(&self, slot: Slot) -> BTreeMap<u32, Event> {
+    pub(crate) fn unhealthy_instances(&self, slot: Slot) -> BTreeMap<u32, Event> {
         let Delegate::App(app) = self.delegate(slot) else { return BTreeMap::new() };
         let unhealthy = |(member, key)| {
             let other = self.running_slot(member)?;
@@ -307,14 +305,14 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Reports that the node on a slot considered these instances unhealthy until now.
-    pub(super) fn report_unhealthy(&mut self, slot: Slot, instances: BTreeMap<u32, Event>) {
+    pub(crate) fn report_unhealthy(&mut self, slot: Slot, instances: BTreeMap<u32, Event>) {
         self.kernel.delegates.app.extend(instances.into_values());
         self.handle_app_events(slot);
     }
 
     /// Called before the process on a slot leaves or stops. Reports the instances that it
     /// considered unhealthy, and the nodes that considered it unhealthy.
-    pub(super) fn end_unhealthy(&mut self, slot: Slot) {
+    pub(crate) fn end_unhealthy(&mut self, slot: Slot) {
         let is_ring = self.config(slot).app.is_some_and(|app| app.kind == Kind::Ring);
         if !is_ring || !self.is_active(slot) {
             return;
@@ -348,7 +346,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Initializes the applications in a converged cluster: each node has the full dskit ring, or
     /// shares Docker's ingress network with all other nodes.
-    pub(super) fn converge_apps(&mut self, slots: &[Slot]) {
+    pub(crate) fn converge_apps(&mut self, slots: &[Slot]) {
         self.converge_ring(slots);
         let kind = |&slot: &Slot| self.config(slot).app.map(|app| app.kind);
         let swarm: Vec<Slot> =
@@ -362,7 +360,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Treats the wall clock offsets at the start of the run as having always been there, so that
     /// only the differences between clocks matter. The initial heartbeats get their writers' times.
-    pub(super) fn backdate_wall_clocks(&mut self) {
+    pub(crate) fn backdate_wall_clocks(&mut self) {
         // Heartbeats are in whole seconds, so the run starts on a whole second of the first clock.
         let fraction = self.kernel.wall_clock_offset(Slot(0)).rem_euclid(SECOND as i64);
         self.kernel.wall_start = ring::WALL_START - fraction as Nanos;

@@ -25,7 +25,7 @@ use wavetank_protocol::{
 };
 
 use super::{
-    EffectKind, Simulation, WAKE,
+    EffectKind, Pool, WAKE,
     delegate::DelegateData,
     outbox::Kernel,
     packet::{self, HEADER},
@@ -39,7 +39,7 @@ use crate::{arena::Block, watch::Watch};
 /// A packet with more messages than this always goes to the node.
 const MAX_MESSAGES: usize = 8;
 
-impl<W: Watch> Simulation<'_, W> {
+impl<W: Watch> Pool<'_, W> {
     /// Takes over the probe loop of the node on a slot if the node is otherwise idle.
     #[inline]
     pub(super) fn enter_idle(&mut self, slot: Slot) {

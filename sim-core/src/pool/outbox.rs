@@ -1,13 +1,13 @@
 //! Applies a node's effects: sends UDP packets and TCP messages over the network, and forwards
 //! events to the digest and the metrics.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use wavetank_protocol::{
     Nanos, Time,
-    belief::{AddressId, Interner, Status},
+    belief::{AddressId, Interner, MemberId, Status},
     message::{Packet, Purpose},
-    swim::{Event, Outbox, ProbeEnd, StreamAction, StreamError, StreamKind},
+    swim::{Event, Outbox, ProbeEnd, Refusal, StreamAction, StreamError, StreamKind},
 };
 
 use super::{
@@ -106,6 +106,10 @@ pub struct Kernel {
     /// Each slot's `service` label as a number, or 0 if it has none. Empty if no slot has the
     /// label. Slots with the same number find each other through DNS.
     pub service_labels: Vec<u16>,
+    /// The slots whose DNS lookups fail, once for each fault.
+    pub failing_lookups: Vec<Slot>,
+    /// Each member's cluster and node ID. Empty if nodes merge with any member.
+    pub identities: Vec<(u16, u64)>,
     /// Maximum size of a gossip member's packet, in bytes. The OS refuses to send larger ones.
     pub longest_packet: u32,
     /// The handshake duration. Set only while a packet is being sent over its own new TCP
@@ -473,6 +477,25 @@ impl Outbox for NodeOutbox<'_> {
 
     fn can_send(&self) -> bool {
         !self.kernel.hosts[self.slot.index()].refuses_sends()
+    }
+
+    #[inline]
+    fn checks_members(&self) -> bool {
+        !self.kernel.identities.is_empty()
+    }
+
+    fn refusal(&self, members: &[MemberId]) -> Option<(MemberId, Refusal)> {
+        let me = self.kernel.hosts[self.slot.index()].member();
+        let (own_cluster, own_id) = self.kernel.identities[me.index()];
+        let mut ids = BTreeSet::new();
+        members.iter().filter(|member| **member != me).find_map(|&member| {
+            let (cluster, id) = self.kernel.identities[member.index()];
+            if cluster != own_cluster {
+                return Some((member, Refusal::Datacenter));
+            }
+            (id == own_id || members.len() > 1 && !ids.insert(id))
+                .then_some((member, Refusal::NodeId))
+        })
     }
 
     fn stream_action(&mut self, action: StreamAction) {

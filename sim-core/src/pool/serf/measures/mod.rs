@@ -23,7 +23,6 @@ use wavetank_protocol::{
 
 use crate::{
     Slot,
-    cluster::delegate::MetricsCollector,
     observe::{
         ClusterRef, Occurrence,
         coverage::MAX_EXACT_NODES,
@@ -35,6 +34,7 @@ use crate::{
     },
     outcome::{Counter, Outcome},
     plan::{EntryIndex, Plan},
+    pool::delegate::MetricsCollector,
 };
 
 pub use counts::SerfCounts;
@@ -76,10 +76,10 @@ impl SpreadKey for MessageKey {
 /// Metric state for a run with Serf nodes.
 #[derive(Debug)]
 pub struct SerfMeasures {
-    pub(super) counts: SerfCounts,
+    pub(crate) counts: SerfCounts,
     /// Slots whose group runs Serf from the start.
     has_serf: Vec<bool>,
-    pub(super) spreads: Spreads<MessageKey>,
+    pub(crate) spreads: Spreads<MessageKey>,
     queries: Queries,
     members: Members,
     pub(super) periodic: PeriodicSamples,

@@ -14,19 +14,19 @@ use wavetank_protocol::{
     time::{MINUTE, next_tick},
 };
 
-use super::measures::EntryKind;
+use super::{
+    Simulation,
+    script::{Task, TemporaryFault},
+};
 use crate::{
     Slot,
-    cluster::{
-        Simulation,
-        delegate::Delegate,
-        local_time,
-        script::{Task, TemporaryFault},
-        start::purpose,
-    },
     expectation::Deadline,
     observe::Occurrence,
     plan::{Action, Alerts, AppAction, NetworkChange},
+    pool::{
+        app::measures::EntryKind, cluster_ref, delegate::Delegate, event_context, local_time,
+        start::purpose,
+    },
     watch::{AppStep, Watch},
 };
 
@@ -56,7 +56,7 @@ pub struct AlertGroup {
 
 impl<W: Watch> Simulation<'_, W> {
     /// Performs an occurrence's application action.
-    pub(in crate::cluster) fn act_app(&mut self, occurrence: Occurrence) {
+    pub(super) fn act_app(&mut self, occurrence: Occurrence) {
         let plan = self.plan;
         let Action::App { who, what } = &plan.timeline[occurrence.entry as usize].action else {
             return;
@@ -79,7 +79,7 @@ impl<W: Watch> Simulation<'_, W> {
         match what {
             AppAction::Broadcast { bytes, replaces } => {
                 for slot in slots {
-                    if self.exceeds_memory() {
+                    if self.lan.exceeds_memory() {
                         return;
                     }
                     let entry = if *replaces {
@@ -88,37 +88,37 @@ impl<W: Watch> Simulation<'_, W> {
                         self.new_entry(*bytes)
                     };
                     self.begin_entry(occurrence, slot, None, EntryKind::Broadcast, entry);
-                    self.with_app(slot, |node| node.publish(entry));
+                    self.lan.with_app(slot, |node| node.publish(entry));
                 }
             }
             AppAction::Send { to, bytes, by_stream } => {
                 let to = self.select(occurrence, 1, to);
                 for slot in slots {
                     for &to in to.iter().filter(|&&to| to != slot) {
-                        if self.exceeds_memory() {
+                        if self.lan.exceeds_memory() {
                             return;
                         }
                         let entry = self.new_entry(*bytes);
                         self.begin_entry(occurrence, slot, Some(to), EntryKind::Direct, entry);
-                        let address = self.kernel.hosts[to.index()].address;
-                        self.with_app(slot, |node| node.send(address, entry, *by_stream));
+                        let address = self.lan.kernel.hosts[to.index()].address;
+                        self.lan.with_app(slot, |node| node.send(address, entry, *by_stream));
                     }
                 }
             }
             AppAction::Silence { bytes } => {
                 for slot in slots {
-                    if self.exceeds_memory() {
+                    if self.lan.exceeds_memory() {
                         return;
                     }
                     let entry = self.new_entry(*bytes);
                     self.script.last_silence = Some(entry.key);
                     self.begin_entry(occurrence, slot, None, EntryKind::Silence, entry);
-                    self.with_app(slot, |node| node.silence(entry.key, *bytes));
+                    self.lan.with_app(slot, |node| node.silence(entry.key, *bytes));
                 }
             }
             AppAction::Alert(alerts) => self.fire_alerts(occurrence, *alerts),
             AppAction::Receiver(receiver) => {
-                self.world.delegates.app.receiver = *receiver;
+                self.lan.world.delegates.app.receiver = *receiver;
                 self.script.receivers.begin(occurrence, *receiver);
                 self.schedule_end(occurrence, TemporaryFault::Receiver);
             }
@@ -127,24 +127,25 @@ impl<W: Watch> Simulation<'_, W> {
                     let Some((admin_slot, key)) = self.find_admin_slot(slot, &admin_slots) else {
                         continue;
                     };
-                    let now = local_time(&self.kernel, admin_slot);
-                    let wall_time = self.kernel.wall_time(admin_slot, now);
-                    self.world.delegates.app.watch(key);
+                    let now = local_time(&self.lan.kernel, admin_slot);
+                    let wall_time = self.lan.kernel.wall_time(admin_slot, now);
+                    self.lan.world.delegates.app.watch(key);
                     let entry = ring::instance(key, 0, InstanceState::Left, wall_time);
-                    let member = self.kernel.hosts[slot.index()].member();
+                    let member = self.lan.kernel.hosts[slot.index()].member();
                     if let Some(held) = self.app(admin_slot).and_then(|app| app.entry(key)) {
                         let [heartbeat, tombstone] =
                             [held.version, entry.version].map(ring::write_time);
                         let step = AppStep::Forgets { member, heartbeat, tombstone };
-                        self.watch.app(event_context!(self, admin_slot), step);
+                        self.lan.watch.app(event_context!(self.lan, admin_slot), step);
                     }
                     let kind = EntryKind::Instance;
                     self.report_spread(occurrence, admin_slot, None, kind, entry, None);
-                    let (source, cluster) = ((admin_slot, member), cluster_ref!(self));
-                    self.kernel
+                    let (source, cluster) = ((admin_slot, member), cluster_ref!(self.lan));
+                    self.lan
+                        .kernel
                         .metrics
                         .begin_entry(occurrence, source, None, kind, entry, &cluster);
-                    self.with_app(admin_slot, |node| node.forget_instance(key));
+                    self.lan.with_app(admin_slot, |node| node.forget_instance(key));
                 }
             }
             AppAction::Network { name, change } => {
@@ -152,16 +153,16 @@ impl<W: Watch> Simulation<'_, W> {
             }
             AppAction::RingChange => {
                 for slot in slots {
-                    let member = self.kernel.hosts[slot.index()].member();
-                    let key = self.world.delegates.app.instance_key(member);
-                    self.world.delegates.app.watch(key);
+                    let member = self.lan.kernel.hosts[slot.index()].member();
+                    let key = self.lan.world.delegates.app.instance_key(member);
+                    self.lan.world.delegates.app.watch(key);
                     // Each heartbeat rewrites the whole instance, so any later version contains the
                     // change.
                     let held = self.app(slot).and_then(|app| app.entry(key));
                     let version = held.map_or(1, |held| held.version + 1);
                     let entry = Entry { key, version, value: 0, len: 0 };
                     self.begin_entry(occurrence, slot, None, EntryKind::Instance, entry);
-                    self.with_app(slot, |node| node.change_instance(InstanceState::Leaving));
+                    self.lan.with_app(slot, |node| node.change_instance(InstanceState::Leaving));
                 }
             }
         }
@@ -171,8 +172,8 @@ impl<W: Watch> Simulation<'_, W> {
     /// `forgotten`, in order of preference. Slots that reach fewer nodes come later, and paused
     /// slots come last.
     fn admin_slots(&self, forgotten: &[Slot]) -> Vec<Slot> {
-        let (net, hosts) = (&self.kernel.net, &self.kernel.hosts);
-        let all = Slot::all(self.delegates.len());
+        let (net, hosts) = (&self.lan.kernel.net, &self.lan.kernel.hosts);
+        let all = Slot::all(self.lan.delegates.len());
         let serves = |slot: &Slot| self.app(*slot).is_some() && !forgotten.contains(slot);
         let mut slots: Vec<Slot> = all.clone().filter(serves).collect();
         let has_cuts = net.has_cuts();
@@ -186,8 +187,8 @@ impl<W: Watch> Simulation<'_, W> {
     /// Returns the first of `admin_slots` whose ring contains the instance on `slot`, along with
     /// the instance's key.
     fn find_admin_slot(&self, slot: Slot, admin_slots: &[Slot]) -> Option<(Slot, u32)> {
-        let member = self.kernel.hosts[slot.index()].member();
-        let mut instances = self.world.delegates.app.instances();
+        let member = self.lan.kernel.hosts[slot.index()].member();
+        let mut instances = self.lan.world.delegates.app.instances();
         let (_, key) = instances.find(|(other, _)| *other == member)?;
         let has_instance = |admin: &&Slot| {
             let held = self.app(**admin).and_then(|app| app.entry(key));
@@ -206,16 +207,16 @@ impl<W: Watch> Simulation<'_, W> {
         change: NetworkChange,
     ) {
         let duration = self.plan.timeline[occurrence.entry as usize].duration.unwrap_or(0);
-        let network = self.world.delegates.app.network(name);
+        let network = self.lan.world.delegates.app.network(name);
         for &slot in slots {
-            if self.exceeds_memory() {
+            if self.lan.exceeds_memory() {
                 return;
             }
-            let member = self.kernel.hosts[slot.index()].member();
+            let member = self.lan.kernel.hosts[slot.index()].member();
             let mut endpoint = 0;
             if change == NetworkChange::Start {
                 endpoint =
-                    self.world.delegates.app.add_endpoint(Location { network, node: member });
+                    self.lan.world.delegates.app.add_endpoint(Location { network, node: member });
                 let entry = Entry { key: endpoint, ..Entry::default() };
                 self.report_spread(
                     occurrence,
@@ -225,10 +226,13 @@ impl<W: Watch> Simulation<'_, W> {
                     entry,
                     Some(network),
                 );
-                let cluster = cluster_ref!(self);
-                self.kernel.metrics.begin_endpoint(occurrence, slot, endpoint, network, &cluster);
+                let cluster = cluster_ref!(self.lan);
+                self.lan
+                    .kernel
+                    .metrics
+                    .begin_endpoint(occurrence, slot, endpoint, network, &cluster);
             }
-            self.with_app(slot, |node| match change {
+            self.lan.with_app(slot, |node| match change {
                 NetworkChange::Start => node.start_container(endpoint, duration),
                 NetworkChange::Stop | NetworkChange::Kill => {
                     let is_planned = change == NetworkChange::Stop;
@@ -244,8 +248,8 @@ impl<W: Watch> Simulation<'_, W> {
     fn new_entry(&mut self, len: u32) -> Entry {
         // Only Alertmanager has several channels. Other applications use the first, which is the
         // silences channel.
-        let key = self.world.delegates.app.add_key(SILENCES);
-        self.world.delegates.app.watch(key);
+        let key = self.lan.world.delegates.app.add_key(SILENCES);
+        self.lan.world.delegates.app.watch(key);
         Entry { key, version: 1, value: 0, len }
     }
 
@@ -270,9 +274,9 @@ impl<W: Watch> Simulation<'_, W> {
         entry: Entry,
     ) {
         self.report_spread(occurrence, slot, to, kind, entry, None);
-        let cluster = cluster_ref!(self);
-        let source = (slot, self.kernel.hosts[slot.index()].member());
-        self.kernel.metrics.begin_entry(occurrence, source, to, kind, entry, &cluster);
+        let cluster = cluster_ref!(self.lan);
+        let source = (slot, self.lan.kernel.hosts[slot.index()].member());
+        self.lan.kernel.metrics.begin_entry(occurrence, source, to, kind, entry, &cluster);
     }
 
     /// Notifies the watcher that a slot has started sending an entry to one slot, to the members of
@@ -288,13 +292,13 @@ impl<W: Watch> Simulation<'_, W> {
     ) {
         if W::SPREADS {
             let step = AppStep::Spreads {
-                occurrence: &self.kernel.metrics.occurrence_name(occurrence),
+                occurrence: &self.lan.kernel.metrics.occurrence_name(occurrence),
                 what: kind.curve(),
                 entry,
                 to,
                 network,
             };
-            self.watch.app(event_context!(self, slot), step);
+            self.lan.watch.app(event_context!(self.lan, slot), step);
         }
     }
 
@@ -304,15 +308,15 @@ impl<W: Watch> Simulation<'_, W> {
     fn fire_alerts(&mut self, occurrence: Occurrence, alerts: Alerts) {
         let duration = self.plan.timeline[occurrence.entry as usize].duration;
         for i in 0..alerts.groups {
-            if self.exceeds_memory() {
+            if self.lan.exceeds_memory() {
                 return;
             }
-            let group = self.world.delegates.app.add_key(NOTIFICATIONS);
+            let group = self.lan.world.delegates.app.add_key(NOTIFICATIONS);
             let silence = self.script.last_silence.filter(|_| alerts.silenced);
-            let silence_of_group = &mut self.world.delegates.app.silence_of_group;
+            let silence_of_group = &mut self.lan.world.delegates.app.silence_of_group;
             silence_of_group.extend(silence.map(|silence| (group, silence)));
             let within = alerts.over * u64::from(i) / u64::from(alerts.groups);
-            let fires = self.kernel.now + within;
+            let fires = self.lan.kernel.now + within;
             let resolved = duration.map(|duration| fires + duration);
             let expected = AlertGroup { key: group, alerts, resolved, silenced: silence.is_some() };
             if within == 0 {
@@ -322,7 +326,7 @@ impl<W: Watch> Simulation<'_, W> {
             }
             let resolved = resolved.map(|at| (at, false));
             for (at, firing) in std::iter::once((fires, true)).chain(resolved) {
-                let peers = self.delegates.len() as u32;
+                let peers = self.lan.delegates.len() as u32;
                 let first_peers = 0..if alerts.paired { alerts.servers.min(peers) } else { 1 };
                 for server in first_peers.map(|peer| server_of(&alerts, Slot(peer))) {
                     let task = AlertTask { group, alerts, firing, server };
@@ -335,18 +339,18 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Starts waiting for the notifications of an alert group that fires now. The running peers'
     /// settings decide the deadline, or the cluster's settings if no peer is running.
-    pub(in crate::cluster) fn expect_notifications(
+    pub(super) fn expect_notifications(
         &mut self,
         occurrence: Occurrence,
         AlertGroup { key, alerts, resolved, silenced }: AlertGroup,
     ) {
-        let now = self.kernel.now;
-        let running = Slot::all(self.delegates.len()).filter(|&slot| self.is_running(slot));
+        let now = self.lan.kernel.now;
+        let running = Slot::all(self.lan.delegates.len()).filter(|&slot| self.is_running(slot));
         let mut peers: Vec<_> = running
             .filter_map(|slot| Some((self.config(slot).app?, server_of(&alerts, slot))))
             .collect();
         if peers.is_empty() {
-            peers.extend(self.configs[0].app.map(|app| (app, None)));
+            peers.extend(self.lan.configs[0].app.map(|app| (app, None)));
         }
         // No notification is sent if the alerts resolve before any peer's `group_wait` ends.
         let is_needed = resolved.is_none_or(|resolved| {
@@ -384,13 +388,13 @@ impl<W: Watch> Simulation<'_, W> {
         silenced: bool,
     ) {
         if W::SPREADS {
-            let occurrence = &self.kernel.metrics.occurrence_name(occurrence);
+            let occurrence = &self.lan.kernel.metrics.occurrence_name(occurrence);
             let deadline = deadline.filter(|_| !silenced);
             let step = AppStep::Alerts { occurrence, group, firing, silenced, since, deadline };
-            self.watch.app(event_context!(self, Slot(0)), step);
+            self.lan.watch.app(event_context!(self.lan, Slot(0)), step);
         }
         let key = (group, firing);
-        self.kernel.metrics.begin_notification(occurrence, key, since, deadline, silenced);
+        self.lan.kernel.metrics.begin_notification(occurrence, key, since, deadline, silenced);
     }
 
     /// Returns a Prometheus server's first rule evaluation time at or after `at`. Each server's
@@ -399,7 +403,7 @@ impl<W: Watch> Simulation<'_, W> {
         if interval == 0 {
             return at;
         }
-        let stream = self.world.rng_keys.stream(purpose::EVALUATIONS);
+        let stream = self.lan.world.rng_keys.stream(purpose::EVALUATIONS);
         let phase = Time(stream.with_counter(u64::from(server)).below_u64(interval));
         phase + at.saturating_since(phase).div_ceil(interval) * interval
     }
@@ -412,29 +416,29 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Sends an alert group to the Alertmanagers.
-    pub(in crate::cluster) fn send_alerts(&mut self, task: AlertTask) {
+    pub(super) fn send_alerts(&mut self, task: AlertTask) {
         let AlertTask { group, alerts, firing, server } = task;
         if firing {
-            self.script.firing.entry(group).or_insert((alerts, self.kernel.now));
+            self.script.firing.entry(group).or_insert((alerts, self.lan.kernel.now));
         } else {
             self.script.firing.remove(&group);
         }
-        for slot in Slot::all(self.delegates.len()) {
+        for slot in Slot::all(self.lan.delegates.len()) {
             if matches!(self.delegate(slot), Delegate::App(_)) && server_of(&alerts, slot) == server
             {
                 let size = GroupSize { alerts: alerts.size, one_alert_len: alerts.entry_bytes };
-                self.with_app(slot, |node| node.alert(group, size, firing));
+                self.lan.with_app(slot, |node| node.alert(group, size, firing));
             }
         }
     }
 
     /// Delivers the firing alerts to a newly started Alertmanager when the next Prometheus server
     /// resends them.
-    pub(in crate::cluster) fn send_alerts_again(&mut self, slot: Slot) {
+    pub(super) fn send_alerts_again(&mut self, slot: Slot) {
         if !matches!(self.delegate(slot), Delegate::App(_)) {
             return;
         }
-        let now = self.kernel.now;
+        let now = self.lan.kernel.now;
         let firing: Vec<_> = self.script.firing.iter().map(|(&group, &f)| (group, f)).collect();
         for (group, (alerts, since)) in firing {
             let next_resend = |server| {
@@ -444,7 +448,8 @@ impl<W: Watch> Simulation<'_, W> {
             let servers = servers(&alerts, server_of(&alerts, slot));
             let resend_delay = servers.map(next_resend).min().unwrap_or(now) - now;
             let size = GroupSize { alerts: alerts.size, one_alert_len: alerts.entry_bytes };
-            self.with_app(slot, |node| node.alert_again(group, size, now - since, resend_delay));
+            self.lan
+                .with_app(slot, |node| node.alert_again(group, size, now - since, resend_delay));
         }
     }
 }

@@ -21,7 +21,7 @@ use wavetank_protocol::{
 };
 
 use super::{
-    ReferenceModes, Simulation,
+    Pool, ReferenceModes,
     app::{self, measures::AppMeasures},
     outbox::NodeOutbox,
     serf::{self, ConvergedSerfState, measures::SerfMeasures},
@@ -95,16 +95,16 @@ impl ApplicationCall<'_> {
     }
 }
 
-impl<W: Watch> Simulation<'_, W> {
+impl<W: Watch> Pool<'_, W> {
     /// Returns the delegate of the node on a slot.
     #[inline]
-    pub(super) fn delegate(&self, slot: Slot) -> &Delegate {
+    pub(crate) fn delegate(&self, slot: Slot) -> &Delegate {
         self.delegates.get(slot.index()).unwrap_or(&Delegate::None)
     }
 
     /// Passes an input to the node on a slot and applies the resulting effects.
     #[inline]
-    pub(super) fn call(&mut self, slot: Slot, input: Input<'_>) {
+    pub(crate) fn call(&mut self, slot: Slot, input: Input<'_>) {
         match self.delegate(slot) {
             Delegate::None => self.with_node(slot, |node, env| node.handle(env, input)),
             Delegate::Serf(_) => _ = self.with_agent(slot, |agent| agent.handle(input)),
@@ -113,7 +113,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Calls the node on a slot as its application would.
-    pub(super) fn call_application(&mut self, slot: Slot, call: ApplicationCall<'_>) {
+    pub(crate) fn call_application(&mut self, slot: Slot, call: ApplicationCall<'_>) {
         match self.delegate(slot) {
             Delegate::None => self.with_node(slot, |node, env| call.apply(node, env)),
             Delegate::Serf(_) => self.call_serf(slot, call),
@@ -123,7 +123,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Returns the next deadline of the delegate on a slot.
     #[inline]
-    pub(super) fn delegate_wake(&self, slot: Slot) -> Time {
+    pub(crate) fn delegate_wake(&self, slot: Slot) -> Time {
         match self.delegate(slot) {
             Delegate::None => NEVER,
             Delegate::Serf(serf) => serf.next_wake(),
@@ -133,7 +133,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Returns the delegate's next deadline, or `None` if it has broadcasts queued.
     #[inline]
-    pub(super) fn idle_delegate_wake(&self, slot: Slot) -> Option<Time> {
+    pub(crate) fn idle_delegate_wake(&self, slot: Slot) -> Option<Time> {
         match self.delegate(slot) {
             Delegate::None => Some(NEVER),
             Delegate::Serf(serf) => serf.queues().is_empty().then(|| serf.next_wake()),
@@ -143,7 +143,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Hints that the delegate on a slot will be called soon.
     #[inline]
-    pub(super) fn prefetch_delegate(&self, slot: Slot) {
+    pub(crate) fn prefetch_delegate(&self, slot: Slot) {
         if let Delegate::Serf(serf) = self.delegate(slot) {
             prefetch(std::slice::from_ref(&**serf), 0, 4);
         }
@@ -151,7 +151,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Handles the delegate's state changes and emitted events after a call.
     #[inline]
-    pub(super) fn after_delegate_call(&mut self, slot: Slot) {
+    pub(crate) fn after_delegate_call(&mut self, slot: Slot) {
         match self.delegate(slot) {
             Delegate::None => {}
             Delegate::Serf(_) => self.after_serf_call(slot),
@@ -161,12 +161,12 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Returns the attributes that the process on a slot announces on first start, if its delegate
     /// determines them.
-    pub(super) fn delegate_attributes(&mut self, slot: Slot) -> Option<Attributes> {
+    pub(crate) fn delegate_attributes(&mut self, slot: Slot) -> Option<Attributes> {
         self.config(slot).serf.is_some().then(|| self.first_serf_attributes(slot))
     }
 
     /// Creates the node and delegate for a process in a converged cluster.
-    pub(super) fn create_converged_node(
+    pub(crate) fn create_converged_node(
         &mut self,
         slot: Slot,
         identity: Identity,
@@ -185,7 +185,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Creates the node and delegate for a process that knows only itself.
-    pub(super) fn create_new_node(&mut self, slot: Slot, identity: Identity, start: ProcessStart) {
+    pub(crate) fn create_new_node(&mut self, slot: Slot, identity: Identity, start: ProcessStart) {
         if self.config(slot).serf.is_some() {
             self.create_new_serf(slot, identity, start);
         } else {
@@ -198,7 +198,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Sets the delegate of a new process.
-    pub(super) fn set_delegate(&mut self, slot: Slot, delegate: Delegate) {
+    pub(crate) fn set_delegate(&mut self, slot: Slot, delegate: Delegate) {
         if let Some(place) = self.delegates.get_mut(slot.index()) {
             *place = delegate;
             self.report_coordinate(slot);
@@ -206,7 +206,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Stops the delegate of a stopping process.
-    pub(super) fn stop_delegate(&mut self, slot: Slot) {
+    pub(crate) fn stop_delegate(&mut self, slot: Slot) {
         match self.delegates.get_mut(slot.index()).map(std::mem::take) {
             None | Some(Delegate::None | Delegate::App(_)) => {}
             Some(Delegate::Serf(serf)) => self.stop_serf(slot, *serf),
@@ -214,7 +214,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Returns whether the delegate on a slot is leaving or has left.
-    pub(super) fn delegate_is_leaving(&self, slot: Slot) -> bool {
+    pub(crate) fn delegate_is_leaving(&self, slot: Slot) -> bool {
         match self.delegate(slot) {
             Delegate::None => false,
             Delegate::App(app) => app.is_leaving(),
@@ -223,7 +223,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Returns the leave timeout to use when the timeline does not specify one. 0 means no limit.
-    pub(super) fn default_leave_timeout(&self, slot: Slot) -> Nanos {
+    pub(crate) fn default_leave_timeout(&self, slot: Slot) -> Nanos {
         match self.delegate(slot) {
             // dskit's `leave_timeout`.
             Delegate::App(_) if self.config(slot).app.is_some_and(|app| app.kind == Kind::Ring) => {
@@ -235,24 +235,24 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Returns whether a process that starts from a snapshot rejoins automatically.
-    pub(super) fn delegate_rejoins(&self, slot: Slot) -> bool {
+    pub(crate) fn delegate_rejoins(&self, slot: Slot) -> bool {
         matches!(self.delegate(slot), Delegate::Serf(_))
     }
 
     /// Returns the addresses that a starting process joins, if its delegate chooses them instead of
     /// the timeline.
-    pub(super) fn delegate_join_addresses(&mut self, slot: Slot) -> Option<Vec<AddressId>> {
+    pub(crate) fn delegate_join_addresses(&mut self, slot: Slot) -> Option<Vec<AddressId>> {
         self.app_join_addresses(slot)
     }
 
     /// Returns whether every new process on a slot gets a new name, regardless of the timeline.
-    pub(super) fn delegate_renames(&self, slot: Slot) -> bool {
+    pub(crate) fn delegate_renames(&self, slot: Slot) -> bool {
         self.config(slot).app.is_some_and(|app| app.kind == Kind::NetworkDb)
     }
 
     /// Takes all delegate samples that are due by `time`, before the events at that time run.
     #[cold]
-    pub(super) fn sample_delegates(&mut self, time: Time) {
+    pub(crate) fn sample_delegates(&mut self, time: Time) {
         while self.next_sample <= time {
             self.sample_serf(self.next_sample);
             self.next_sample += SECOND.max(self.plan.duration / MAX_SAMPLES);
@@ -260,14 +260,14 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Records the delegates' final state at the end of the run. This state is part of the digest.
-    pub(super) fn finish_delegates(&mut self) {
+    pub(crate) fn finish_delegates(&mut self) {
         self.kernel.delegates.apply_pending();
         self.record_coordinates();
         self.report_wrong_instances();
     }
 
     /// Frees the delegate state of a push/pull sync whose connection has closed.
-    pub(super) fn release_state(&mut self, id: u32) {
+    pub(crate) fn release_state(&mut self, id: u32) {
         let app_state = DelegateData::app_state_id(id);
         if app_state > 0 {
             return self.world.delegates.app.states.release(app_state);
@@ -278,7 +278,7 @@ impl<W: Watch> Simulation<'_, W> {
     }
 
     /// Checks the derived state of the delegate on a slot against its source data.
-    pub(super) fn audit_delegate(&self, slot: Slot) -> Result<(), String> {
+    pub(crate) fn audit_delegate(&self, slot: Slot) -> Result<(), String> {
         match self.delegate(slot) {
             Delegate::None | Delegate::App(_) => Ok(()),
             Delegate::Serf(serf) => self.audit_serf(slot, serf),

@@ -2,9 +2,9 @@
 //! FIFO and the idle probe loops, and a packet watcher disables every shortcut that bypasses the
 //! node.
 //!
-//! The event loop uses this module to get the next event ([`Simulation::next_event`]), to handle a
-//! UDP packet without calling its node ([`Simulation::try_shortcut`]), and to schedule each node's
-//! next wakeup ([`Simulation::schedule_wake`]). The optimizations are:
+//! The event loop uses this module to get the next event ([`Pool::next_event`]), to handle a
+//! UDP packet without calling its node ([`Pool::try_shortcut`]), and to schedule each node's
+//! next wakeup ([`Pool::schedule_wake`]). The optimizations are:
 //!
 //! - A FIFO that keeps probe timeouts out of the main queue, since nearly all pings are acked
 //!   before they time out.
@@ -18,7 +18,7 @@ use wavetank_protocol::{
 };
 
 use super::{
-    Simulation, WAKE,
+    Pool, WAKE,
     addresses::Endpoint,
     block_of,
     outbox::{CONNECTION, Kernel},
@@ -42,7 +42,7 @@ const MAX_CACHED_HOSTS: usize = 2000;
 /// Average number of queued broadcasts per node above which queues count as long.
 const LONG_QUEUE: u64 = 8;
 
-impl<W: Watch> Simulation<'_, W> {
+impl<W: Watch> Pool<'_, W> {
     /// Pops the next event before `until` from the queue or the probe timeout FIFO.
     #[inline]
     pub(super) fn next_event(&mut self, until: Time) -> Option<Event> {

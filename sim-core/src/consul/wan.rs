@@ -1,0 +1,44 @@
+//! The WAN pool of Consul servers: its plan and its metrics.
+
+use super::Agents;
+use crate::{
+    outcome::{Counter, Gauge, Outcome, Sample},
+    plan::{Cluster, Group, Plan},
+};
+
+impl Agents {
+    /// Returns the plan of the WAN pool, if there is one. It has the same slots and network, but
+    /// only the servers are members, named `NODE.DATACENTER`.
+    pub fn wan_plan(plan: &Plan) -> Option<Plan> {
+        let servers = plan.cluster.servers.as_ref()?;
+        let configs = vec![servers.wan.clone()?];
+        let group = |group: &Group| Group {
+            names: format!("{}.{}", group.names, group.datacenter()),
+            labels: Vec::new(),
+            config: 0,
+            ..group.clone()
+        };
+        let cluster = Cluster {
+            start: plan.cluster.start.clone(),
+            groups: plan.cluster.groups.iter().map(group).collect(),
+            configs,
+            address_bytes: plan.cluster.address_bytes,
+            coordinates: false,
+            servers: None,
+            members: Some(servers.slots.clone()),
+            datacenters: Vec::new(),
+            retry_joins: Vec::new(),
+        };
+        Some(Plan { cluster, ..plan.clone() })
+    }
+}
+
+/// Adds the WAN pool's main metrics to a run's outcome, under their own names.
+pub(super) fn add_metrics(wan: &Outcome, outcome: &mut Outcome) {
+    let detections = wan.samples.iter().filter(|sample| sample.metric == "detection.all");
+    outcome.samples.extend(detections.map(|s| Sample { metric: "wan.detection", ..s.clone() }));
+    let deaths = wan.counters.iter().filter(|c| c.metric == "false_positives.episodes");
+    outcome.counters.extend(deaths.map(|c| Counter { metric: "wan.false_positives", ..*c }));
+    let bandwidth = wan.gauges.iter().filter(|g| g.metric == "bandwidth.node" && g.count > 0);
+    outcome.gauges.extend(bandwidth.map(|g| Gauge { metric: "wan.bandwidth", ..*g }));
+}

@@ -10,7 +10,7 @@ GOLDEN_TESTS = bad:: schema:: reference:: histories_are_those_written_down
 QUICK_TESTS = $(GOLDEN_TESTS) good:: architecture:: transitions::
 
 .PHONY: help demo test check bless documents lint fmt build engine page-test site screenshot dist alone bench fidelity \
-	real-memberlist real-serf real-alertmanager fuzz recount calibration tuning exactness scale slurm-demo clean
+	real-memberlist real-serf real-alertmanager real-consul fuzz recount calibration tuning exactness scale slurm-demo clean
 
 help: ## List the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
@@ -97,6 +97,9 @@ real-serf: ## Compare with real Serf agents on loopback (5m)
 
 real-alertmanager: ## Compare with real Alertmanagers (10m; needs alertmanager)
 	$(CARGO) run --release --quiet -p wavetank-tests --bin real_alertmanager
+
+real-consul: ## Compare with real Consul servers (3m; needs consul)
+	$(CARGO) run --release --quiet -p wavetank-tests --bin real_consul
 
 real-memberlist: ## Compare with the real memberlist library (5m; needs Go 1.25)
 	$(CARGO) run --release --quiet -p wavetank-tests --bin real_memberlist -- --seconds $(or $(SECONDS),8) \

@@ -8,7 +8,7 @@ use std::{
 use clap::builder::TypedValueParser;
 use wavetank::{
     Scenario,
-    products::{File, Imported, NoteKind, Pool, Product, guess, import},
+    products::{File, Imported, NoteKind, Origin, Pool, Product, guess, import},
     protocol::Config,
     scenarios::{
         Layer,
@@ -289,6 +289,18 @@ fn print_notes(imported: &Imported, screen: &Screen) {
     if others > 0 {
         let plural = if others == 1 { "key was" } else { "keys were" };
         screen.note(&format!("{others} other {plural} ignored; run `wavetank import` for details"));
+    }
+}
+
+/// Prints a note if the files have server settings but the scenario has no servers to apply them to.
+pub fn note_unused_servers(imported: &Imported, scenario: &Scenario, screen: &Screen) {
+    let is_set = imported.servers.iter().any(|s| matches!(s.origin, Origin::File { .. }));
+    if is_set && imported.server_changes(scenario.text()).is_empty() {
+        screen.note(&format!(
+            "server settings were ignored because the scenario has no `{}` section; run `wavetank \
+             import` to create one",
+            imported.product
+        ));
     }
 }
 

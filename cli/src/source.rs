@@ -12,7 +12,7 @@ use crate::{
     args::{self, Changes, Seeds},
     exit::Failure,
     lookup,
-    product::{ConfigFiles, cluster_size, pool_name, warn_of_other_size},
+    product::{ConfigFiles, cluster_size, note_unused_servers, pool_name, warn_of_other_size},
     screen::Screen,
 };
 
@@ -106,6 +106,7 @@ impl Source {
             default(preset, nodes, imported)
         };
         if let Some(imported) = &imported {
+            note_unused_servers(imported, &scenario, screen);
             scenario = scenario.with_config(imported);
         }
         let scenario = self.config.with_group_configs(scenario, &changes, screen)?;

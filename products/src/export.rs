@@ -4,12 +4,12 @@
 use std::fmt;
 
 use wavetank_protocol::Config;
-use wavetank_scenarios::{CONFIG_KEYS, ConfigKey, ConfigValue};
+use wavetank_scenarios::{CONFIG_KEYS, CheckedScenario, ConfigValue};
 
 use crate::{Inexpressible, Remarks};
 
 /// Options for an export.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct ExportOptions<'a> {
     /// How to handle settings that the product has no key for.
     pub inexpressible: OnInexpressible,
@@ -21,6 +21,8 @@ pub struct ExportOptions<'a> {
     /// The product's effective defaults, as in [`Imported::defaults`](crate::Imported::defaults).
     /// `None` uses its standard defaults.
     pub defaults: Option<&'a Config>,
+    /// The scenario whose Consul or Nomad server settings are also written, if it has any.
+    pub scenario: Option<&'a CheckedScenario>,
     /// The cluster label text. A [`Config`] stores only the label's length.
     pub label: &'a str,
     /// Comments to write next to the values, if any.
@@ -73,8 +75,8 @@ pub enum OnInexpressible {
 /// [`ExportOptions::always_written`].
 #[derive(Clone, Copy)]
 pub struct Difference {
-    /// The setting.
-    pub setting: &'static ConfigKey,
+    /// The setting's name in a scenario.
+    pub name: &'static str,
     /// The value to export.
     pub wanted: ConfigValue,
     /// The product's default.
@@ -115,7 +117,7 @@ pub fn export_settings(
         };
         match key(name) {
             _ if wanted == default && !always_written.contains(&name) => {}
-            Some(key) => settings.keys.push((key, Difference { setting, wanted, default })),
+            Some(key) => settings.keys.push((key, Difference { name, wanted, default })),
             None if wanted == default => {}
             None => settings.add_inexpressible(name, wanted, default, why(name)),
         }

@@ -9,7 +9,7 @@ use wavetank_scenarios::{CONFIG_KEYS, ConfigKey, ConfigValue, Layer, Problems, p
 use crate::{
     Form, Imported, Note, NoteKind, Origin, Pool, Product, Setting,
     placeholders::resolve_placeholders,
-    preset_config,
+    preset_config, servers,
     size::Size,
     source_files::{Node, NodeKind, SourceFiles, SourceSpan},
 };
@@ -32,8 +32,11 @@ pub struct ImportBuilder<'a> {
     pub size: Option<Size>,
     /// The product whose files are read.
     pub product: Product,
+    /// The settings of Consul or Nomad servers.
+    pub servers: servers::Found,
+    /// The preset that the settings start from.
+    pub preset: &'static str,
     pool: Pool,
-    preset: &'static str,
     /// The product's key and the value's origin, by setting name.
     origins: BTreeMap<&'static str, (String, Origin)>,
     /// The location of each setting and `cluster` key that a file sets.
@@ -81,6 +84,7 @@ impl<'a> ImportBuilder<'a> {
             defaults,
             size,
             product,
+            servers: servers::Found::default(),
             pool,
             preset,
             origins,
@@ -239,6 +243,16 @@ impl<'a> ImportBuilder<'a> {
         self.cluster.push((key.to_owned(), value.to_owned()));
     }
 
+    /// Records that the scenario key `name` comes from `key` at `at`, and removes the notes that
+    /// list `key` as ignored.
+    pub fn mark_as_read(&mut self, name: &'static str, key: &str, at: SourceSpan) {
+        self.places.insert(name, at);
+        let key = self.sources.redacted(at, key);
+        self.notes.retain(|(_, note)| {
+            note.key != key || !matches!(note.kind, NoteKind::Irrelevant | NoteKind::NotModelled)
+        });
+    }
+
     /// Adds a note that a key does not affect gossip.
     pub fn note_irrelevant(&mut self, key: &str, at: SourceSpan) {
         self.note(NoteKind::Irrelevant, key, at, "does not affect gossip");
@@ -284,10 +298,11 @@ impl<'a> ImportBuilder<'a> {
     }
 
     /// Returns the finished import, or all problems found.
-    pub fn finish(self) -> Result<Imported, Problems> {
+    pub fn finish(mut self) -> Result<Imported, Problems> {
         if self.sources.has_problems() {
             return Err(self.sources.into_problems());
         }
+        let servers = servers::finish(&mut self);
         let (nodes, nodes_assumed, nodes_source) = self.nodes();
         let places =
             self.places.iter().map(|(name, at)| (*name, self.sources.quote(*at))).collect();
@@ -305,6 +320,7 @@ impl<'a> ImportBuilder<'a> {
             form: Form::ProductDefault,
             settings: settings.collect(),
             cluster: self.cluster,
+            servers,
             nodes,
             nodes_assumed,
             nodes_source,

@@ -53,6 +53,19 @@ pub const JOIN: KeyMeaning =
 pub const LEAVE: KeyMeaning =
     KeyMeaning::NotModelled("define shutdowns in the scenario with `leave`, `crash` or `restart`");
 
+/// The `autopilot` block of Consul and Nomad.
+pub const AUTOPILOT: &[Key] = &[
+    (
+        "cleanup_dead_servers last_contact_threshold min_quorum server_stabilization_time",
+        KeyMeaning::Irrelevant,
+    ),
+    (
+        "max_trailing_logs disable_upgrade_migration enable_custom_upgrades \
+         enable_redundancy_zones redundancy_zone_tag upgrade_version_tag",
+        KeyMeaning::NotModelled("this autopilot setting is not simulated"),
+    ),
+];
+
 /// Iterates over a table, one key name at a time.
 pub fn each_key(table: &[Key]) -> impl Iterator<Item = Key> {
     table.iter().flat_map(|(names, meaning)| {

@@ -33,6 +33,7 @@ mod release;
 mod remarks;
 mod scenario;
 mod serf;
+mod servers;
 mod size;
 mod source_files;
 mod variables;
@@ -48,6 +49,7 @@ pub use model::{
     Exported, File, Imported, Inexpressible, Note, NoteKind, Origin, Pool, Product, Setting,
 };
 pub use remarks::Remarks;
+pub use servers::product_with_servers;
 
 use source_files::{SourceFiles, SourceSpan, span};
 

@@ -224,12 +224,13 @@ fn write_go(
     }
     lines.extend(label.map(|text| format!("{conf}.Label = {text}")));
     let values = settings.keys.iter().map(|(key, difference)| {
-        let value = match (difference.wanted, difference.setting.name) {
+        let value = match (difference.wanted, difference.name) {
             (ConfigValue::Duration(nanos), _) => go_duration(nanos),
             (ConfigValue::Flag(true), "snapshot") => "\"serf.snapshot\"".to_owned(),
             (other, _) => other.to_string(),
         };
-        let conf = if difference.setting.layer == Layer::Serf { "conf" } else { conf };
+        let conf =
+            if ConfigKey::named(difference.name).layer == Layer::Serf { "conf" } else { conf };
         (format!("{conf}.{key} = {value}"), options.remark(difference))
     });
     lines.extend(append_remarks(values.collect(), " //"));

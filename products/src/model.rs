@@ -128,7 +128,7 @@ pub enum Origin {
 pub struct Setting {
     /// The product's key, such as `gossip_lan.gossip_interval`; empty if it has none.
     pub key: String,
-    /// The scenario key under `cluster.config`, such as `gossip_interval`.
+    /// The scenario key without its section, such as `gossip_interval`.
     pub name: &'static str,
     /// The value in scenario syntax, such as `200ms`.
     pub value: String,
@@ -185,6 +185,9 @@ pub struct Imported {
     pub settings: Vec<Setting>,
     /// Additional `cluster` keys and their values, such as (`encryption`, `v1`).
     pub cluster: Vec<(String, String)>,
+    /// The keys of `cluster.consul` or `cluster.nomad` that the files set, and `cluster.retry_join`.
+    /// Empty if the files describe no servers. Otherwise it includes `servers`.
+    pub servers: Vec<Setting>,
     /// The node count from the files, or the preset's typical size.
     pub nodes: u32,
     /// Whether [`Self::nodes`] is an assumption rather than a count from the files.

@@ -9,8 +9,8 @@ use crate::{
     export::export_settings,
     hcl,
     import_builder::ImportBuilder,
-    keys::{self, JOIN, Key, KeyMeaning, LEAVE, SAME_NAME, UnknownKeys},
-    preset_config,
+    keys::{self, AUTOPILOT, JOIN, Key, KeyMeaning, LEAVE, SAME_NAME, UnknownKeys},
+    preset_config, servers,
     size::Size,
     source_files::{Node, SourceFiles},
     writers::hcl_or_json,
@@ -53,10 +53,11 @@ const SERVER: &[Key] = &[
 
 const TOP: &[Key] = &[
     ("server", Block(SERVER)),
+    ("autopilot", Block(AUTOPILOT)),
     ("leave_on_interrupt leave_on_terminate", LEAVE),
     ("tls vault consul keyring", Secret),
     (
-        "acl addresses advertise audit autopilot bind_addr client datacenter data_dir \
+        "acl addresses advertise audit bind_addr client datacenter data_dir \
          disable_anonymous_signature disable_update_check enable_debug enable_syslog eventlog \
          http_api_response_headers limits log_file log_include_location log_json log_level \
          log_rotate_bytes log_rotate_duration log_rotate_max_files name plugin plugin_dir ports \
@@ -81,6 +82,10 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
             TOP,
             UnknownKeys::Noted,
             &mut |builder, key, _, entry| {
+                servers::read(builder, key, entry);
+                if key == "server.enabled" {
+                    builder.servers.has_server = entry.value.text() == Some("true");
+                }
                 let servers: Option<u32> = entry.value.text().and_then(|text| text.parse().ok());
                 let servers =
                     servers.filter(|count| key == "server.bootstrap_expect" && *count > 0);
@@ -109,6 +114,7 @@ pub fn export(
     let why = |_: &str| "Nomad does not expose gossip tuning".to_owned();
     let default = preset_config("nomad");
     let mut settings = export_settings(config, default, key, why, options.always_written);
+    servers::export(Product::Nomad, &mut settings, options);
     settings.check_label(config);
     let mut comments = settings.comments(options)?;
     if config.encryption.is_some() {

@@ -30,13 +30,13 @@ impl ExportOptions<'_> {
 
     /// Returns the comment for a setting, or `None` if comments are disabled.
     pub(crate) fn remark(&self, difference: &Difference) -> Option<String> {
-        let Difference { setting, wanted, default } = difference;
-        let given = self.remarks?.per_setting.iter().find(|(name, _)| name == setting.name);
+        let Difference { name, wanted, default } = difference;
+        let given = self.remarks?.per_setting.iter().find(|(known, _)| known == name);
         Some(match given {
             Some((_, why)) => single_line(why),
             None if wanted == default => "default".to_owned(),
             // The setting is a flag here, but the product's key takes a file name.
-            None if setting.name == "snapshot" => "default: none".to_owned(),
+            None if *name == "snapshot" => "default: none".to_owned(),
             None => format!("default: {default}"),
         })
     }

@@ -7,7 +7,10 @@ use wavetank_scenarios::{
     yaml::{Node, documents},
 };
 
-use crate::{Imported, Origin, Product, Setting, remarks::single_line, writers::flow_yaml};
+use crate::{
+    Imported, Origin, Product, Setting, remarks::single_line, servers::RETRY_JOIN,
+    writers::flow_yaml,
+};
 
 impl Imported {
     /// Returns the settings that a file sets explicitly or that differ from the preset.
@@ -27,7 +30,11 @@ impl Imported {
     /// Returns the default scenario as YAML, with the imported settings and a comment on each
     /// value's origin. `loss` and `latency` use the syntax of the `network` section.
     pub fn scenario(&self, nodes: u32, loss: Option<&str>, latency: Option<&str>) -> String {
-        let text = default_text(self.preset, nodes, loss, latency);
+        let mut text = default_text(self.preset, nodes, loss, latency);
+        if self.product == Product::Nomad && self.server_count().is_some_and(|n| n < nodes) {
+            // Nomad's clients have no metadata, because they do not gossip.
+            text = text.replace("update: {nodes: {", "update: {nodes: {nodes: servers, ");
+        }
         let preset = format!("  preset: {}\n", self.preset);
         let (before, after) = text.split_once(&preset).unwrap_or((&text, ""));
         let mut out = format!("# Settings imported from {}.\n", self.title());
@@ -44,16 +51,56 @@ impl Imported {
         } else {
             out += "  config:                     # overrides the preset\n";
         }
-        for Setting { key, name, value, origin } in own {
+        let line = |indent: &str, Setting { key, name, value, origin }: &Setting| {
             let from = [key.as_str(), &origin.describe()].join(", ");
-            let pair = format!("{name}: {value}");
-            let _ = writeln!(out, "    {pair:<29} # {}", from.trim_start_matches(", "));
+            let pair = format!("{indent}{name}: {value}");
+            format!("{pair:<33} # {}\n", from.trim_start_matches(", "))
+        };
+        out.extend(own.into_iter().map(|setting| line("    ", setting)));
+        if !self.servers.is_empty() {
+            let section = format!("{}:", self.product);
+            let _ = writeln!(out, "  {section:<27} # all other nodes are clients");
         }
+        // `retry_join` comes last and is not part of the section.
+        let indent = |setting: &Setting| if setting.name == RETRY_JOIN { "  " } else { "    " };
+        out.extend(self.servers.iter().map(|setting| line(indent(setting), setting)));
         out + after
     }
 
+    /// Returns the number of servers, or `None` if the files describe none.
+    pub fn server_count(&self) -> Option<u32> {
+        self.servers.iter().find(|setting| setting.name == "servers")?.value.parse().ok()
+    }
+
+    /// Returns the `--set` paths and values for the server settings that the files set. They apply
+    /// only to a scenario that already has this product's servers.
+    pub fn server_changes(&self, scenario: &str) -> Vec<(String, String)> {
+        let (roots, _) = documents(scenario, 0, 0..scenario.len(), false);
+        let cluster = roots.iter().flatten().find_map(|root| root.get("cluster"));
+        let Some((cluster, section)) = cluster.and_then(|c| Some((c, c.get(self.product.name())?)))
+        else {
+            return Vec::new();
+        };
+        let path = |name: &str| format!("cluster.{}.{name}", self.product);
+        let mut changes = Vec::new();
+        for setting in self.servers.iter().filter(|s| matches!(s.origin, Origin::File { .. })) {
+            let paths = match setting.name {
+                RETRY_JOIN => vec![format!("cluster.{RETRY_JOIN}")],
+                // With groups, `servers` names a group, which keeps its size.
+                "servers" if cluster.get("groups").is_some() => vec![path("bootstrap_expect")],
+                "servers" if section.get("bootstrap_expect").is_some() => {
+                    vec![path("servers"), path("bootstrap_expect")]
+                }
+                name => vec![path(name)],
+            };
+            changes.extend(paths.into_iter().map(|path| (path, setting.value.clone())));
+        }
+        changes
+    }
+
     /// Returns the `--set` paths and values that apply the imported settings to the cluster in
-    /// `scenario`. They replace its preset and `config`, except for simulation-only settings.
+    /// `scenario`. They replace its preset and `config`, except for simulation-only settings, and
+    /// include the [`Self::server_changes`].
     pub fn changes(&self, scenario: &str) -> Vec<(String, String)> {
         let own = self.preset_overrides().map(|s| format!("{}: {}", s.name, s.value));
         let pairs: Vec<String> = own.chain(self.kept_config(scenario, None)).collect();
@@ -63,6 +110,7 @@ impl Imported {
         ];
         let key = |(key, value): &(String, String)| (format!("cluster.{key}"), scalar(key, value));
         changes.extend(self.cluster.iter().map(key));
+        changes.extend(self.server_changes(scenario));
         changes
     }
 

@@ -23,7 +23,11 @@ pub fn hcl_or_json(
         let entries = settings.keys.iter().map(entry).collect();
         return json(entries, settings, comments, options);
     }
-    Exported { text: hcl(settings, &comments, options), notes: Vec::new() }
+    let entries = settings.keys.iter().map(|(key, d)| (key.as_str(), d)).collect();
+    Exported {
+        text: options.comments_above(&comments) + &hcl(entries, "", options),
+        notes: Vec::new(),
+    }
 }
 
 /// Formats a value as an HCL or JSON literal.
@@ -34,29 +38,53 @@ pub fn literal(value: ConfigValue) -> String {
     }
 }
 
-/// Returns the last segment of a dotted key.
-fn key_name(key: &str) -> &str {
-    key.rsplit('.').next().unwrap_or(key)
+/// Values with their dotted keys.
+type Entries<'a, T> = Vec<(&'a str, T)>;
+
+/// Splits entries into the top-level blocks, in order of appearance, and the remaining keys.
+fn split_blocks<T>(entries: Entries<'_, T>) -> (Entries<'_, Entries<'_, T>>, Entries<'_, T>) {
+    let (mut blocks, mut own): (Entries<'_, Entries<'_, T>>, _) = (Vec::new(), Vec::new());
+    for (key, value) in entries {
+        match key.split_once('.') {
+            None => own.push((key, value)),
+            Some((block, rest)) => match blocks.iter_mut().find(|(name, _)| *name == block) {
+                Some((_, inner)) => inner.push((rest, value)),
+                None => blocks.push((block, vec![(rest, value)])),
+            },
+        }
+    }
+    (blocks, own)
 }
 
-/// Formats the settings as HCL with comments. Keys inside a block come first.
-fn hcl(settings: &ExportSettings, comments: &[String], options: ExportOptions<'_>) -> String {
-    let mut out = options.comments_above(comments);
-    let (inner, outer): (Vec<&(String, Difference)>, Vec<_>) =
-        settings.keys.iter().partition(|(key, _)| key.contains('.'));
-    let lines = |keys: &[&(String, Difference)], indent: &str| -> Vec<String> {
-        let width = keys.iter().map(|(key, _)| key_name(key).len()).max().unwrap_or(0);
-        let line = |(key, difference): &&(String, Difference)| {
-            let value = literal(difference.wanted);
-            (format!("{indent}{:<width$} = {value}", key_name(key)), options.remark(difference))
-        };
-        append_remarks(keys.iter().map(line).collect(), " #")
-    };
-    if let Some((block, _)) = inner.first().and_then(|(key, _)| key.split_once('.')) {
-        let _ = writeln!(out, "{block} {{\n{}\n}}", lines(&inner, "  ").join("\n"));
+/// Formats the settings as HCL with comments. Blocks come first.
+fn hcl(entries: Entries<'_, &Difference>, indent: &str, options: ExportOptions<'_>) -> String {
+    let (blocks, own) = split_blocks(entries);
+    let mut out = String::new();
+    for (block, inner) in blocks {
+        let inner = hcl(inner, &format!("{indent}  "), options);
+        let _ = writeln!(out, "{indent}{block} {{\n{inner}{indent}}}");
     }
-    out.extend(lines(&outer, "").into_iter().map(|line| line + "\n"));
+    let width = own.iter().map(|(key, _)| key.len()).max().unwrap_or(0);
+    let line = |(key, difference): (&str, &Difference)| {
+        let value = literal(difference.wanted);
+        (format!("{indent}{key:<width$} = {value}"), options.remark(difference))
+    };
+    let lines = append_remarks(own.into_iter().map(line).collect(), " #");
+    out.extend(lines.into_iter().map(|line| line + "\n"));
     out
+}
+
+/// Formats entries as a JSON object, nested keys first.
+fn object(entries: Entries<'_, String>, indent: &str) -> String {
+    let ((blocks, own), inner) = (split_blocks(entries), format!("{indent}  "));
+    let blocks = blocks.into_iter().map(|(block, entries)| (block, object(entries, &inner)));
+    let lines: Vec<String> =
+        blocks.chain(own).map(|(key, value)| format!("{inner}\"{key}\": {value}")).collect();
+    if lines.is_empty() {
+        "{}".to_owned()
+    } else {
+        format!("{{\n{}\n{indent}}}", lines.join(",\n"))
+    }
 }
 
 /// Writes `entries` as a JSON object, nested keys first. Comments on settings become notes.
@@ -74,22 +102,9 @@ pub fn json(
             lines.join("\n  ")
         ));
     }
-    let (inner, outer): (Vec<_>, Vec<_>) =
-        entries.into_iter().partition(|(key, _)| key.contains('.'));
-    let object = |entries: &[(String, String)], indent: &str| {
-        let line =
-            |(key, value): &(String, String)| format!("{indent}  \"{}\": {value}", key_name(key));
-        let lines: Vec<String> = entries.iter().map(line).collect();
-        if lines.is_empty() {
-            "{}".to_owned()
-        } else {
-            format!("{{\n{}\n{indent}}}", lines.join(",\n"))
-        }
-    };
-    let block = inner.first().and_then(|(key, _)| key.split_once('.'));
-    let block = block.map(|(block, _)| (block.to_owned(), object(&inner, "  ")));
-    let entries: Vec<_> = block.into_iter().chain(outer).collect();
-    Exported { text: object(&entries, "") + "\n", notes }
+    let (keys, values): (Vec<_>, Vec<_>) = entries.into_iter().unzip();
+    let entries = keys.iter().map(String::as_str).zip(values).collect();
+    Exported { text: object(entries, "") + "\n", notes }
 }
 
 /// Formats the settings as a command line with one flag per line. Comments go at the top because

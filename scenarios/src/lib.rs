@@ -45,7 +45,7 @@ pub use lower::{
     cluster::MAX_NODES,
     fuzz::{Fault, FuzzBounds, Property},
 };
-pub use overrides::Overrides;
+pub use overrides::{Overrides, server_setting, server_setting_maximum};
 pub use problem::{Problem, Problems, Severity, SourceMap, SourceSpan};
 pub use read::FileReader;
 pub use reference::reference_table;
@@ -90,9 +90,18 @@ impl<'a> Source<'a> {
 /// `gossip_nodes` and `GossipNodes` become `cluster.config.gossip_nodes`, and `loss` becomes
 /// `network.loss`. A misspelled setting is also placed under `cluster.config`, so that loading
 /// suggests the right name. In any other path, only Go field names are replaced.
+///
+/// `consul.version` becomes `cluster.consul.version`. A bare server setting such as
+/// `raft_multiplier` is unchanged, because the scenario determines its product.
 pub fn full_path(key: &str) -> String {
     if matches!(key, "loss" | "latency") {
         return format!("network.{key}");
+    }
+    if key.starts_with("consul.") || key.starts_with("nomad.") {
+        return format!("cluster.{key}");
+    }
+    if server_setting(key).is_some() {
+        return key.to_owned();
     }
     let key = canonical_key(key);
     let names: Vec<&str> = go_names::setting_names().collect();

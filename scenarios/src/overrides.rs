@@ -7,7 +7,8 @@ use std::{cmp::Reverse, ops::Range};
 
 use crate::{
     go_names::{self, CONFIG, canonical_key},
-    lower::{timeline::item_names, verbs},
+    keys::{Key, ValueType},
+    lower::{SECTIONS, consul, timeline::item_names, verbs},
     problem::{Problem, Severity, SourceMap, SourceSpan},
     spell,
     yaml::{self, Node, NodeKind, Pair},
@@ -20,7 +21,7 @@ const MAX_PARTS: usize = 40;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Overrides {
     /// Paths and YAML values, such as `("cluster.config.gossip_interval", "500ms")`. Settings may
-    /// use their Go field names.
+    /// use their Go field names. A server setting such as `raft_multiplier` needs no path.
     pub set: Vec<(String, String)>,
     /// Total number of nodes; groups keep their proportions.
     pub nodes: Option<u32>,
@@ -62,6 +63,34 @@ impl Overrides {
             put(root, "seed", edit.number(first));
             put(root, "seeds", edit.number(u64::from(count)));
         }
+    }
+}
+
+/// The sections under `cluster` that contain server settings.
+const SERVER_SECTIONS: [&str; 2] = ["consul", "nomad"];
+
+/// Returns the declaration of the server setting that a bare name or a full path refers to.
+fn server_key(path: &str) -> Option<&'static Key> {
+    let name = match path.split('.').collect::<Vec<_>>()[..] {
+        ["cluster", section, name] if SERVER_SECTIONS.contains(&section) => name,
+        // A bare `version` is the version of the file format.
+        [name] if name != "version" => name,
+        _ => return None,
+    };
+    consul::BOTH.iter().copied().flatten().find(|key| key.name == name)
+}
+
+/// Returns the name of the Consul or Nomad server setting that a bare name or a full path refers
+/// to: `raft_multiplier` for both `raft_multiplier` and `cluster.nomad.raft_multiplier`.
+pub fn server_setting(path: &str) -> Option<&'static str> {
+    server_key(path).map(|key| key.name)
+}
+
+/// Returns the largest valid value of an integer [`server_setting`].
+pub fn server_setting_maximum(path: &str) -> Option<u64> {
+    match server_key(path)?.value_type {
+        ValueType::Number(_, most) => Some(most),
+        _ => None,
     }
 }
 
@@ -152,6 +181,25 @@ impl Edit<'_> {
         };
         if matches!(node.kind, NodeKind::Null) {
             node.span = self.span(start - 1, start + value.len());
+        }
+        // A misspelled server setting also goes to the section, which suggests the right name.
+        let names = consul::BOTH.iter().copied().flatten().map(|key| key.name);
+        let has_servers = |cluster: &Node| SERVER_SECTIONS.iter().any(|s| cluster.get(s).is_some());
+        let is_misspelled = root.get("cluster").is_some_and(has_servers)
+            && SECTIONS.iter().all(|key| key.name != path)
+            && spell::nearest(path, names).is_some();
+        if parts.len() == 1 && (server_setting(path).is_some() || is_misspelled) {
+            let cluster = value_mut(root, "cluster");
+            let servers = cluster.and_then(|cluster| {
+                let section = SERVER_SECTIONS.into_iter().find(|s| cluster.get(s).is_some())?;
+                value_mut(cluster, section)
+            });
+            let Some(servers) = servers else {
+                let message = format!("`{path}` requires a scenario with Consul or Nomad servers");
+                let label = "add a `consul` or `nomad` section under `cluster`";
+                return self.problem(self.span(0, path.len()), &message, label);
+            };
+            return self.set_at_path(servers, path, &parts, node);
         }
         // Tags are metadata, so each of the two replaces the other.
         let replaced = match parts[..] {

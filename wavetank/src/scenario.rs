@@ -152,7 +152,7 @@ impl Scenario {
     /// Replaces the cluster's preset and `config` with an imported product configuration.
     ///
     /// Simulation-only settings such as `processors` are kept, and later calls to [`Self::set`]
-    /// take precedence.
+    /// take precedence. Server settings apply only if the scenario's text has servers.
     #[must_use]
     pub fn with_config(self, imported: &Imported) -> Self {
         let changes = imported.changes(&self.text);

@@ -8,9 +8,10 @@ use wavetank::{
     Scenario,
     products::{
         ExportOptions, Form, Imported, Inexpressible, OnInexpressible, Pool, Product, Remarks,
-        export,
+        export, product_with_servers,
     },
     reports::{answers::next_steps::shell_words, units::plural},
+    scenarios::{default_text, full_path, server_setting},
 };
 
 use super::check::wrap;
@@ -128,7 +129,17 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let label = checked.labels.get(usize::from(config.label.id)).map_or("", String::as_str);
     // The strict options fail on any setting that the product does not expose.
     let defaults = file_of_same_product.map(|file| &file.defaults);
-    let strict = ExportOptions { form, label, defaults, ..ExportOptions::default() };
+    let changed = args.set.iter().filter_map(|(key, _)| server_setting(&full_path(key)));
+    let always_written = &changed.collect::<Vec<_>>();
+    let scenario = Some(&checked);
+    let strict = ExportOptions {
+        form,
+        label,
+        defaults,
+        scenario,
+        always_written,
+        ..ExportOptions::default()
+    };
     let header = header_lines(args.why.as_deref(), &shell::command_without(&[("--why", 1)]));
     let write = |remarks| {
         export(product, pool, config, ExportOptions { inexpressible, remarks, ..strict })
@@ -172,10 +183,7 @@ fn sets_nothing(text: &str) -> bool {
 fn source(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), Failure> {
     let Some(from) = &args.from else {
         let preset = args.preset.as_deref().unwrap_or_default();
-        return Ok((
-            lookup::default_scenario(preset, lookup::usual_nodes(preset), None, None),
-            None,
-        ));
+        return Ok((default_scenario(args, preset, lookup::usual_nodes(preset), None), None));
     };
     let path = PathBuf::from(from);
     if from == "-" || !path.exists() {
@@ -198,16 +206,30 @@ fn source(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), 
     let product_choice = ProductChoice { product: args.from_product, pool: args.pool };
     let imported = product::import_texts(texts, None, &product_choice)?;
     product::warn_of_unread(&imported, screen);
-    // Only the settings matter here.
-    let scenario = lookup::default_scenario(imported.preset, imported.nodes, None, None)
-        .with_config(&imported);
-    Ok((scenario, Some(imported)))
+    let scenario = default_scenario(args, imported.preset, imported.nodes, imported.server_count());
+    Ok((scenario.with_config(&imported), Some(imported)))
+}
+
+/// Returns a scenario to hold the settings of a preset or file. It has servers if the file
+/// describes them or `--set` changes a server setting.
+fn default_scenario(args: &Args, preset: &str, nodes: u32, servers: Option<u32>) -> Scenario {
+    let sets_servers = args.set.iter().any(|(key, _)| server_setting(&full_path(key)).is_some());
+    match product_with_servers(preset).filter(|_| servers.is_some() || sets_servers) {
+        None => lookup::default_scenario(preset, nodes, None, None),
+        Some(product) => {
+            // The size does not affect the export, and this one fits any number of servers.
+            let text = default_text(preset, nodes.max(64), None, None);
+            let section = format!("cluster:\n  {product}: {{servers: 1}}\n");
+            Scenario::raw("default", &text.replacen("cluster:\n", &section, 1))
+        }
+    }
 }
 
 /// Returns a setting's path in the scenario. A bare name refers to `group` if given, and otherwise
 /// to the cluster.
 fn setting_path(key: &str, group: Option<&str>) -> String {
     match (key.contains('.'), group) {
+        _ if server_setting(&full_path(key)).is_some() => full_path(key),
         (true, _) => key.to_owned(),
         (false, None) => format!("cluster.config.{key}"),
         (false, Some(group)) => format!("cluster.groups.{group}.config.{key}"),

@@ -75,7 +75,7 @@ enum Format {
 
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let imported = product::read(&args.files, args.flags.as_deref(), &args.product_choice)?;
-    let nodes = args.nodes.unwrap_or(imported.nodes);
+    let nodes = args.nodes.unwrap_or(imported.nodes.max(imported.server_count().unwrap_or(0)));
     let scenario = imported.scenario(nodes, args.loss.as_deref(), args.latency.as_deref());
     // Report an invalid scenario now rather than when the file is run.
     let checked = wavetank::Scenario::raw("the imported scenario", &scenario)
@@ -132,6 +132,12 @@ fn as_text(imported: &Imported, screen: &Screen) -> String {
                 setting.value
             );
             let _ = writeln!(out, "{}", line.trim_end());
+        }
+    }
+    if !imported.servers.is_empty() {
+        let _ = writeln!(out, "\n{}", screen.style(style::BOLD, "SERVER SETTINGS"));
+        for Setting { name, value, origin, .. } in &imported.servers {
+            paragraph(&mut out, &format!("{name}: {value} ({})", origin.describe()));
         }
     }
     let _ = writeln!(out, "\n{}", screen.style(style::BOLD, "CLUSTER SIZE"));
@@ -230,16 +236,14 @@ fn keep_start(text: &str, width: usize) -> String {
 }
 
 fn as_json(imported: &Imported) -> String {
-    let settings: Vec<Value> = imported
-        .settings
-        .iter()
-        .map(|s| {
-            json!({
-                "key": (!s.key.is_empty()).then_some(&s.key),
-                "name": s.name, "value": s.value, "origin": origin(&s.origin),
-            })
+    let setting = |s: &Setting| {
+        json!({
+            "key": (!s.key.is_empty()).then_some(&s.key),
+            "name": s.name, "value": s.value, "origin": origin(&s.origin),
         })
-        .collect();
+    };
+    let [settings, servers]: [Vec<Value>; 2] =
+        [&imported.settings, &imported.servers].map(|all| all.iter().map(setting).collect());
     let notes: Vec<Value> = imported
         .notes
         .iter()
@@ -260,7 +264,8 @@ fn as_json(imported: &Imported) -> String {
             "count": imported.nodes, "assumed": imported.nodes_assumed,
             "source": imported.nodes_source,
         },
-        "preset": imported.preset, "cluster": cluster, "settings": settings, "notes": notes,
+        "preset": imported.preset, "cluster": cluster, "settings": settings,
+        "servers": servers, "notes": notes,
     });
     pretty_json(&object)
 }

@@ -472,3 +472,32 @@ fn export_reads_a_pipe_once_and_within_the_limit() {
     let endless = shell.run("export /dev/zero");
     assert!(endless.code == 2 && endless.err.contains("larger than 16 MiB"), "{}", endless.err);
 }
+
+#[test]
+fn server_settings_have_short_names() {
+    let shell = Shell::new();
+    shell.write(
+        "s.yaml",
+        "version: 1\nname: s\nduration: 25s\n\
+         cluster: {preset: nomad, nodes: 3, nomad: {servers: 3, raft_multiplier: 8, writers: 0}}\n\
+         timeline: [{at: 1s, crash: leader}]\n",
+    );
+    for (command, code, part) in [
+        ("export s.yaml --set min_quorum=3 --set nomad.version=1.6.3", 0, "min_quorum = 3"),
+        ("export --preset consul-lan --set servers=5", 0, "bootstrap_expect = 5"),
+        ("sweep s.yaml --vary raft_multiplier=1,2 --seeds 2", 0, "raft_multiplier"),
+        ("sweep s.yaml --vary servers=1 --vary nomad.servers=3", 2, "varied twice"),
+        ("run s.yaml --set raft_multiplier=11", 2, "cluster.nomad.raft_multiplier"),
+        ("run s.yaml --set raft_multipler=1", 2, "did you mean `raft_multiplier`?"),
+        ("run --preset nomad --set min_quorum=3", 2, "requires a scenario with Consul or Nomad"),
+        (
+            "tune s.yaml --vary raft_multiplier --goal leader.election_time:med --format config",
+            0,
+            "raft_multiplier = 1 # was 8",
+        ),
+    ] {
+        let done = shell.run(command);
+        let output = done.out + &done.err;
+        assert!(done.code == code && output.contains(part), "{command}: {output}");
+    }
+}

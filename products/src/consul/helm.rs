@@ -19,6 +19,10 @@ pub struct Chart {
     encryption: Option<SourceSpan>,
     /// The number of servers.
     servers: Option<Size>,
+    /// Whether the values have a `server` section that is not disabled.
+    has_server: bool,
+    /// The release in the servers' image tag, and its location.
+    version: Option<(String, SourceSpan)>,
     /// Whether the pool also contains a client agent on every Kubernetes node.
     has_clients: bool,
     /// Whether any file contains Helm values.
@@ -83,8 +87,15 @@ pub fn parse(
         let counted = "`server.replicas`, which counts only this datacenter's servers";
         chart.servers = Some(Size::new(count, counted, replicas.span));
     }
+    if let Some(server) = tree.get("server") {
+        chart.has_server = server.get("enabled").and_then(Node::text) != Some("false");
+    }
+    let image = |section| tree.get(section)?.get("image").filter(|image| image.text().is_some());
+    if let Some(image) = image("server").or_else(|| image("global")) {
+        chart.version = image.text().and_then(release).map(|version| (version, image.span));
+    }
     let is_read = |e: &&Pair| {
-        ["extraConfig", "gossipEncryption"].iter().any(|key| e.value.get(key).is_some())
+        ["extraConfig", "gossipEncryption", "image"].iter().any(|key| e.value.get(key).is_some())
             || e.key == "server" && e.value.get("replicas").is_some()
     };
     let others = tree.pairs().iter().filter(|e| !is_read(e));
@@ -107,6 +118,15 @@ pub fn parse(
     chart.configures_servers_and_clients |=
         trees.iter().filter(|t| !t.pairs().is_empty()).count() > 1;
     trees
+}
+
+/// Returns the release in an image name such as `hashicorp/consul-enterprise:1.17.3-ent`.
+fn release(image: &str) -> Option<String> {
+    let (_, tag) = image.split('@').next()?.rsplit_once(':')?;
+    let version = tag.trim_start_matches('v').split(['-', '+']).next()?;
+    let numbers = version.split('.').map(|number| number.parse().ok());
+    let numbers: Vec<u32> = numbers.collect::<Option<_>>()?;
+    matches!(numbers[..], [major, _] | [major, _, _] if major > 0).then(|| version.to_owned())
 }
 
 /// Parses the JSON in an `extraConfig` value.
@@ -133,9 +153,16 @@ fn extra_config(sources: &mut SourceFiles<'_>, index: usize, value: &Node) -> Op
 impl Chart {
     /// Adds the settings and notes of the chart to an import.
     pub fn apply(self, builder: &mut ImportBuilder<'_>) {
+        if self.has_server {
+            builder.servers.has_server = true;
+            self.servers.as_ref().inspect(|replicas| builder.servers.count(replicas));
+        }
+        if let Some((version, at)) = self.version {
+            builder.servers.set("version", "image", version, at);
+        }
         builder.size = self.servers.filter(|_| !self.has_clients).or(builder.size.take());
         for (section, at) in self.other_sections {
-            let text = "ignored chart value; only extraConfig and gossipEncryption are read";
+            let text = "ignored chart value";
             builder.note(NoteKind::Irrelevant, &section, at, text);
         }
         if let Some(at) = self.encryption {

@@ -17,7 +17,7 @@ use crate::{
     flags, hcl,
     import_builder::{ImportBuilder, normalize_go_bool},
     keys::{self, JOIN, Key, KeyMeaning, UnknownKeys},
-    preset_config,
+    preset_config, servers,
     size::Size,
     source_files::{Node, Pair, SourceFiles, SourceSpan},
 };
@@ -82,12 +82,14 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let server_key = || trees.iter().rev().find_map(|tree| tree.get("server"));
     let is_server =
         server_flag.map_or_else(|| server_key().and_then(Node::text) == Some("true"), is_on);
+    builder.servers.has_server = is_server;
     if is_server && pool == Pool::Lan {
         let off = ConfigValue::Flag(false);
         builder.set("enable_name_conflict_resolution", "", off, Origin::Fixed, None);
     }
     for tree in &trees {
         let custom = &mut |builder: &mut ImportBuilder<'_>, key: &str, meaning, entry: &Pair| {
+            servers::read(builder, key, entry);
             key == "bootstrap_expect" && read_servers(builder, key, entry, pool)
                 || read_reconnect_timeout(builder, key, meaning, entry)
         };
@@ -97,6 +99,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
         read_flags(&mut builder, index, only_flags, pool);
     }
     builder.size = Size::larger(agents(files, pool), builder.size.take());
+    agents(files, Pool::Wan).inspect(|servers| builder.servers.count(servers));
     chart.apply(&mut builder);
     note_rules(&mut builder, pool, dev);
     builder.finish()
@@ -168,6 +171,7 @@ fn takes_value(flag: &str) -> Option<bool> {
 fn read_flags(builder: &mut ImportBuilder<'_>, file: usize, only_flags: bool, pool: Pool) {
     for flag in flags::read(builder, file, &takes_value).unwrap_or_default() {
         let key = format!("-{}", flag.key);
+        servers::read(builder, &key, &flag);
         match flag.key.as_str() {
             "config-file" | "config-dir" if only_flags => {
                 builder.note_unread_file(&key, &flag.value);

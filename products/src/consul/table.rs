@@ -2,7 +2,7 @@
 
 use crate::{
     Pool,
-    keys::{JOIN, Key, KeyMeaning, LEAVE, SAME_NAME},
+    keys::{AUTOPILOT, JOIN, Key, KeyMeaning, LEAVE, SAME_NAME},
 };
 
 use KeyMeaning::{
@@ -55,6 +55,7 @@ const SHARED: &[Key] = &[
     ("encrypt_verify_outgoing", Setting("gossip_verify_outgoing")),
     ("encrypt", EncryptionKey),
     ("performance", Block(PERFORMANCE)),
+    ("autopilot", Block(AUTOPILOT)),
     (
         "retry_join retry_join_wan retry_interval retry_interval_wan retry_max retry_max_wan \
          start_join start_join_wan retry_join_lan",
@@ -87,7 +88,7 @@ const SHARED: &[Key] = &[
         "acl_datacenter acl_default_policy acl_down_policy acl_ttl acl_enforce_version_8 \
          acl_enable_key_list_policy addresses advertise_addr advertise_addr_ipv4 \
          advertise_addr_ipv6 advertise_addr_wan advertise_addr_wan_ipv4 advertise_addr_wan_ipv6 \
-         alt_domain audit auto_reload_config autopilot bind_addr bootstrap bootstrap_expect cache \
+         alt_domain audit auto_reload_config bind_addr bootstrap bootstrap_expect cache \
          check checks check_output_max_size check_update_interval client_addr cloud \
          config_entries connect data_dir datacenter default_intention_policy default_query_time \
          disable_anonymous_signature disable_host_node_id disable_http_unprintable_char_filter \
@@ -98,8 +99,9 @@ const SHARED: &[Key] = &[
          log_json log_level log_rotate_bytes log_rotate_duration log_rotate_max_files \
          max_query_time node_id node_name non_voting_server peering pid_file ports \
          primary_datacenter primary_gateways primary_gateways_interval protocol raft_boltdb \
-         raft_logstore raft_protocol raft_snapshot_interval raft_snapshot_threshold \
-         raft_trailing_logs read_replica recursors reporting rpc serf_lan serf_lan_allowed_cidrs \
+         raft_logstore raft_prevote_disabled raft_protocol raft_snapshot_interval \
+         raft_snapshot_threshold raft_trailing_logs \
+         read_replica recursors reporting rpc serf_lan serf_lan_allowed_cidrs \
          serf_wan serf_wan_allowed_cidrs server server_name server_rejoin_age_max service \
          services session_ttl_min syslog_facility telemetry tls_cipher_suites tls_min_version \
          tls_prefer_server_cipher_suites translate_wan_addrs ui ui_config ui_content_path ui_dir \

@@ -5,8 +5,8 @@ use wavetank_scenarios::ConfigValue;
 
 use super::{MIN_RECONNECT_TIMEOUT, SHORT_RECONNECT_WARNING, ZERO_IS_ABSENT, preset_names, table};
 use crate::{
-    ExportOptions, Exported, Inexpressible, Pool, export::export_settings, keys::key_of,
-    preset_config, writers::hcl_or_json,
+    ExportOptions, Exported, Inexpressible, Pool, Product, export::export_settings, keys::key_of,
+    preset_config, servers, writers::hcl_or_json,
 };
 
 /// Exports Consul configuration. See [`crate::export`].
@@ -30,6 +30,7 @@ pub fn export(
     let key = |name: &str| key_of(&table, name).filter(|_| !is_zero || name != "reconnect_timeout");
     let mut settings =
         export_settings(config, default, key, why_inexpressible, options.always_written);
+    servers::export(Product::Consul, &mut settings, options);
     settings.check_label(config);
     let mut comments = settings.comments(options)?;
     if config.encryption.is_some() {
@@ -39,7 +40,7 @@ pub fn export(
     }
     let mut exported = hcl_or_json(&settings, comments, options);
     let short = settings.keys.iter().find(|(_, d)| {
-        d.setting.name == "reconnect_timeout"
+        d.name == "reconnect_timeout"
             && matches!(d.wanted, ConfigValue::Duration(span) if span < MIN_RECONNECT_TIMEOUT)
     });
     exported.notes.extend(short.map(|(key, _)| format!("{key}: {SHORT_RECONNECT_WARNING}")));

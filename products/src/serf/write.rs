@@ -85,7 +85,7 @@ fn settings_over(config: &Config, preset: &str, always_written: &[&str]) -> Expo
     }
     for (_, difference) in ignored {
         if let Some((instead, why)) = ignored_value(&difference, config) {
-            settings.add_inexpressible(difference.setting.name, difference.wanted, instead, why);
+            settings.add_inexpressible(difference.name, difference.wanted, instead, why);
         }
     }
     settings
@@ -95,7 +95,7 @@ fn settings_over(config: &Config, preset: &str, always_written: &[&str]) -> Expo
 /// the requested value.
 fn ignored_value(difference: &Difference, config: &Config) -> Option<(String, &'static str)> {
     let default = difference.default.to_string();
-    match (difference.setting.name, difference.wanted) {
+    match (difference.name, difference.wanted) {
         ("broadcast_timeout", ConfigValue::Duration(span)) if span < SECOND => {
             Some(("1s".to_owned(), "the agent raises it to 1s"))
         }

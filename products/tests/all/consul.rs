@@ -250,7 +250,8 @@ fn every_key_is_accounted_for() {
     assert!(lines[2].starts_with("6: performance.***"), "{unknown}");
     let ignored = notes(&imported, NoteKind::NotModelled);
     let lines = ignored.lines().map(|note| &note[..2]);
-    assert_eq!(lines.collect::<Vec<_>>(), ["3:", "6:"], "{ignored}");
+    assert_eq!(lines.collect::<Vec<_>>(), ["3:"], "{ignored}");
+    assert!(imported.servers.iter().any(|setting| setting.name == "leave_drain_time"));
 }
 
 #[test]

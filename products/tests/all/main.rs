@@ -15,5 +15,6 @@ mod placeholders;
 mod remarks;
 mod scenario;
 mod serf;
+mod servers;
 mod size;
 mod variables;

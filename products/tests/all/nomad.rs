@@ -57,9 +57,9 @@ fn joining_encryption_and_heartbeats_are_seen() {
     );
     assert!(imported.config.encryption.is_some());
     assert_eq!(imported.config.serf.map(|s| s.rejoin_after_leave), Some(true));
-    assert!(notes(&imported, NoteKind::NotModelled).contains("server.server_join.retry_join"));
-    assert!(notes(&imported, NoteKind::NotModelled).contains("legacy form of `server_join`"));
-    assert!(notes(&imported, NoteKind::NotModelled).contains("do not gossip"));
+    let values: Vec<&str> = imported.servers.iter().map(|setting| setting.value.as_str()).collect();
+    assert_eq!(values, ["3", "1m0s", "{nodes: servers, interval: 30s, max: 3}"]);
+    assert_eq!(notes(&imported, NoteKind::NotModelled), "");
     let written = write(NOMAD, &imported.config, Form::ProductDefault);
     assert!(written.text.contains("# gossip is encrypted"), "{}", written.text);
     assert!(written.text.contains("rejoin_after_leave = true"), "{}", written.text);

@@ -1,7 +1,7 @@
 //! Parses `--vary KEY=V1,V2` and `--vary KEY=LO..HI:STEP`. Tuning also accepts ranges without a
 //! step (`crate::tune`).
 
-use wavetank_scenarios::{full_path, parse_duration, write_duration};
+use wavetank_scenarios::{full_path, parse_duration, server_setting, write_duration};
 
 /// A scenario key and the values to try for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +21,12 @@ impl Knob {
     pub fn new<V: ToString>(path: &str, values: impl IntoIterator<Item = V>) -> Self {
         let values = values.into_iter().map(|v| v.to_string()).collect();
         Self { path: path.to_owned(), values }
+    }
+
+    /// Returns whether both knobs change the same key, even if they name it differently.
+    pub fn has_same_key(&self, other: &Self) -> bool {
+        let [a, b] = [self, other].map(|knob| super::points::key(&knob.path));
+        a == b || server_setting(a).is_some_and(|name| server_setting(b) == Some(name))
     }
 
     /// Parses `KEY=V1,V2,...`.

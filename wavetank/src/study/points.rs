@@ -93,7 +93,7 @@ fn check_with(
 }
 
 /// Converts a `--vary` key to a `--set` path.
-fn key(path: &str) -> &str {
+pub(super) fn key(path: &str) -> &str {
     if path == "preset" { "cluster.preset" } else { path }
 }
 
@@ -110,7 +110,7 @@ fn check_keys(knobs: &[Knob]) -> Vec<Problem> {
         if knob.values.is_empty() {
             problems.push(problem(&text, at, "expected at least one value"));
         }
-        if knobs[..i].iter().any(|v| key(&v.path) == key(&knob.path)) {
+        if knobs[..i].iter().any(|other| other.has_same_key(knob)) {
             problems.push(problem(
                 &text,
                 at,

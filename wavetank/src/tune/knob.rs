@@ -1,7 +1,10 @@
 //! The settings that tuning may change. Ranges expand to round values that an operator would write.
 
 use wavetank_products::Product;
-use wavetank_scenarios::{CheckedScenario, full_path, nearest, parse_duration, write_duration};
+use wavetank_scenarios::{
+    CheckedScenario, full_path, nearest, parse_duration, server_setting, server_setting_maximum,
+    write_duration,
+};
 
 use crate::study::Knob;
 
@@ -58,7 +61,9 @@ impl Knob {
         let (settings, name) =
             (scenario.settings(), self.path.rsplit('.').next().unwrap_or_default());
         let Some(current) = current_value(&settings, &self.path) else {
-            let names = settings.iter().filter_map(|(key, _)| key.strip_prefix("cluster.config."));
+            let names = settings.iter().filter_map(|(key, _)| {
+                key.strip_prefix("cluster.config.").or_else(|| server_setting(key))
+            });
             let hint = nearest(name, names).map(|near| format!("did you mean `{near}`?"));
             let hint = hint.unwrap_or_else(|| format!("give a range, as in --vary {name}=LO..HI"));
             return Err(format!("--vary {name}: the scenario has no such setting; {hint}"));
@@ -67,7 +72,8 @@ impl Knob {
             (Ok(now @ 1..=1_000_000), _) => {
                 // Values below 3 disable suspicion confirmations, so they must be asked for.
                 let least = if name == "suspicion_mult" { now.min(3) } else { 1 };
-                round_values(&least.to_string(), &(2 * now).max(6).to_string())?
+                let most = server_setting_maximum(&self.path).unwrap_or(u64::MAX);
+                round_values(&least.to_string(), &(2 * now).max(6).min(most).to_string())?
             }
             (_, Ok(now @ 1..)) => {
                 let high = now.saturating_mul(4).max(8_000_000);
@@ -245,8 +251,11 @@ pub(super) fn current_value(settings: &[(String, String)], path: &str) -> Option
         "nodes" => "cluster.nodes",
         path => path,
     };
-    let value_of =
-        |path: &str| settings.iter().find(|(key, _)| key == path).map(|(_, v)| v.clone());
+    let value_of = |path: &str| {
+        let name = server_setting(path).filter(|name| *name == path);
+        let is_meant = |key: &str| key == path || name.is_some() && server_setting(key) == name;
+        settings.iter().find(|(key, _)| is_meant(key)).map(|(_, value)| value.clone())
+    };
     // A group inherits unset values from the cluster.
     let inherited = || {
         let (_, key) = path.strip_prefix("cluster.groups.")?.split_once('.')?;

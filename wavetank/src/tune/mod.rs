@@ -312,7 +312,7 @@ fn validate(request: &TuneRequest) -> Result<(), Error> {
         return refused("nothing to tune; name a setting, such as --vary gossip_interval".into());
     }
     for (i, Knob { path, values }) in request.knobs.iter().enumerate() {
-        if request.knobs[..i].iter().any(|knob| knob.path == *path) {
+        if request.knobs[..i].iter().any(|knob| knob.has_same_key(&request.knobs[i])) {
             return refused(format!("{path} is varied twice; specify a single range"));
         }
         if matches!(path.as_str(), "seed" | "seeds" | "duration") || path.starts_with("thresholds")

@@ -176,7 +176,9 @@ fn side(
         Input::Product(imported) => {
             let nodes = || crate::product::cluster_size(&imported, args.nodes, screen);
             let default = || lookup::default_scenario(imported.preset, nodes(), None, None);
-            (base.cloned().unwrap_or_else(default).with_config(&imported), Some(imported))
+            let scenario = base.cloned().unwrap_or_else(default);
+            product::note_unused_servers(&imported, &scenario, screen);
+            (scenario.with_config(&imported), Some(imported))
         }
         Input::Scenario(scenario) => (*scenario, None),
     };

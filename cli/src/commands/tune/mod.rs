@@ -12,7 +12,7 @@ use wavetank::{
     products::{ExportOptions, Form, Imported, OnInexpressible, Pool, Product, Remarks, export},
     protocol::Config,
     reports::Figure,
-    scenarios::CheckedScenario,
+    scenarios::{CheckedScenario, server_setting},
     sim_core::plan::Plan,
     tune::{
         EndReason, Knob, MAX_EVENT_RATE, MAX_PROOF_RUNS, MIN_SEEDS, TuneRequest, knobs_of, tune,
@@ -198,7 +198,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         let changed =
             tuned.knobs.iter().filter(|(knob, _)| best.changes.iter().any(|c| c.0 == knob.path));
         let per_setting: Vec<_> = changed
-            .map(|(knob, old)| (short_key(&knob.path).to_owned(), format!("was {old}")))
+            .map(|(knob, old)| (setting_name(&knob.path).to_owned(), format!("was {old}")))
             .collect();
         let remarks = Remarks { header: &header, per_setting: &per_setting };
         let exported = configuration(target, &request, &best.changes, Some(remarks))?;
@@ -337,7 +337,7 @@ fn knobs(
         screen.note(&format!("searching {}", names.join(", ")));
     }
     for wider in &args.widen {
-        let Some(knob) = knobs.iter_mut().find(|knob| knob.path == wider.path) else {
+        let Some(knob) = knobs.iter_mut().find(|knob| knob.has_same_key(wider)) else {
             return Err(Failure::Usage(format!(
                 "--widen {}: this setting is not being searched; add it with --vary",
                 wider.path
@@ -348,14 +348,20 @@ fn knobs(
     Ok(knobs)
 }
 
+/// Returns the name by which an export knows the setting at `path`.
+fn setting_name(path: &str) -> &str {
+    server_setting(path).unwrap_or_else(|| short_key(path))
+}
+
 /// Warns about searched settings that the product's configuration cannot express.
 fn warn_inexpressible(target: Target<'_>, base: &Scenario, knobs: &[Knob], screen: &Screen) {
     for knob in knobs {
-        let Some(name) = knob.path.strip_prefix("cluster.config.") else { continue };
+        let name = setting_name(&knob.path);
         let refused = knob.values.iter().find_map(|value| {
-            let plan = base.clone().set(&knob.path, value).check().ok()?.plan;
-            let options = ExportOptions::default();
-            let all = export(target.product, target.pool, settings(&plan), options).err()?;
+            let checked = base.clone().set(&knob.path, value).check().ok()?;
+            let options = ExportOptions { scenario: Some(&checked), ..ExportOptions::default() };
+            let all =
+                export(target.product, target.pool, settings(&checked.plan), options).err()?;
             all.into_iter().find(|one| one.name == name)
         });
         if let Some(refused) = refused {
@@ -388,15 +394,17 @@ fn configuration(
     // A changed setting is written even if its new value is the product's default, since an
     // existing file may set another one.
     let now = request.base.check()?.settings();
-    let same = |key: &str, value: &str| now.iter().any(|(k, v)| k == key && v == value);
+    let same = |key: &str, value: &str| {
+        now.iter().any(|(k, v)| setting_name(k) == setting_name(key) && v == value)
+    };
     let changed = settings.iter().filter(|(key, value)| !same(key, value));
-    let names: Vec<&str> =
-        changed.map(|(key, _)| key.trim_start_matches("cluster.config.")).collect();
+    let names: Vec<&str> = changed.map(|(key, _)| setting_name(key)).collect();
     let options = ExportOptions {
         inexpressible: OnInexpressible::Comment,
         form: target.form,
         always_written: &names,
         defaults: target.defaults,
+        scenario: Some(&checked),
         label: checked.labels.get(usize::from(config.label.id)).map_or("", String::as_str),
         remarks,
     };

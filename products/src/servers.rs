@@ -198,7 +198,8 @@ pub fn export(product: Product, settings: &mut ExportSettings, options: ExportOp
             None if name == "pre_vote" => Some(has_pre_vote.to_string()),
             None => find(&defaults, resolved),
         };
-        let (Some(value), Some(instead)) = (find(&wanted, resolved), default) else { continue };
+        let value = find(&wanted, resolved).or_else(|| find(&wanted, name));
+        let (Some(value), Some(instead)) = (value, default) else { continue };
         let (Some(wanted), Some(default)) = (kind.parse(&value), kind.parse(&instead)) else {
             continue;
         };

@@ -1,8 +1,8 @@
 //! Elections: the follower's timer, candidates, and votes (`raft.go: runFollower, runCandidate`).
 
 use super::{
-    Ballot, Event, Index, Io, Purpose, RPC_TIMEOUT, Raft, Request, Response, Role, Rpc, ServerId,
-    State, Term, Token,
+    Ballot, Event, Index, Io, PlantedBug, Purpose, RPC_TIMEOUT, Raft, Request, Response, Role, Rpc,
+    ServerId, State, Term, Token,
 };
 
 /// A candidate's current round.
@@ -106,7 +106,7 @@ impl Raft {
         if term < self.storage.term {
             return false;
         }
-        let is_up_to_date = last >= self.storage.last();
+        let is_up_to_date = last >= self.storage.last() || self.has(PlantedBug::VotesForOldLogs);
         if ballot == Ballot::PreVote {
             return is_up_to_date && !is_nonvoter;
         }
@@ -116,7 +116,9 @@ impl Raft {
         }
         match self.storage.vote {
             _ if is_nonvoter => false,
-            Some((voted_in, earlier)) if voted_in == term => earlier == candidate,
+            Some((voted_in, earlier)) if voted_in == term => {
+                earlier == candidate || self.has(PlantedBug::VotesTwice) && is_up_to_date
+            }
             _ if is_up_to_date => {
                 self.storage.vote = Some((term, candidate));
                 self.store(io);

@@ -2,8 +2,8 @@
 //! transfer (`raft.go: leaderLoop`, `replication.go`).
 
 use super::{
-    Change, Data, Entry, Event, Index, Io, Purpose, RPC_TIMEOUT, Raft, Response, Role, Rpc, Server,
-    ServerId, State, Token,
+    Change, Data, Entry, Event, Index, Io, PlantedBug, Purpose, RPC_TIMEOUT, Raft, Response, Role,
+    Rpc, Server, ServerId, State, Token,
 };
 use crate::{NEVER, Nanos, Time, time::MILLISECOND};
 
@@ -285,7 +285,8 @@ impl Raft {
             None => self.durable,
         };
         let indexes = || self.configuration.voters().map(stored);
-        let quorum = self.configuration.quorum();
+        let quorum =
+            if self.has(PlantedBug::CommitsAlone) { 1 } else { self.configuration.quorum() };
         let has_quorum = |index: &Index| indexes().filter(|other| other >= index).count() >= quorum;
         if let Some(index) = indexes().filter(has_quorum).max()
             && index >= leadership.first_index

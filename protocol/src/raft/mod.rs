@@ -58,6 +58,21 @@ pub struct Config {
     pub ignores_nonvoter_terms: bool,
     /// Whether heartbeats back off by at most half the heartbeat timeout (from 1.3.10).
     pub caps_heartbeat_backoff: bool,
+    /// A deliberate defect, with which tests prove that the safety checks work.
+    pub planted_bug: Option<PlantedBug>,
+}
+
+/// A deliberate defect. Each breaks one property of Raft.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PlantedBug {
+    /// A server votes for several candidates in one term, which breaks election safety.
+    VotesTwice,
+    /// A server votes for a candidate with an older log, which breaks leader completeness.
+    VotesForOldLogs,
+    /// A leader commits without a quorum, which breaks state machine safety.
+    CommitsAlone,
+    /// A candidate never starts another round, so that a split vote leaves no leader.
+    CampaignsOnce,
 }
 
 impl Config {
@@ -78,6 +93,7 @@ impl Config {
             checks_candidates: true,
             ignores_nonvoter_terms: false,
             caps_heartbeat_backoff: true,
+            planted_bug: None,
         }
     }
 }
@@ -411,6 +427,7 @@ impl Raft {
         if self.timer <= io.now() && self.storing.is_none() {
             match self.state {
                 State::Follower => self.check_leader(io),
+                State::Candidate(_) if self.has(PlantedBug::CampaignsOnce) => self.timer = NEVER,
                 State::Candidate(_) => self.campaign(io, self.first_ballot()),
                 State::Leader(_) => self.check_lease(io),
             }
@@ -597,6 +614,10 @@ impl Raft {
             self.is_configuration_committed |= self.configuration_index <= commit;
             io.emit(Event::Committed(commit));
         }
+    }
+
+    fn has(&self, bug: PlantedBug) -> bool {
+        self.config.planted_bug == Some(bug)
     }
 
     /// Returns a request from this server in its current term.

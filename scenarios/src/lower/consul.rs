@@ -146,9 +146,9 @@ fn servers(
     Servers { slots, config, bootstrap_expect, gossip_configs, wan, writers, write_to }
 }
 
-/// Reads a duration whose default depends on `version`. The resolved scenario omits that default.
+/// Reads a duration whose default depends on `version`.
 fn release_time(fields: &mut Fields<'_>, key: &'static str, default: Nanos) -> Nanos {
-    fields.optional::<Duration>(key).map_or(default, |time| time.0)
+    fields.or_value(key, Duration(default)).0
 }
 
 /// Returns the names of the datacenters, largest first. Each must have a server.

@@ -604,6 +604,7 @@ fn serf_verbs_become_actions() {
                 via: SlotSet::range(0, 1),
                 name_of: Some(Slot(3)),
                 address_of: Some(Slot(4)),
+                node_id_of: None,
             },
         ),
     ] {

@@ -40,7 +40,6 @@ macro_rules! event_context {
 pub(crate) use {cluster_ref, event_context};
 
 mod addresses;
-pub(crate) mod app;
 pub(crate) mod delegate;
 mod fast_path;
 mod idle;
@@ -48,7 +47,6 @@ mod inspect;
 pub(crate) mod outbox;
 mod packet;
 mod processes;
-pub(crate) mod serf;
 pub(crate) mod start;
 mod streams;
 
@@ -84,6 +82,7 @@ use crate::host::{Clock, InboxItem};
 pub use crate::host::{Host, Presence, Traffic};
 use addresses::Endpoint;
 use delegate::{Delegate, DelegateData};
+pub(crate) use delegate::{app, serf};
 pub use inspect::ResourceUse;
 pub use outbox::LONGEST_DATAGRAM;
 use outbox::{

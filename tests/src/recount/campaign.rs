@@ -16,17 +16,23 @@ use wavetank::{
     Scenario,
     trace::{self, Filter, LineKind},
 };
-use wavetank_sim_core::{consul, metrics::METRICS, outcome::Outcome};
+use wavetank_sim_core::{
+    consul,
+    metrics::{JoinCounts, METRICS},
+    outcome::Outcome,
+};
 
 use super::{
     Recount, application_scenarios::application, differences, random_scenarios::random_scenario,
     recount,
 };
 
-/// Returns the metrics that the recount covers: all but those of Consul and Nomad servers.
+/// Returns the metrics that the recount covers: all but those of servers and joins.
 pub fn metrics() -> impl Iterator<Item = &'static str> {
     let is_covered = |metric| {
-        !consul::METRICS.contains(metric) && !consul::AgentCounts::METRICS.contains(metric)
+        !consul::METRICS.contains(metric)
+            && !consul::AgentCounts::METRICS.contains(metric)
+            && !JoinCounts::METRICS.contains(metric)
     };
     METRICS.iter().filter(move |metric| is_covered(*metric)).map(|metric| metric.name)
 }

@@ -157,7 +157,10 @@ fn imports<'a>(sources: &'a [(String, String)], src: &str) -> BTreeSet<Import<'a
         Some((file, comment.replace_all(code, "$1")))
     });
     let (roots, files): (Vec<_>, Vec<_>) =
-        files.partition(|(file, _)| matches!(*file, "lib.rs" | "main.rs"));
+        files.partition(|(file, _)| matches!(*file, "lib.rs" | "main.rs" | "mod.rs"));
+    // In a nested folder, only paths that start with its own name or with `super` stay inside it.
+    let below_src = src.split_once("/src/").map_or("", |(_, folder)| folder);
+    let prefix = format!("crate::{}", below_src.replace('/', "::"));
     let mut homes: BTreeMap<_, _> = files.iter().map(|f| (module(f.0), module(f.0))).collect();
     for found in roots.iter().flat_map(|(_, code)| export.captures_iter(code)) {
         let (_, [from, names]) = found.extract();
@@ -170,7 +173,10 @@ fn imports<'a>(sources: &'a [(String, String)], src: &str) -> BTreeSet<Import<'a
     for (file, code) in &files {
         let up = "super::".repeat(file.trim_end_matches("/mod.rs").split('/').count());
         for path in start.find_iter(code).filter(|path| ["crate::", &up].contains(&path.as_str())) {
-            let named = first_names(&code[path.end()..]).into_iter().filter_map(|n| homes.get(n));
+            let rest = &code[path.start()..];
+            let skipped = if path.as_str() == up { up.as_str() } else { &prefix };
+            let Some(rest) = rest.strip_prefix(skipped) else { continue };
+            let named = first_names(rest).into_iter().filter_map(|n| homes.get(n));
             imports.extend(named.map(|&to| (*file, module(file), to)));
         }
     }
@@ -202,10 +208,10 @@ fn circles(sources: &[(String, String)], src: &str) -> Vec<String> {
 #[test]
 fn no_circle_of_imports_joins_two_folders() {
     let sources = sources();
-    let crates = sources.iter().filter_map(|(path, _)| Some(&path[..path.find("/src/")? + 5]));
-    let crates: BTreeSet<_> = crates.collect();
-    assert!(crates.contains("reports/src/"), "{crates:?}");
-    let circles: Vec<_> = crates.into_iter().flat_map(|src| circles(&sources, src)).collect();
+    let paths = sources.iter().map(|(path, _)| path).filter(|path| path.contains("/src/"));
+    let folders: BTreeSet<_> = paths.filter_map(|path| Some(&path[..=path.rfind('/')?])).collect();
+    assert!(folders.contains("reports/src/") && folders.contains("sim-core/src/pool/"));
+    let circles: Vec<_> = folders.into_iter().flat_map(|src| circles(&sources, src)).collect();
     assert!(circles.is_empty(), "in a circle:\n{}", circles.join("\n"));
 }
 
@@ -243,6 +249,20 @@ fn memberlist_names_nothing_above_it_and_no_protocol_names_the_simulator() {
     assert_eq!(upward.collect::<Vec<_>>(), Vec::<&(&str, &str, &str)>::new());
     for (path, source) in sources.iter().filter(|(path, _)| path.starts_with("protocol/src/")) {
         assert!(!source.contains("wavetank_sim_core"), "{path}");
+    }
+}
+
+#[test]
+fn the_pools_and_the_layers_below_them_do_not_know_consul_or_the_timeline() {
+    let sources = sources();
+    let is_low = |module| matches!(module, "pool" | "net" | "views" | "queue" | "arena" | "host");
+    let imports = imports(&sources, "sim-core/src/");
+    let is_high = |module| matches!(module, "cluster" | "consul" | "runtime" | "metrics");
+    let upward = imports.iter().filter(|&&(_, from, to)| is_low(from) && is_high(to));
+    assert_eq!(upward.collect::<Vec<_>>(), Vec::<&Import<'_>>::new());
+    for (path, source) in &sources {
+        let module = path.strip_prefix("sim-core/src/").and_then(|f| f.split(['/', '.']).next());
+        assert!(!module.is_some_and(is_low) || !source.to_lowercase().contains("consul"), "{path}");
     }
 }
 

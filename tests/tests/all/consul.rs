@@ -1,7 +1,11 @@
 //! Consul and Nomad servers: comparisons with measurements of the real programs, public bug reports,
 //! and Raft's safety properties. `docs/accuracy.md` describes the measurements.
 
-use wavetank_protocol::rng::{Rng, chacha};
+use rayon::prelude::*;
+use wavetank_protocol::{
+    raft::PlantedBug,
+    rng::{Rng, chacha},
+};
 use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, watch::NoWatch};
 
 use crate::common::plan_of;
@@ -303,7 +307,9 @@ fn report_old_servers_must_outlast_the_promotion_of_new_ones() {
         let replace = format!(
             "at: 1s, rolling-replace: {{nodes: {{group: old}}, with: {{group: new}}, {pace}}}"
         );
-        runs(cluster, "3m", &[&replace], 8).fraction(has_leader)
+        // Servers that were never added may form a new, empty cluster.
+        let has_data = |run: &Outcome| has_leader(run) && count(run, "raft.violations") == 0;
+        runs(cluster, "3m", &[&replace], 8).fraction(has_data)
     };
     assert_eq!(survives("parallel: 3, every: 2s"), 0.0);
     assert_eq!(survives("every: 2s"), 0.0);
@@ -553,49 +559,63 @@ fn wiping_all_disks_loses_committed_writes() {
 #[test]
 fn raft_is_safe_under_random_faults() {
     let cases = std::env::var("RAFT_CASES").map_or(60, |cases| cases.parse().expect("a number"));
-    for seed in 0..cases {
-        let mut rng = chacha(seed, 0);
-        let mut choose =
-            |options: &[&'static str]| options[rng.below(options.len() as u32) as usize];
-        let product = choose(&[
-            "consul 1.4.0",
-            "consul 1.7.3",
-            "consul 1.13.4",
-            "consul 1.21.0",
-            "nomad 1.11.3",
-        ]);
-        let servers = choose(&["3", "4", "5"]).parse().expect("a number");
-        let (mut timeline, mut leaves) = (Vec::new(), false);
-        for _ in 0..6 {
-            let who = choose(&[
-                "leader",
-                "leader",
-                "{pick: 1}",
-                "{pick: 2}",
-                "{nodes: followers, pick: 1}",
-            ]);
-            let length = choose(&["300ms", "1s", "3s", "8s", "20s"]);
-            let fault = choose(&[
-                "restart: {nodes: WHO, delay: LENGTH}",
-                "rolling-restart: {nodes: WHO, down: LENGTH, every: 5s, leave: true}",
-                "for: LENGTH, partition: {nodes: WHO}",
-                "for: LENGTH, partition: {nodes: WHO, direction: to}",
-                "for: LENGTH, pause: {nodes: WHO}",
-                "for: LENGTH, disk: {nodes: WHO, latency: 700ms}",
-                "for: LENGTH, block: {nodes: WHO, port: rpc, direction: in}",
-                "for: LENGTH, delay: {nodes: WHO, latency: 400ms, jitter: 400ms}",
-            ]);
-            leaves |= fault.contains("leave");
-            timeline.push(format!(
-                "at: {{from: 1s, to: 30s}}, {}",
-                fault.replace("WHO", who).replace("LENGTH", length)
-            ));
-        }
-        let cluster = cluster(product, servers, 0, "raft_multiplier: 1, writers: 2");
-        let timeline: Vec<&str> = timeline.iter().map(String::as_str).collect();
-        let plan = plan_of(&cluster, "latency: 1ms", "3m", &timeline);
-        let run = Simulation::run(&plan, seed, NoWatch).0;
-        assert_eq!(count(&run, "raft.violations"), 0, "seed {seed}: {cluster}\n{timeline:#?}");
-        assert!(has_leader(&run) || leaves, "no leader with seed {seed}: {cluster}\n{timeline:#?}");
+    let failure = (0..cases).into_par_iter().find_map_first(|seed| random_faults(seed, None).err());
+    assert_eq!(failure, None);
+}
+
+#[test]
+fn each_check_catches_a_planted_bug() {
+    for (bug, caught) in [
+        (PlantedBug::VotesTwice, "unsafe"),
+        (PlantedBug::VotesForOldLogs, "unsafe"),
+        (PlantedBug::CommitsAlone, "unsafe"),
+        (PlantedBug::CampaignsOnce, "no leader"),
+    ] {
+        let failure = (0..300).find_map(|seed| random_faults(seed, Some(bug)).err());
+        assert!(
+            failure.as_ref().is_some_and(|text| text.starts_with(caught)),
+            "{bug:?}: {failure:?}"
+        );
     }
+}
+
+/// Runs a random scenario, and describes it if it is unsafe or ends without a leader.
+fn random_faults(seed: u64, bug: Option<PlantedBug>) -> Result<(), String> {
+    let mut rng = chacha(seed, 0);
+    let mut choose = |options: &[&'static str]| options[rng.below(options.len() as u32) as usize];
+    let product =
+        choose(&["consul 1.4.0", "consul 1.7.3", "consul 1.13.4", "consul 1.21.0", "nomad 1.11.3"]);
+    let servers = choose(&["3", "4", "5"]).parse().expect("a number");
+    let (mut timeline, mut leaves) = (Vec::new(), false);
+    for _ in 0..6 {
+        let who =
+            choose(&["leader", "leader", "{pick: 1}", "{pick: 2}", "{nodes: followers, pick: 1}"]);
+        let length = choose(&["300ms", "1s", "3s", "8s", "20s"]);
+        let fault = choose(&[
+            "restart: {nodes: WHO, delay: LENGTH}",
+            "rolling-restart: {nodes: WHO, down: LENGTH, every: 5s, leave: true}",
+            "for: LENGTH, partition: {nodes: WHO}",
+            "for: LENGTH, partition: {nodes: WHO, direction: to}",
+            "for: LENGTH, pause: {nodes: WHO}",
+            "for: LENGTH, disk: {nodes: WHO, latency: 700ms}",
+            "for: LENGTH, block: {nodes: WHO, port: rpc, direction: in}",
+            "for: LENGTH, delay: {nodes: WHO, latency: 400ms, jitter: 400ms}",
+        ]);
+        leaves |= fault.contains("leave");
+        timeline.push(format!(
+            "at: {{from: 1s, to: 30s}}, {}",
+            fault.replace("WHO", who).replace("LENGTH", length)
+        ));
+    }
+    let cluster = cluster(product, servers, 0, "raft_multiplier: 1, writers: 2");
+    let timeline: Vec<&str> = timeline.iter().map(String::as_str).collect();
+    let mut plan = plan_of(&cluster, "latency: 1ms", "3m", &timeline);
+    plan.cluster.servers.as_mut().expect("servers").config.raft.planted_bug = bug;
+    let run = Simulation::run(&plan, seed, NoWatch).0;
+    let problem = match (count(&run, "raft.violations"), has_leader(&run) || leaves) {
+        (0, true) => return Ok(()),
+        (0, false) => "no leader",
+        _ => "unsafe",
+    };
+    Err(format!("{problem} with seed {seed}: {cluster}\n{timeline:#?}"))
 }

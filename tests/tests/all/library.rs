@@ -101,6 +101,8 @@ const FLIPS: &[VerdictFlip] = &[
     flip("rolling-upgrade", "cluster.consul.version", "1.7.3", &["leader.downtime"]),
     flip("servers-new-addresses", "cluster.consul.version", "1.7.3", &["leader.downtime"]),
     flip("lost-majority", "timeline.recovery.restart.data", "kept", &["leader.downtime"]),
+    flip("consul-two-servers", "timeline.recovery.restart.data", "kept", &["leader.downtime"]),
+    flip("consul-autopilot", "cluster.consul.bootstrap_expect", "6", &["leader.downtime"]),
     flip("how-large", "cluster.config.push_pull_interval", "1s", &["bandwidth.node"]),
     flip("queue-runaway", "timeline.churn.every.mean", "50ms", &["queue.depth"]),
     flip("ten-thousand", "cluster.config.tcp_timeout", "1ms", &["convergence"]),

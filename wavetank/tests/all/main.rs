@@ -11,3 +11,4 @@ mod runs;
 mod serf_metrics;
 #[cfg(feature = "proptest")]
 mod strategies;
+mod walkthroughs;

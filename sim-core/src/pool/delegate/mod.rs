@@ -5,7 +5,9 @@
 //! an arm to each `match` here, add a field to [`DelegateData`] and [`DelegateStores`], and
 //! implement its metrics.
 
+pub(crate) mod app;
 mod data;
+pub(crate) mod serf;
 
 use wavetank_protocol::{
     Config, NEVER, Nanos, Time,
@@ -20,12 +22,7 @@ use wavetank_protocol::{
     view::View,
 };
 
-use super::{
-    Pool, ReferenceModes,
-    app::{self, measures::AppMeasures},
-    outbox::NodeOutbox,
-    serf::{self, ConvergedSerfState, measures::SerfMeasures},
-};
+use super::{Pool, ReferenceModes, outbox::NodeOutbox};
 use crate::{
     Slot,
     observe::{
@@ -36,7 +33,9 @@ use crate::{
     views::NodeView,
     watch::Watch,
 };
+use app::measures::AppMeasures;
 pub use data::DelegateData;
+use serf::{ConvergedSerfState, measures::SerfMeasures};
 
 /// Maximum number of delegate state samples per run. Samples are taken every second, or less often
 /// in long runs.

@@ -28,7 +28,7 @@ use wavetank_protocol::{
     swim::{ConvergedStart, Env, Identity, Node, ProcessStart, World},
 };
 
-use super::{
+use crate::pool::{
     EffectKind, Notice, Pool, ReferenceModes,
     delegate::{ApplicationCall, Delegate},
     outbox::NodeOutbox,
@@ -150,7 +150,7 @@ impl<W: Watch> Pool<'_, W> {
 
     /// Initializes the member tables of the Serf nodes on these slots. The members from `first` on
     /// are alive and have the given attributes.
-    pub(super) fn converge_serf(
+    pub(crate) fn converge_serf(
         &mut self,
         slots: &[Slot],
         first: MemberId,
@@ -217,7 +217,7 @@ impl<W: Watch> Pool<'_, W> {
     pub(crate) fn stop_serf(&mut self, slot: Slot, mut serf: Serf) {
         self.kernel.delegates.serf.coordinates.close(slot.0);
         self.kernel.delegates.serf.views.stop(slot);
-        let now = super::local_time(&self.kernel, slot);
+        let now = crate::pool::local_time(&self.kernel, slot);
         let has_crashed = serf.state() == SerfState::Alive;
         let file = if has_crashed { serf.crash(now) } else { serf.shutdown(now) };
         if let Some(file) = file {
@@ -266,7 +266,7 @@ impl<W: Watch> Pool<'_, W> {
     }
 
     /// Adds a slot's own tags to `tags`. They replace the preset's filler tag.
-    pub(super) fn with_own_tags(&self, slot: Slot, mut tags: Tags) -> Tags {
+    pub(crate) fn with_own_tags(&self, slot: Slot, mut tags: Tags) -> Tags {
         let Some(own) = self.own_tags.get(&slot) else { return tags };
         tags.retain(|(key, _)| key != "meta" && own.iter().all(|tag| tag.0 != *key));
         tags.extend(own.iter().cloned());
@@ -331,7 +331,7 @@ impl<W: Watch> Pool<'_, W> {
         let i = slot.index();
         let node = self.nodes[i].as_mut()?;
         let Some(Delegate::Serf(serf)) = self.delegates.get_mut(i) else { return None };
-        let now = super::local_time(&self.kernel, slot);
+        let now = crate::pool::local_time(&self.kernel, slot);
         let config = &self.configs[self.kernel.hosts[i].hot.config as usize];
         let mut out = NodeOutbox { slot, kernel: &mut self.kernel };
         let mut view = self.views.view(slot);
@@ -471,7 +471,7 @@ impl<W: Watch> Pool<'_, W> {
     /// inconsistency as the error.
     pub(crate) fn audit_serf(&self, slot: Slot, serf: &Serf) -> Result<(), String> {
         let Some(config) = &self.config(slot).serf else { return Ok(()) };
-        let now = super::local_time(&self.kernel, slot);
+        let now = crate::pool::local_time(&self.kernel, slot);
         serf.audit(config, &self.world, &self.serf_members(slot), now)
     }
 }

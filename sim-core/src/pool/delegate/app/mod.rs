@@ -22,7 +22,7 @@ use wavetank_protocol::{
     time::SECOND,
 };
 
-use super::{
+use crate::pool::{
     EffectKind, Pool, Presence,
     delegate::{ApplicationCall, Delegate},
     outbox::{Kernel, NodeOutbox},
@@ -130,7 +130,7 @@ impl<W: Watch> Pool<'_, W> {
 
     /// Returns the current time on a slot's wall clock (see [`ring::WALL_START`]).
     pub fn wall_clock(&self, slot: Slot) -> Time {
-        self.kernel.wall_time(slot, super::local_time(&self.kernel, slot))
+        self.kernel.wall_time(slot, crate::pool::local_time(&self.kernel, slot))
     }
 
     /// Calls the node on a slot and its application, then handles the events that they emitted.
@@ -143,7 +143,7 @@ impl<W: Watch> Pool<'_, W> {
         let i = slot.index();
         let Some(swim) = self.nodes[i].as_mut() else { return };
         let Some(Delegate::App(app)) = self.delegates.get_mut(i) else { return };
-        let now = super::local_time(&self.kernel, slot);
+        let now = crate::pool::local_time(&self.kernel, slot);
         let config = &self.configs[self.kernel.hosts[i].hot.config as usize];
         let Some(app_config) = &config.app else { return };
         let mut out = NodeOutbox { slot, kernel: &mut self.kernel };
@@ -337,7 +337,7 @@ impl<W: Watch> Pool<'_, W> {
         if slot == other || !self.is_active(slot) || !self.is_active(other) {
             return None;
         }
-        let now = super::local_time(&self.kernel, slot);
+        let now = crate::pool::local_time(&self.kernel, slot);
         let wall_time = self.kernel.wall_time(slot, now);
         let timeout = self.config(slot).app?.heartbeat_timeout;
         let duration = self.world.delegates.app.unhealthy_for(held, timeout, now, wall_time)?;

@@ -26,10 +26,15 @@ build: ## Build the optimized binary, target/release/wavetank (5m)
 
 # Memory limit per worker, in bytes, so that a shared link cannot exhaust the browser's memory.
 engine: ENGINE_MEMORY = 268435456
-engine: ## Rebuild the playground's WebAssembly engine (needs wasm32 and zopfli)
+engine: ENGINE = $(TARGET)/wasm32-unknown-unknown/page/wavetank_engine
+# Sorting functions by name puts the copies of a generic function next to each other, which gzip compresses much better.
+# Higher optimization levels make those copies differ, so the compressed file grows.
+engine: WASM_PASSES = --strip-dwarf -O1 --reorder-functions-by-name --strip-debug --strip-producers
+engine: ## Rebuild the playground's WebAssembly engine (needs wasm32, wasm-opt, zopfli)
 	RUSTFLAGS='--remap-path-prefix=$(CURDIR)=. --remap-path-prefix=$(or $(CARGO_HOME),$(HOME)/.cargo)=cargo --remap-path-prefix=$(shell rustc --print sysroot)=rust -C link-arg=--max-memory=$(ENGINE_MEMORY)' \
 	$(CARGO) rustc --profile page --target wasm32-unknown-unknown --crate-type cdylib -p wavetank-engine
-	zopfli --i5 -c $(TARGET)/wasm32-unknown-unknown/page/wavetank_engine.wasm > page/engine.wasm.gz
+	wasm-opt $(WASM_PASSES) $(ENGINE).wasm -o $(ENGINE).small.wasm
+	zopfli --i5 -c $(ENGINE).small.wasm > page/engine.wasm.gz
 	@ls -l page/engine.wasm.gz
 
 page-test: build ## Test the playground and reports in Chromium (needs Node.js)

@@ -20,16 +20,19 @@ export class Acts {
     const lasting = new Set(verbs.filter((verb) => verb.lasts).map((verb) => verb.name));
     this.lasting = lasting;
     const adds = (verb) => () => this.addEntry(verb, word(this.member.value));
-    const others = verbs.filter((verb) => !(verb.name in BUTTONS));
-    const more = make("select", { class: "more", "aria-label": "More actions", onchange: () => { adds(more.value)(); more.value = ""; } },
-      make("option", { value: "" }, "More…"),
-      ...others.map(({ name, help }) => make("option", { value: name, title: help }, `${name}: ${help}`)));
+    this.others = verbs.filter((verb) => !(verb.name in BUTTONS));
+    const more = make("select", { class: "more", "aria-label": "More actions", onchange: () => { adds(more.value)(); more.value = ""; } });
+    this.more = more;
     tools.replaceChildren(
       this.member,
       ...Object.entries(BUTTONS).map(([verb, label]) => make("button", { title: verbs.find(({ name }) => name === verb).help, onclick: adds(verb) }, label)),
       make("button", {
         title: "Partition the cluster at the selected node. You can also drag a line across the matrix.",
-        onclick: () => this.cut(Math.max(1, this.member.selectedIndex)),
+        onclick: () => {
+          const place = this.names.indexOf(this.member.value);
+          if (place < 0) adds("partition")();
+          else this.cut(Math.max(1, place));
+        },
       }, "Partition here"),
       more,
     );
@@ -37,13 +40,19 @@ export class Acts {
   }
 
   /** Shows a run's nodes and timeline events. */
-  show({ names, groups, acts, duration_ns }, entries) {
+  show({ names, groups, acts, duration_ns, raft }, entries) {
     this.groups = groups;
-    if (this.names?.join() !== names.join()) {
+    this.names = names;
+    const roles = raft ? ["leader", "followers", "servers", ...(raft.servers.length < names.length ? ["clients"] : [])] : [];
+    const targets = [...roles, ...names];
+    if (this.targets?.join() !== targets.join()) {
       const chosen = this.member.value;
-      this.names = names;
-      this.member.replaceChildren(...names.map((name) => make("option", {}, name)));
-      if (names.includes(chosen)) this.member.value = chosen;
+      this.targets = targets;
+      this.member.replaceChildren(...targets.map((name) => make("option", {}, name)));
+      if (targets.includes(chosen)) this.member.value = chosen;
+      const others = this.others.filter((verb) => raft || !verb.needs_servers);
+      this.more.replaceChildren(make("option", { value: "" }, "More…"),
+        ...others.map(({ name, help }) => make("option", { value: name, title: help }, `${name}: ${help}`)));
     }
     const rows = entries.map((entry, index) => {
       const own = acts.filter((act) => act.entry === entry);
@@ -61,7 +70,7 @@ export class Acts {
   }
 
   choose(place) {
-    this.member.selectedIndex = place;
+    this.member.value = this.names[place];
   }
 
   addEntry(verb, who) {

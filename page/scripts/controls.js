@@ -3,7 +3,7 @@
 import { make } from "./dom.js";
 
 /** Section headings. */
-const PARTS = { cluster: "Cluster and network", settings: "Settings", timeline: "Event durations" };
+const PARTS = { cluster: "Cluster and network", servers: "Servers", settings: "Settings", timeline: "Event durations" };
 
 /** Removes backticks from help text. */
 const plain = (help) => help.replaceAll("`", "");
@@ -67,7 +67,7 @@ export class Controls {
       slider.input.value = control.now;
       this.showValue(slider);
     }
-    for (const [part, { rows, section }] of this.parts) section.hidden = part === "timeline" && !rows.children.length;
+    for (const [part, { rows, section }] of this.parts) section.hidden = part !== "settings" && !rows.children.length;
   }
 
   make(control) {
@@ -91,7 +91,7 @@ export class Controls {
         else this.showValue(slider);
       },
     });
-    const key = control.part === "settings" ? `${control.path.split(".").at(-1)}: ` : "";
+    const key = ["servers", "settings"].includes(control.part) ? `${control.path.split(".").at(-1)}: ` : "";
     const help = make("small", { class: "help", id: `${id}-help` }, `${key}${plain(control.help)}`);
     slider.input.setAttribute("aria-describedby", help.id);
     slider.row = make("div", { class: "slider" }, make("label", { for: id }, control.label), slider.field, slider.input, help);

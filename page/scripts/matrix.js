@@ -2,6 +2,7 @@
 
 import { BELIEFS } from "./beliefs.js";
 import { colour, make, pen } from "./dom.js";
+import { ROLE_COLOURS } from "./roles.js";
 
 /** Gap between groups and margin for group labels, in pixels. */
 const GAP = 6, LABELS = 20;
@@ -9,6 +10,8 @@ const GAP = 6, LABELS = 20;
 const LARGE = 90;
 /** Minimum drag distance that draws a partition line, in pixels. */
 const LINE = 12;
+/** Minimum radius of a server's circle, and of a circle that has room for a letter, in pixels. */
+const MARK = 3, LETTERED_MARK = 6;
 
 export class Matrix {
   /** `pick(observer, subject)` is called when a cell is hovered or selected. The optional `cut(place)` is called with the
@@ -18,6 +21,8 @@ export class Matrix {
     this.cut = cut;
     this.chosen = null;
     this.line = null;
+    /** The servers' slots and current roles. */
+    this.servers = [];
     this.cells = document.createElement("canvas");
     this.canvas = make("canvas", {
       class: "matrix", tabindex: 0, role: "application",
@@ -88,6 +93,7 @@ export class Matrix {
         context.restore();
       }
     }
+    this.drawServers(context, cell, place);
     if (chosen) {
       const [observer, subject] = chosen.map(place);
       context.strokeStyle = colour("ink");
@@ -106,6 +112,24 @@ export class Matrix {
       context.strokeRect(-9, -9, at + 9, at + 9);
       context.strokeRect(at, at, width, width);
     }
+  }
+
+  /** Marks each running server on the diagonal with the color and first letter of its role. */
+  drawServers(context, cell, place) {
+    const radius = Math.max(MARK, cell * 0.4);
+    context.save();
+    Object.assign(context, { font: `600 ${radius * 1.2}px system-ui, sans-serif`, textAlign: "center", textBaseline: "middle", strokeStyle: colour("ink") });
+    for (const { slot, role } of this.servers.filter(({ role }) => role in ROLE_COLOURS)) {
+      const center = place(slot) + cell / 2, [fill, text] = ROLE_COLOURS[role].map(colour);
+      context.fillStyle = fill;
+      context.beginPath();
+      context.arc(center, center, radius, 0, 7);
+      context.fill();
+      context.stroke();
+      context.fillStyle = text;
+      if (radius >= LETTERED_MARK) context.fillText(role[0].toUpperCase(), center, center);
+    }
+    context.restore();
   }
 
   /** Renders each cell as one pixel. */

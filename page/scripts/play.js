@@ -6,7 +6,7 @@ import { Controls } from "./controls.js";
 import { Curves } from "./curves.js";
 import { make } from "./dom.js";
 import { engine, read } from "./engine.js";
-import { unpackBytes } from "./packed.js";
+import { unpackBase91 } from "./packed.js";
 import { Player } from "./player.js";
 import { Runs } from "./runs.js";
 import { ScenarioText } from "./scenario.js";
@@ -342,7 +342,7 @@ class Page {
 
 /** Decompresses and compiles the simulator. */
 async function compile(packed) {
-  const bytes = new Blob([unpackBytes(packed)]).stream().pipeThrough(new DecompressionStream("gzip"));
+  const bytes = new Blob([unpackBase91(packed)]).stream().pipeThrough(new DecompressionStream("gzip"));
   return WebAssembly.compile(await new Response(bytes).arrayBuffer());
 }
 

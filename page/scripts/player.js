@@ -1,9 +1,10 @@
-// The replay player: playback buttons, the time slider and the membership matrix.
+// The replay player: playback buttons, the time slider, the servers' roles and the membership matrix.
 
 import { BELIEFS, Beliefs } from "./beliefs.js";
 import { make, onRedraw } from "./dom.js";
 import { Matrix } from "./matrix.js";
 import { Messages } from "./messages.js";
+import { Roles } from "./roles.js";
 import { Timeline } from "./timeline.js";
 import { duration, quantity } from "./units.js";
 
@@ -22,6 +23,7 @@ export class Player {
     this.timeline = new Timeline((seconds) => { this.pause(); this.goto(seconds); });
     this.matrix = new Matrix({ cut, pick: (observer, subject, chosen) => this.tell(observer, subject, chosen) });
     this.messages = new Messages();
+    this.roles = new Roles();
     const button = (sign, label, act) => make("button", { type: "button", "aria-label": label, title: label, onclick: act }, sign);
     this.playing = button("▶", "Play", () => (this.timer ? this.pause() : this.play()));
     this.clock = make("strong", { class: "now" });
@@ -33,6 +35,7 @@ export class Player {
         button("‹", "Previous change", () => this.step(false)), this.playing,
         button("›", "Next change", () => this.step(true)), this.clock, this.state),
       this.timeline.root,
+      this.roles.root,
       tools,
       make("div", { class: "look" },
         make("div", { class: "picture" }, this.messages.root, this.matrix.canvas),
@@ -41,21 +44,23 @@ export class Player {
     onRedraw(() => this.draw());
   }
 
-  /** Shows a run at the current playback time, or at its busiest time if `fresh` is true. */
+  /** Shows a run at the current playback time, or, if `fresh` is true, in its first write outage or at its busiest time. */
   show(replay, fresh = !this.beliefs) {
     const now = this.now;
     this.replay = replay;
     this.beliefs = new Beliefs(replay);
     this.timeline.show(this.beliefs, replay.acts);
+    this.roles.show(replay, this.beliefs.end);
     this.matrix.show(this.beliefs, replay.groups);
     this.messages.show(this.beliefs);
     this.asked = this.matrix.chosen;
-    this.goto(fresh ? this.timeline.busiestTime() : Math.min(now, this.beliefs.end));
+    this.goto(fresh ? this.roles.outageTime() ?? this.timeline.busiestTime() : Math.min(now, this.beliefs.end));
     const { chosen } = this.matrix;
     if (chosen) this.tell(...chosen, true);
     else {
       const messages = replay.messages.length ? " The bars above the matrix show which nodes have received each message." : "";
-      this.told.textContent = `Each row is one node's view. Each column shows how all nodes see one member.${messages}`;
+      const servers = replay.raft ? " Circles mark the running servers and show their roles." : "";
+      this.told.textContent = `Each row is one node's view. Each column shows how all nodes see one member.${servers}${messages}`;
     }
   }
 
@@ -63,6 +68,7 @@ export class Player {
     this.now = seconds;
     this.beliefs.goto(seconds);
     const words = this.summary();
+    this.matrix.servers = this.roles.at(seconds);
     this.clock.textContent = duration(seconds);
     this.state.textContent = words;
     this.timeline.set(seconds, `${duration(seconds)}: ${words}`);
@@ -79,7 +85,7 @@ export class Player {
     const troubles = ["suspect", "dead", "unknown"].map((name) => [counts[BELIEFS.indexOf(name)], name]).filter(([count]) => count);
     const all = counts.reduce((sum, count) => sum + count, 0) - counts[BELIEFS.indexOf("stopped")];
     const told = troubles.map(([count, name]) => `${quantity(count, "count")} ${name}`).join(", ");
-    const words = [told ? `${told} of ${quantity(all, "count")} member list entries` : "no suspect or dead nodes"];
+    const words = [...this.roles.summary(this.now), told ? `${told} of ${quantity(all, "count")} member list entries` : "no suspect or dead nodes"];
     const open = awaited.filter((members) => members).length;
     if (open) words.push(`${open} message${open > 1 ? "s" : ""} in flight`);
     if (extra) words.push(`${extra} extra notification${extra > 1 ? "s" : ""}`);
@@ -88,13 +94,15 @@ export class Player {
 
   draw() {
     this.timeline.draw();
+    this.roles.draw(this.now);
     this.messages.draw(this.matrix);
     this.matrix.draw();
   }
 
   step(forward) {
     this.pause();
-    this.goto(this.beliefs.step(this.now, forward));
+    const next = this.beliefs.step(this.now, forward), { times } = this.roles;
+    this.goto(forward ? Math.min(next, ...times.filter((time) => time > this.now)) : Math.max(next, ...times.filter((time) => time < this.now)));
   }
 
   play() {
@@ -125,9 +133,10 @@ export class Player {
     const { names, size, held, frozen } = this.beliefs;
     const since = (time) => (time > 0 ? ` (since ${duration(time)})` : "");
     const state = BELIEFS[held[observer * size + subject]];
+    const server = this.matrix.servers.find(({ slot }) => slot === observer);
     let words;
     if (state === "stopped") words = `${names[observer]} is not running${since(this.beliefs.since(observer, observer))}.`;
-    else if (observer === subject) words = `${names[observer]} ${frozen[observer] ? "is paused" : "is running"}.`;
+    else if (observer === subject) words = `${names[observer]} ${frozen[observer] ? "is paused" : `is running${server ? ` as ${server.words}` : ""}`}.`;
     else words = `${names[observer]} sees ${names[subject]} as ${state}${since(this.beliefs.since(observer, subject))}.`;
     // Avoid making screen readers repeat unchanged text.
     if (this.told.textContent !== words) this.told.textContent = words;

@@ -14,6 +14,9 @@ const LAYERS = ["unknown", "dead", "suspect"].map((name) => BELIEFS.indexOf(name
 /** Index of the excess notification count in a curve point. */
 const EXTRA = BELIEFS.length;
 
+/** Returns a function that converts seconds to a position on a canvas whose time axis ends at `end`. */
+export const timeAxis = (width, end) => (seconds) => EDGE + (seconds / end) * (width - 2 * EDGE);
+
 export class Timeline {
   /** `moved(seconds)` is called with the time that the slider selects. */
   constructor(moved) {
@@ -46,7 +49,7 @@ export class Timeline {
     if (!this.curve) return;
     const [context, width, height] = pen(this.canvas);
     const ground = height - 18, top = 18;
-    const x = (seconds) => EDGE + (seconds / this.end) * (width - 2 * EDGE);
+    const x = timeAxis(width, this.end);
     // The baseline, followed by the top of each layer.
     const sums = this.curve.map(({ worst: counts }) => {
       let sum = 0;

@@ -14,7 +14,7 @@ function size(text) {
 
 /** Returns the nearby values as pairs of a control and a value index. */
 export function neighbours(controls) {
-  return controls.filter((control) => control.part === "settings").flatMap((control) => {
+  return controls.filter(({ part, path }) => part === "settings" || path.endsWith(".raft_multiplier")).flatMap((control) => {
     const now = size(control.values[control.now]);
     const up = control.values.findIndex((value) => size(value) >= now * STEP);
     const down = control.values.findLastIndex((value) => size(value) <= now / STEP);

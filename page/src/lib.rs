@@ -23,12 +23,18 @@ pub const PLAYER_STYLE: &str = include_str!("../styles/player.css");
 
 /// The scripts for the replay player.
 const PLAYER: &[&str] =
-    scripts! { "dom" "units" "packed" "beliefs" "matrix" "messages" "timeline" "player" };
+    scripts! { "dom" "units" "packed" "beliefs" "timeline" "roles" "matrix" "messages" "player" };
 
-/// Concatenates scripts. Each script must come after its imports.
+/// Concatenates scripts without their indentation and comment lines. Each script must come after
+/// its imports.
 fn join(scripts: &[&str]) -> String {
-    let lines = scripts.iter().flat_map(|script| script.lines());
-    let lines = lines.filter(|line| !line.starts_with("import "));
+    let lines = scripts.iter().flat_map(|script| script.lines()).map(str::trim_start);
+    let mut in_comment = false;
+    let lines = lines.filter(|line| {
+        let is_comment = in_comment || line.starts_with("/*");
+        in_comment = is_comment && !line.ends_with("*/");
+        !is_comment && !line.starts_with("//") && !line.starts_with("import ")
+    });
     lines.flat_map(|line| [line.strip_prefix("export ").unwrap_or(line), "\n"]).collect()
 }
 
@@ -40,6 +46,12 @@ pub fn report_script() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn comment_lines_and_indentation_are_removed() {
+        let script = "// a\n/** b\n *  c */\nx = 1\n  * 2;\n  /** d */\n  y();\n";
+        assert_eq!(join(&[script]), "x = 1\n* 2;\ny();\n");
+    }
 
     #[test]
     fn joined_scripts_import_and_export_nothing() {

@@ -27,8 +27,8 @@ macro_rules! stories {
 /// Returns the built-in examples. The first line of each file is the title.
 pub fn stories() -> Vec<Story> {
     let all = stories! {
-        "update" "cut" "lossy" "crash" "twice" "silence" "sick" "outage" "frozen" "restarts"
-        "leave" "rollout" "serf"
+        "update" "cut" "lossy" "crash" "leader" "twice" "silence" "sick" "outage" "frozen"
+        "restarts" "leave" "rollout" "serf"
     };
     let story = |(name, text): (&str, &str)| {
         let (title, text) = text.split_once('\n').unwrap_or_default();
@@ -39,8 +39,9 @@ pub fn stories() -> Vec<Story> {
 }
 
 /// Returns the playground's HTML, which opens with the first of `stories`. `engine` is the compiled
-/// simulator, gzipped and base64-encoded.
-pub fn play(engine: &str, stories: &[Story]) -> String {
+/// simulator, gzipped.
+pub fn play(engine: &[u8], stories: &[Story]) -> String {
+    let engine = base91(engine);
     let mut list = String::from("[");
     for (nth, story) in stories.iter().enumerate() {
         let comma = if nth > 0 { "," } else { "" };
@@ -60,7 +61,7 @@ pub fn play(engine: &str, stories: &[Story]) -> String {
     let mut rest = TEMPLATE;
     for (place, part) in [
         ("{style}", style.as_str()),
-        ("{engine}", engine),
+        ("{engine}", &engine),
         ("{worker}", &worker),
         ("{stories}", &list),
         ("{script}", &script),
@@ -70,6 +71,28 @@ pub fn play(engine: &str, stories: &[Story]) -> String {
         rest = after;
     }
     page + rest
+}
+
+/// Encodes bytes for `unpackBase91` in `packed.js`. The result is 8% shorter than base64.
+///
+/// Each 13 bits become two digits, least significant first. The digits are the visible ASCII
+/// characters except `"`, `(` and `<`, so the text never looks like a tag or a reference.
+fn base91(bytes: &[u8]) -> String {
+    let digits: Vec<char> = ('!'..='~').filter(|c| !"\"(<".contains(*c)).collect();
+    let (mut text, mut bits, mut count) = (String::new(), 0, 0);
+    for &byte in bytes {
+        bits |= usize::from(byte) << count;
+        count += 8;
+        if count >= 13 {
+            let value = bits & 0x1fff;
+            text.extend([digits[value % 91], digits[value / 91]]);
+            (bits, count) = (bits >> 13, count - 13);
+        }
+    }
+    // One digit holds six bits. An unneeded second digit could decode as an extra byte.
+    text.extend((count > 0).then(|| digits[bits % 91]));
+    text.extend((count > 6).then(|| digits[bits / 91]));
+    text
 }
 
 /// Quotes a string as JSON that is safe to embed in a `<script>` element.
@@ -100,7 +123,7 @@ mod tests {
     #[test]
     fn each_story_asks_a_question() {
         let stories = stories();
-        assert_eq!(stories.len(), 13);
+        assert_eq!(stories.len(), 14);
         for story in stories {
             assert!(
                 story.title.ends_with('?') && story.text.starts_with("version: 1\n"),
@@ -110,11 +133,18 @@ mod tests {
         }
     }
 
+    /// `page/test/scripts.mjs` decodes the same texts.
+    #[test]
+    fn base91_ends_with_as_few_digits_as_possible() {
+        let texts = [0, 1, 2, 4, 13].map(|length| base91(&[0xff; 13][..length]));
+        assert_eq!(texts, ["", "m$", "#~*", "#~#~c", "#~#~#~#~#~#~#~#~"]);
+    }
+
     #[test]
     fn a_scenario_cannot_leave_its_place() {
         let text = "# </script><script>alert(1)</script>\\\"\n".to_owned();
         let story = Story { name: "x".to_owned(), title: "{script}".to_owned(), text };
-        let page = play("", &[story]);
+        let page = play(&[], &[story]);
         assert!(!page.contains("alert(1)</script>") && page.contains("\"title\":\"{script}\""));
     }
 }

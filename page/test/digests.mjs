@@ -12,7 +12,8 @@ const MOST_MEMBERS = 300;
 export default async function digests() {
   const packed = fs.readFileSync(new URL("../engine.wasm.gz", import.meta.url));
   const ask = await engine(await WebAssembly.compile(zlib.gunzipSync(packed)));
-  for (const name of read(ask({ ask: "about" })).scenarios) {
+  const library = fs.readdirSync(new URL("../../scenarios/library", import.meta.url));
+  for (const name of library.filter((file) => file.endsWith(".yaml")).map((file) => file.slice(0, -".yaml".length))) {
     const scenario = wavetank("scenarios", "show", name);
     const facts = JSON.parse(ask({ ask: "open", scenario }));
     if (facts.error || facts.members > MOST_MEMBERS) continue;

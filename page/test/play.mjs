@@ -133,6 +133,32 @@ export default async function play(open) {
   await tell("twice");
   check("each alert shows which nodes sent notifications", /2 notifications, sent by east-\d and west-\d/.test(await messages()));
 
+  // Consul servers.
+  const servers = () => page.evaluate("document.querySelector('.roles canvas').ariaLabel");
+  const seek = async (seconds) => {
+    await page.evaluate(`{ const slider = document.querySelector(".timeline input"); slider.value = ${seconds}; slider.dispatchEvent(new Event("input")); }`);
+    return (await texts(".state"))[0];
+  };
+  check("a cluster without servers has no server roles, sliders or actions", await page.evaluate("!document.querySelector('.roles:not([hidden]), [id*=raft_multiplier], option[value=disk]')"));
+  await tell("leader");
+  await agrees("a leader crash");
+  check("the headline is the write outage", /^Writes are unavailable for \d+(\.\d)?s\.$/.test((await texts("h1"))[0]));
+  check("the scorecard has the write and leader rows", Boolean(await row("Writes unavailable")) && Boolean(await row("Election time")));
+  check("the replay opens during the outage", /write outage/.test((await texts(".state"))[0]));
+  check("the run starts with a leader", /^leader node-\d, no suspect/.test(await seek(5)) && (await servers()).match(/follower in term/g).length === 2);
+  check("the crash causes a write outage", /^no leader, write outage/.test(await seek(16.5)) && /: down/.test(await servers()));
+  check("another server becomes the leader", /^leader node-\d, (?!write outage)/.test(await seek(59)));
+  await checkLook(page, "a leader crash", 1400);
+  await after(() => type("cluster-consul-raft_multiplier", "1"));
+  check("a lower Raft multiplier shortens the outage", /-\d+%$/.test(await row("Longest write outage")));
+  await after(() => type("cluster-consul-version", "1.20"));
+  check("a typed version changes the scenario", (await page.evaluate(`${field("cluster-consul-version")}.value`)) === "1.20.0");
+  await seek(40);
+  await page.evaluate("document.querySelector('[aria-label=Node]').value = 'leader'");
+  await after(() => press("Crash"));
+  check("crashing the second leader loses the majority", /at: 40s, crash: \{nodes: leader\}/.test(await scenario()) && /never recover/.test((await texts("h1"))[0]));
+  await agrees("after a second leader crash");
+
   // Crash a node using only the keyboard.
   await tell("cut");
   const state = await page.evaluate("document.querySelector('.state').textContent");

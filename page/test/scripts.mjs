@@ -3,7 +3,9 @@
 import { Beliefs } from "../scripts/beliefs.js";
 import { curveAxes } from "../scripts/curves.js";
 import { Messages } from "../scripts/messages.js";
+import { unpackBase91 } from "../scripts/packed.js";
 import { Player } from "../scripts/player.js";
+import { Roles } from "../scripts/roles.js";
 import { axisEnd } from "../scripts/runs.js";
 import { gain } from "../scripts/trials.js";
 import { duration, quantity, ticks } from "../scripts/units.js";
@@ -26,6 +28,13 @@ function replay(changes) {
   return { names: ["a", "b"], duration_ns: 1e12, messages: [], changes: btoa(String.fromCharCode(...bytes)) };
 }
 
+/** Returns the server roles of a replay, without any elements. */
+function roles(replay) {
+  const roles = Object.assign(Object.create(Roles.prototype), { root: {}, canvas: { style: {} } });
+  roles.show(replay, 1000);
+  return roles;
+}
+
 const START = [[0, 0, 0, STARTS], [0, 1, 1, STARTS], [0, 0, 0, KNOWS_ALL], [0, 1, 1, KNOWS_ALL]];
 
 export default async function scripts() {
@@ -43,7 +52,7 @@ export default async function scripts() {
 
   const apart = new Beliefs(replay([...START, [10, 0, 1, FORGOTTEN]]));
   apart.goto(20);
-  const state = Player.prototype.summary.call({ beliefs: apart, now: 20, replay: {} });
+  const state = Player.prototype.summary.call({ beliefs: apart, now: 20, replay: {}, roles: roles({}) });
   check("the summary counts removed members", state === "1 unknown of 2 member list entries", state);
 
   const long = { ...replay(START), ends_ns: 90_431_320_041 };
@@ -51,12 +60,20 @@ export default async function scripts() {
   check("the last slider position reports a truncated replay", last === "replay truncated (size limit reached)", last);
 
   const player = Object.assign(Object.create(Player.prototype), {
-    beliefs, replay: {}, clock: {}, state: {}, told: {}, timeline: { set() {} }, draw() {}, onMoved() {},
+    beliefs, replay: {}, clock: {}, state: {}, told: {}, matrix: {}, roles: roles({}), timeline: { set() {} }, draw() {}, onMoved() {},
   });
   player.goto(5);
   player.tell(0, 1);
   player.goto(10.5);
   check("the cell description follows the playback time", player.told.textContent === "a sees b as suspect (since 10s).", player.told.textContent);
+
+  const servers = [{ slot: 0, roles: [[0, 1]], terms: [[0, 2]] }, { slot: 1, roles: [[0, 0], [9e9, 1]], terms: [[0, 2], [9e9, 3]] }];
+  const deposed = roles({ names: ["a", "b"], raft: { role_names: ["follower", "leader"], servers, writes_down: [[0, 0], [4e9, 2], [9e9, 0]] } });
+  const leaders = [1, 5, 9].map((seconds) => deposed.summary(seconds).join(", ")).join("; ");
+  check("the summary names the leader with the highest term", leaders === "leader a; leader a, write outage; leader b", leaders);
+
+  const decoded = ["", "m$", "#~*", "#~#~c", "#~".repeat(8)].map(unpackBase91);
+  check("base91 decodes without extra bytes", decoded.map(({ length }) => length).join() === "0,1,2,4,13" && decoded.every((bytes) => bytes.every((byte) => byte === 255)));
 
   const silence = { name: "silence", at_ns: 5e9, notifications: null };
   const restart = replay([...START, [5, 0, 0, SPREADS], [5, 0, 0, HAS], [6, 1, 0, HAS], [10, 1, 1, STOPS], [11, 1, 1, STARTS]]);

@@ -23,10 +23,38 @@ pub struct Replay {
     pub entries: Vec<ReplayedEntry>,
     /// Disseminated messages and alert groups.
     pub messages: Vec<Message>,
+    /// The history of the Consul or Nomad servers, if the cluster has any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub raft: Option<RaftHistory>,
     /// The changes, in base64. Each consists of three numbers encoded by [`Varints::push`]: the
     /// microseconds since the previous change, the observer's slot, and the [`Change`] plus 16
     /// times the subject's slot or the message index.
     pub changes: String,
+}
+
+/// A step curve: each point has a time in nanoseconds and the value from then on.
+pub type Steps = Vec<(u64, f64)>;
+
+/// The servers' roles and terms, and the clients' write outages.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct RaftHistory {
+    /// The names of the values in [`ServerHistory::roles`], in order from 0.
+    pub role_names: &'static [&'static str],
+    /// The servers, in slot order.
+    pub servers: Vec<ServerHistory>,
+    /// The number of clients that cannot write.
+    pub writes_down: Steps,
+}
+
+/// One server's roles and terms.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct ServerHistory {
+    /// The server's slot.
+    pub slot: u32,
+    /// The server's role, as an index into [`RaftHistory::role_names`].
+    pub roles: Steps,
+    /// The server's Raft term.
+    pub terms: Steps,
 }
 
 /// A message that spreads through the cluster, or an alert group.
@@ -119,7 +147,7 @@ impl Varints {
 }
 
 /// Encodes bytes as base64 for JavaScript's `atob`.
-pub fn base64(bytes: &[u8]) -> String {
+fn base64(bytes: &[u8]) -> String {
     const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
     for three in bytes.chunks(3) {

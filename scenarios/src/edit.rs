@@ -160,7 +160,7 @@ fn replace(text: &str, range: Range<usize>, with: &str) -> String {
     format!("{}{with}{}", &text[..range.start], &text[range.end..])
 }
 
-/// Resizes each group to match `wanted`. Also renames nodes in the timeline, because indices are
+/// Resizes each group to match `wanted`. Also renames nodes in all sections, because indices are
 /// padded to the width of the largest.
 fn resize(text: &str, wanted: &CheckedScenario) -> Option<String> {
     let old = load(Source::new("scenario", text), &Overrides::default()).ok()?.plan.cluster;
@@ -175,7 +175,7 @@ fn resize(text: &str, wanted: &CheckedScenario) -> Option<String> {
     }
     let root = tree(text)?;
     let mut renames = Vec::new();
-    root.get("timeline").into_iter().for_each(|node| find_names(node, &names, &mut renames));
+    find_names(&root, &names, &mut renames);
     let mut text = text.to_owned();
     for (range, name) in renames.into_iter().rev() {
         text = replace(&text, range, name);
@@ -238,6 +238,14 @@ mod tests {
         let text = "version: 1\nname: a\nduration: 9s\ncluster: {nodes: 8}\ntimeline:\n  - {at: 1s, crash: node-3} # !\n";
         let large = change(text, &changes(&[], Some(20))).expect("a scenario");
         assert!(large.contains("cluster: {nodes: 20}") && large.contains("crash: node-03} # !"));
+    }
+
+    #[test]
+    fn resizing_renames_nodes_outside_the_timeline_and_keeps_comments() {
+        let text = "version: 1\nname: a\nduration: 9s\n\
+                    cluster: {nodes: 8, start: joining, join: {via: [node-3]}} # !\n";
+        let wanted = text.replace("nodes: 8", "nodes: 20").replace("node-3", "node-03");
+        assert_eq!(change(text, &changes(&[], Some(20))), Ok(wanted));
     }
 
     #[test]

@@ -13,11 +13,12 @@ use wavetank_reports::{
     Report,
     answers::headline,
     plots::PlanFacts,
-    replay::{Change, Replay, ReplayedEntry, Varints},
+    replay::{Change, RaftHistory, Replay, ReplayedEntry, ServerHistory, Varints},
 };
 use wavetank_sim_core::{
     Slot,
     cluster::Simulation,
+    consul::ROLES,
     outcome::Outcome,
     plan::Plan,
     watch::{AppStep, EventContext, NodeFault, SerfStep, Watch},
@@ -64,6 +65,21 @@ pub fn replay_of_worst_run(
         return None;
     }
     scenario.replay(worst).ok().filter(|replay| replay.digest == run.digest)
+}
+
+/// Returns the servers' curves, or `None` if the cluster has no servers.
+fn raft_history(plan: &Plan, outcome: &Outcome) -> Option<RaftHistory> {
+    let steps = |name: &str, subject: &str| {
+        let curve = outcome.curves.iter().find(|c| c.curve == name && c.subject == subject);
+        curve.map(|curve| curve.points.clone()).unwrap_or_default()
+    };
+    let servers = plan.cluster.servers.as_ref()?.slots.iter().map(|slot| {
+        let name = plan.cluster.name(slot);
+        let [roles, terms] = ["raft.role", "raft.term"].map(|curve| steps(curve, &name));
+        ServerHistory { slot: slot.0, roles, terms }
+    });
+    let writes_down = steps("writes.down", "");
+    Some(RaftHistory { role_names: &ROLES, servers: servers.collect(), writes_down })
 }
 
 /// The changes so far, encoded as in [`Replay::changes`].
@@ -134,6 +150,7 @@ impl Recorder {
             names: cluster.all_slots().map(|slot| cluster.name(slot)).collect(),
             entries: self.entries,
             messages: self.messages.listed,
+            raft: raft_history(plan, outcome),
             changes: self.changes.varints.text(),
         }
     }

@@ -6,7 +6,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use wavetank::{output_folder::write_atomically, replay::MAX_MEMBERS, reports::replay::base64};
+use wavetank::{output_folder::write_atomically, replay::MAX_MEMBERS};
 use wavetank_page::{SIGNATURE, Story, play, stories};
 
 use crate::{
@@ -48,7 +48,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     if args.scenario.is_some() || args.source.has_any_option() {
         stories.insert(0, story(args, screen)?);
     }
-    write(&args.out, &play(&base64(ENGINE), &stories))?;
+    write(&args.out, &play(ENGINE, &stories))?;
     let path = args.out.display();
     if args.no_open || !open(&args.out) {
         screen.print(&format!("Wrote {path}. Open it in a browser.\n"))?;

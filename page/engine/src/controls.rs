@@ -31,7 +31,7 @@ pub struct Control {
     pub label: String,
     /// A lowercase description with no final period.
     pub help: &'static str,
-    /// The playground section: `cluster`, `settings` or `timeline`.
+    /// The playground section: `cluster`, `servers`, `settings` or `timeline`.
     #[serde(rename = "part")]
     pub section: &'static str,
     /// The values in ascending order, in the syntax that [`expand`] accepts.
@@ -44,12 +44,17 @@ pub struct Control {
 /// Returns all sliders for a scenario.
 pub fn of(scenario: &CheckedScenario) -> Vec<Control> {
     let plan = &scenario.plan;
+    let mut sizes = range_values(MEMBERS);
+    // Groups shrink in proportion, but a number of servers stays the same.
+    if let (Some(servers), [_]) = (&plan.cluster.servers, &plan.cluster.groups[..]) {
+        sizes.retain(|size| size.parse().is_ok_and(|size: u32| size >= servers.slots.len()));
+    }
     let mut controls = vec![control(
         "nodes",
         "Nodes",
         "total number of nodes in all groups",
         "cluster",
-        range_values(MEMBERS),
+        sizes,
         plan.cluster.slots().to_string(),
     )];
     let path = &plan.network.default;
@@ -63,6 +68,7 @@ pub fn of(scenario: &CheckedScenario) -> Vec<Control> {
         controls.push(control("network.loss", "Packet loss", help, "cluster", losses, current));
     }
     controls.extend(latency(scenario));
+    controls.extend(servers(scenario).into_iter().flatten());
     controls.extend(settings(scenario));
     for entry in &plan.timeline {
         if let Some(duration) = entry.duration {
@@ -132,6 +138,26 @@ fn settings(scenario: &CheckedScenario) -> Vec<Control> {
     controls
 }
 
+/// Returns the sliders for Consul or Nomad servers, or `None` if the cluster has no servers.
+fn servers(scenario: &CheckedScenario) -> Option<[Control; 2]> {
+    let product = scenario.plan.cluster.servers.as_ref()?.config.product;
+    let all = scenario.settings();
+    let slider = |key: &str, label, help, values| {
+        let path = format!("cluster.{}.{key}", product.name());
+        let (_, current) = all.iter().find(|(key, _)| *key == path)?;
+        Some(control(&path, label, help, "servers", values, current.trim_matches('"').to_owned()))
+    };
+    let multipliers = (1..=10).map(|multiplier| multiplier.to_string()).collect();
+    let [(_, oldest, _), (major, newest, patch)] = product.versions();
+    let older = (oldest..newest).map(|minor| format!("{major}.{minor}.0"));
+    let versions = older.chain([format!("{major}.{newest}.{patch}")]).collect();
+    let timeouts = "scales Raft's heartbeat timeout, election timeout and leader lease";
+    Some([
+        slider("raft_multiplier", "Raft multiplier", timeouts, multipliers)?,
+        slider("version", "Version", "release whose behavior is simulated", versions)?,
+    ])
+}
+
 /// Returns the group name if `path` is a per-group override of `setting`.
 fn group_of<'a>(path: &'a str, setting: &str) -> Option<&'a str> {
     path.strip_prefix("cluster.groups.")?.strip_suffix(setting)?.strip_suffix(".config.")
@@ -167,9 +193,13 @@ fn range_values(range: &str) -> Vec<String> {
 
 /// Inserts the current value if it is missing. Returns the values and the index of the current one.
 fn insert_current(mut values: Vec<String>, current: String) -> (Vec<String>, usize) {
-    let number = |text: &str| -> f64 {
+    // A version has three numbers, and any other value has one.
+    let number = |text: &str| -> Vec<f64> {
         let span = parse_duration(text).map(|span| span as f64).ok();
-        span.or_else(|| text.trim_end_matches('%').parse().ok()).unwrap_or_default()
+        match span.or_else(|| text.trim_end_matches('%').parse().ok()) {
+            Some(number) => vec![number],
+            None => text.split('.').map(|part| part.parse().unwrap_or_default()).collect(),
+        }
     };
     let place =
         values.iter().position(|value| number(value) >= number(&current)).unwrap_or(values.len());

@@ -42,7 +42,7 @@ const MAX_MEMORY: u64 = 200 << 20;
 #[derive(Debug, Deserialize)]
 #[serde(tag = "ask", rename_all = "lowercase")]
 enum Question {
-    /// Lists the presets, settings, actions and built-in scenarios.
+    /// Lists the presets, settings and actions.
     About,
     /// Returns a scenario's properties and sliders.
     Open { scenario: String },

@@ -114,9 +114,11 @@ pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
         "silences.late",
         "silences.t100",
     ];
-    let chosen = most_serious
-        .into_iter()
-        .find_map(|metric| about(metric).filter(bad))
+    // The length of an outage says more than the number of writes that failed in it.
+    let outage = about("writes.failed").filter(bad).and(about("writes.outage"));
+    let chosen = about("raft.violations")
+        .or(outage)
+        .or_else(|| most_serious.into_iter().find_map(|metric| about(metric).filter(bad)))
         .or_else(|| about("heal").filter(|_| plan_facts.partition_duration.is_some()))
         .or_else(|| answers.iter().filter(bad).find(|answer| answer.metric != "convergence"))
         .or_else(|| about("convergence").filter(|_| is_about_starting_members(answers.first())))
@@ -155,7 +157,7 @@ fn sentence_parts(
     plan_facts: &PlanFacts,
 ) -> [String; 3] {
     if let Some(times) = &answer.times {
-        let [before, finding] = time_parts(report, times.noun, basis, plan_facts);
+        let [before, finding] = time_parts(report, answer, times.noun, basis, plan_facts);
         let after = if times.ended_too_soon { ENDED_TOO_SOON } else { "" };
         return [before, finding, format!("{after}.")];
     }
@@ -188,6 +190,7 @@ fn sentence_parts(
 /// Returns the text before the finding and the finding, for a result that is a time.
 fn time_parts(
     report: &Report,
+    answer: &Answer<'_>,
     noun: &str,
     basis: &MetricByRun,
     plan_facts: &PlanFacts,
@@ -213,7 +216,17 @@ fn time_parts(
         "detection.all" => ("is detected by all nodes", "goes undetected by some nodes"),
         "notifications.time" => ("is sent", "is never sent"),
         "direct.t100" | "endpoints.sync.time" => ("arrives", "never arrives"),
-        _ => ("reaches all nodes", "fails to reach all nodes"),
+        "writes.outage" if never == 0 => {
+            return ["Writes are unavailable ".to_owned(), format!("for {}", basis.words)];
+        }
+        "writes.outage" => {
+            let finding = format!("never recover in {}", of_runs(never, &basis.runs));
+            return ["Writes ".to_owned(), finding];
+        }
+        metric if metric.ends_with("t100") || metric.ends_with("t99") => {
+            ("reaches all nodes", "fails to reach all nodes")
+        }
+        _ => return [format!("{}: ", answer.subject), basis.words.clone()],
     };
     match (never, basis.words.as_str()) {
         (0, "0s") => [format!("{subject} {success} "), "immediately".to_owned()],

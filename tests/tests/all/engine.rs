@@ -114,6 +114,32 @@ fn sliders_are_for_what_the_product_has_a_key_for() {
 }
 
 #[test]
+fn servers_have_sliders_and_a_history_in_the_replay() {
+    for (preset, product) in [("consul-lan", "consul"), ("nomad", "nomad")] {
+        let scenario = format!(
+            "version: 1\nname: a\nduration: 15s\ncluster: {{preset: {preset}, nodes: 6, \
+             {product}: {{servers: 5, version: 1.9.3, raft_multiplier: 2}}}}\n\
+             timeline: [{{at: 2s, crash: leader}}]\n"
+        );
+        let open = &answers(&json!({ "ask": "open", "scenario": scenario }))[0];
+        let controls = open["controls"].as_array().unwrap();
+        assert_eq!(controls[0]["values"][0], "5", "the smallest cluster holds all servers");
+        let around = controls.iter().filter(|slider| slider["part"] == "servers").map(|slider| {
+            let now = slider["now"].as_u64().unwrap() as usize;
+            &slider["values"].as_array().unwrap()[now - 1..=now + 1]
+        });
+        assert_eq!(around.collect::<Vec<_>>(), [["1", "2", "3"], ["1.9.0", "1.9.3", "1.10.0"]]);
+
+        let replay = &answers(&json!({ "ask": "run", "scenario": scenario, "seed": 1 }))[1];
+        let (raft, crashed) = (&replay["raft"], replay["acts"][0]["places"][0].as_u64().unwrap());
+        let roles = &raft["servers"][crashed as usize]["roles"];
+        assert_eq!(*roles, json!([[0, 4.0], [2_000_000_000, 0.0]]));
+        assert_eq!([&raft["role_names"][4], &raft["role_names"][0]], ["leader", "down"]);
+        assert_eq!(raft["writes_down"][1][1], 1.0);
+    }
+}
+
+#[test]
 fn a_condition_without_an_end_lasts_as_long_as_the_run() {
     let scenario = "version: 1\nname: a\nduration: 9s\ncluster: {nodes: 3}\n\
                     timeline:\n- {at: 2s, partition: {nodes: node-0}}\n\

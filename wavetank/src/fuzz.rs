@@ -100,6 +100,7 @@ impl FuzzResult {
             Some(failure) if failure.verdict.threshold().as_ref() == Some(&check.threshold) => {
                 let found = match (failure.verdict.metric.as_str(), failure.verdict.actual) {
                     ("convergence", None) => "member lists are still wrong at the end".to_owned(),
+                    ("leader.downtime", None) => "there is no leader at the end".to_owned(),
                     _ => format!("found {}", failure.verdict.found()),
                 };
                 Some(failure.ended_early.clone().unwrap_or(found))

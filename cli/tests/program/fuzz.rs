@@ -47,6 +47,25 @@ fn the_bounds_and_thresholds_of_the_file_apply() {
 }
 
 #[test]
+fn a_lost_majority_is_found_and_the_minimal_scenario_reproduces_it() {
+    let shell = Shell::new();
+    let servers = "version: 1\nname: mine\nduration: 10s\n\
+                   cluster: {preset: consul-lan, nodes: 4, consul: {servers: 3}}\n";
+    let fuzz = "fuzz: {faults: [disk, pause], max_duration: 20s, settle: 1m}";
+    shell.write("mine.yaml", &format!("{servers}{fuzz}\n"));
+    let done = shell.run("fuzz mine.yaml --cases 4");
+    assert!(done.code == 0 && done.out.contains("no Raft safety violations"), "{}", done.out);
+
+    let fuzz = "fuzz: {faults: crash, max_faults: 1, max_nodes: 70%, settle: 30s, \
+                properties: has-leader}";
+    shell.write("mine.yaml", &format!("{servers}{fuzz}\n"));
+    let done = shell.run("fuzz mine.yaml --cases 32");
+    assert!(done.code == 99 && done.out.contains("no leader at the end"), "{}", done.out);
+    assert_fits(&done.out);
+    assert_eq!(shell.run("run mine-failure.yaml").code, 99);
+}
+
+#[test]
 fn settling_time_does_not_dilute_bandwidth_and_small_losses_are_injected() {
     let shell = Shell::new();
     let busy = "version: 1\nname: busy\nduration: 10s\ncluster: {nodes: 10}\n\

@@ -14,14 +14,14 @@ use crate::{
 };
 
 pub(crate) const FUZZ: &[Key] = keys! {
-    "faults" otherwise "all except `readdress`": ValueType::Definition("fault-kinds"), "Kinds of fault to generate: `crash`, `leave`, `restart`, `readdress`, `update`, `pause`, `slow`, `loss`, `delay`, `duplicate`, `block` and `partition`.";
+    "faults" otherwise "all that apply, except `readdress`": ValueType::Definition("fault-kinds"), "Kinds of fault to generate: `crash`, `leave`, `restart`, `readdress`, `update`, `pause`, `slow`, `loss`, `delay`, `duplicate`, `block`, `partition` and, with servers, `disk`.";
     "max_faults" default "3": ValueType::Number(1, 100), "Maximum number of faults per case.";
     "max_duration" default "2m": DURATION, "Maximum length of a fault, or downtime of a restart.";
     "max_nodes" default "30%": SHARE, "Maximum fraction of the nodes that one fault affects. A fault affects at least one node.";
     "max_loss" default "40%": SHARE, "Maximum probability of `loss` and `duplicate`.";
-    "max_delay" default "200ms": DURATION, "Maximum added latency of `delay`, and time per message of `slow`.";
+    "max_delay" default "200ms": DURATION, "Maximum added latency of `delay`, time per message of `slow`, and time per write of `disk`.";
     "settle" otherwise "from the settings, at least `5m`": DURATION, "Time without faults at the end of each case. The default covers the longest suspicion and four push/pull intervals.";
-    "properties" otherwise "`converges`": ValueType::Definition("properties"), "Built-in properties to check: `converges`, `no-false-positives` and `no-missed-updates`.";
+    "properties" otherwise "`converges` and, with servers, `raft-is-safe`": ValueType::Definition("properties"), "Built-in properties to check: `converges`, `no-false-positives` and `no-missed-updates`. With servers, also `raft-is-safe` and `has-leader`.";
 };
 
 /// A kind of fault, which affects some nodes or the whole network.
@@ -52,11 +52,13 @@ pub enum Fault {
     /// Some nodes are partitioned from the rest, in one or both directions. memberlist alone may
     /// not recover: once the sides declare each other dead, they stop contacting each other.
     Partition,
+    /// The disks of some Consul or Nomad servers are slow or frozen.
+    Disk,
 }
 
 impl Fault {
     /// All kinds with their names.
-    pub const NAMED: [(&'static str, Self); 12] = [
+    pub const NAMED: [(&'static str, Self); 13] = [
         ("crash", Self::Crash),
         ("leave", Self::Leave),
         ("restart", Self::Restart),
@@ -69,11 +71,16 @@ impl Fault {
         ("duplicate", Self::Duplicate),
         ("block", Self::Block),
         ("partition", Self::Partition),
+        ("disk", Self::Disk),
     ];
 
-    /// Returns all kinds.
+    /// Returns all kinds that apply to every cluster, with or without servers.
     pub fn all() -> Vec<Self> {
-        Self::NAMED.map(|(_, kind)| kind).to_vec()
+        Self::NAMED.iter().map(|(_, kind)| *kind).filter(|kind| !kind.needs_servers()).collect()
+    }
+
+    const fn needs_servers(self) -> bool {
+        matches!(self, Self::Disk)
     }
 }
 
@@ -86,15 +93,25 @@ pub enum Property {
     NoFalsePositives,
     /// Every update and crash reaches every reachable node before it expires.
     NoMissedUpdates,
+    /// No term has two leaders, and no committed write is lost. Requires servers.
+    RaftIsSafe,
+    /// The servers have a leader at the end of the run. Requires servers.
+    HasLeader,
 }
 
 impl Property {
     /// All properties with their names.
-    pub const NAMED: [(&'static str, Self); 3] = [
+    pub const NAMED: [(&'static str, Self); 5] = [
         ("converges", Self::Converges),
         ("no-false-positives", Self::NoFalsePositives),
         ("no-missed-updates", Self::NoMissedUpdates),
+        ("raft-is-safe", Self::RaftIsSafe),
+        ("has-leader", Self::HasLeader),
     ];
+
+    const fn needs_servers(self) -> bool {
+        matches!(self, Self::RaftIsSafe | Self::HasLeader)
+    }
 
     /// Returns the property's description, and the metric and expression of the equivalent
     /// threshold.
@@ -108,6 +125,10 @@ impl Property {
                 "count == 0",
             ],
             Self::NoMissedUpdates => ["no missed updates", "missed", "count == 0"],
+            Self::RaftIsSafe => ["no Raft safety violations", "raft.violations", "count == 0"],
+            Self::HasLeader => {
+                ["has a leader after the faults stop", "leader.downtime", "max < 1000h"]
+            }
         }
     }
 }
@@ -117,6 +138,9 @@ impl Property {
 pub struct FuzzBounds {
     /// The kinds of fault. There is at least one.
     pub faults: Vec<Fault>,
+    /// Whether faults can target the leader, the followers or the servers. The cluster must have
+    /// servers.
+    pub targets_servers: bool,
     /// Maximum number of faults per case.
     pub max_faults: usize,
     /// Maximum length of a fault, in nanoseconds.
@@ -134,8 +158,13 @@ pub struct FuzzBounds {
 }
 
 pub(super) fn read(fields: &mut Fields<'_>, cluster: Option<&Cluster>) -> FuzzBounds {
-    let usual = || Fault::all().into_iter().filter(|kind| *kind != Fault::Readdress).collect();
-    let faults = words(fields, "faults", &Fault::NAMED).unwrap_or_else(usual);
+    // An invalid `cluster` section has its own errors.
+    let has_servers = cluster.is_none_or(|cluster| cluster.servers.is_some());
+    let applies = |kind: Fault| has_servers || !kind.needs_servers();
+    let faults = words(fields, "faults", &Fault::NAMED, applies).unwrap_or_else(|| {
+        let kinds = Fault::NAMED.into_iter().map(|(_, kind)| kind);
+        kinds.filter(|kind| applies(*kind) && *kind != Fault::Readdress).collect()
+    });
     if faults.is_empty() && fields.at("faults").node.children().next().is_none() {
         fields.at("faults").error("expected at least one kind of fault", "such as `[crash, loss]`");
     }
@@ -152,10 +181,13 @@ pub(super) fn read(fields: &mut Fields<'_>, cluster: Option<&Cluster>) -> FuzzBo
         ["max_nodes", "max_loss"].map(|key| fields.or_default::<Share>(key).0);
     let settle = fields.optional::<Duration>("settle").map(|Duration(time)| time);
     let settle = settle.unwrap_or_else(|| cluster.map_or(0, settling_time));
-    let properties = words(fields, "properties", &Property::NAMED);
-    let properties = properties.unwrap_or_else(|| vec![Property::Converges]);
+    let applies = |property: Property| has_servers || !property.needs_servers();
+    let properties = words(fields, "properties", &Property::NAMED, applies).unwrap_or_else(|| {
+        [Property::Converges, Property::RaftIsSafe].into_iter().filter(|p| applies(*p)).collect()
+    });
     FuzzBounds {
         faults,
+        targets_servers: has_servers,
         max_faults,
         max_duration,
         max_nodes,
@@ -166,14 +198,23 @@ pub(super) fn read(fields: &mut Fields<'_>, cluster: Option<&Cluster>) -> FuzzBo
     }
 }
 
-/// Reads one word or a list of them, or returns `None` if the key is missing.
+/// Reads one word or a list of them, or returns `None` if the key is missing. `applies` returns
+/// false for a word that requires servers if the cluster has none.
 fn words<T: Copy>(
     fields: &mut Fields<'_>,
     key: &'static str,
     named: &[(&str, T)],
+    applies: impl Fn(T) -> bool,
 ) -> Option<Vec<T>> {
     fields.read(key, |value| {
-        let found = value.one_or_more().filter_map(|item| item.word(named.iter().copied()));
+        let found = value.one_or_more().filter_map(|item| {
+            let (name, word) = item.word(named.iter().copied())?;
+            if !applies(word) {
+                let help = "add `consul: {servers: 3}` or `nomad: {servers: 3}` to `cluster`";
+                item.error(format!("`{name}` requires servers"), help);
+            }
+            Some((name, word))
+        });
         let (names, values) =
             found.map(|(name, v)| (ResolvedValue::Plain(name.to_owned()), v)).unzip();
         Some((values, ResolvedValue::List(names)))

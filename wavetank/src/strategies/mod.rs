@@ -121,7 +121,7 @@ pub fn with_faults(scenario: &Scenario) -> impl Strategy<Value = Scenario> + use
 }
 
 /// Generates single-seed scenarios that combine [`clusters`] with up to four [`faults`] of any
-/// kind.
+/// kind that does not require servers.
 pub fn scenarios() -> impl Strategy<Value = Scenario> {
     scenarios_on(clusters(), &Fault::all())
 }
@@ -135,6 +135,7 @@ pub fn scenarios_on<C: Strategy<Value = Cluster>>(
     let network = (100_u32..5_000, prop_oneof![3 => Just(0_u32), 1 => 1_u32..=5]);
     let bounds = FuzzBounds {
         faults: kinds.to_vec(),
+        targets_servers: false,
         max_faults: 4,
         max_duration: 10 * SECOND,
         max_nodes: 0.4,

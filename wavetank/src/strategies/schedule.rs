@@ -85,11 +85,22 @@ fn fault(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Event> + u
     let severity = (percent(bounds.max_nodes), 1..=100_u32, 1..=max_delay, any::<bool>());
     let max_loss = bounds.max_loss;
     let kind = select(bounds.faults.clone()).no_shrink();
-    let parts = (kind, severity, duration, in_steps(EARLIEST.min(window), window));
-    parts.prop_map(move |(kind, (nodes, loss, delay, variant), duration, at)| {
+    // A few servers among many clients would rarely be picked, so half of the faults target them.
+    let role = if bounds.targets_servers {
+        select(&[None, None, None, Some("leader"), Some("followers"), Some("servers")][..]).boxed()
+    } else {
+        Just(None).boxed()
+    };
+    let parts = (kind, severity, duration, in_steps(EARLIEST.min(window), window), role);
+    parts.prop_map(move |(kind, (nodes, loss, delay, variant), duration, at, role)| {
         // A percentage of the bound, in percent with at most four decimals.
         let loss = libm::rint(1e4 * max_loss * f64::from(loss)) / 1e4;
-        let who = if nodes == 0 { "{pick: 1}".to_owned() } else { format!("{{pick: {nodes}%}}") };
+        let pick = if nodes == 0 { "1".to_owned() } else { format!("{nodes}%") };
+        let who = match role.or((kind == Fault::Disk).then_some("servers")) {
+            None => format!("{{pick: {pick}}}"),
+            Some("leader") => "leader".to_owned(),
+            Some(role) => format!("{{nodes: {role}, pick: {pick}}}"),
+        };
         let [start, length] = [at, duration].map(|time| write_duration(time * MILLISECOND));
         let once = |action: String| (0, format!("{{at: {start}, {action}}}"));
         let during =
@@ -118,6 +129,10 @@ fn fault(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Event> + u
             Fault::Partition => {
                 let direction = if variant { ", direction: to" } else { "" };
                 during(format!("partition: {{nodes: {who}{direction}}}"))
+            }
+            Fault::Disk => {
+                let latency = if variant { String::new() } else { format!(", latency: {delay}ms") };
+                during(format!("disk: {{nodes: {who}{latency}}}"))
             }
         };
         Event { at, end: at + length, kind, text }

@@ -7,7 +7,9 @@ use proptest::{
     strategy::ValueTree,
     test_runner::{Config, RngSeed, TestRunner},
 };
-use wavetank::strategies::{Cluster, Fault, clusters, faults, scenarios, scenarios_on};
+use wavetank::strategies::{
+    Cluster, Fault, clusters, faults, scenarios, scenarios_on, with_faults,
+};
 
 fn quick(cases: u32) -> ProptestConfig {
     ProptestConfig {
@@ -49,6 +51,24 @@ proptest! {
     fn scenarios_run(scenario in scenarios()) {
         let report = scenario.run().expect("a report");
         prop_assert_eq!(report.runs.len(), 1);
+    }
+}
+
+#[test]
+fn only_clusters_with_servers_get_faults_on_servers() {
+    for (more, has_servers) in [("", false), (", consul: {servers: 3}", true)] {
+        let cluster = format!("{{preset: consul-lan, nodes: 3{more}}}");
+        let text = format!("version: 1\nname: a\nduration: 9s\ncluster: {cluster}\n");
+        let strategy = with_faults(&wavetank::Scenario::parse(&text).expect("a scenario"));
+        let (mut runner, mut all) = (TestRunner::deterministic(), String::new());
+        for _ in 0..60 {
+            let scenario = strategy.new_tree(&mut runner).expect("a case").current();
+            scenario.check().expect("a valid scenario");
+            all += &format!("{scenario:?}");
+        }
+        for phrase in ["disk: ", "nodes: leader", "nodes: followers", "nodes: servers"] {
+            assert_eq!(all.contains(phrase), has_servers, "{phrase}");
+        }
     }
 }
 

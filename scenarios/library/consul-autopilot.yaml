@@ -5,7 +5,7 @@
 # release never removes one voter of three. Follow it with `--view first-0`.
 version: 1
 name: consul-autopilot
-description: "Consul 1.4.0: autopilot promotes servers and removes dead ones"
+description: "Consul 1.4.0: autopilot promotes and removes servers"
 seeds: 10
 duration: 5m
 cluster:

@@ -5,7 +5,7 @@
 # and compare it with `--set cluster.consul.version=1.21`.
 version: 1
 name: consul-two-servers
-description: "Consul 0.5.2: two servers lose their leader until peers.json"
+description: "Consul 0.5.2: two servers need peers.json to recover"
 seeds: 10
 duration: 2m
 cluster:

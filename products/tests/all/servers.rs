@@ -90,12 +90,15 @@ fn files_override_only_the_servers_that_a_scenario_has() {
     let apply = |cluster| {
         let text = scenario(cluster);
         let servers = loaded(&text, imported.changes(&text)).plan.cluster.servers;
-        servers.map(|s| (s.slots.len(), s.config.bootstrap_expect, s.config.min_quorum, s.writers))
+        servers.map(|s| (s.slots.len(), s.bootstrap_expect, s.config.min_quorum, s.writers))
     };
     assert_eq!(apply("nodes: 9"), None);
     let section = "nodes: 9, consul: {servers: 3, bootstrap_expect: 3, min_quorum: 1, writers: 2}";
-    assert_eq!(apply(section), Some((5, 5, 4, 2)));
-    assert_eq!(apply("groups: [{name: a, nodes: 7}], consul: {servers: a}"), Some((7, 5, 4, 5)));
+    assert_eq!(apply(section), Some((5, Some(5), 4, 2)));
+    assert_eq!(
+        apply("groups: [{name: a, nodes: 7}], consul: {servers: a}"),
+        Some((7, Some(5), 4, 5))
+    );
 }
 
 #[test]

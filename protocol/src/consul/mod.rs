@@ -296,6 +296,7 @@ impl Agent {
         let known = self.peers.iter().position(|known| known.name == peer.name);
         if let Some(old) = known.map(|index| self.peers.remove(index))
             && (old.address != peer.address || !peer.is_alive())
+            && !self.peers.iter().any(|other| other.address == old.address && other.is_alive())
         {
             self.router.remove(old.address);
         }

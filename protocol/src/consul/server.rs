@@ -205,7 +205,9 @@ impl Server {
                 self.raft.request(&mut io, call, request);
             }
             Input::Request(call, _) => {
-                let contact = self.raft.last_contact().map(|contact| cx.now() - contact);
+                // A server that is restoring a snapshot is too far behind to be healthy.
+                let contact = self.raft.last_contact().filter(|_| !self.raft.is_restoring());
+                let contact = contact.map(|contact| cx.now() - contact);
                 let stats = Stats {
                     last_contact: if self.raft.role() == Role::Leader { Some(0) } else { contact },
                     last: self.raft.storage().last(),

@@ -237,7 +237,7 @@ fn unperformed_entries(report: &Report) -> Answer<'_> {
     let count = entries.len() as u64;
     let names = document::abbreviated_names(&entries, count);
     let why = match gauge(report, "raft.failure_tolerance") {
-        Some(_) => "there was no leader, or a wait did not end",
+        Some(_) => "there was no leader, or the run ended first",
         None => "the preceding event did not reach all nodes in time",
     };
     let text = format!("{names} ({why})");

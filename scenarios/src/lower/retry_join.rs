@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use wavetank_sim_core::plan::{Cluster, RetryJoin, SlotSet};
 
 use super::selector::SelectorScope;
+use wavetank_protocol::time::MILLISECOND;
+
 use crate::{
     keys::{DURATION, FIXED_SELECTOR, Key, ValueType, keys},
     read::{Duration, Fields, Value},
@@ -58,10 +60,10 @@ fn one(value: &Value<'_>, scope: &SelectorScope<'_>) -> Option<(RetryJoin, Resol
         fields.at_key("dns_lag").error("`dns_lag` requires DNS", "add `discovery: dns`");
     }
     let Duration(interval) = fields.or_default("interval");
-    if interval == 0 {
+    if interval < 10 * MILLISECOND {
         fields
             .at("interval")
-            .error("interval must be greater than 0", "use a duration such as `30s`");
+            .error("interval must be at least 10ms", "use a duration such as `30s`");
     }
     let max = fields.or_default::<u64>("max") as u32;
     let (resolved, is_local) = (fields.close(), on.is_none());

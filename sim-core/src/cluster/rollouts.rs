@@ -42,6 +42,7 @@ impl<W: Watch> Simulation<'_, W> {
                 last,
             } => {
                 let mut old = self.record_running_targets(occurrence, who, "rolling-replace");
+                old.retain(|slot| !with.contains(*slot));
                 self.sort_by_role(&mut old, *last);
                 let new: Vec<Slot> = with.iter().filter(|&slot| !self.is_running(slot)).collect();
                 if new.len() < old.len() {
@@ -149,13 +150,23 @@ impl<W: Watch> Simulation<'_, W> {
                 self.start_later(occurrence, slot, *down);
             }
         }
-        let rest: Vec<Slot> = rest.collect();
+        let (rest, now) = (rest.collect::<Vec<Slot>>(), self.now());
         if rest.is_empty() {
             self.lan.kernel.metrics.open_changes.stop_expecting(occurrence.entry);
-        } else if let Some(wait) = *wait {
-            self.await_batch(occurrence, wait, batch, rest, self.lan.kernel.now + *every);
+        }
+        self.script.stalled.insert(occurrence.entry);
+        match *wait {
+            Some(wait) => self.await_batch(occurrence, wait, batch, rest, now + *every),
+            None => self.schedule_batch(occurrence, rest, now + *every),
+        }
+    }
+
+    /// Schedules the next batch of a rolling restart, or ends the restart if no node is left.
+    fn schedule_batch(&mut self, occurrence: Occurrence, rest: Vec<Slot>, at: Time) {
+        if rest.is_empty() {
+            self.script.stalled.remove(&occurrence.entry);
         } else {
-            self.schedule(self.lan.kernel.now + *every, Task::RestartBatch { occurrence, rest });
+            self.schedule(at, Task::RestartBatch { occurrence, rest });
         }
     }
 
@@ -170,10 +181,8 @@ impl<W: Watch> Simulation<'_, W> {
     ) {
         let now = self.now();
         if batch.iter().all(|&slot| self.is_ready(slot, wait)) {
-            self.script.stalled.remove(&occurrence.entry);
-            self.schedule(now.max(earliest), Task::RestartBatch { occurrence, rest });
+            self.schedule_batch(occurrence, rest, now.max(earliest));
         } else {
-            self.script.stalled.insert(occurrence.entry);
             let task = Task::AwaitBatch { occurrence, wait, batch, rest, earliest };
             self.schedule(now + POLL_INTERVAL, task);
         }

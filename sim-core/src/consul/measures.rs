@@ -26,6 +26,8 @@ const MAX_POINTS: usize = 2000;
 /// A client that writes once per [`WRITE_INTERVAL`].
 #[derive(Debug, Default)]
 struct Writer {
+    /// The index of the datacenter that it writes to.
+    target: usize,
     /// When its process started or resumed, unless it is stopped or paused.
     up_since: Option<Time>,
     uptime: Nanos,
@@ -120,6 +122,10 @@ struct Leadership {
     configuration: Configuration,
     tolerance: usize,
     safety: Safety,
+    /// When the latest successful write started.
+    last_write: Time,
+    /// If the servers are the writers: since when all of them have been stopped.
+    all_stopped_since: Option<Time>,
 }
 
 /// The state of the agents' metrics.
@@ -130,8 +136,6 @@ pub(super) struct AgentMeasures {
     servers: BTreeMap<Slot, History>,
     writers: BTreeMap<Slot, Writer>,
     writes: Tally,
-    /// When the latest successful write started.
-    last_write: Time,
     datacenters: Vec<Leadership>,
     /// The lowest failure tolerance of any datacenter, over time.
     tolerance: Vec<(Nanos, f64)>,
@@ -139,8 +143,6 @@ pub(super) struct AgentMeasures {
     stopped_clients: BTreeMap<MemberId, Option<Time>>,
     /// The running Nomad clients that are marked down.
     down_clients: BTreeSet<MemberId>,
-    /// If the servers are the writers: since when all of them have been stopped.
-    all_stopped_since: Option<Time>,
     pub wan: Option<Outcome>,
     samples: Vec<(&'static str, Time, Option<Nanos>)>,
 }
@@ -168,17 +170,20 @@ impl AgentMeasures {
         self.samples.clear();
     }
 
-    pub const fn last_write(&self) -> Time {
-        self.last_write
+    /// Returns when the latest successful write to a server's datacenter started.
+    pub fn last_write(&self, server: Slot) -> Time {
+        self.datacenters[self.servers[&server].home].last_write
     }
 
-    pub fn started(&mut self, slot: Slot, name: MemberId, writes: bool, now: Time) {
+    /// Records a new process, with the index of the datacenter that it writes to, if it does.
+    pub fn started(&mut self, slot: Slot, name: MemberId, target: Option<u16>, now: Time) {
         self.stopped_clients.remove(&name);
-        if writes {
+        if let Some(target) = target.map(usize::from) {
             // The first server to return accounts for the time in which none could take a write.
-            let (since, writer) =
-                (self.all_stopped_since.take(), self.writers.entry(slot).or_default());
-            (writer.up_since, writer.failing_since) = (since.or(Some(now)), since);
+            let since = self.datacenters[target].all_stopped_since.take();
+            let writer = self.writers.entry(slot).or_default();
+            (writer.target, writer.up_since, writer.failing_since) =
+                (target, since.or(Some(now)), since);
         }
     }
 
@@ -188,10 +193,11 @@ impl AgentMeasures {
             if writer.write.take().is_some() {
                 self.writes.record(State::Excused(Excuse::Stopped));
             }
+            let target = writer.target;
             if self.servers.contains_key(&slot)
-                && self.writers.values().all(|w| w.up_since.is_none())
+                && self.writers.values().all(|w| w.target != target || w.up_since.is_none())
             {
-                self.all_stopped_since.get_or_insert(now);
+                self.datacenters[target].all_stopped_since.get_or_insert(now);
             }
         }
         if self.is_nomad && !self.servers.contains_key(&slot) {
@@ -206,7 +212,7 @@ impl AgentMeasures {
             writer.suspend(now);
         } else {
             (writer.up_since, writer.write) = (Some(now), writer.write.map(|_| now));
-            self.all_stopped_since = None;
+            self.datacenters[writer.target].all_stopped_since = None;
         }
     }
 
@@ -219,7 +225,8 @@ impl AgentMeasures {
             }
             (Event::WriteEnded(Ok(())), Some(writer)) => {
                 writer.end_outage(now);
-                self.last_write = self.last_write.max(writer.write.take().unwrap_or_default());
+                let last = &mut self.datacenters[writer.target].last_write;
+                *last = writer.write.take().unwrap_or_default().max(*last);
                 self.writes.record(State::Met);
             }
             (Event::WriteEnded(Err(_)), Some(writer)) => {
@@ -327,12 +334,10 @@ impl AgentMeasures {
     fn finish_writers(&mut self, now: Time) -> [Gauge; 2] {
         let mut gauges = ["writes.unavailable", "writes.availability"].map(Gauge::new);
         let mut longest = (Some(0), Time::ZERO);
-        if let (Some(since), Some(writer)) =
-            (self.all_stopped_since, self.writers.values_mut().next())
-        {
-            (writer.up_since, writer.failing_since) = (Some(since), Some(since));
-        }
         for writer in self.writers.values_mut() {
+            if let Some(since) = self.datacenters[writer.target].all_stopped_since.take() {
+                (writer.up_since, writer.failing_since) = (Some(since), Some(since));
+            }
             let is_unending = writer.suspend(now);
             let lengths = writer.outages.iter().map(|(from, to)| (Some(*to - *from), *from));
             longest = match writer.outages.last() {
@@ -388,12 +393,14 @@ impl Measures for AgentMeasures {
         let now = end.cluster.now;
         let gauges = self.finish_writers(now).into_iter().chain([self.tolerance_gauge(now)]);
         outcome.gauges.extend(gauges.filter(|gauge| gauge.count > 0));
-        for Leadership { leaderless_since, downtime, .. } in &self.datacenters {
-            let downtime = leaderless_since.is_none().then_some(*downtime);
-            self.samples.push(("leader.downtime", Time::ZERO, downtime));
-            self.samples
-                .extend(leaderless_since.map(|since| ("leader.election_time", since, None)));
-        }
+        let leaderless = self.datacenters.iter().filter_map(|cluster| cluster.leaderless_since);
+        let worst = self.datacenters.iter().map(|cluster| cluster.downtime).max();
+        self.samples.push((
+            "leader.downtime",
+            Time::ZERO,
+            worst.filter(|_| leaderless.clone().count() == 0),
+        ));
+        self.samples.extend(leaderless.map(|since| ("leader.election_time", since, None)));
         let undetected = self.stopped_clients.values().flatten();
         self.samples.extend(undetected.map(|since| ("clients.detection", *since, None)));
         outcome.samples.extend(self.samples.iter().map(|&(metric, time, value)| {

@@ -10,7 +10,7 @@ use crate::{
 pub const METRICS: &[Metric] = metrics! {
     Trend "writes.outage" Nanoseconds "longest time in a run for which a client could not write"
     Trend "leader.election_time" Nanoseconds "time from losing a leader until a server is elected"
-    Trend "leader.downtime" Nanoseconds "total time in a run without a leader"
+    Trend "leader.downtime" Nanoseconds "total time in a run without a leader, in the worst datacenter"
     Trend "clients.detection" Nanoseconds "time from stopping a Nomad client until it is marked down"
     Trend "wan.detection" Nanoseconds "time from a server's crash until all servers in the WAN pool mark it dead"
     Gauge "writes.unavailable" Share "fraction of the time in which a client could not write"

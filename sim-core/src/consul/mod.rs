@@ -95,7 +95,11 @@ impl Agents {
             let count = initial.iter().copied().filter(is_local).count() as u32;
             for &slot in &servers {
                 // A later server that expected one server would form a second cluster.
-                let usual = if count == 1 && !initial.contains(&slot) { 0 } else { count };
+                let usual = match count {
+                    0 => servers.len() as u32,
+                    1 if !initial.contains(&slot) => 0,
+                    _ => count,
+                };
                 let expect = settings.bootstrap_expect.unwrap_or(usual);
                 directories.insert(slot, DataDirectory { expect, ..DataDirectory::default() });
             }
@@ -267,6 +271,7 @@ impl Agents {
         let named =
             |index: u16| consul::Datacenter::named(&self.datacenters[usize::from(index)].name);
         let home = self.homes[slot.index()];
+        let target = writes.then(|| self.write_to.unwrap_or(home));
         let start = Start {
             datacenter: named(home),
             wan: if storage.is_some() {
@@ -278,11 +283,11 @@ impl Agents {
             me: (self.id(slot), hosts.host(slot).address),
             clients: clients.map(|client| hosts.host(*client).member()).collect(),
             storage,
-            writes: writes.then(|| named(self.write_to.unwrap_or(home))),
+            writes: target.map(named),
             peers: peers.to_vec(),
             converged,
         };
-        self.measures.started(slot, start.name, writes, hosts.now());
+        self.measures.started(slot, start.name, target, hosts.now());
         let mut config = self.config;
         config.bootstrap_expect = self.directories.get(&slot).map_or(0, |own| own.expect);
         config.raft.needs_peers &= config.bootstrap_expect != 1;
@@ -373,7 +378,7 @@ impl Agents {
         self.raft(slot).is_some_and(|raft| raft.leader().is_some())
             && match wait {
                 Wait::Leader => true,
-                Wait::Write => self.measures.last_write() > directory.started,
+                Wait::Write => self.measures.last_write(slot) > directory.started,
                 Wait::Voter => is_voter(),
                 // Autopilot's verdict is about the previous process until it has checked again.
                 Wait::Healthy => {

@@ -543,6 +543,34 @@ fn nothing_is_left_out_of_the_results() {
     assert_eq!(three("consul 1.7.3", "", "20s", &stalled).0[0].unlisted.absent, ["roll"]);
     let twice = ["at: 1s, crash: leader", "at: 2s, id: again, crash: leader"];
     assert_eq!(three("consul 1.7.3", "", "5s", &twice).0[0].unlisted.absent, ["again"]);
+    let slow = ["at: 1s, id: roll, rolling-restart: {nodes: servers, every: 1m}"];
+    assert_eq!(three("consul 1.7.3", "", "20s", &slow).0[0].unlisted.absent, ["roll"]);
+}
+
+#[test]
+fn a_healthy_datacenter_does_not_hide_a_dead_one() {
+    let cluster = "{preset: consul-lan, consul: {servers: [e, w]}, groups: [\
+        {name: e, nodes: 3, labels: {datacenter: dc1}}, {name: w, nodes: 3, labels: {datacenter: dc2}}]}";
+    let dead = runs(cluster, "30s", &["at: 5s, crash: {nodes: {group: e}}"], 1);
+    assert_eq!(dead.sorted("writes.outage"), [f64::INFINITY]);
+    assert_eq!(dead.sorted("leader.downtime"), [f64::INFINITY]);
+}
+
+#[test]
+fn clients_keep_servers_that_were_renamed() {
+    let roll = "at: 5s, rolling-restart: {nodes: servers, name: new, data: wiped, wait: healthy}";
+    let renamed = runs(&cluster("consul 1.21.0", 3, 1, ""), "4m", &[roll], 4);
+    assert!(renamed.sorted("writes.outage").iter().all(|outage| *outage < 30.0));
+}
+
+#[test]
+fn a_rollout_waits_for_a_snapshot_to_be_restored() {
+    let keys = "cleanup_dead_servers: false, write_rate: 20, raft_snapshot_threshold: 100, \
+        raft_trailing_logs: 10, raft_snapshot_interval: 2s, snapshot_time: 20s";
+    let roll = "at: 10s, rolling-restart: {nodes: followers, down: 15s, wait: healthy}";
+    let rolled = runs(&cluster("consul 1.21.0", 3, 1, keys), "2m", &[roll], 4);
+    assert!(rolled.0.iter().all(|run| count(run, "raft.snapshots") == 2));
+    assert_eq!(rolled.sorted("leader.downtime"), [0.0; 4]);
 }
 
 #[test]

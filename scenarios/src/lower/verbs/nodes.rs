@@ -391,9 +391,17 @@ impl VerbReader<'_> {
         let adds_first = self.word("strategy", [true, false]);
         let ((parallel, wait, last, every), leave) = (self.pace(), self.or_default("leave"));
         let (who, with, every) = (who?, with?, every?.0);
-        if fixed_slots(&who).is_some_and(|old| !old.intersection(&with).is_empty()) {
+        if fixed_slots(&who).is_some_and(|old| old.iter().all(|slot| with.contains(slot))) {
             let help = "use a group with `start: stopped`, or use `rolling-restart`";
             self.fields.at("with").error("nodes cannot replace themselves", help);
+        }
+        let servers = self.scope.cluster.and_then(|cluster| cluster.servers.as_ref());
+        if let (Some(servers), Some(old)) = (servers, fixed_slots(&who))
+            && !old.intersection(&servers.slots).is_empty()
+            && with.intersection(&servers.slots).is_empty()
+        {
+            let help = "add their group to `servers`, as in `servers: [old, new]`";
+            self.fields.at("with").error("clients cannot replace servers", help);
         }
         Some(Action::RollingReplace { who, with, adds_first, parallel, every, leave, wait, last })
     }

@@ -238,7 +238,7 @@ fn unperformed_entries(report: &Report) -> Answer<'_> {
     let names = document::abbreviated_names(&entries, count);
     let why = match gauge(report, "raft.failure_tolerance") {
         Some(_) => "there was no leader, or the run ended first",
-        None => "the preceding event did not reach all nodes in time",
+        None => "the run ended first, or the preceding event did not reach all nodes",
     };
     let text = format!("{names} ({why})");
     Answer::new("Skipped events", "", text).with_problem(count, "skipped timeline event")

@@ -549,8 +549,8 @@ fn nothing_is_left_out_of_the_results() {
 
 #[test]
 fn a_healthy_datacenter_does_not_hide_a_dead_one() {
-    let cluster = "{preset: consul-lan, consul: {servers: [e, w]}, groups: [\
-        {name: e, nodes: 3, labels: {datacenter: dc1}}, {name: w, nodes: 3, labels: {datacenter: dc2}}]}";
+    let cluster = "preset: consul-lan, consul: {servers: [e, w]}, groups: [\
+        {name: e, nodes: 3, labels: {datacenter: dc1}}, {name: w, nodes: 3, labels: {datacenter: dc2}}]";
     let dead = runs(cluster, "30s", &["at: 5s, crash: {nodes: {group: e}}"], 1);
     assert_eq!(dead.sorted("writes.outage"), [f64::INFINITY]);
     assert_eq!(dead.sorted("leader.downtime"), [f64::INFINITY]);

@@ -69,6 +69,7 @@ fn who(selector: &Selector, plan: &Plan) -> String {
         Candidates::Set(set) => slots(set, &plan.cluster),
         Candidates::Role(Role::Leader, _) => "the leader".to_owned(),
         Candidates::Role(Role::Followers, _) => "the followers".to_owned(),
+        Candidates::Role(Role::Holder(_), _) => "the lock holder".to_owned(),
         Candidates::Picked(entry) => {
             let id = plan.timeline.get(usize::from(*entry)).map_or("?", |e| e.id.as_str());
             format!("the nodes from {id}")
@@ -276,6 +277,14 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
             }
             let open = if *streams_open { ", TCP connections stay open" } else { "" };
             format!("partition {}{}{open}", names.join(" | "), direction(*d))
+        }
+        Action::Control { who: w, change } => {
+            let name = plan
+                .cluster
+                .servers
+                .as_ref()
+                .map_or("", |s| s.applications.definitions.name_of(change.begin));
+            format!("{} {name} on {}", change.verb, who(w))
         }
         Action::Program { who: w, fault } => match fault {
             ProgramFault::Disk(None) => format!("freeze the disk of {}", who(w)),

@@ -2,7 +2,8 @@
 //! Consul agent.
 //!
 //! A program receives everything as an [`Input`] and does everything through its [`Context`].
-//! Programs call each other over TCP. A call may be answered long after it arrives.
+//! Programs call each other over TCP. A call may be answered long after it arrives. A host can also
+//! run an application, which is a separate process that only calls the program on its own host.
 
 use std::fmt::Debug;
 
@@ -13,7 +14,7 @@ use crate::{
 };
 
 /// A state machine that runs next to a gossip member.
-pub trait Program: Debug + Sized {
+pub trait Program: Handler<Self> + Sized {
     /// The caller's own label for a call. It comes back with the result.
     type Token: Debug;
     /// A request to another program.
@@ -22,11 +23,18 @@ pub trait Program: Debug + Sized {
     type Response: Debug;
     /// Something that the program reports to logs and metrics.
     type Event: Debug;
+    /// A change that an operator or a fault makes to a program or application.
+    type Control: Debug;
+    /// The application that uses this program.
+    type Application: Handler<Self>;
+}
 
+/// The behavior of a program or of its application.
+pub trait Handler<P: Program>: Debug {
     /// Returns the time of the next [`Input::Wake`], or [`crate::NEVER`].
     fn next_wake(&self) -> Time;
     /// Handles an input.
-    fn handle(&mut self, cx: &mut impl Context<Self>, input: Input<'_, Self>);
+    fn handle(&mut self, cx: &mut impl Context<P>, input: Input<'_, P>);
 }
 
 /// Identifies an incoming call. It is never reused, so a late reply cannot reach another caller.
@@ -36,7 +44,9 @@ pub struct CallId(pub u64);
 /// Why a call got no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallError {
-    /// The host is up, but its process is gone.
+    /// The host is up, but has no process.
+    Refused,
+    /// The process stopped before it answered.
     Reset,
     /// The call's time limit expired.
     Timeout,
@@ -81,6 +91,8 @@ pub enum Input<'a, P: Program> {
     Member(Member<'a>),
     /// A [`Command::UserEvent`] has arrived, with its name and sender.
     UserEvent(&'static str, MemberId),
+    /// An operator or a fault makes a change.
+    Control(P::Control),
     /// The operator asks the process to leave gracefully.
     Leave,
     /// The gossip member has finished a [`Command::Leave`].
@@ -110,6 +122,8 @@ pub trait Context<P: Program> {
     fn random(&mut self, limit: u64) -> u64;
     /// Calls the program at an address. Exactly one [`Input::Response`] follows within `timeout`.
     fn call(&mut self, to: AddressId, token: P::Token, request: P::Request, timeout: Nanos);
+    /// Calls the program on the same host. The network does not affect this call.
+    fn call_local(&mut self, token: P::Token, request: P::Request, timeout: Nanos);
     /// Answers a call. The answer is dropped if the caller has given up.
     fn reply(&mut self, call: CallId, response: P::Response);
     /// Starts a write to disk. Returns `true` if it has already finished.

@@ -224,6 +224,8 @@ mod tests {
                     Ok(changed) => changed,
                     // The names of its members have no index, so no group can have more than one.
                     Err(_) if nodes.is_some() && builtin.name == "serf-tutorial" => continue,
+                    // All of its nodes are servers, of which there can be at most 64.
+                    Err(_) if nodes.is_some() && builtin.name == "consul-autopilot" => continue,
                     Err(problems) => panic!("{}: {problems:?}", builtin.name),
                 };
                 let kept = |line: &&str| builtin.text.lines().any(|old| old == *line);

@@ -8,14 +8,20 @@ use wavetank_protocol::{Config, serf};
 use crate::{
     config_keys::{CONFIG_KEYS, Layer},
     keys::{Key, KeyDefault, Keys, ValueType},
-    lower::{SECTIONS, cluster, config, consul, fuzz, network, retry_join, timeline, verbs},
+    lower::{
+        SECTIONS, applications, cluster, config, consul, fuzz, network, retry_join, timeline, verbs,
+    },
     spell,
 };
 
 /// The maps that have a table, by marker name.
-const MAPS: [(&str, Keys); 14] = [
+const MAPS: [(&str, Keys); 18] = [
     ("fuzz", &[fuzz::FUZZ]),
     ("servers", consul::BOTH),
+    ("a service", &[applications::SERVICE]),
+    ("a check", &[applications::CHECK]),
+    ("dns", &[applications::DNS]),
+    ("a lock", &[applications::LOCK]),
     ("a scenario", &[SECTIONS]),
     ("a cluster", cluster::CLUSTER),
     ("a group", cluster::GROUP),

@@ -12,6 +12,7 @@ use crate::{
     keys::{Key, KeyDefault, Keys, ValueType},
     lower::{
         SECTIONS,
+        applications::{LOCK, SERVICE},
         config::{ENCRYPTION, LIFEGUARD, LIFEGUARD_PARTS, NON_PLAIN_KEYS},
         fuzz::{Fault, Property},
         network::LATENCY,
@@ -51,6 +52,11 @@ fn map(description: &str, keys: Keys) -> Value {
         "properties": properties,
         "additionalProperties": false,
     })
+}
+
+/// Returns the schema for a map from names to definitions.
+fn named(definition: Value) -> Value {
+    Value::from_iter([("type", json!("object")), ("additionalProperties", definition)])
 }
 
 /// Adds the list of required keys to a map's schema.
@@ -203,6 +209,8 @@ fn definitions() -> Value {
         "config": config,
         "selector": selector(&[SELECTOR]),
         "fixed": selector(&[]),
+        "services": named(with_required(map("A service.", &[SERVICE]), &[SERVICE])),
+        "locks": named(map("A lock.", &[LOCK])),
         "retry-join": or_list(either("fixed", &[crate::lower::retry_join::RETRY_JOIN])),
         "pick": {"anyOf": [{"type": "integer", "minimum": 1}, of("share")]},
         "nodes": {"anyOf": [{"type": "string"}, list(of("fixed"))]},

@@ -33,6 +33,9 @@ pub static METRICS: LazyLock<Vec<Metric>> = LazyLock::new(|| {
         AppCounts::METRICS,
         consul::METRICS,
         AgentCounts::METRICS,
+        consul::APPLICATION_METRICS,
+        consul::DnsCounts::METRICS,
+        consul::LockCounts::METRICS,
         JoinCounts::METRICS,
     ];
     let mut all = lists.concat();
@@ -97,6 +100,11 @@ pub const PRECONDITIONS: &[Precondition] = &[
         name: "container",
         unmet: "no container ran; add a `start-container`",
         metrics: &["endpoints.stale"],
+    },
+    Precondition {
+        name: "lock",
+        unmet: "no lock was acquired; add `locks` with `nodes`, or a `contend`",
+        metrics: &["locks.lost", "locks.overlaps"],
     },
 ];
 

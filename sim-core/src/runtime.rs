@@ -13,7 +13,7 @@ use rustc_hash::FxHashMap;
 use wavetank_protocol::{
     NEVER, Nanos, Time,
     belief::AddressId,
-    program::{CallError, CallId, Command, Context, Input, Member, Program},
+    program::{CallError, CallId, Command, Context, Handler, Input, Member, Program},
     rng::{CounterRng, Rng, RngKeys},
     time::MILLISECOND,
 };
@@ -28,6 +28,8 @@ use crate::{
 
 /// RNG stream number of a slot's program. A node's own streams have lower numbers.
 const PROGRAM_STREAM: u64 = 51;
+/// RNG stream number of a slot's application.
+const APPLICATION_STREAM: u64 = 53;
 /// The first retransmission timeout, which then doubles (`TCP_RTO_MIN`).
 const RTO: Nanos = 200 * MILLISECOND;
 /// The size of a request or response, which matters only on rate-limited links.
@@ -43,10 +45,31 @@ pub trait Hosts {
     fn resolve(&self, address: AddressId) -> (Slot, Presence);
 }
 
+/// Identifies one of the two processes that a host can run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Pid {
+    slot: Slot,
+    is_application: bool,
+}
+
+impl Pid {
+    const fn program(slot: Slot) -> Self {
+        Self { slot, is_application: false }
+    }
+
+    const fn application(slot: Slot) -> Self {
+        Self { slot, is_application: true }
+    }
+
+    fn index(self) -> usize {
+        2 * self.slot.index() + usize::from(self.is_application)
+    }
+}
+
 /// Something that is scheduled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Step {
-    Wake(Slot),
+    Wake(Pid),
     /// The end of a disk write by a process of this generation.
     Written(Slot, u32),
     Retransmit(u64),
@@ -63,9 +86,10 @@ enum Stage<P: Program> {
 
 #[derive(Debug)]
 struct Call<P: Program> {
-    /// The caller's slot and generation.
-    from: (Slot, u32),
-    to: AddressId,
+    /// The caller, and the generation of its host when it started.
+    from: (Pid, u32),
+    /// The callee's address, or `None` for the caller's own host.
+    to: Option<AddressId>,
     /// The slot that had the address when the request was last sent.
     callee: Slot,
     token: P::Token,
@@ -81,8 +105,24 @@ enum Held<P: Program> {
 }
 
 #[derive(Debug)]
+enum Code<P: Program> {
+    Program(P),
+    Application(P::Application),
+}
+
+impl<P: Program> Code<P> {
+    fn next_wake(&self) -> Time {
+        match self {
+            Self::Program(program) => program.next_wake(),
+            Self::Application(application) => application.next_wake(),
+        }
+    }
+}
+
+#[derive(Debug)]
 struct Process<P: Program> {
-    program: P,
+    code: Code<P>,
+    generation: u32,
     rng: CounterRng,
     scheduled_wake: Time,
     /// The waiting inputs, if the process is paused.
@@ -118,7 +158,8 @@ pub struct Runtime<P: Program> {
 
 /// A program's context for one input.
 pub struct ProcessContext<'a, P: Program> {
-    slot: Slot,
+    /// The process, and the generation of its host when it started.
+    me: (Pid, u32),
     hosts: &'a dyn Hosts,
     rng: &'a mut CounterRng,
     world: &'a mut World<P>,
@@ -134,15 +175,11 @@ impl<P: Program> Context<P> for ProcessContext<'_, P> {
     }
 
     fn call(&mut self, to: AddressId, token: P::Token, request: P::Request, timeout: Nanos) {
-        self.world.call_count += 1;
-        let (id, from) =
-            (self.world.call_count, (self.slot, self.hosts.host(self.slot).generation));
-        let stage = Stage::Request(request);
-        self.world
-            .calls
-            .insert(id, Call { from, to, callee: self.slot, token, stage, retransmissions: 0 });
-        self.world.schedule(self.now() + timeout, Step::Timeout(id));
-        self.world.transmit(self.hosts, id);
+        self.world.call(self.hosts, (self.me, Some(to)), token, request, timeout);
+    }
+
+    fn call_local(&mut self, token: P::Token, request: P::Request, timeout: Nanos) {
+        self.world.call(self.hosts, (self.me, None), token, request, timeout);
     }
 
     fn reply(&mut self, call: CallId, response: P::Response) {
@@ -150,21 +187,45 @@ impl<P: Program> Context<P> for ProcessContext<'_, P> {
     }
 
     fn write_disk(&mut self) -> bool {
-        self.world.write(self.now(), self.slot, self.hosts.host(self.slot).generation)
+        self.world.write(self.now(), self.me.0.slot, self.me.1)
     }
 
     fn command(&mut self, command: Command) {
-        self.world.commands.push_back((self.slot, command));
+        self.world.commands.push_back((self.me.0.slot, command));
     }
 
     fn emit(&mut self, event: P::Event) {
-        self.world.events.push((self.slot, event));
+        self.world.events.push((self.me.0.slot, event));
     }
 }
 
 impl<P: Program> World<P> {
     fn schedule(&mut self, at: Time, step: Step) {
         self.steps.push(Reverse((at, step)));
+    }
+
+    fn call(
+        &mut self,
+        hosts: &dyn Hosts,
+        (from, to): ((Pid, u32), Option<AddressId>),
+        token: P::Token,
+        request: P::Request,
+        timeout: Nanos,
+    ) {
+        self.call_count += 1;
+        let (id, stage, callee) = (self.call_count, Stage::Request(request), from.0.slot);
+        self.calls.insert(id, Call { from, to, callee, token, stage, retransmissions: 0 });
+        self.schedule(hosts.now() + timeout, Step::Timeout(id));
+        self.transmit(hosts, id);
+    }
+
+    /// Returns whether a firewall drops the calls from one slot to another.
+    fn is_blocked(&self, caller: Slot, callee: Slot) -> bool {
+        self.faults.iter().any(|(_, slots, fault)| {
+            let ProgramFault::Port(direction) = *fault else { return false };
+            direction != Direction::From && slots.contains(callee)
+                || direction != Direction::To && slots.contains(caller)
+        })
     }
 
     /// Starts a disk write. Returns `true` if the disk has no fault, so that it takes no time.
@@ -186,17 +247,14 @@ impl<P: Program> World<P> {
     /// Sends a call's request or response.
     fn transmit(&mut self, hosts: &dyn Hosts, id: u64) {
         let Some(call) = self.calls.get_mut(&id) else { return };
+        let Some(address) = call.to else { return self.schedule(hosts.now(), Step::Arrive(id)) };
         let is_request = matches!(call.stage, Stage::Request(_));
         if is_request {
-            call.callee = hosts.resolve(call.to).0;
+            call.callee = hosts.resolve(address).0;
         }
-        let (caller, callee) = (call.from.0, call.callee);
-        let is_blocked = self.faults.iter().any(|(_, slots, fault)| {
-            let ProgramFault::Port(direction) = *fault else { return false };
-            direction != Direction::From && slots.contains(callee)
-                || direction != Direction::To && slots.contains(caller)
-        });
-        let is_open = caller == callee || !is_blocked && self.net.can_stream(caller, callee);
+        let (caller, callee) = (call.from.0.slot, call.callee);
+        let is_open = caller == callee
+            || !self.is_blocked(caller, callee) && self.net.can_stream(caller, callee);
         let (from, to) = if is_request { (caller, callee) } else { (callee, caller) };
         self.leg_count += 1;
         let arrives =
@@ -238,18 +296,34 @@ impl<P: Program> Runtime<P> {
             events: Vec::new(),
             commands: VecDeque::new(),
         };
-        Self { keys, processes: (0..slots).map(|_| None).collect(), world }
+        Self { keys, processes: (0..2 * slots).map(|_| None).collect(), world }
+    }
+
+    fn process(&self, pid: Pid) -> Option<&Process<P>> {
+        self.processes[pid.index()].as_deref()
     }
 
     /// Returns the program that runs on a slot, even if it is paused.
     pub fn program(&self, slot: Slot) -> Option<&P> {
-        self.processes[slot.index()].as_ref().map(|process| &process.program)
+        let Code::Program(program) = &self.process(Pid::program(slot))?.code else { return None };
+        Some(program)
     }
 
     /// Returns the program that runs on a slot, unless it is paused.
     pub fn active(&self, slot: Slot) -> Option<&P> {
-        let process = self.processes[slot.index()].as_ref()?;
-        process.held.is_none().then_some(&process.program)
+        self.program(slot)
+            .filter(|_| self.process(Pid::program(slot)).is_some_and(|p| p.held.is_none()))
+    }
+
+    /// Returns whether two hosts can exchange any data, ignoring brief faults.
+    pub fn is_connected(&self, a: Slot, b: Slot) -> bool {
+        a == b || self.world.net.can_communicate(a, b, true)
+    }
+
+    /// Returns whether the network lets one slot call another, ignoring brief faults.
+    pub fn can_call(&self, from: Slot, to: Slot) -> bool {
+        from == to
+            || !self.world.is_blocked(from, to) && self.world.net.can_communicate(from, to, false)
     }
 
     /// Starts the program that `create` returns.
@@ -259,24 +333,60 @@ impl<P: Program> Runtime<P> {
         slot: Slot,
         create: impl FnOnce(&mut ProcessContext<'_, P>) -> P,
     ) {
-        let generation = u64::from(hosts.host(slot).generation);
-        let stream = self.keys.stream(u64::from(slot) << 8 | PROGRAM_STREAM);
-        let mut rng = stream.with_counter(generation << 40);
-        let program =
-            create(&mut ProcessContext { slot, hosts, rng: &mut rng, world: &mut self.world });
-        let scheduled_wake = program.next_wake();
-        self.world.schedule(scheduled_wake, Step::Wake(slot));
-        self.processes[slot.index()] =
-            Some(Box::new(Process { program, rng, scheduled_wake, held: None }));
+        self.spawn(hosts, Pid::program(slot), |cx| Code::Program(create(cx)));
+    }
+
+    fn spawn(
+        &mut self,
+        hosts: &dyn Hosts,
+        pid: Pid,
+        create: impl FnOnce(&mut ProcessContext<'_, P>) -> Code<P>,
+    ) {
+        let generation = hosts.host(pid.slot).generation;
+        let stream = if pid.is_application { APPLICATION_STREAM } else { PROGRAM_STREAM };
+        let stream = self.keys.stream(u64::from(pid.slot) << 8 | stream);
+        let mut rng = stream.with_counter(u64::from(generation) << 40);
+        let me = (pid, generation);
+        let code = create(&mut ProcessContext { me, hosts, rng: &mut rng, world: &mut self.world });
+        let scheduled_wake = code.next_wake();
+        self.world.schedule(scheduled_wake, Step::Wake(pid));
+        self.processes[pid.index()] =
+            Some(Box::new(Process { code, generation, rng, scheduled_wake, held: None }));
+    }
+
+    /// Returns whether an application runs on a slot.
+    pub fn has_application(&self, slot: Slot) -> bool {
+        self.process(Pid::application(slot)).is_some()
+    }
+
+    /// Starts the application that `create` returns. Pausing or stopping the program leaves it running.
+    pub fn start_application(
+        &mut self,
+        hosts: &dyn Hosts,
+        slot: Slot,
+        create: impl FnOnce(&mut ProcessContext<'_, P>) -> P::Application,
+    ) {
+        self.spawn(hosts, Pid::application(slot), |cx| Code::Application(create(cx)));
+    }
+
+    /// Stops a slot's application.
+    pub fn stop_application(&mut self, slot: Slot) {
+        self.processes[Pid::application(slot).index()] = None;
+    }
+
+    /// Passes a change to a slot's application.
+    pub fn control_application(&mut self, hosts: &dyn Hosts, slot: Slot, control: P::Control) {
+        self.handle(hosts, Pid::application(slot), Input::Control(control));
     }
 
     /// Stops a slot's program and returns it. If the host stays up, it resets the calls that the
     /// program has not answered.
     pub fn stop(&mut self, hosts: &dyn Hosts, slot: Slot, kind: CrashKind) -> Option<P> {
-        let process = self.processes[slot.index()].take()?;
+        let pid = Pid::program(slot);
+        let Code::Program(program) = self.processes[pid.index()].take()?.code else { return None };
         self.world.commands.retain(|(other, _)| *other != slot);
         // Requests that are already on their way still arrive, but nothing retransmits them.
-        let is_own = |id: &u64| self.world.calls.get(id).is_some_and(|call| call.from.0 == slot);
+        let is_own = |id: &u64| self.world.calls.get(id).is_some_and(|call| call.from.0 == pid);
         self.world
             .steps
             .retain(|Reverse((_, step))| !matches!(step, Step::Retransmit(id) if is_own(id)));
@@ -293,12 +403,12 @@ impl<P: Program> Runtime<P> {
                 self.world.respond(hosts, id, Err(CallError::Reset));
             }
         }
-        Some(process.program)
+        Some(program)
     }
 
     /// Pauses a slot's program.
     pub fn pause(&mut self, slot: Slot) {
-        if let Some(process) = &mut self.processes[slot.index()] {
+        if let Some(process) = &mut self.processes[Pid::program(slot).index()] {
             process.held.get_or_insert_default();
         }
     }
@@ -306,7 +416,7 @@ impl<P: Program> Runtime<P> {
     /// Resumes a slot's program. Its expired timers and its waiting input race, so either may come
     /// first.
     pub fn resume(&mut self, hosts: &dyn Hosts, slot: Slot) {
-        let Some(process) = &mut self.processes[slot.index()] else { return };
+        let Some(process) = &mut self.processes[Pid::program(slot).index()] else { return };
         let Some(mut held) = process.held.take() else { return };
         let position = if process.rng.below(2) == 0 { 0 } else { held.len() };
         held.insert(position, Held::Input(Input::Wake));
@@ -322,32 +432,41 @@ impl<P: Program> Runtime<P> {
 
     /// Tells a slot's program about a change in its gossip pool.
     pub fn member_changed(&mut self, hosts: &dyn Hosts, slot: Slot, member: Member<'_>) {
-        match self.processes[slot.index()].as_mut().and_then(|process| process.held.as_mut()) {
+        match self.held(slot) {
             Some(held) => {
                 let Member { pool, name, address, status, tags } = member;
                 let member = Member { pool, name, address, status, tags: &[] };
                 held.push(Held::Member(member, tags.to_vec()));
             }
-            None => self.handle(hosts, slot, Input::Member(member)),
+            None => self.handle(hosts, Pid::program(slot), Input::Member(member)),
         }
     }
 
     /// Passes an input to a slot's program, or holds it while the program is paused.
     pub fn deliver(&mut self, hosts: &dyn Hosts, slot: Slot, input: Input<'static, P>) {
-        match self.processes[slot.index()].as_mut().and_then(|process| process.held.as_mut()) {
+        match self.held(slot) {
             Some(held) => held.push(Held::Input(input)),
-            None => self.handle(hosts, slot, input),
+            None => self.handle(hosts, Pid::program(slot), input),
         }
     }
 
-    fn handle(&mut self, hosts: &dyn Hosts, slot: Slot, input: Input<'_, P>) {
-        let Some(process) = &mut self.processes[slot.index()] else { return };
-        let mut cx = ProcessContext { slot, hosts, rng: &mut process.rng, world: &mut self.world };
-        process.program.handle(&mut cx, input);
-        let wake = process.program.next_wake().max(hosts.now());
+    /// Returns the waiting inputs of a slot's program, if it is paused.
+    fn held(&mut self, slot: Slot) -> Option<&mut Vec<Held<P>>> {
+        self.processes[Pid::program(slot).index()].as_mut()?.held.as_mut()
+    }
+
+    fn handle(&mut self, hosts: &dyn Hosts, pid: Pid, input: Input<'_, P>) {
+        let Some(process) = &mut self.processes[pid.index()] else { return };
+        let me = (pid, process.generation);
+        let mut cx = ProcessContext { me, hosts, rng: &mut process.rng, world: &mut self.world };
+        match &mut process.code {
+            Code::Program(program) => program.handle(&mut cx, input),
+            Code::Application(application) => application.handle(&mut cx, input),
+        }
+        let wake = process.code.next_wake().max(hosts.now());
         if wake < process.scheduled_wake {
             process.scheduled_wake = wake;
-            self.world.schedule(wake, Step::Wake(slot));
+            self.world.schedule(wake, Step::Wake(pid));
         }
     }
 
@@ -359,9 +478,7 @@ impl<P: Program> Runtime<P> {
         while let Some(&Reverse((at, step))) = self.world.steps.peek() {
             let is_obsolete = match step {
                 Step::Timeout(id) => !self.world.calls.contains_key(&id),
-                Step::Wake(slot) => {
-                    self.processes[slot.index()].as_ref().is_none_or(|p| p.scheduled_wake != at)
-                }
+                Step::Wake(pid) => self.process(pid).is_none_or(|p| p.scheduled_wake != at),
                 Step::Written(..) | Step::Retransmit(_) | Step::Arrive(_) => false,
             };
             if !is_obsolete {
@@ -376,12 +493,11 @@ impl<P: Program> Runtime<P> {
     pub fn step(&mut self, hosts: &dyn Hosts) {
         let Some(Reverse((_, step))) = self.world.steps.pop() else { return };
         match step {
-            Step::Wake(slot) => {
-                if let Some(process) = &mut self.processes[slot.index()] {
-                    process.scheduled_wake = NEVER;
-                }
-                if self.active(slot).is_some() {
-                    self.handle(hosts, slot, Input::Wake);
+            Step::Wake(pid) => {
+                let Some(process) = &mut self.processes[pid.index()] else { return };
+                process.scheduled_wake = NEVER;
+                if process.held.is_none() {
+                    self.handle(hosts, pid, Input::Wake);
                 }
             }
             Step::Written(slot, generation) if hosts.host(slot).generation == generation => {
@@ -399,8 +515,8 @@ impl<P: Program> Runtime<P> {
         if !matches!(call.stage, Stage::Request(_)) {
             return self.end_call(hosts, id, None);
         }
-        match hosts.resolve(call.to) {
-            (slot, Presence::Running) if self.processes[slot.index()].is_some() => {
+        match call.to.map_or((call.callee, Presence::Running), |address| hosts.resolve(address)) {
+            (slot, Presence::Running) if self.processes[Pid::program(slot).index()].is_some() => {
                 call.callee = slot;
                 if let Stage::Request(request) = std::mem::replace(&mut call.stage, Stage::Serving)
                 {
@@ -408,7 +524,7 @@ impl<P: Program> Runtime<P> {
                 }
             }
             (_, Presence::Running | Presence::Stopped) => {
-                self.world.respond(hosts, id, Err(CallError::Reset));
+                self.world.respond(hosts, id, Err(CallError::Refused));
             }
             _ if self.processes[call.from.0.index()].is_none() => {}
             (_, Presence::Absent | Presence::Silent) => {
@@ -424,8 +540,10 @@ impl<P: Program> Runtime<P> {
             Stage::Response(result) if error.is_none() => result,
             _ => Err(CallError::Timeout),
         };
-        if hosts.host(from.0).generation == from.1 {
-            self.deliver(hosts, from.0, Input::Response(token, result));
+        match (self.process(from.0), Input::Response(token, result)) {
+            (Some(process), _) if process.generation != from.1 => {}
+            (_, input) if from.0.is_application => self.handle(hosts, from.0, input),
+            (_, input) => self.deliver(hosts, from.0.slot, input),
         }
     }
 
@@ -440,8 +558,18 @@ impl<P: Program> Runtime<P> {
     }
 
     /// Applies one of the kernel's network conditions to calls.
-    pub fn apply_condition(&mut self, id: ConditionId, entry: EntryIndex, condition: &Condition) {
-        self.world.conditions.push((id, self.world.net.apply(entry, condition)));
+    pub fn apply_condition(
+        &mut self,
+        id: ConditionId,
+        entry: EntryIndex,
+        condition: &Condition,
+        is_brief: bool,
+    ) {
+        let own = self.world.net.apply(entry, condition);
+        self.world.conditions.push((id, own));
+        if is_brief {
+            self.world.net.mark_brief(own);
+        }
     }
 
     /// Ends one of the kernel's network conditions, if it applies to calls.

@@ -270,6 +270,7 @@ fn selector(action: &Action) -> Option<&Selector> {
         | Action::Serf { who, .. }
         | Action::App { who, .. }
         | Action::Program { who, .. }
+        | Action::Control { who, .. }
         | Action::Block { who, .. } => Some(who),
         Action::Partition { .. } | Action::Fault { .. } | Action::Scale { .. } => None,
     }

@@ -44,15 +44,15 @@ impl Agent {
         if self.workload.write_at <= now {
             (self.workload.write_at, self.workload.last_write) = (NEVER, now);
             cx.emit(Event::WriteStarted);
-            self.begin(cx, Operation::Write(self.workload.target), None);
+            self.begin(cx, Operation::Write(self.workload.target), None, true);
         }
         if self.workload.heartbeat_at <= now {
             self.workload.heartbeat_at = NEVER;
-            self.begin(cx, Operation::Heartbeat(self.name), None);
+            self.begin(cx, Operation::Heartbeat(self.name), None, false);
         }
     }
 
-    /// Schedules the next operation of the same kind.
+    /// Handles the result of one of the agent's own operations.
     pub(super) fn operation_ended(
         &mut self,
         cx: &mut impl Context<Self>,
@@ -65,15 +65,20 @@ impl Agent {
                 cx.emit(Event::WriteEnded(result.map(|_| ())));
                 workload.write_at = now.max(workload.last_write + WRITE_INTERVAL);
             }
-            (Operation::Heartbeat(_), Ok(Done { ttl, servers })) => {
+            (Operation::Heartbeat(_), Ok(Done::Heartbeat { ttl, servers })) => {
                 (workload.heartbeat_at, workload.heartbeat_due) = (now + ttl, now + ttl);
                 self.router.replace(&servers);
             }
             // `getHeartbeatRetryIntv`: the later the heartbeat, the longer the wait.
-            (Operation::Heartbeat(_), Err(_)) => {
+            (Operation::Heartbeat(_), _) => {
                 let wait = cx.random(now.abs_diff(workload.heartbeat_due).min(30 * SECOND));
                 workload.heartbeat_at =
                     now + if wait < SECOND { SECOND + cx.random(SECOND) } else { wait };
+            }
+            (operation, result) => {
+                if let Some(next) = self.local.answered(cx, self.name, operation, result) {
+                    self.begin(cx, next, None, false);
+                }
             }
         }
     }

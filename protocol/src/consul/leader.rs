@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::{
-    Agent, Cleanup, Config, Event, Peer, Product, Request, Stats, Token, server::RaftIo, wan::Wan,
+    Agent, Cleanup, Config, Event, Peer, Product, Request, Stats, Token, catalog, server::RaftIo,
+    wan::Wan,
 };
 use crate::{
     NEVER, Nanos, Time,
@@ -16,7 +17,7 @@ use crate::{
 };
 
 /// `ReconcileInterval`.
-const RECONCILE_INTERVAL: Nanos = MINUTE;
+pub(super) const RECONCILE_INTERVAL: Nanos = MINUTE;
 /// `ServerHealthInterval`.
 const HEALTH_INTERVAL: Nanos = 2 * SECOND;
 /// `max_trailing_logs`.
@@ -25,11 +26,6 @@ const MAX_TRAILING_LOGS: u64 = 250;
 const LOAD_INTERVAL: Nanos = 100 * MILLISECOND;
 /// Nomad's `max_heartbeats_per_second`.
 const MAX_HEARTBEATS_PER_SECOND: u64 = 50;
-
-/// The log command of a write. Other commands record a Nomad client's status.
-pub(super) const WRITE: u64 = 0;
-const CLIENT_READY: u64 = 1 << 32;
-const CLIENT_DOWN: u64 = 2 << 32;
 
 /// Work that waits until Raft can accept a configuration change.
 #[derive(Clone, Copy, Debug)]
@@ -110,7 +106,7 @@ impl Leader {
         if is_due(&mut self.load_at, LOAD_INTERVAL) {
             let until = |time: Time| time.0 / MILLISECOND * u64::from(config.write_rate) / 1000;
             for _ in until(now)..until(now + LOAD_INTERVAL) {
-                raft.propose(io, WRITE);
+                raft.propose(io, catalog::Command::Write.encode());
             }
         }
         if is_due(&mut self.reconcile_at, RECONCILE_INTERVAL) {
@@ -136,7 +132,7 @@ impl Leader {
         {
             self.deadlines.remove(&(deadline, client));
             self.clients.remove(&client);
-            raft.propose(io, CLIENT_DOWN | u64::from(client.0));
+            raft.propose(io, catalog::Command::Client(client, false).encode());
             io.cx.emit(Event::ClientDown(client));
         }
     }
@@ -249,9 +245,10 @@ impl Leader {
     ) {
         let mut ready: BTreeSet<MemberId> = registered.iter().copied().collect();
         for entry in raft.storage().log.iter().filter(|_| config.product == Product::Nomad) {
-            match entry.data {
-                Data::Command(command @ CLIENT_DOWN..) => ready.remove(&MemberId(command as u32)),
-                Data::Command(command @ CLIENT_READY..) => ready.insert(MemberId(command as u32)),
+            let Data::Command(word) = entry.data else { continue };
+            match catalog::Command::decode(word) {
+                catalog::Command::Client(client, true) => ready.insert(client),
+                catalog::Command::Client(client, false) => ready.remove(&client),
                 _ => continue,
             };
         }
@@ -261,21 +258,21 @@ impl Leader {
         self.deadlines = ready.iter().map(|client| (deadline, *client)).collect();
     }
 
-    /// Restarts a Nomad client's timer. Returns the time until its next heartbeat and, if the client
-    /// was not ready, the log command that records it as ready.
+    /// Restarts a Nomad client's timer. Returns the time until its next heartbeat, and whether
+    /// the client was not ready.
     pub fn heartbeat(
         &mut self,
         cx: &mut impl Context<Agent>,
         config: &Config,
         client: MemberId,
-    ) -> (Nanos, Option<u64>) {
+    ) -> (Nanos, bool) {
         let least = heartbeat_ttl(config, self.clients.len());
         let ttl = least + cx.random(least);
         let deadline = cx.now() + ttl + config.heartbeat_grace;
         let old = self.clients.insert(client, deadline);
         old.inspect(|old| _ = self.deadlines.remove(&(*old, client)));
         self.deadlines.insert((deadline, client));
-        (ttl, old.is_none().then_some(CLIENT_READY | u64::from(client.0)))
+        (ttl, old.is_none())
     }
 }
 

@@ -7,26 +7,45 @@
 //! | `leader.rs` | The leader's reconcile loop and autopilot |
 //! | `wan.rs` | Flood joins and routes to other datacenters |
 //! | `rpc.rs` | Forwarding, retries and keep-alives |
+//! | `endpoints.rs` | A server's handling of each operation |
 //! | `client.rs` | The write workload and Nomad's heartbeats |
+//! | `definitions.rs` | The settings of services, checks and locks |
+//! | `local.rs` | An agent's checks and anti-entropy |
+//! | `catalog.rs` | The replicated state and its log commands |
+//! | `registry.rs` | The leader's `serfHealth` checks and session timers |
+//! | `application.rs` | DNS resolvers and lock contenders |
 
+mod application;
+mod catalog;
 mod client;
 mod config;
+mod definitions;
+mod endpoints;
 mod leader;
+mod local;
+mod registry;
 mod rpc;
 mod server;
 mod wan;
 
+use std::{collections::BTreeMap, sync::Arc};
+
+pub use application::{Application, LockState, Loss};
+pub use catalog::{Catalog, Command, Effect, EndReason, Listing, Node, Session};
 pub use config::{Cleanup, Config, Product, Version};
+pub use definitions::{Check, Definitions, Health, Lock, LockId, Service, ServiceId, ServiceState};
+pub use local::REAP_INTERVAL;
 
 use crate::{
     NEVER, Nanos, Time,
     belief::{AddressId, MemberId},
-    program::{Context, Input, Member, PoolKind, Program},
+    program::{Context, Handler, Input, Member, PoolKind, Program},
     raft::{self, Configuration, Index, Raft, ServerId, Storage, Term},
     serf::Status,
     time::SECOND,
 };
 use client::Workload;
+use local::Local;
 use rpc::Router;
 use server::Server;
 
@@ -85,13 +104,57 @@ impl Peer {
     }
 }
 
-/// An operation that only the leader can perform.
+/// A blocking query for the holder of a lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Watch {
+    /// The lock.
+    pub lock: LockId,
+    /// The holder that the caller already knows. Any other holder ends the query.
+    pub seen: Option<Session>,
+    /// The longest wait, in nanoseconds.
+    pub wait: Nanos,
+    /// Whether the server must still lead when it answers.
+    pub is_consistent: bool,
+}
+
+/// A change to a node's service or lock contender.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Control {
+    /// The service's process enters a state.
+    Service(ServiceId, ServiceState),
+    /// A contender starts after a delay in nanoseconds.
+    Contend(LockId, Nanos),
+    /// A contender exits. If the flag is set, it first releases the lock.
+    Withdraw(LockId, bool),
+}
+
+impl Control {
+    /// Returns whether the change concerns a lock, and the index of the lock or service.
+    pub const fn target(self) -> (bool, u16) {
+        match self {
+            Self::Service(id, _) => (false, id),
+            Self::Contend(id, _) | Self::Withdraw(id, _) => (true, id),
+        }
+    }
+}
+
+/// An operation that a server performs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// A write to a datacenter, such as `consul kv put`.
     Write(Datacenter),
     /// A Nomad client's heartbeat.
     Heartbeat(MemberId),
+    /// A change of the catalog, a session or a lock.
+    Apply(Command),
+    /// The renewal of a session.
+    Renew(Session),
+    /// A DNS query for a service.
+    Query(ServiceId),
+    /// A full sync's read of a node's services.
+    ReadNode(MemberId),
+    /// A read of a lock's holder.
+    Watch(Watch),
 }
 
 /// Why an operation failed.
@@ -109,6 +172,10 @@ pub enum Error {
     Connection,
     /// The operation took too long.
     Timeout,
+    /// No process listens at the address.
+    Refused,
+    /// The session has ended, or its checks are not passing.
+    InvalidSession,
 }
 
 impl Error {
@@ -121,17 +188,30 @@ impl Error {
             Self::LeadershipLost => "leadership lost while committing log",
             Self::Connection => "rpc error making call: EOF",
             Self::Timeout => "i/o deadline reached",
+            Self::Refused => "connection refused",
+            Self::InvalidSession => "invalid session",
         }
     }
 }
 
-/// The result of a successful [`Operation`]. Both fields are empty for a write.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Done {
-    /// The time until the client's next heartbeat, in nanoseconds.
-    pub ttl: Nanos,
-    /// The servers that the client should use.
-    pub servers: Vec<AddressId>,
+/// The result of a successful [`Operation`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Done {
+    /// Whether a write or renewal took effect.
+    Written(bool),
+    /// The answer to a heartbeat.
+    Heartbeat {
+        /// The time until the client's next heartbeat, in nanoseconds.
+        ttl: Nanos,
+        /// The servers that the client should use.
+        servers: Vec<AddressId>,
+    },
+    /// A DNS answer.
+    Listed(Listing),
+    /// The catalog's health of each service on a node.
+    Node(BTreeMap<ServiceId, Health>),
+    /// The session that holds a lock.
+    Holder(Option<Session>),
 }
 
 /// A request between agents.
@@ -139,8 +219,10 @@ pub struct Done {
 pub enum Request {
     /// A Raft RPC.
     Raft(raft::Request),
-    /// An operation for the leader.
+    /// An operation for a server.
     Forward(Operation),
+    /// An application's operation, and whether it is a probe that only measures.
+    Api(Operation, bool),
     /// `Status.Peers` and `Status.RaftStats`.
     Stats,
     /// The keep-alive of a connection.
@@ -184,10 +266,14 @@ pub enum Token {
     Peers,
     /// Autopilot's health check of a server.
     Health(ServerId),
+    /// An application's DNS query, with the time at which it was sent.
+    Query(ServiceId, Time),
+    /// A contender's operation.
+    Lock(Session, Operation),
 }
 
 /// Something that an agent reports to logs and metrics.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// An event of the server's Raft.
     Raft(raft::Event),
@@ -213,6 +299,34 @@ pub enum Event {
     ClientDown(MemberId),
     /// The Nomad leader marked a new or down client as ready.
     ClientReady(MemberId),
+    /// The agent changed a service's health, or deregistered the service.
+    CheckChanged(ServiceId, Option<Health>),
+    /// Anti-entropy started a full sync.
+    FullSync,
+    /// Anti-entropy started to push a service.
+    Pushing(ServiceId),
+    /// Anti-entropy pushed a service.
+    Synced(ServiceId),
+    /// A sync failed. The flag is set for a full sync.
+    SyncFailed(bool, Error),
+    /// The status of a member in the server's LAN pool changed.
+    MemberChanged(MemberId, Status),
+    /// The leader is setting whether a node's `serfHealth` passes, or deregistering the node.
+    Reconciled(MemberId, Option<bool>),
+    /// The leader applied an entry, this many nanoseconds after it proposed it.
+    Applied(Effect, Nanos),
+    /// The leader's timer for a session expired.
+    SessionExpired(Session),
+    /// The leader rejected an acquisition because of the lock-delay.
+    LockDelayed(Session),
+    /// A contender's state changed.
+    Lock(LockId, LockState),
+    /// A holder concluded that it has lost its lock.
+    LockLost(LockId, Loss),
+    /// An application sent a DNS query.
+    Queried(ServiceId),
+    /// The DNS query that was sent at this time has ended.
+    Resolved(ServiceId, Time, Result<Listing, Error>),
 }
 
 /// The identity and duties of an agent's process.
@@ -236,6 +350,14 @@ pub struct Start {
     pub converged: Option<(Configuration, raft::Server)>,
     /// The Nomad clients that are registered from the start.
     pub clients: Vec<MemberId>,
+    /// The cluster's services and locks.
+    pub definitions: Arc<Definitions>,
+    /// The catalog before a converged start.
+    pub genesis: Arc<Catalog>,
+    /// The services on this node, with the state of each process.
+    pub services: Vec<(ServiceId, ServiceState)>,
+    /// The size of the LAN pool, which scales anti-entropy's waits.
+    pub members: u32,
 }
 
 /// A Consul or Nomad agent.
@@ -249,6 +371,8 @@ pub struct Agent {
     router: Router,
     server: Option<Box<Server>>,
     workload: Workload,
+    definitions: Arc<Definitions>,
+    local: Local,
 }
 
 impl Agent {
@@ -262,6 +386,8 @@ impl Agent {
             router: Router::new(cx, &start.peers),
             workload: Workload::new(cx, &config, &start),
             server: None,
+            definitions: Arc::clone(&start.definitions),
+            local: Local::new(cx, &start),
         };
         if let Some(storage) = start.storage.take() {
             agent.server = Some(Box::new(Server::new(cx, &config, &start, storage)));
@@ -279,6 +405,11 @@ impl Agent {
     /// Returns a server's Raft.
     pub fn raft(&self) -> Option<&Raft> {
         self.server.as_ref().map(|server| &server.raft)
+    }
+
+    /// Returns a server's copy of the catalog.
+    pub fn catalog(&self) -> Option<&Catalog> {
+        self.server.as_ref().map(|server| &server.registry.catalog)
     }
 
     /// Returns the servers that the agent knows from gossip.
@@ -305,6 +436,9 @@ impl Agent {
         }
         if peer.is_alive() {
             self.router.add(peer.address);
+            if self.server.is_none() {
+                self.local.server_up(cx);
+            }
         }
         if let Some(server) = &mut self.server {
             server.member_changed(cx, &self.config, &self.peers, peer);
@@ -313,9 +447,15 @@ impl Agent {
 
     /// Reacts to Raft's events, and lets waiting work proceed until nothing changes.
     fn settle(&mut self, cx: &mut impl Context<Self>) {
-        while let Some(server) = &mut self.server {
-            let Some(event) = server.next_event(cx, &self.config, &self.peers) else { break };
-            self.raft_changed(cx, event);
+        loop {
+            let server = self.server.as_mut();
+            if let Some(event) = server.and_then(|s| s.next_event(cx, &self.config, &self.peers)) {
+                self.raft_changed(cx, event);
+            } else if let Some(operation) = self.local.start_sync(cx, self.name) {
+                self.begin(cx, operation, None, false);
+            } else {
+                return;
+            }
         }
     }
 }
@@ -325,22 +465,41 @@ impl Program for Agent {
     type Request = Request;
     type Response = Response;
     type Event = Event;
+    type Control = Control;
+    type Application = Application;
+}
 
+impl Handler<Self> for Agent {
     fn next_wake(&self) -> Time {
         let server = self.server.as_ref().map_or(NEVER, |server| server.next_wake());
-        server.min(self.router.next_wake()).min(self.workload.next_wake())
+        let own = self.workload.next_wake().min(self.local.next_wake(&self.definitions));
+        server.min(self.router.next_wake()).min(own)
     }
 
     fn handle(&mut self, cx: &mut impl Context<Self>, input: Input<'_, Self>) {
+        if let (Input::Member(member @ Member { pool: PoolKind::Lan, .. }), Some(server)) =
+            (&input, &mut self.server)
+        {
+            server.registry.member_changed(cx, member.name, member.status);
+        }
         match input {
             Input::Member(member) => match (Peer::parse(member), member.pool, &mut self.server) {
                 (Some(peer), PoolKind::Lan, _) => self.member_changed(cx, peer),
                 (Some(peer), PoolKind::Wan, Some(server)) => server.wan.member_changed(cx, peer),
                 _ => {}
             },
-            Input::UserEvent(_, leader) => cx.emit(Event::NewLeader(leader)),
+            Input::UserEvent(_, leader) => {
+                cx.emit(Event::NewLeader(leader));
+                self.local.server_up(cx);
+            }
+            Input::Control(Control::Service(id, state)) => {
+                self.local.set_state(cx, &self.definitions, id, state)
+            }
+            Input::Request(call, Request::Api(operation, is_probe)) => {
+                self.begin(cx, operation, Some(call), is_probe)
+            }
             Input::Request(call, Request::Forward(operation)) => {
-                self.begin(cx, operation, Some(call));
+                self.begin(cx, operation, Some(call), false);
             }
             Input::Request(call, Request::Ping) => cx.reply(call, Response::Empty),
             Input::Response(Token::Forward(attempt), result) => self.forwarded(cx, attempt, result),
@@ -351,6 +510,7 @@ impl Program for Agent {
                 if matches!(input, Input::Wake) {
                     self.wake_router(cx);
                     self.wake_workload(cx);
+                    self.local.wake(cx, &self.definitions);
                 }
                 match (&mut self.server, input) {
                     (Some(server), input) => server.handle(cx, &self.config, &self.peers, input),

@@ -4,7 +4,7 @@
 //! A call to a silent server has no answer and no error. It hangs until the keep-alive of its
 //! connection fails.
 
-use super::{Agent, Done, Error, Event, Operation, Peer, Request, Response, Token, leader::WRITE};
+use super::{Agent, Done, Error, Operation, Peer, Request, Response, Token, endpoints::Step};
 use crate::{
     NEVER, Nanos, Time,
     belief::AddressId,
@@ -17,8 +17,6 @@ use crate::{
 const KEEP_ALIVE_INTERVAL: Nanos = 30 * SECOND;
 /// yamux's `ConnectionWriteTimeout`, which equals the dial timeout.
 const KEEP_ALIVE_TIMEOUT: Nanos = 10 * SECOND;
-/// `enqueueLimit`: how long a write waits for Raft.
-const APPLY_TIMEOUT: Nanos = 30 * SECOND;
 /// `JitterFraction`: the wait before a retry is at most this part of `rpc_hold_timeout`.
 const JITTER_FRACTION: u64 = 16;
 /// `clientRPCMinReuseDuration`: a client picks a new server after 1 to 1.5 times this long.
@@ -26,13 +24,15 @@ const REBALANCE_INTERVAL: Nanos = 2 * MINUTE;
 
 /// What an operation is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Waiting {
+pub(super) enum Waiting {
     /// The time of its next attempt.
     Retry,
     /// The answer to the attempt with this number, from the server at this address.
     Server(u64, AddressId),
     /// The commit of its log entry.
     Commit(Index),
+    /// A change of the lock that it watches.
+    Change,
 }
 
 /// An operation in progress.
@@ -41,6 +41,8 @@ struct Pending {
     operation: Operation,
     /// The call that brought it here, or `None` if it is the agent's own.
     caller: Option<CallId>,
+    /// Whether it only measures, and so must not change the server that other operations use.
+    is_probe: bool,
     began: Time,
     retries: u32,
     waiting: Waiting,
@@ -59,8 +61,8 @@ struct Connection {
 /// An agent's servers, connections and operations in progress.
 #[derive(Debug)]
 pub(super) struct Router {
-    /// The live servers. A client uses the first.
-    servers: Vec<AddressId>,
+    /// The live servers, in the agent's order and in the order for probes. A client uses the first.
+    orders: [Vec<AddressId>; 2],
     rebalance_at: Time,
     connections: Vec<Connection>,
     pending: Vec<Pending>,
@@ -72,7 +74,7 @@ impl Router {
     /// Creates a router that already has connections to `peers`.
     pub fn new(cx: &mut impl Context<Agent>, peers: &[Peer]) -> Self {
         let mut router = Self {
-            servers: peers.iter().map(|peer| peer.address).collect(),
+            orders: [peers.iter().map(|peer| peer.address).collect(), Vec::new()],
             rebalance_at: NEVER,
             connections: Vec::new(),
             pending: Vec::new(),
@@ -91,19 +93,31 @@ impl Router {
     /// The `ping_at` of a connection that existed before the run and has not been used since.
     const UNUSED: Time = Time(NEVER.0 - 1);
 
+    pub fn servers(&self) -> Vec<AddressId> {
+        self.orders[0].clone()
+    }
+
+    pub fn first(&self, is_probe: bool) -> Option<AddressId> {
+        self.orders[usize::from(is_probe)].first().copied()
+    }
+
+    pub fn knows(&self, server: AddressId) -> bool {
+        self.orders[0].contains(&server)
+    }
+
     pub fn add(&mut self, server: AddressId) {
-        if !self.servers.contains(&server) {
-            self.servers.push(server);
+        if !self.knows(server) {
+            self.orders.iter_mut().for_each(|order| order.push(server));
         }
     }
 
     pub fn remove(&mut self, server: AddressId) {
-        self.servers.retain(|other| *other != server);
+        self.orders.iter_mut().for_each(|order| order.retain(|other| *other != server));
     }
 
     /// Replaces the servers, and keeps the order of those that remain.
     pub fn replace(&mut self, servers: &[AddressId]) {
-        self.servers.retain(|server| servers.contains(server));
+        self.orders.iter_mut().for_each(|order| order.retain(|server| servers.contains(server)));
         for &server in servers {
             self.add(server);
         }
@@ -116,9 +130,11 @@ impl Router {
 
     /// Shuffles the servers.
     fn rebalance(&mut self, cx: &mut impl Context<Agent>) {
-        for i in (1..self.servers.len()).rev() {
-            self.servers.swap(i, cx.random(i as u64 + 1) as usize);
+        let [own, probes] = &mut self.orders;
+        for i in (1..own.len()).rev() {
+            own.swap(i, cx.random(i as u64 + 1) as usize);
         }
+        probes.clone_from(own);
         self.rebalance_at = cx.now() + REBALANCE_INTERVAL + cx.random(REBALANCE_INTERVAL / 2);
     }
 
@@ -154,81 +170,62 @@ impl Agent {
         cx: &mut impl Context<Self>,
         operation: Operation,
         caller: Option<CallId>,
+        is_probe: bool,
     ) {
         let (began, waiting) = (cx.now(), Waiting::Retry);
         self.attempt(
             cx,
-            Pending { operation, caller, began, retries: 0, waiting, deadline: NEVER },
+            Pending { operation, caller, is_probe, began, retries: 0, waiting, deadline: NEVER },
         );
     }
 
-    /// Performs an operation on the leader, and otherwise forwards it one step.
+    /// Performs an operation or forwards it one step.
     fn attempt(&mut self, cx: &mut impl Context<Self>, mut pending: Pending) {
-        let target = match self.server.as_deref_mut() {
-            None => self.router.servers.first().copied().ok_or(Error::NoServers),
-            Some(server) if server.is_draining() => {
-                return self.end(cx, pending, Err(Error::NoLeader));
-            }
-            Some(server) => match (pending.operation, &mut server.leader) {
-                (Operation::Heartbeat(client), Some(leader)) => {
-                    let (ttl, command) = leader.heartbeat(cx, &self.config, client);
-                    if let Some(command) = command {
-                        cx.emit(Event::ClientReady(client));
-                        server.with_raft(cx, &self.config, &self.peers, |r, io| {
-                            r.propose(io, command)
-                        });
-                    }
-                    let servers = self.router.servers.clone();
-                    return self.end(cx, pending, Ok(Done { ttl, servers }));
+        (pending.waiting, pending.deadline) =
+            match self.serve(cx, pending.operation, pending.is_probe) {
+                Ok(Step::Done(done)) => return self.end(cx, pending, Ok(done)),
+                Ok(Step::Wait(waiting, limit)) => (waiting, cx.now() + limit),
+                Ok(Step::Forward(address)) => {
+                    self.router.connect(cx, address);
+                    self.router.count += 1;
+                    let (attempt, request) =
+                        (self.router.count, Request::Forward(pending.operation));
+                    let blocks = if let Operation::Watch(watch) = pending.operation {
+                        watch.wait * 17 / 16
+                    } else {
+                        0
+                    };
+                    cx.call(
+                        address,
+                        Token::Forward(attempt),
+                        request,
+                        self.config.rpc_client_timeout + blocks,
+                    );
+                    (Waiting::Server(attempt, address), NEVER)
                 }
-                (Operation::Write(to), _) if to != self.datacenter => {
-                    server.wan.route(to).ok_or(Error::NoPath)
-                }
-                (Operation::Write(_), Some(_)) => {
-                    let index = server
-                        .with_raft(cx, &self.config, &self.peers, |r, io| r.propose(io, WRITE));
-                    if let Some(index) = index {
-                        (pending.waiting, pending.deadline) =
-                            (Waiting::Commit(index), cx.now() + APPLY_TIMEOUT);
-                        return self.router.pending.push(pending);
-                    }
-                    Err(Error::NoLeader)
-                }
-                // A leader that has failed in gossip does not count, even while Raft follows it.
-                (_, None) => {
-                    let leader = server.raft.leader().filter(|(id, _)| *id != server.raft.id());
-                    let leader = leader.map(|(_, address)| address);
-                    leader
-                        .filter(|leader| self.router.servers.contains(leader))
-                        .ok_or(Error::NoLeader)
-                }
-            },
-        };
-        match target {
-            Ok(address) => {
-                self.router.connect(cx, address);
-                self.router.count += 1;
-                let (attempt, request) = (self.router.count, Request::Forward(pending.operation));
-                cx.call(address, Token::Forward(attempt), request, self.config.rpc_client_timeout);
-                (pending.waiting, pending.deadline) = (Waiting::Server(attempt, address), NEVER);
-                self.router.pending.push(pending);
-            }
-            Err(error) => self.fail(cx, pending, error),
-        }
+                Err(error) => return self.fail(cx, pending, error),
+            };
+        self.router.pending.push(pending);
     }
 
-    /// Retries an operation that found no leader, within `rpc_hold_timeout`. Other errors are final,
-    /// because the write may have been applied.
+    /// Within `rpc_hold_timeout`, retries an operation that found no leader, or a read whose
+    /// connection broke (`canRetry`). Other errors are final.
     fn fail(&mut self, cx: &mut impl Context<Self>, mut pending: Pending, error: Error) {
         if let Waiting::Server(_, address) = pending.waiting {
+            let order = &mut self.router.orders[usize::from(pending.is_probe)];
             if let Some(server) = &mut self.server {
                 server.wan.demote(address);
-            } else if self.router.servers.first() == Some(&address) {
-                self.router.servers.rotate_left(1);
+            } else if order.first() == Some(&address) {
+                order.rotate_left(1);
             }
         }
+        let is_read = matches!(
+            pending.operation,
+            Operation::Query(_) | Operation::ReadNode(_) | Operation::Watch(_)
+        );
+        let may_retry = error == Error::NoLeader || is_read && error == Error::Connection;
         let hold = self.config.rpc_hold_timeout;
-        if error != Error::NoLeader || cx.now() - pending.began >= hold {
+        if !may_retry || cx.now() - pending.began >= hold {
             return self.end(cx, pending, Err(error));
         }
         let doublings = if self.config.retries_back_off { pending.retries.min(4) } else { 0 };
@@ -260,6 +257,7 @@ impl Agent {
             Ok(Response::Forward(Ok(done))) => self.end(cx, pending, Ok(done)),
             Ok(Response::Forward(Err(error))) => self.fail(cx, pending, error),
             Err(CallError::Timeout) => self.fail(cx, pending, Error::Timeout),
+            Err(CallError::Refused) => self.fail(cx, pending, Error::Refused),
             Ok(_) | Err(CallError::Reset) => self.fail(cx, pending, Error::Connection),
         }
     }
@@ -292,6 +290,7 @@ impl Agent {
         while let Some(pending) = self.router.take(|pending| pending.deadline <= now) {
             match pending.waiting {
                 Waiting::Retry => self.attempt(cx, pending),
+                Waiting::Change => self.end_watch(cx, pending),
                 Waiting::Server(..) | Waiting::Commit(_) => {
                     self.end(cx, pending, Err(Error::Timeout));
                 }
@@ -299,16 +298,36 @@ impl Agent {
         }
     }
 
-    /// Ends the writes that a commit or a loss of leadership decides.
+    fn end_watch(&mut self, cx: &mut impl Context<Self>, pending: Pending) {
+        if let (Operation::Watch(watch), Some(server)) = (pending.operation, &self.server) {
+            self.end(cx, pending, server.watched(watch));
+        }
+    }
+
+    /// Applies committed entries, and ends the operations that they or a loss of leadership decide.
     pub(super) fn raft_changed(&mut self, cx: &mut impl Context<Self>, event: raft::Event) {
-        let (last, result) = match event {
-            raft::Event::Committed(index) => (index, Ok(Done::default())),
-            raft::Event::Entered(..) => (Index::MAX, Err(Error::LeadershipLost)),
-            _ => return,
-        };
-        let is_decided = |p: &Pending| matches!(p.waiting, Waiting::Commit(index) if index <= last);
-        while let Some(pending) = self.router.take(is_decided) {
-            self.end(cx, pending, result.clone());
+        if matches!(event, raft::Event::Entered(..)) {
+            while let Some(pending) = self.router.take(|p| matches!(p.waiting, Waiting::Commit(_)))
+            {
+                self.end(cx, pending, Err(Error::LeadershipLost));
+            }
+        }
+        let raft::Event::Committed(last) = event else { return };
+        while let Some(server) = self.server.as_deref_mut().filter(|s| s.registry.applied < last) {
+            let result = server.registry.apply_next(cx, &server.raft);
+            let waiting = Waiting::Commit(server.registry.applied);
+            if let Some(pending) = self.router.take(|pending| pending.waiting == waiting) {
+                self.end(cx, pending, result.map(Done::Written));
+            }
+        }
+        while let Some(server) = &self.server
+            && let Some(pending) = self.router.take(|pending| {
+                let Operation::Watch(watch) = pending.operation else { return false };
+                let holder = server.registry.catalog.holders[usize::from(watch.lock)];
+                pending.waiting == Waiting::Change && holder != watch.seen
+            })
+        {
+            self.end_watch(cx, pending);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use super::{
     Agent, Config, Event, NEW_LEADER, Peer, Product, Request, Response, Start, Stats, Token,
-    leader::Leader, wan::Wan,
+    catalog, leader::Leader, registry::Registry, wan::Wan,
 };
 use crate::{
     NEVER, Nanos, Time,
@@ -108,6 +108,7 @@ pub(super) struct Server {
     pub raft: Raft,
     pub leader: Option<Leader>,
     pub wan: Wan,
+    pub registry: Registry,
     me: (ServerId, AddressId),
     /// When the process started, modulo autopilot's interval.
     started: Time,
@@ -136,14 +137,20 @@ impl Server {
         let mut events = VecDeque::new();
         let mut io = RaftIo::new(cx, config, &start.peers, &mut events);
         let raft = match start.converged.clone() {
-            Some((servers, leader)) => {
-                Raft::converged(&mut io, config.raft, start.me, servers, leader)
-            }
+            Some((servers, leader)) => Raft::converged(
+                &mut io,
+                config.raft,
+                start.me,
+                servers,
+                leader,
+                catalog::Command::Genesis.encode(),
+            ),
             None => Raft::new(&mut io, config.raft, start.me, storage),
         };
         let is_converging = start.converged.is_some();
         Self {
             is_converging: is_converging && raft.role() == Role::Leader,
+            registry: Registry::new(cx, start, &raft),
             raft,
             leader: None,
             wan: Wan::new(cx, config, start),
@@ -159,7 +166,7 @@ impl Server {
     }
 
     /// Calls Raft with the agent's context.
-    pub fn with_raft<C: Context<Agent>, R>(
+    fn with_raft<C: Context<Agent>, R>(
         &mut self,
         cx: &mut C,
         config: &Config,
@@ -167,6 +174,21 @@ impl Server {
         call: impl FnOnce(&mut Raft, &mut RaftIo<'_, C>) -> R,
     ) -> R {
         call(&mut self.raft, &mut RaftIo::new(cx, config, peers, &mut self.events))
+    }
+
+    /// Appends a command to the leader's log.
+    pub fn propose(
+        &mut self,
+        cx: &mut impl Context<Agent>,
+        config: &Config,
+        peers: &[Peer],
+        command: catalog::Command,
+    ) -> Option<raft::Index> {
+        self.registry.propose(
+            &mut self.raft,
+            &mut RaftIo::new(cx, config, peers, &mut self.events),
+            command,
+        )
     }
 
     /// Returns whether the server refuses requests because it is about to exit.
@@ -178,7 +200,8 @@ impl Server {
         let leader = self.leader.as_ref().map_or(NEVER, Leader::next_wake);
         let bootstrap = self.bootstrap.as_ref().map_or(NEVER, |bootstrap| bootstrap.retry_at);
         let leave = self.leave.map_or(NEVER, |(_, deadline)| deadline);
-        self.raft.next_wake().min(leader).min(bootstrap).min(leave).min(self.wan.next_wake())
+        let others = self.wan.next_wake().min(self.registry.next_wake());
+        self.raft.next_wake().min(leader).min(bootstrap).min(leave).min(others)
     }
 
     pub fn handle(
@@ -243,7 +266,7 @@ impl Server {
             Input::Left(PoolKind::Lan) => {
                 self.leave = Some((Phase::Draining, cx.now() + config.leave_drain_time));
             }
-            Input::Member(_) | Input::UserEvent(..) => {}
+            Input::Member(_) | Input::UserEvent(..) | Input::Control(_) => {}
         }
     }
 
@@ -317,17 +340,14 @@ impl Server {
         if self.events.is_empty() {
             self.continue_leave(cx, config, peers);
             if let Some(leader) = &mut self.leader {
-                leader.work(
-                    &mut self.raft,
-                    &mut RaftIo::new(cx, config, peers, &mut self.events),
-                    config,
-                    peers,
-                    &self.wan,
-                );
+                let mut io = RaftIo::new(cx, config, peers, &mut self.events);
+                leader.work(&mut self.raft, &mut io, config, peers, &self.wan);
+                self.registry.work(&mut self.raft, &mut io);
             }
         }
         let event = self.events.pop_front()?;
         if let raft::Event::Entered(role, _) = event {
+            self.registry.entered(role);
             self.leader = (role == Role::Leader).then(|| {
                 let is_old = std::mem::take(&mut self.is_converging);
                 let from_start = config.autopilot_ticks_from_start || is_old;

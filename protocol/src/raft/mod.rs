@@ -309,19 +309,21 @@ impl Raft {
         raft
     }
 
-    /// Starts a server of a cluster that elected `leader` long ago, in term 2.
+    /// Starts a server of a cluster that elected `leader` long ago, in term 2. The command
+    /// `history` stands for everything that it has committed, and is in every server's snapshot.
     pub fn converged(
         io: &mut impl Io,
         config: Config,
         me: (ServerId, AddressId),
         configuration: Configuration,
         leader: Server,
+        history: u64,
     ) -> Self {
         let mut storage = Storage::bootstrapped(configuration);
         (storage.term, storage.vote) = (2, Some((2, leader.id)));
-        storage.log.push(Entry { term: 2, data: Data::Noop });
+        storage.log.push(Entry { term: 2, data: Data::Command(history) });
+        storage.snapshot = 2;
         let mut raft = Self::new(io, config, me, storage);
-        (raft.commit, raft.is_configuration_committed) = (2, true);
         (raft.leader, raft.last_contact) = (Some((leader.id, leader.address)), Some(io.now()));
         // Let the timer run for a while, so that its phase has the stationary distribution.
         let timeout = config.heartbeat_timeout;

@@ -9,7 +9,7 @@ use wavetank_protocol::{
 };
 use wavetank_sim_core::{
     Slot,
-    plan::{Cluster, Servers, SlotSet},
+    plan::{Applications, Cluster, Servers, SlotSet},
 };
 
 use super::config;
@@ -143,7 +143,17 @@ fn servers(
         }
     }
     let gossip_configs = gossip_configs(cluster);
-    Servers { slots, config, bootstrap_expect, gossip_configs, wan, writers, write_to }
+    let applications = Applications::default();
+    Servers {
+        slots,
+        config,
+        bootstrap_expect,
+        gossip_configs,
+        wan,
+        writers,
+        write_to,
+        applications,
+    }
 }
 
 /// Reads a duration whose default depends on `version`.

@@ -1,5 +1,6 @@
 //! Lowers the tree to a plan, section by section: a later section may refer to an earlier one.
 
+pub(crate) mod applications;
 pub(crate) mod cluster;
 pub(crate) mod config;
 pub(crate) mod consul;
@@ -49,6 +50,9 @@ pub(crate) const SECTIONS: &[Key] = keys! {
     "duration" required "60s": DURATION, "Simulated time per run.";
     "cluster" required "{nodes: 64}": ValueType::Map(CLUSTER), "Nodes and their settings.";
     "network" otherwise "500us latency, no loss": ValueType::Map(NETWORK), "Latency, packet loss and other network properties.";
+    "services" otherwise "none": ValueType::Definition("services"), "Consul services and their health checks, by name.";
+    "dns" otherwise "Consul's defaults": ValueType::Map(&[applications::DNS]), "Settings of Consul's DNS, and the nodes that query it.";
+    "locks" otherwise "none": ValueType::Definition("locks"), "Consul locks and their sessions, by name.";
     "timeline" otherwise "empty": ValueType::Definition("timeline"), "Faults and other events.";
     "most_queued" otherwise "no limit": ValueType::Number(1, 10_000_000), "Stops a run early when the average queue depth per node, including Serf's queues, exceeds this limit. The result then fails, and thresholds are evaluated on the partial run.";
     "thresholds" otherwise "none": ValueType::Definition("thresholds"), "Pass/fail conditions on metrics.";
@@ -85,8 +89,9 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
             .at("duration")
             .error("duration must be greater than 0", "use a duration such as `60s`");
     }
-    let cluster =
+    let mut cluster =
         fields.required_value("cluster").and_then(|_| fields.read("cluster", cluster::read));
+    applications::read(&mut fields, &mut cluster);
 
     let given = |value: &Value<'_>| !matches!(value.node.kind, NodeKind::Null);
     let timeline = fields.value("timeline").filter(given);

@@ -23,7 +23,7 @@ pub(crate) const RESERVED: &[&str] =
 /// The keys of a selector; all other keys are labels.
 pub(crate) const SELECTOR: &[Key] = keys! {
     "group": ValueType::Definition("scalars"), "Group name, or a list of names.";
-    "nodes": ValueType::Word(&["all", "servers", "clients", "leader", "followers"]), "Nodes to pick from or to filter by group and labels. All words but `all` require Consul or Nomad servers.";
+    "nodes": ValueType::Word(&["all", "servers", "clients", "leader", "followers", "holder"]), "Nodes to pick from or to filter by group and labels. All words but `all` require Consul or Nomad servers. `holder` selects the holders of locks.";
     "pick": ValueType::Definition("pick"), "Number or percentage of matching nodes to pick at random.";
     "repick" default "false": ValueType::Flag, "Picks again on each repetition, from the running nodes (for `join`, the stopped nodes).";
     "as": ValueType::Text(""), "Name for the picked nodes, for use with `picked`.";
@@ -148,14 +148,17 @@ impl<'a> SelectorScope<'a> {
             cluster.servers.is_none()
                 && cluster.groups.iter().any(|g| index_in(g, text, false).is_some())
         };
-        matches!(text, "servers" | "clients" | "leader" | "followers")
+        matches!(text, "servers" | "clients" | "leader" | "followers" | "holder")
             && !self.cluster.is_some_and(is_name)
     }
 
-    /// Reads `all`, `servers`, `clients`, `leader` or `followers`.
+    /// Reads `all`, `servers`, `clients`, `leader`, `followers` or `holder`.
     fn keyword(&self, value: &Value<'_>, rules: PickRules) -> Option<(Candidates, ResolvedValue)> {
         let word = value
-            .word(["all", "servers", "clients", "leader", "followers"].map(|word| (word, ())))?
+            .word(
+                ["all", "servers", "clients", "leader", "followers", "holder"]
+                    .map(|word| (word, ())),
+            )?
             .0;
         let servers = match self.cluster.map(|cluster| &cluster.servers) {
             Some(Some(servers)) => servers.slots.clone(),
@@ -175,6 +178,17 @@ impl<'a> SelectorScope<'a> {
                     "expected a fixed set of nodes",
                 );
             }
+            "holder"
+                if self.cluster.is_some_and(|cluster| {
+                    cluster.servers.iter().all(|servers| servers.applications.contenders.is_empty())
+                }) =>
+            {
+                return value.reject(
+                    "`holder` requires a lock",
+                    "define one under the top-level key `locks`",
+                );
+            }
+            "holder" => Candidates::Role(Role::Holder(None), self.all_slots()),
             "leader" => Candidates::Role(Role::Leader, servers),
             _ => Candidates::Role(Role::Followers, servers),
         };

@@ -5,6 +5,7 @@
 //! its layer.
 
 mod app;
+mod consul;
 mod nodes;
 pub(crate) mod paths;
 pub(crate) mod serf;
@@ -92,7 +93,7 @@ const VIA: &[Key] = keys! {
 
 /// Returns all actions.
 pub(crate) fn all() -> impl Iterator<Item = &'static Verb> + Clone {
-    [nodes::VERBS, paths::VERBS, serf::VERBS, app::VERBS].into_iter().flatten()
+    [nodes::VERBS, paths::VERBS, serf::VERBS, app::VERBS, consul::VERBS].into_iter().flatten()
 }
 
 /// Returns the action with this name, if any.

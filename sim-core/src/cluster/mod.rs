@@ -17,6 +17,7 @@ macro_rules! each_pool {
 }
 
 mod app;
+mod controls;
 mod in_force;
 mod joins;
 mod processes;

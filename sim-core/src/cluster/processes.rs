@@ -217,5 +217,6 @@ impl<W: Watch> Simulation<'_, W> {
     pub(super) fn update_reachability(&mut self, ended: Option<Occurrence>) {
         self.lan.update_reachability(ended);
         self.wan.iter_mut().for_each(|wan| wan.update_reachability(ended));
+        self.with_programs(|programs, hosts| programs.network_changed(hosts.now()));
     }
 }

@@ -108,6 +108,17 @@ pub enum Task {
         /// The earliest time for the next batch.
         earliest: Time,
     },
+    /// Begins or undoes the change of an [`Action::Control`].
+    Control {
+        /// The occurrence that scheduled this task.
+        occurrence: Occurrence,
+        /// The affected slots.
+        slots: Vec<Slot>,
+        /// Whether the change begins.
+        begins: bool,
+        /// The time at which it is undone for good.
+        until: Time,
+    },
     /// Sends a timeline event's alerts to the Alertmanagers.
     Alert(EntryIndex, AlertTask),
     /// Starts waiting for the notification of an alert group that fires now.
@@ -131,6 +142,7 @@ impl Task {
             | Self::ExpectNotification(occurrence, _)
             | Self::Replace(occurrence, _)
             | Self::Restart { occurrence, .. }
+            | Self::Control { occurrence, .. }
             | Self::AwaitBatch { occurrence, .. }
             | Self::RestartBatch { occurrence, .. } => Some(occurrence.entry),
             Self::Join { .. }
@@ -185,6 +197,8 @@ pub struct Script {
     /// For each slot whose process is leaving: the occurrence that asked for it, and how long the
     /// process stays up afterward.
     pub(super) departures: FxHashMap<Slot, (Occurrence, Nanos)>,
+    /// The latest occurrence that changed each slot's service or lock contender.
+    pub(super) controllers: FxHashMap<(Slot, (bool, u16)), Occurrence>,
     /// The timeline events that found too few nodes to act on.
     pub(super) unfinished: BTreeSet<EntryIndex>,
     /// The timeline events whose rollout is waiting.
@@ -286,6 +300,7 @@ impl<W: Watch> Simulation<'_, W> {
             | Task::AwaitBatch { .. }
             | Task::RetryJoin { .. }
             | Task::Replace(..)
+            | Task::Control { .. }
             | Task::Alert(..)
             | Task::ExpectNotification(..) => false,
             Task::Join { slot, .. } => !self.is_running(slot),
@@ -331,6 +346,9 @@ impl<W: Watch> Simulation<'_, W> {
             Task::RestartBatch { occurrence, rest } => self.restart_batch(occurrence, rest),
             Task::AwaitBatch { occurrence, wait, batch, rest, earliest } => {
                 self.await_batch(occurrence, wait, batch, rest, earliest);
+            }
+            Task::Control { occurrence, slots, begins, until } => {
+                self.switch_control(occurrence, slots, begins, until)
             }
             Task::Alert(_, task) => self.send_alerts(task),
             Task::ExpectNotification(occurrence, group) => {
@@ -683,11 +701,13 @@ impl<W: Watch> Simulation<'_, W> {
             }
             Action::Serf { who, what } => self.act_serf(occurrence, who, what),
             Action::App { .. } => self.act_app(occurrence),
+            Action::Control { .. } => self.begin_control(occurrence),
             Action::Program { who, fault } => {
                 let verb = if matches!(fault, ProgramFault::Disk(_)) { "disk" } else { "block" };
                 let slots = SlotSet::from_slots(self.record_targets(occurrence, who, verb));
-                self.with_programs(|programs, _| {
+                self.with_programs(|programs, hosts| {
                     programs.runtime.begin_fault(occurrence, slots, *fault);
+                    programs.network_changed(hosts.now());
                 });
                 self.schedule_end(occurrence, TemporaryFault::Program);
             }
@@ -758,12 +778,13 @@ impl<W: Watch> Simulation<'_, W> {
         let id = self.lan.kernel.net.apply(occurrence.entry, condition);
         self.wan.iter_mut().for_each(|wan| _ = wan.kernel.net.apply(occurrence.entry, condition));
         let action = &self.plan.timeline[usize::from(occurrence.entry)].action;
+        let is_brief = self.is_brief_fault(occurrence.entry);
         if !matches!(action, Action::Block { gossip_only: true, .. }) {
             self.with_programs(|programs, _| {
-                programs.runtime.apply_condition(id, occurrence.entry, condition);
+                programs.runtime.apply_condition(id, occurrence.entry, condition, is_brief);
             });
         }
-        if self.is_brief_fault(occurrence.entry) {
+        if is_brief {
             self.lan.kernel.net.mark_brief(id);
         }
         self.begin_node_fault(occurrence, &refusing, NodeFault::Block, 1);
@@ -834,6 +855,7 @@ impl<W: Watch> Simulation<'_, W> {
             TemporaryFault::Program => {
                 self.with_programs(|programs, hosts| {
                     programs.runtime.end_fault(hosts.now(), occurrence);
+                    programs.network_changed(hosts.now());
                 });
             }
             TemporaryFault::Receiver => {

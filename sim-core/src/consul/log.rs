@@ -3,7 +3,7 @@
 
 use wavetank_protocol::{
     belief::Interner,
-    consul::Event,
+    consul::{Effect, Event, Health, LockState, Loss},
     raft::{self, Change, Role, ServerId},
     serf::Status,
 };
@@ -52,6 +52,22 @@ impl Agents {
             Event::Raft(raft::Event::Restored) => (21, 0),
             Event::NewLeader(member) => (22, member.0.into()),
             Event::WanMember(id, status) => (23, id.0 << 3 | status as u64),
+            Event::CheckChanged(id, health) => {
+                (24, u64::from(id) << 2 | health.map_or(3, |h| h as u64))
+            }
+            Event::FullSync => (25, 0),
+            Event::Pushing(id) => (26, id.into()),
+            Event::Synced(id) => (27, id.into()),
+            Event::SyncFailed(_, error) => (28, error as u64),
+            Event::MemberChanged(member, _) => (29, member.0.into()),
+            Event::Reconciled(member, _) => (30, member.0.into()),
+            Event::Applied(_, waited) => (31, waited),
+            Event::SessionExpired(session) => (32, session.nonce.into()),
+            Event::LockDelayed(session) => (33, session.nonce.into()),
+            Event::Lock(id, _) => (34, id.into()),
+            Event::LockLost(id, _) => (35, id.into()),
+            Event::Queried(id) => (36, id.into()),
+            Event::Resolved(_, sent, _) => (37, sent.0),
         }
     }
 
@@ -89,6 +105,92 @@ impl Agents {
             Event::ClientDown(member) => record!("client down", about = names.name(member);
                 Warning "heartbeat: node TTL expired: node={about}"),
             Event::ClientReady(member) => record!("client ready", about = names.name(member)),
+            _ => self.application_record(names, event),
+        }
+    }
+
+    /// Returns the record of an event about services, DNS or locks.
+    fn application_record(&self, names: &Interner, event: &Event) -> Record {
+        let service_name = |id: u16| &self.definitions.services[usize::from(id)].name;
+        let lock_name = |id: u16| &self.definitions.locks[usize::from(id)].name;
+        match *event {
+            Event::CheckChanged(id, Some(health @ Health::Passing)) => {
+                record!("check changed", service = service_name(id), status = health.name();
+                Info "agent: Check is now {status}: check=service:{service}")
+            }
+            Event::CheckChanged(id, Some(health)) => {
+                record!("check changed", service = service_name(id), status = health.name();
+                Warning "agent: Check is now {status}: check=service:{service}")
+            }
+            Event::CheckChanged(id, None) => record!("service removed", service = service_name(id);
+                Info "agent: Deregistered service: service={service}"),
+            Event::FullSync => record!("full sync"),
+            Event::Pushing(id) => record!("sync started", service = service_name(id)),
+            Event::Synced(id) => record!("synced", service = service_name(id);
+                Info "agent: Synced check: check=service:{service}"),
+            Event::SyncFailed(is_full, error) => record!("sync failed",
+                what = if is_full { "remote state" } else { "changes" }, error = error.text();
+                Error "agent.anti_entropy: failed to sync {what}: error=\"{error}\""),
+            Event::MemberChanged(member, status) => {
+                record!("server saw member", about = names.name(member), status = status.name())
+            }
+            Event::Reconciled(member, passes) => {
+                let change = match passes {
+                    Some(true) => "member joined, marking health alive",
+                    Some(false) => "member failed, marking health critical",
+                    None => "deregistering member",
+                };
+                record!("reconciled", about = names.name(member), change = change;
+                    Info "server: {change}: member={about}")
+            }
+            Event::Applied(Effect::Listed(member, id), _) => {
+                record!("instance listed", about = names.name(member), service = service_name(id))
+            }
+            Event::Applied(Effect::Unlisted(member, id, _), _) => {
+                record!("instance unlisted", about = names.name(member), service = service_name(id))
+            }
+            Event::Applied(Effect::Deregistered(member, id), _) => record!(
+                "instance deregistered",
+                about = names.name(member),
+                service = service_name(id)
+            ),
+            Event::Applied(Effect::Freed(session, why), _) => record!(
+                "lock freed",
+                about = names.name(session.node),
+                lock = lock_name(session.lock),
+                reason = why.name()
+            ),
+            Event::SessionExpired(session) => {
+                record!("session expired", about = names.name(session.node), lock = lock_name(session.lock);
+                Info "server: Session TTL expired: node={about}")
+            }
+            Event::LockDelayed(session) => {
+                record!("lock delayed", about = names.name(session.node), lock = lock_name(session.lock);
+                Warning "server.kvs: Rejecting lock of key due to lock-delay: key={lock}")
+            }
+            Event::Lock(id, LockState::Holding(_)) => {
+                record!("lock acquired", lock = lock_name(id);
+                Info "lock: Lock acquired: key={lock}")
+            }
+            Event::Lock(id, LockState::Waiting) => record!("lock wanted", lock = lock_name(id)),
+            Event::Lock(id, LockState::Idle) => record!("lock abandoned", lock = lock_name(id)),
+            Event::LockLost(id, why) => {
+                let reason = match why {
+                    Loss::Told => "the session has ended",
+                    Loss::WatchFailed(error) => error.text(),
+                    Loss::RenewTimeout => "no renewal succeeded",
+                };
+                record!("lock lost", lock = lock_name(id), reason = reason;
+                    Error "lock: Lock lost, killing child: key={lock} reason=\"{reason}\"")
+            }
+            Event::Resolved(id, _, Ok(ref listing)) => {
+                record!("dns answer", service = service_name(id), instances = listing.len())
+            }
+            Event::Resolved(id, _, Err(error)) => {
+                record!("dns failed", service = service_name(id), error = error.text();
+                Error "agent.dns: rpc error: error=\"{error}\"")
+            }
+            _ => record!("dns query"),
         }
     }
 }

@@ -10,18 +10,22 @@ use wavetank_protocol::{
     raft::{self, Configuration, Raft, Role, Term},
 };
 
-use super::{AgentCounts, Agents, wan};
+use super::{
+    AgentCounts, Agents,
+    apps::{Apps, run_sample},
+    wan,
+};
 use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
     observe::measures::{Measures, RunEnd},
-    outcome::{Counter, Curve, Gauge, Outcome, Sample},
+    outcome::{Counter, Curve, Gauge, Outcome},
     plan::{Plan, SlotSet},
     runtime::Runtime,
 };
 
 /// The maximum number of points in a curve.
-const MAX_POINTS: usize = 2000;
+pub(super) const MAX_POINTS: usize = 2000;
 
 /// A client that writes once per [`WRITE_INTERVAL`].
 #[derive(Debug, Default)]
@@ -102,7 +106,7 @@ struct History {
 }
 
 /// Appends a point to a step curve if the value has changed.
-fn step(points: &mut Vec<(Nanos, f64)>, now: Time, value: f64) {
+pub(super) fn step(points: &mut Vec<(Nanos, f64)>, now: Time, value: f64) {
     points.pop_if(|last| last.0 == now.0);
     if points.last().is_none_or(|last| last.1 != value) {
         points.push((now.0, value));
@@ -143,7 +147,9 @@ pub(super) struct AgentMeasures {
     stopped_clients: BTreeMap<MemberId, Option<Time>>,
     /// The running Nomad clients that are marked down.
     down_clients: BTreeSet<MemberId>,
+    /// The WAN pool's outcome and the applications, once the run has ended.
     pub wan: Option<Outcome>,
+    pub apps: Option<Apps>,
     samples: Vec<(&'static str, Time, Option<Nanos>)>,
 }
 
@@ -168,6 +174,12 @@ impl AgentMeasures {
     pub fn reset(&mut self) {
         self.counts = AgentCounts::default();
         self.samples.clear();
+    }
+
+    /// Returns a datacenter's time without a leader so far.
+    pub fn downtime(&self, home: u16, now: Time) -> Nanos {
+        let cluster = &self.datacenters[usize::from(home)];
+        cluster.downtime + cluster.leaderless_since.map_or(0, |since| now - since)
     }
 
     /// Returns when the latest successful write to a server's datacenter started.
@@ -216,9 +228,9 @@ impl AgentMeasures {
         }
     }
 
-    pub fn event(&mut self, agents: &Runtime<Agent>, slot: Slot, event: Event, now: Time) {
+    pub fn event(&mut self, agents: &Runtime<Agent>, slot: Slot, event: &Event, now: Time) {
         match (event, self.writers.get_mut(&slot)) {
-            (Event::Raft(event), _) => self.raft_event(agents, slot, event, now),
+            (Event::Raft(event), _) => self.raft_event(agents, slot, *event, now),
             (Event::WriteStarted, Some(writer)) => {
                 writer.write = Some(now);
                 self.writes.expected += 1;
@@ -234,14 +246,14 @@ impl AgentMeasures {
                 writer.write = None;
                 self.writes.record(State::Missed);
             }
-            (Event::ClientDown(name), _) => match self.stopped_clients.get_mut(&name) {
+            (&Event::ClientDown(name), _) => match self.stopped_clients.get_mut(&name) {
                 Some(stopped) => {
                     let sample = |since| ("clients.detection", since, Some(now - since));
                     self.samples.extend(stopped.take().map(sample));
                 }
                 None => self.counts.clients_down += u64::from(self.down_clients.insert(name)),
             },
-            (Event::ClientReady(name), _) => _ = self.down_clients.remove(&name),
+            (Event::ClientReady(name), _) => _ = self.down_clients.remove(name),
             _ => {}
         }
     }
@@ -403,10 +415,10 @@ impl Measures for AgentMeasures {
         self.samples.extend(leaderless.map(|since| ("leader.election_time", since, None)));
         let undetected = self.stopped_clients.values().flatten();
         self.samples.extend(undetected.map(|since| ("clients.detection", *since, None)));
-        outcome.samples.extend(self.samples.iter().map(|&(metric, time, value)| {
-            let (occurrence, subject, observer) = Default::default();
-            Sample { metric, occurrence, subject, observer, time: time.0, value }
-        }));
+        outcome.samples.extend(
+            self.samples.iter().map(|&(metric, time, value)| run_sample(metric, time, value)),
+        );
+        self.apps.iter_mut().for_each(|apps| apps.finish(now, outcome));
 
         (self.counts.writes, self.counts.writes_failed) = (self.writes.met, self.writes.missed);
         self.wan.iter().for_each(|wan| wan::add_metrics(wan, outcome));

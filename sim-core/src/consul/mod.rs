@@ -1,20 +1,23 @@
 //! Runs Consul and Nomad agents: their identities and data directories, and the conditions that the
 //! timeline can select and wait for. `protocol::consul` has the agents' behavior.
 //!
-//! All servers and Nomad clients run an agent. Of the Consul clients, only the writers do, because
-//! the others would only gossip.
+//! Without services and locks, only the writers among the Consul clients run an agent, because the
+//! others would only gossip.
 
+mod apps;
+mod dns;
+mod locks;
 mod log;
 mod measures;
 mod metrics;
 mod wan;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use wavetank_protocol::{
     Time,
     belief::{AddressId, MemberId},
-    consul::{self, Agent, Config, Event, Peer, Product, Start},
+    consul::{self, Agent, Catalog, Config, Control, Definitions, Event, Peer, Product, Start},
     program::{Input, PoolKind},
     raft::{self, Configuration, Raft, ServerId, Storage},
     rng::{Rng, RngKeys},
@@ -29,8 +32,12 @@ use crate::{
     plan::{self, CrashKind, Plan, RestartOptions, Role, SlotSet, Wait},
     runtime::{Hosts, Runtime},
 };
+use apps::{AgentState, Apps};
 use measures::AgentMeasures;
-pub use metrics::{AgentCounts, FAMILIES, METRICS, ROLES};
+pub use metrics::{
+    APPLICATION_METRICS, AgentCounts, DnsCounts, FAMILIES, LOCK_STATES, LockCounts, METRICS, ROLES,
+    STAGES,
+};
 
 /// RNG stream number for the choice of the first leader.
 const LEADER_STREAM: u64 = 52;
@@ -52,6 +59,8 @@ struct DataDirectory {
 struct Datacenter {
     name: String,
     servers: Vec<Slot>,
+    /// The number of nodes that it starts with.
+    size: u32,
 }
 
 /// All agents of a run.
@@ -73,6 +82,8 @@ pub struct Agents {
     /// The Nomad clients that run from the start.
     registered: Vec<Slot>,
     measures: AgentMeasures,
+    definitions: Arc<Definitions>,
+    apps: Option<Apps>,
     /// The events that the metrics have seen, but the digest and the watcher have not.
     pub events: Vec<(Slot, Event)>,
 }
@@ -107,7 +118,7 @@ impl Agents {
             let candidates = if clients.is_empty() { &servers } else { &clients };
             writers.extend(spread_evenly(candidates, settings.writers));
             let name = cluster.datacenters.get(index).map_or("dc1", String::as_str).to_owned();
-            datacenters.push(Datacenter { name, servers });
+            datacenters.push(Datacenter { name, servers, size: count + clients.len() as u32 });
         }
         Some(Self {
             runtime: Runtime::new(plan, keys),
@@ -115,6 +126,8 @@ impl Agents {
             keys,
             directories,
             measures: AgentMeasures::new(plan, slots, config.product),
+            definitions: Arc::clone(&settings.applications.definitions),
+            apps: Apps::new(plan, settings),
             datacenters,
             ids: cluster.all_slots().map(|slot| ServerId(slot.into())).collect(),
             homes,
@@ -212,6 +225,7 @@ impl Agents {
     /// Starts the agents of a converged cluster, in which all running servers are voters.
     pub fn converge(&mut self, hosts: &dyn Hosts, slots: &[Slot]) {
         let mut rng = self.keys.stream(LEADER_STREAM);
+        self.apps.iter_mut().for_each(|apps| apps.register(hosts, slots));
         for index in 0..self.datacenters.len() {
             let mut servers = self.datacenters[index].servers.clone();
             servers.retain(|slot| hosts.host(*slot).is_running());
@@ -225,6 +239,7 @@ impl Agents {
                 }
             }
         }
+        self.apps.iter_mut().for_each(Apps::converged);
         self.observe(hosts);
         self.measures.reset();
         self.events.clear();
@@ -253,7 +268,7 @@ impl Agents {
         converged: Option<(Configuration, raft::Server)>,
     ) {
         let writes = self.writers.contains(slot);
-        if !writes && !self.is_server(slot) && self.is_gossip_member(slot) {
+        if !writes && !self.is_server(slot) && self.is_gossip_member(slot) && self.apps.is_none() {
             return;
         }
         let listed =
@@ -286,16 +301,30 @@ impl Agents {
             writes: target.map(named),
             peers: peers.to_vec(),
             converged,
+            definitions: Arc::clone(&self.definitions),
+            genesis: self.apps.as_ref().map(|apps| apps.genesis(slot)).unwrap_or_default(),
+            services: self
+                .apps
+                .iter()
+                .flat_map(|apps| apps.truth.node(slot).services.clone())
+                .collect(),
+            members: self.datacenter_of(slot).size,
         };
         self.measures.started(slot, start.name, target, hosts.now());
         let mut config = self.config;
         config.bootstrap_expect = self.directories.get(&slot).map_or(0, |own| own.expect);
         config.raft.needs_peers &= config.bootstrap_expect != 1;
         self.runtime.start(hosts, slot, |cx| Agent::new(cx, config, start));
+        if let Some(apps) = &mut self.apps {
+            apps.started(&mut self.runtime, hosts, slot);
+        }
     }
 
     /// Stops the agent on a slot and keeps its data directory.
     pub fn stop(&mut self, hosts: &dyn Hosts, slot: Slot, kind: CrashKind) {
+        if let Some(apps) = &mut self.apps {
+            apps.stopped(&mut self.runtime, slot, kind, hosts.now());
+        }
         let Some(agent) = self.runtime.stop(hosts, slot, kind) else { return };
         if let (Some(storage), Some(directory)) =
             (agent.into_storage(), self.directories.get_mut(&slot))
@@ -309,6 +338,14 @@ impl Agents {
     /// Pauses or resumes the agent on a slot.
     pub fn set_paused(&mut self, hosts: &dyn Hosts, slot: Slot, is_paused: bool) {
         self.measures.set_paused(slot, is_paused, hosts.now());
+        let (from, to) = if is_paused {
+            (AgentState::Up, AgentState::Paused)
+        } else {
+            (AgentState::Paused, AgentState::Up)
+        };
+        if let Some(apps) = self.apps.as_mut().filter(|apps| apps.truth.node(slot).agent == from) {
+            apps.set_agent(&self.runtime, slot, to, hosts.now());
+        }
         if is_paused {
             self.runtime.pause(slot);
         } else {
@@ -325,7 +362,24 @@ impl Agents {
 
     /// Asks the agent on a slot to leave.
     pub fn leave(&mut self, hosts: &dyn Hosts, slot: Slot) {
+        if let Some(apps) = &mut self.apps {
+            apps.set_agent(&self.runtime, slot, AgentState::Down, hosts.now());
+        }
         self.runtime.deliver(hosts, slot, Input::Leave);
+    }
+
+    /// Applies a timeline event to a slot's service or lock contender.
+    pub fn control(&mut self, hosts: &dyn Hosts, slot: Slot, control: Control) {
+        if let Some(apps) = &mut self.apps {
+            apps.control(&mut self.runtime, hosts, slot, control);
+        }
+    }
+
+    /// Updates the metrics after a partition or a firewall rule has started or ended.
+    pub fn network_changed(&mut self, now: Time) {
+        if let Some(apps) = &mut self.apps {
+            apps.changed(&self.runtime, None, now);
+        }
     }
 
     /// Tells the agent on a slot that its member has left a pool.
@@ -335,11 +389,25 @@ impl Agents {
 
     /// Passes the agents' new events to the metrics and adds them to [`Self::events`].
     pub fn observe(&mut self, hosts: &dyn Hosts) {
-        let first = self.events.len();
+        let (first, now) = (self.events.len(), hosts.now());
         self.runtime.drain_events(&mut self.events);
-        for &(slot, event) in &self.events[first..] {
-            self.measures.event(&self.runtime, slot, event, hosts.now());
-        }
+        let routine = self.events.extract_if(first.., |(slot, event)| {
+            self.measures.event(&self.runtime, *slot, event, now);
+            self.apps.as_mut().is_some_and(|apps| {
+                let downtime = self.measures.downtime(self.homes[slot.index()], now);
+                !apps.event(&self.runtime, *slot, event, now, downtime)
+            })
+        });
+        routine.for_each(drop);
+    }
+
+    /// Returns the catalog that a slot reads: its own if it is a server, and otherwise that of its
+    /// datacenter's leader, or of any server that it can call.
+    pub fn catalog(&self, slot: Slot) -> Option<(Slot, &Catalog)> {
+        let servers = self.datacenter_of(slot).servers.iter().copied();
+        let asked = [slot].into_iter().chain(self.leader(slot)).chain(servers);
+        let mut reached = asked.filter(|server| self.runtime.can_call(slot, *server));
+        reached.find_map(|server| Some((server, self.runtime.active(server)?.catalog()?)))
     }
 
     /// Returns the Raft of the server on a slot, if it is running.
@@ -361,8 +429,11 @@ impl Agents {
         leaders.max().map(|(_, slot)| slot)
     }
 
-    /// Returns the running servers that have a role now.
+    /// Returns the nodes that have a role now.
     pub fn select(&self, role: Role) -> Vec<Slot> {
+        if let Role::Holder(lock) = role {
+            return self.apps.as_ref().map(|apps| apps.locks.holders(lock)).unwrap_or_default();
+        }
         let servers = self.directories.keys().copied();
         let has_role = |slot: &Slot| (Some(*slot) == self.leader(*slot)) == (role == Role::Leader);
         servers.filter(|slot| self.raft(*slot).is_some()).filter(has_role).collect()
@@ -408,7 +479,7 @@ impl Agents {
 
     /// Ends the run and returns the state of the metrics, which includes the WAN pool's outcome.
     pub fn into_measures(mut self, wan: Option<Outcome>) -> Box<dyn Measures> {
-        self.measures.wan = wan;
+        (self.measures.wan, self.measures.apps) = (wan, self.apps);
         Box::new(self.measures)
     }
 }

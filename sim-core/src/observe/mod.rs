@@ -20,7 +20,7 @@ mod process_table;
 pub(crate) mod reachability;
 pub(crate) mod recipients;
 pub(crate) mod results;
-mod samples;
+pub mod samples;
 pub(crate) mod slot_bits;
 pub(crate) mod spread;
 

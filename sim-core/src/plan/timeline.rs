@@ -44,13 +44,15 @@ pub enum Candidates {
     Role(Role, SlotSet),
 }
 
-/// A server's role in Raft.
+/// A role that nodes take during a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// A datacenter's leader with the highest term.
     Leader,
     /// Every other server.
     Followers,
+    /// A node that acts as the holder of the lock with this index, or of any lock.
+    Holder(Option<u16>),
 }
 
 /// The condition on a restarted server for which a rolling restart waits.
@@ -433,6 +435,7 @@ impl Action {
             | Self::Fault { .. }
             | Self::Partition { .. }
             | Self::Block { .. }
+            | Self::Control { .. }
             | Self::Program { .. } => None,
         }
     }
@@ -472,6 +475,7 @@ impl Action {
         let passes_on = matches!(
             self,
             Self::App { .. }
+                | Self::Control { .. }
                 | Self::Program { .. }
                 | Self::DiscoveryOutage { .. }
                 | Self::Clock { drift: None, .. }
@@ -673,5 +677,12 @@ pub enum Action {
         who: Selector,
         /// The fault.
         fault: ProgramFault,
+    },
+    /// The services or applications on the selected nodes change.
+    Control {
+        /// The affected nodes.
+        who: Selector,
+        /// The change.
+        change: super::Change,
     },
 }

@@ -100,6 +100,7 @@ fn of_event(plan: &Plan, entry: &Entry) -> Modeled {
         | Action::Fault { .. }
         | Action::Block { .. }
         | Action::Program { .. }
+        | Action::Control { .. }
         | Action::RollingReplace { .. }
         | Action::DiscoveryOutage { .. }
         | Action::Slow { .. }

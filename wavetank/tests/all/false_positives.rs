@@ -274,7 +274,7 @@ fn a_report_names_the_entries_that_never_came() {
     let report = run(GROUPS, "{}", timeline);
     assert_eq!(report.runs[0].unlisted.absent, ["reboot"]);
     let text = report.render(Format::Text, &RenderOptions::default());
-    assert!(text.contains("reboot (the preceding event did not reach all nodes"), "{text}");
+    assert!(text.contains("reboot (the run ended first, or the preceding"), "{text}");
 }
 
 #[test]

@@ -1,0 +1,553 @@
+//! Measures DNS as applications see it: the periods in which a resolver's latest answer is wrong
+//! about an instance, and the queries that fail or hang.
+
+use std::collections::BTreeMap;
+
+use wavetank_protocol::{
+    NEVER, Nanos, Time,
+    belief::MemberId,
+    consul::{Effect, Error, Event, Listing, REAP_INTERVAL, ServiceId, ServiceState},
+    serf::Status,
+    time::SECOND,
+};
+
+use super::{
+    DnsCounts, STAGES,
+    apps::{AgentState, SLACK, Scene, Truth, run_sample},
+};
+use crate::{
+    Slot,
+    expectation::{Excuse, State, Tally},
+    observe::samples::NamedSamples,
+    outcome::{Counter, Curve, Outcome, Sample},
+};
+
+/// A query that takes longer than this is hanging.
+const HANGING: Nanos = SECOND;
+/// The maximum number of stale periods in a run's `dns.stages` curve.
+const MAX_PERIODS: usize = 200;
+
+/// An instance, by service and node name.
+type Key = (ServiceId, MemberId);
+
+/// The times at which an instance's failure passed the first three [`STAGES`].
+type Milestones = [Time; 3];
+
+/// An instance's true state, and the progress of its failure toward DNS.
+#[derive(Debug)]
+struct Instance {
+    slot: Slot,
+    /// When its service or agent failed, unless it is healthy.
+    failed_at: Option<Time>,
+    /// When its check failed, and its datacenter's time without a leader until then.
+    noticed: Option<(Time, Nanos)>,
+    /// The milestones, if the catalog's DNS answer omits it.
+    unlisted: Option<Milestones>,
+    /// Whether the catalog has removed it since it failed.
+    is_removed: bool,
+}
+
+/// A period in which a resolver is wrong about an instance.
+#[derive(Clone, Copy, Debug)]
+struct Period {
+    since: Time,
+    /// Whether a dead instance is listed. Otherwise, a healthy one is missing.
+    is_stale: bool,
+}
+
+/// An application that keeps querying DNS.
+#[derive(Debug)]
+struct Resolver {
+    is_probe: bool,
+    /// Why its answers do not count, while they do not.
+    excuse: Option<Excuse>,
+    /// The latest answer for each service, and when its query was sent.
+    answers: Vec<Option<(Time, Listing)>>,
+    periods: BTreeMap<Key, Period>,
+    /// For each instance that has recovered: when it did, and when it was last added to an answer.
+    recoveries: BTreeMap<Key, (Time, Time)>,
+    /// The service and start of each unanswered query that counts.
+    queries: Vec<(ServiceId, Time)>,
+}
+
+/// The results so far.
+#[derive(Debug, Default)]
+struct Results {
+    counts: DnsCounts,
+    changes: Tally,
+    queries: Tally,
+    samples: NamedSamples,
+    /// The start and the stages of each stale period that has ended.
+    stages: Vec<(Time, [Nanos; 4])>,
+    /// The length and start of the longest missing period and the longest query.
+    longest_missing: Option<(Nanos, Time)>,
+    longest_query: Option<(Nanos, Time)>,
+}
+
+/// The state of the DNS metrics.
+#[derive(Debug, Default)]
+pub(super) struct DnsMeasures {
+    instances: BTreeMap<Key, Instance>,
+    resolvers: BTreeMap<Slot, Resolver>,
+    /// When each server saw each member fail or leave, unless it has seen it return.
+    failures: BTreeMap<(MemberId, Slot), Time>,
+    /// Each datacenter's time without a leader, as of its latest event.
+    downtimes: BTreeMap<u16, Nanos>,
+    results: Results,
+}
+
+/// Returns whether an instance's agent is up and its service is in a state that DNS should list.
+fn is_healthy(truth: &Truth, (id, name): Key, slot: Slot) -> bool {
+    let node = truth.node(slot);
+    node.name == name
+        && node.agent == AgentState::Up
+        && truth.definitions.lists(node.services[&id].health())
+}
+
+impl DnsMeasures {
+    pub fn add_resolver(&mut self, truth: &Truth, slot: Slot, is_probe: bool) {
+        let (periods, recoveries, queries) = Default::default();
+        let (answers, excuse) =
+            (vec![None; truth.definitions.services.len()], Some(Excuse::Stopped));
+        self.resolvers
+            .insert(slot, Resolver { is_probe, excuse, answers, periods, recoveries, queries });
+    }
+
+    pub fn remove_resolver(&mut self, scene: Scene<'_>, slot: Slot) {
+        if let Some(mut resolver) = self.resolvers.remove(&slot) {
+            self.results.abandon_queries(&mut resolver, scene.now, Excuse::Stopped);
+        }
+    }
+
+    pub fn preload(&mut self, slot: Slot, listings: &[Listing]) {
+        if let Some(resolver) = self.resolvers.get_mut(&slot) {
+            resolver.answers = listings.iter().map(|all| Some((Time::ZERO, all.clone()))).collect();
+            self.results.longest_missing.get_or_insert_default();
+        }
+    }
+
+    /// Compares the answers with the truth after a change of one node, or else of the network.
+    pub fn changed(&mut self, scene: Scene<'_>, slot: Option<Slot>) {
+        let Scene { truth, now, .. } = scene;
+        let resolvers: Vec<Slot> = self.resolvers.keys().copied().collect();
+        for &resolver in resolvers.iter().filter(|own| slot.is_none_or(|slot| slot == **own)) {
+            self.update_excuse(scene, resolver);
+        }
+        let keys: Vec<Key> = match slot.map(|slot| (slot, truth.node(slot))) {
+            None => self.instances.keys().copied().collect(),
+            Some((slot, node)) => {
+                let keys = node.services.keys().map(|id| (*id, node.name));
+                for key in keys.clone() {
+                    let new = Instance {
+                        slot,
+                        failed_at: None,
+                        noticed: None,
+                        unlisted: None,
+                        is_removed: false,
+                    };
+                    if node.agent == AgentState::Up {
+                        self.instances.entry(key).or_insert(new).slot = slot;
+                    }
+                    let Some(instance) = self.instances.get_mut(&key) else { continue };
+                    if is_healthy(truth, key, instance.slot) {
+                        (instance.failed_at, instance.is_removed) = (None, false);
+                    } else {
+                        instance.failed_at.get_or_insert(now);
+                    }
+                }
+                keys.collect()
+            }
+        };
+        for resolver in resolvers {
+            keys.iter().for_each(|key| self.compare(scene, resolver, *key, None));
+        }
+    }
+
+    /// Stops counting a resolver's answers while its own agent is down or isolated from all servers.
+    fn update_excuse(&mut self, Scene { truth, runtime, now }: Scene<'_>, slot: Slot) {
+        let Some(resolver) = self.resolvers.get_mut(&slot) else { return };
+        resolver.excuse = match truth.node(slot).agent {
+            AgentState::Up => {
+                (truth.servers_in_reach(runtime, slot).0 == 0).then_some(Excuse::Partitioned)
+            }
+            AgentState::Paused | AgentState::Down => Some(Excuse::Stopped),
+        };
+        let Some(excuse) = resolver.excuse else { return };
+        resolver.answers.fill(None);
+        if resolver.is_probe {
+            self.results.abandon_queries(resolver, now, excuse);
+        }
+        for (key, period) in std::mem::take(&mut resolver.periods) {
+            let state = if self.is_overdue(truth, key, period, now) {
+                State::Missed
+            } else {
+                State::Excused(excuse)
+            };
+            self.results.changes.record(state);
+            // A period that its resolver did not see to the end would understate the time.
+            if state == State::Missed {
+                self.measure(truth, (slot, key), period, now, now);
+            }
+        }
+        self.end_recoveries(truth, slot, None);
+    }
+
+    /// Starts or ends a resolver's period for an instance. `sent` is the start of the query if a new
+    /// answer is the reason to compare.
+    fn compare(&mut self, scene: Scene<'_>, slot: Slot, key: Key, sent: Option<Time>) {
+        let Scene { truth, runtime, now } = scene;
+        let (Some(resolver), Some(instance)) =
+            (self.resolvers.get_mut(&slot), self.instances.get(&key))
+        else {
+            return;
+        };
+        let Some((_, answer)) = &resolver.answers[usize::from(key.0)] else { return };
+        let is_usable = instance.failed_at.is_none()
+            && truth.node(slot).home == truth.node(instance.slot).home
+            && runtime.is_connected(slot, instance.slot);
+        let is_listed = answer.contains(&key.1);
+        if is_listed != is_usable {
+            if !resolver.periods.contains_key(&key) {
+                resolver.periods.insert(key, Period { since: now, is_stale: is_listed });
+                self.results.changes.expected += 1;
+                if is_usable && sent.is_none() {
+                    resolver.recoveries.insert(key, (now, now));
+                }
+            }
+        } else if let Some(period) = resolver.periods.remove(&key) {
+            let state =
+                if sent.is_some() { State::Met } else { State::Excused(Excuse::Superseded) };
+            self.results.changes.record(state);
+            // After its agent restarts, an instance can return and vanish again until its check runs.
+            let settles = truth.definitions.services[usize::from(key.0)].check.longest_delay();
+            if let Some((began, ended)) = resolver.recoveries.get_mut(&key)
+                && period.since <= *began + settles
+            {
+                *ended = now;
+            }
+            self.measure(truth, (slot, key), period, sent.unwrap_or(now), now);
+        }
+        if !is_usable {
+            self.end_recoveries(truth, slot, Some(key));
+        }
+    }
+
+    /// Records a resolver's recovery of one instance, or of all.
+    fn end_recoveries(&mut self, truth: &Truth, slot: Slot, only: Option<Key>) {
+        let Some(resolver) = self.resolvers.get_mut(&slot) else { return };
+        let (first, last) =
+            only.map_or(((0, MemberId(0)), (ServiceId::MAX, MemberId(u32::MAX))), |key| (key, key));
+        let ended: Vec<_> = resolver.recoveries.extract_if(first..=last, |_, _| true).collect();
+        for (key, (began, ended)) in ended.into_iter().filter(|(_, times)| times.0 < times.1) {
+            self.push(truth, "dns.recovery_time", (slot, key), began, Some(ended - began));
+        }
+    }
+
+    fn push(
+        &mut self,
+        truth: &Truth,
+        metric: &'static str,
+        (resolver, key): (Slot, Key),
+        since: Time,
+        value: Option<Nanos>,
+    ) {
+        let of = (
+            truth.definitions.services[usize::from(key.0)].name.as_str(),
+            self.instances[&key].slot,
+        );
+        let observer = truth.node(resolver).label.clone();
+        self.results.samples.push(Sample { observer, ..truth.sample(metric, of, since, value) });
+    }
+
+    /// Returns whether a period has lasted longer than the check or gossip and the cache explain.
+    fn is_overdue(&self, truth: &Truth, key: Key, period: Period, now: Time) -> bool {
+        let (service, instance) =
+            (&truth.definitions.services[usize::from(key.0)], &self.instances[&key]);
+        let state = truth.node(instance.slot).services[&key.0];
+        let is_service = period.is_stale && !truth.definitions.lists(state.health());
+        let gossip = if is_service { 0 } else { truth.detection };
+        let cache = service.dns_ttl.max(truth.definitions.query_interval);
+        now - period.since > service.check.longest_delay() + gossip + cache + SLACK
+    }
+
+    /// Returns the milestones of an instance that the catalog still lists.
+    fn progress(&self, truth: &Truth, key: Key, now: Time) -> Milestones {
+        let instance = &self.instances[&key];
+        let seen = self.failures.range((key.1, Slot(0))..=(key.1, Slot(u32::MAX)));
+        match instance.noticed {
+            Some(noticed) => [noticed.0, self.synced(truth, instance.slot, noticed, now), NEVER],
+            None => seen.map(|(_, at)| [*at, *at, NEVER]).min().unwrap_or([NEVER; 3]),
+        }
+    }
+
+    /// Returns the end of the sync stage. The time without a leader belongs to the Raft stage.
+    fn synced(
+        &self,
+        truth: &Truth,
+        slot: Slot,
+        (noticed, before): (Time, Nanos),
+        pushed: Time,
+    ) -> Time {
+        let downtime =
+            self.downtimes.get(&truth.node(slot).home).map_or(0, |all| all.saturating_sub(before));
+        pushed.saturating_sub(downtime).max(noticed)
+    }
+
+    /// Splits a stale period into its stages. `sent` is the start of the query that ended it.
+    fn stages(&self, truth: &Truth, key: Key, since: Time, sent: Time, now: Time) -> [Nanos; 4] {
+        let milestones =
+            self.instances[&key].unlisted.unwrap_or_else(|| self.progress(truth, key, now));
+        let [noticed, synced, applied] = milestones.map(|at| at.clamp(since, now));
+        let cached = sent
+            .saturating_since(applied)
+            .min(truth.definitions.services[usize::from(key.0)].dns_ttl);
+        [noticed - since, synced - noticed, now - synced - cached, cached]
+    }
+
+    /// Records the length of a period that has ended.
+    fn measure(
+        &mut self,
+        truth: &Truth,
+        who: (Slot, Key),
+        Period { since, is_stale }: Period,
+        sent: Time,
+        now: Time,
+    ) {
+        if !is_stale {
+            self.results.longest_missing =
+                self.results.longest_missing.max(Some((now - since, since)));
+        } else if since < now {
+            let stages = self.stages(truth, who.1, since, sent, now);
+            self.push(truth, "dns.stale_time", who, since, Some(now - since));
+            for (metric, time) in STAGES.into_iter().zip(stages) {
+                self.push(truth, metric, who, since, Some(time));
+            }
+            self.results.stages.push((since, stages));
+        }
+    }
+
+    /// Handles an event. Returns `false` if it is a query that changes nothing.
+    pub fn event(&mut self, scene: Scene<'_>, slot: Slot, event: &Event, downtime: Nanos) -> bool {
+        let Scene { truth, now, .. } = scene;
+        self.downtimes.insert(truth.node(slot).home, downtime);
+        match *event {
+            Event::Queried(id) => {
+                let resolver = self.resolvers.get_mut(&slot);
+                if let Some(resolver) = resolver.filter(|r| !r.is_probe || r.excuse.is_none()) {
+                    resolver.queries.push((id, now));
+                    self.results.queries.expected += 1;
+                }
+                return false;
+            }
+            Event::Resolved(id, sent, ref result) => {
+                return self.resolved(scene, slot, id, sent, result);
+            }
+            Event::CheckChanged(id, health) => {
+                if let Some(instance) = self.instances.get_mut(&(id, truth.node(slot).name)) {
+                    let has_failed = health.is_none_or(|health| !truth.definitions.lists(health));
+                    instance.noticed =
+                        has_failed.then(|| instance.noticed.unwrap_or((now, downtime)));
+                }
+            }
+            Event::MemberChanged(name, Status::Alive) => _ = self.failures.remove(&(name, slot)),
+            Event::MemberChanged(name, _) => _ = self.failures.entry((name, slot)).or_insert(now),
+            Event::Applied(effect, waited) => self.applied(scene, slot, effect, waited),
+            _ => {}
+        }
+        true
+    }
+
+    fn applied(
+        &mut self,
+        Scene { truth, now, .. }: Scene<'_>,
+        leader: Slot,
+        effect: Effect,
+        waited: Nanos,
+    ) {
+        let (key, unlisted) = match effect {
+            Effect::Listed(name, id) => ((id, name), None),
+            Effect::Unlisted(name, id, true) => {
+                let seen = self.failures.get(&(name, leader)).copied().unwrap_or(now);
+                ((id, name), Some([seen, seen, now]))
+            }
+            Effect::Unlisted(name, id, false) => {
+                let Some(instance) = self.instances.get(&(id, name)) else { return };
+                let (pushed, noticed) = (now.saturating_sub(waited), instance.noticed);
+                let noticed = noticed.unwrap_or((pushed, Nanos::MAX));
+                (
+                    (id, name),
+                    Some([noticed.0, self.synced(truth, instance.slot, noticed, pushed), now]),
+                )
+            }
+            Effect::Deregistered(name, id) => {
+                let instance = self.instances.get_mut(&(id, name)).filter(|i| !i.is_removed);
+                if let Some(instance @ &mut Instance { failed_at: Some(since), .. }) = instance {
+                    instance.is_removed = true;
+                    let of =
+                        (truth.definitions.services[usize::from(id)].name.as_str(), instance.slot);
+                    self.results.samples.push(truth.sample(
+                        "catalog.removal_time",
+                        of,
+                        since,
+                        Some(now - since),
+                    ));
+                }
+                return;
+            }
+            Effect::Freed(..) => return,
+        };
+        if let Some(instance) = self.instances.get_mut(&key) {
+            instance.unlisted = unlisted;
+        }
+    }
+
+    /// Handles the end of a query. Returns whether it failed or changed the resolver's answer.
+    fn resolved(
+        &mut self,
+        scene: Scene<'_>,
+        slot: Slot,
+        id: ServiceId,
+        sent: Time,
+        result: &Result<Listing, Error>,
+    ) -> bool {
+        let Some(resolver) = self.resolvers.get_mut(&slot) else { return false };
+        let index = resolver.queries.iter().position(|query| *query == (id, sent));
+        if let Some(index) = index {
+            resolver.queries.swap_remove(index);
+            self.results.query_ended(
+                sent,
+                scene.now - sent,
+                if result.is_ok() { State::Met } else { State::Missed },
+            );
+        }
+        let Ok(listing) = result else { return index.is_some() };
+        let latest = &mut resolver.answers[usize::from(id)];
+        if resolver.excuse.is_some() || latest.as_ref().is_some_and(|(newer, _)| *newer > sent) {
+            return false;
+        }
+        let changed: Vec<MemberId> = match latest.replace((sent, listing.clone())) {
+            Some((_, old)) if Listing::ptr_eq(&old, listing) => return false,
+            Some((_, old)) => old.symmetric_difference(listing).copied().collect(),
+            None => self.instances.keys().filter(|key| key.0 == id).map(|key| key.1).collect(),
+        };
+        self.results.longest_missing.get_or_insert_default();
+        changed.iter().for_each(|name| self.compare(scene, slot, (id, *name), Some(sent)));
+        !changed.is_empty()
+    }
+
+    /// Ends a period that is still open at the end of the run.
+    fn end_period(
+        &mut self,
+        truth: &Truth,
+        who @ (slot, key): (Slot, Key),
+        period: Period,
+        now: Time,
+    ) {
+        let is_overdue = self.is_overdue(truth, key, period, now);
+        self.results.changes.record(if is_overdue { State::Missed } else { State::Pending });
+        if !period.is_stale {
+            let length = if is_overdue { Nanos::MAX } else { now - period.since };
+            self.results.longest_missing =
+                self.results.longest_missing.max(Some((length, period.since)));
+            let recovery =
+                self.resolvers.get_mut(&slot).and_then(|own| own.recoveries.remove(&key));
+            if let Some((began, _)) = recovery.filter(|_| is_overdue) {
+                self.push(truth, "dns.recovery_time", who, began, None);
+            }
+        } else if is_overdue {
+            let stages = self.stages(truth, key, period.since, period.since, now);
+            let longest = stages.iter().max().copied();
+            self.push(truth, "dns.stale_time", who, period.since, None);
+            for (metric, time) in STAGES.into_iter().zip(stages) {
+                self.push(
+                    truth,
+                    metric,
+                    who,
+                    period.since,
+                    Some(time).filter(|_| Some(time) != longest),
+                );
+            }
+            self.results.stages.push((period.since, stages));
+        }
+    }
+
+    pub fn finish(&mut self, truth: &Truth, now: Time, outcome: &mut Outcome) {
+        for slot in self.resolvers.keys().copied().collect::<Vec<_>>() {
+            for (key, period) in self.resolvers[&slot].periods.clone() {
+                self.end_period(truth, (slot, key), period, now);
+            }
+            self.end_recoveries(truth, slot, None);
+            for &(_, sent) in &self.resolvers[&slot].queries {
+                if now - sent > HANGING {
+                    self.results.query_ended(sent, Nanos::MAX, State::Missed);
+                } else {
+                    self.results.queries.record(State::Pending);
+                }
+            }
+        }
+        for (&(id, _), instance) in self.instances.iter().filter(|(_, i)| !i.is_removed) {
+            let service = &truth.definitions.services[usize::from(id)];
+            let due = match truth.node(instance.slot).services[&id] {
+                ServiceState::Deregistered => Some(0),
+                _ => service
+                    .deregister_after
+                    .map(|after| after + REAP_INTERVAL + service.check.longest_delay()),
+            };
+            if let (Some(since), Some(due)) = (instance.failed_at, due)
+                && now - since > due + SLACK
+            {
+                let of = (service.name.as_str(), instance.slot);
+                self.results.samples.push(truth.sample("catalog.removal_time", of, since, None));
+            }
+        }
+        std::mem::take(&mut self.results).add_to(outcome);
+    }
+}
+
+impl Results {
+    fn query_ended(&mut self, sent: Time, time: Nanos, state: State) {
+        self.queries.record(state);
+        self.counts.hanging += u64::from(time > HANGING);
+        self.longest_query = self.longest_query.max(Some((time, sent)));
+    }
+
+    /// Ends the queries of a resolver that no longer counts. Those that already hang have failed.
+    fn abandon_queries(&mut self, resolver: &mut Resolver, now: Time, excuse: Excuse) {
+        for (_, sent) in resolver.queries.drain(..) {
+            let state = if now - sent > HANGING { State::Missed } else { State::Excused(excuse) };
+            self.query_ended(sent, now - sent, state);
+        }
+    }
+
+    fn add_to(mut self, outcome: &mut Outcome) {
+        for (metric, longest) in
+            [("dns.missing_time", self.longest_missing), ("dns.query_time", self.longest_query)]
+        {
+            if let Some((time, since)) = longest {
+                self.samples.push(run_sample(
+                    metric,
+                    since,
+                    Some(time).filter(|time| *time != Nanos::MAX),
+                ));
+            }
+        }
+        self.samples.finish(outcome);
+        (self.counts.answered, self.counts.failed) = (self.queries.met, self.queries.missed);
+        self.counts.missed = self.changes.missed;
+        outcome.counters.extend(self.counts.list().map(Counter::from));
+        outcome.add_expectations("dns", self.changes);
+        outcome.add_expectations("dns queries", self.queries);
+
+        // The curves keep the longest period and evenly spaced shorter ones.
+        self.stages.sort_by_key(|(_, stages)| std::cmp::Reverse(stages.iter().sum::<Nanos>()));
+        let kept = self.stages.iter().step_by(self.stages.len().div_ceil(MAX_PERIODS).max(1));
+        let mut kept: Vec<_> = kept.collect();
+        kept.sort_unstable();
+        for (index, metric) in STAGES.into_iter().enumerate().filter(|_| !kept.is_empty()) {
+            let points =
+                kept.iter().map(|(since, stages)| (since.0, stages[index] as f64)).collect();
+            let subject = metric.to_owned();
+            outcome.curves.push(Curve { curve: "dns.stages", subject, points, ..Curve::default() });
+        }
+    }
+}

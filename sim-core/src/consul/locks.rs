@@ -1,0 +1,268 @@
+//! Measures locks as their contenders see them: failovers, losses by healthy holders, and the time
+//! with two holders.
+
+use std::collections::BTreeMap;
+
+use wavetank_protocol::{
+    Nanos, Time,
+    consul::{Effect, Event, Health, Lock, LockId, LockState, Session},
+};
+
+use super::{
+    LockCounts,
+    apps::{AgentState, SLACK, Scene, Truth, run_sample},
+    measures::{MAX_POINTS, step},
+};
+use crate::{
+    Slot,
+    expectation::{Excuse, State, Tally},
+    outcome::{Counter, Curve, Outcome, Sample},
+};
+
+/// One acquisition of a lock. It is over once both Consul and the holder have ended it.
+#[derive(Debug)]
+struct Tenure {
+    slot: Slot,
+    session: Session,
+    /// Whether Consul has freed the lock.
+    is_freed: bool,
+    /// Whether the holder has stopped acting as one.
+    has_stopped: bool,
+    /// Since when the holder has been unable to work, if it is.
+    failed_at: Option<Time>,
+}
+
+/// One contender's state.
+#[derive(Debug, Default)]
+struct Contender {
+    is_contending: bool,
+    /// Whether it could work as a holder.
+    is_available: bool,
+    /// Its index into [`super::LOCK_STATES`] over time.
+    history: Vec<(Nanos, f64)>,
+}
+
+/// One lock in one datacenter.
+#[derive(Debug, Default)]
+struct LockHistory {
+    contenders: BTreeMap<Slot, Contender>,
+    tenures: Vec<Tenure>,
+    /// The holder that is doing the lock's work, with its session.
+    worker: Option<(Slot, Session)>,
+    /// The start of the current failover, and the holder that it replaces.
+    failover: Option<(Time, Slot, Session)>,
+    /// Since when there have been two holders, if there are.
+    overlap_since: Option<Time>,
+}
+
+/// The state of the lock metrics.
+#[derive(Debug, Default)]
+pub(super) struct LockMeasures {
+    locks: BTreeMap<(LockId, u16), LockHistory>,
+    counts: LockCounts,
+    failovers: Tally,
+    overlap: Nanos,
+    samples: Vec<Sample>,
+}
+
+/// Returns whether a contender is healthy: its agent runs, it can call a majority of the servers, and
+/// the services that its session checks are up. A paused agent does not harm the contender itself.
+fn is_healthy(Scene { truth, runtime, .. }: Scene<'_>, lock: &Lock, slot: Slot) -> bool {
+    let (node, (reached, servers)) = (truth.node(slot), truth.servers_in_reach(runtime, slot));
+    let is_up = |id| node.services.get(id).is_some_and(|state| state.health() != Health::Critical);
+    node.agent != AgentState::Down && 2 * reached > servers && lock.checks.iter().all(is_up)
+}
+
+impl LockMeasures {
+    /// Returns the nodes that act as the holder of one lock, or of any.
+    pub fn holders(&self, only: Option<LockId>) -> Vec<Slot> {
+        let locks = self.locks.iter().filter(|((id, _), _)| only.is_none_or(|only| only == *id));
+        let tenures = locks.flat_map(|(_, lock)| &lock.tenures).filter(|t| !t.has_stopped);
+        let mut slots: Vec<Slot> = tenures.map(|tenure| tenure.slot).collect();
+        slots.sort_unstable();
+        slots.dedup();
+        slots
+    }
+
+    pub fn event(&mut self, scene: Scene<'_>, slot: Slot, event: &Event) {
+        let home = scene.truth.node(slot).home;
+        match *event {
+            Event::Lock(id, state) => {
+                let lock = self.locks.entry((id, home)).or_default();
+                lock.contenders.entry(slot).or_default().is_contending = state != LockState::Idle;
+                if let LockState::Holding(session) = state {
+                    self.counts.acquired += 1;
+                    let (is_freed, has_stopped) = (false, false);
+                    lock.tenures.push(Tenure {
+                        slot,
+                        session,
+                        is_freed,
+                        has_stopped,
+                        failed_at: None,
+                    });
+                } else {
+                    self.stop(scene, (id, home), slot, state == LockState::Waiting);
+                }
+            }
+            Event::Applied(Effect::Freed(session, _), _) => {
+                let tenures =
+                    self.locks.get_mut(&(session.lock, home)).map(|lock| &mut lock.tenures);
+                let Some(tenure) =
+                    tenures.and_then(|all| all.iter_mut().find(|t| t.session == session))
+                else {
+                    return;
+                };
+                let lock = &scene.truth.definitions.locks[usize::from(session.lock)];
+                let is_first =
+                    !std::mem::replace(&mut tenure.is_freed, true) && !tenure.has_stopped;
+                self.counts.lost += u64::from(is_first && is_healthy(scene, lock, tenure.slot));
+                if let Some(since) = tenure.failed_at {
+                    let (of, time) = ((lock.name.as_str(), tenure.slot), Some(scene.now - since));
+                    self.samples.push(scene.truth.sample("locks.release_time", of, since, time));
+                }
+            }
+            _ => return,
+        }
+        self.changed(scene);
+    }
+
+    pub fn host_stopped(&mut self, scene: Scene<'_>, slot: Slot) {
+        for id in 0..scene.truth.definitions.locks.len() as LockId {
+            let key = (id, scene.truth.node(slot).home);
+            if self.locks.get(&key).is_some_and(|lock| lock.contenders.contains_key(&slot)) {
+                self.event(scene, slot, &Event::Lock(id, LockState::Idle));
+            }
+        }
+    }
+
+    /// Records that a contender no longer acts as the holder, if it did. It `gives_up` if its own loop
+    /// has concluded that the lock is lost, rather than the timeline stopping it.
+    fn stop(&mut self, scene: Scene<'_>, key: (LockId, u16), slot: Slot, gives_up: bool) {
+        let lock = &scene.truth.definitions.locks[usize::from(key.0)];
+        let tenures = self.locks.get_mut(&key).into_iter().flat_map(|own| &mut own.tenures);
+        for tenure in tenures.filter(|tenure| tenure.slot == slot && !tenure.has_stopped) {
+            tenure.has_stopped = true;
+            self.counts.lost +=
+                u64::from(gives_up && !tenure.is_freed && is_healthy(scene, lock, slot));
+            let since = *tenure.failed_at.get_or_insert(scene.now);
+            if gives_up && since < scene.now {
+                let time = Some(scene.now - since);
+                self.samples.push(scene.truth.sample(
+                    "locks.stop_time",
+                    (&lock.name, slot),
+                    since,
+                    time,
+                ));
+            }
+        }
+    }
+
+    /// Starts and ends failovers and overlaps after any change.
+    pub fn changed(&mut self, scene: Scene<'_>) {
+        let Scene { truth, now, .. } = scene;
+        for (&(id, _), own) in &mut self.locks {
+            let lock = &truth.definitions.locks[usize::from(id)];
+            for (&slot, contender) in &mut own.contenders {
+                contender.is_available =
+                    truth.node(slot).agent == AgentState::Up && is_healthy(scene, lock, slot);
+                let tenure = own.tenures.iter().find(|t| t.slot == slot && !t.has_stopped);
+                let state =
+                    tenure.map_or(u8::from(contender.is_contending), |t| 2 + u8::from(t.is_freed));
+                step(&mut contender.history, now, state.into());
+            }
+            own.tenures.retain(|tenure| !(tenure.is_freed && tenure.has_stopped));
+            for tenure in own.tenures.iter_mut().filter(|tenure| !tenure.has_stopped) {
+                let works = !tenure.is_freed && own.contenders[&tenure.slot].is_available;
+                tenure.failed_at = (!works).then(|| tenure.failed_at.unwrap_or(now));
+            }
+            let worker = own.tenures.iter().find(|tenure| tenure.failed_at.is_none());
+            let worker = worker.map(|tenure| (tenure.slot, tenure.session));
+            match (std::mem::replace(&mut own.worker, worker), worker, own.failover) {
+                (Some((slot, session)), None, _) => {
+                    own.failover = Some((now, slot, session));
+                    self.failovers.expected += 1;
+                }
+                (None, Some((_, new)), Some((since, slot, old))) => {
+                    own.failover = None;
+                    self.failovers.record(if new == old {
+                        State::Excused(Excuse::Superseded)
+                    } else {
+                        State::Met
+                    });
+                    if since < now {
+                        self.samples.push(truth.sample(
+                            "locks.failover_time",
+                            (&lock.name, slot),
+                            since,
+                            Some(now - since),
+                        ));
+                    }
+                }
+                _ => {}
+            }
+            if own.tenures.iter().filter(|tenure| !tenure.has_stopped).count() < 2 {
+                self.overlap += own.overlap_since.take().map_or(0, |since| now - since);
+            } else if own.overlap_since.is_none() {
+                own.overlap_since = Some(now);
+                self.counts.overlaps += 1;
+            }
+        }
+    }
+
+    pub fn finish(&mut self, truth: &Truth, now: Time, outcome: &mut Outcome) {
+        for (&(id, _), own) in &self.locks {
+            let lock = &truth.definitions.locks[usize::from(id)];
+            let frees_within = if lock.ttl == 0 { truth.detection } else { 2 * lock.ttl };
+            let due =
+                frees_within + lock.lock_delay + lock.retry_interval + lock.restart_delay + SLACK;
+            let mut never = |metric, slot, since| {
+                self.samples.push(truth.sample(metric, (&lock.name, slot), since, None))
+            };
+            for &Tenure { slot, is_freed, has_stopped, failed_at, .. } in &own.tenures {
+                let Some(since) = failed_at else { continue };
+                if !is_freed && now - since > frees_within + SLACK {
+                    never("locks.release_time", slot, since);
+                }
+                if !has_stopped && (own.overlap_since.is_some() || now - since > due) {
+                    never("locks.stop_time", slot, since);
+                }
+            }
+            if let Some((since, slot, _)) = own.failover {
+                let has_successor =
+                    own.contenders.values().any(|c| c.is_contending && c.is_available);
+                let state = match (has_successor, now - since > due) {
+                    (false, _) => State::Excused(Excuse::Stopped),
+                    (true, false) => State::Pending,
+                    (true, true) => State::Missed,
+                };
+                if state == State::Missed {
+                    never("locks.failover_time", slot, since);
+                }
+                self.failovers.record(state);
+            }
+            for (slot, Contender { history, .. }) in &own.contenders {
+                let subject = format!("{} on {}", lock.name, truth.node(*slot).label);
+                let points = history[..history.len().min(MAX_POINTS)].to_vec();
+                outcome.curves.push(Curve {
+                    curve: "locks.state",
+                    subject,
+                    points,
+                    ..Curve::default()
+                });
+            }
+        }
+        if self.counts.acquired > 0 {
+            outcome.preconditions.insert("lock");
+            let has_ended = self.locks.values().all(|lock| lock.overlap_since.is_none());
+            self.samples.push(run_sample(
+                "locks.overlap_time",
+                Time::ZERO,
+                has_ended.then_some(self.overlap),
+            ));
+        }
+        self.counts.missed = self.failovers.missed;
+        outcome.samples.append(&mut self.samples);
+        outcome.counters.extend(self.counts.list().map(Counter::from));
+        outcome.add_expectations("failovers", self.failovers);
+    }
+}

@@ -157,12 +157,13 @@ impl Registry {
             duties.changed.extend(self.members.keys().chain(self.catalog.nodes.keys()));
         }
         let mut commands = Vec::new();
-        for (session, _) in duties.timers.extract_if(.., |_, at| *at <= now) {
-            if self.catalog.sessions.contains(&session) {
-                io.cx.emit(Event::SessionExpired(session));
-                commands.push(Command::Destroy(session));
+        duties.timers.retain(|session, at| {
+            if *at <= now && self.catalog.sessions.contains(session) {
+                io.cx.emit(Event::SessionExpired(*session));
+                commands.push(Command::Destroy(*session));
             }
-        }
+            *at > now
+        });
         // The real leader waits for each of these writes, so it never compares with an old state.
         let is_waiting = duties.proposed.keys().any(|index| {
             let Some(Data::Command(word)) = raft.storage().entry(*index).map(|e| &e.data) else {

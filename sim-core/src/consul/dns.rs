@@ -1,7 +1,7 @@
 //! Measures DNS as applications see it: the periods in which a resolver's latest answer is wrong
 //! about an instance, and the queries that fail or hang.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, btree_map::Entry};
 
 use wavetank_protocol::{
     NEVER, Nanos, Time,
@@ -159,7 +159,9 @@ impl DnsMeasures {
             }
         };
         for resolver in resolvers {
-            keys.iter().for_each(|key| self.compare(scene, resolver, *key, None));
+            for key in &keys {
+                self.compare(scene, resolver, *key, None);
+            }
         }
     }
 
@@ -207,8 +209,8 @@ impl DnsMeasures {
             && runtime.is_connected(slot, instance.slot);
         let is_listed = answer.contains(&key.1);
         if is_listed != is_usable {
-            if !resolver.periods.contains_key(&key) {
-                resolver.periods.insert(key, Period { since: now, is_stale: is_listed });
+            if let Entry::Vacant(entry) = resolver.periods.entry(key) {
+                entry.insert(Period { since: now, is_stale: is_listed });
                 self.results.changes.expected += 1;
                 if is_usable && sent.is_none() {
                     resolver.recoveries.insert(key, (now, now));
@@ -235,9 +237,10 @@ impl DnsMeasures {
     /// Records a resolver's recovery of one instance, or of all.
     fn end_recoveries(&mut self, truth: &Truth, slot: Slot, only: Option<Key>) {
         let Some(resolver) = self.resolvers.get_mut(&slot) else { return };
-        let (first, last) =
-            only.map_or(((0, MemberId(0)), (ServiceId::MAX, MemberId(u32::MAX))), |key| (key, key));
-        let ended: Vec<_> = resolver.recoveries.extract_if(first..=last, |_, _| true).collect();
+        let ended = match only {
+            Some(key) => resolver.recoveries.remove_entry(&key).into_iter().collect(),
+            None => std::mem::take(&mut resolver.recoveries),
+        };
         for (key, (began, ended)) in ended.into_iter().filter(|(_, times)| times.0 < times.1) {
             self.push(truth, "dns.recovery_time", (slot, key), began, Some(ended - began));
         }
@@ -431,7 +434,9 @@ impl DnsMeasures {
             None => self.instances.keys().filter(|key| key.0 == id).map(|key| key.1).collect(),
         };
         self.results.longest_missing.get_or_insert_default();
-        changed.iter().for_each(|name| self.compare(scene, slot, (id, *name), Some(sent)));
+        for name in &changed {
+            self.compare(scene, slot, (id, *name), Some(sent));
+        }
         !changed.is_empty()
     }
 

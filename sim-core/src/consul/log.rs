@@ -17,7 +17,7 @@ use crate::{
 /// Creates a record from its kind and fields, optionally followed by its log level and line.
 macro_rules! record {
     ($what:literal $(, $key:ident = $value:expr)* $(; $level:ident $($line:tt)*)?) => {{
-        $(let $key = $value;)*
+        $(#[allow(clippy::redundant_locals)] let $key = $value;)*
         Record {
             what: $what,
             log: None$(.or(Some((Severity::$level, format!($($line)*)))))?,

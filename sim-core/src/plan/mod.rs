@@ -115,11 +115,11 @@ impl Cluster {
     /// them in one cluster. That cluster has the number 0 and includes groups without the label.
     /// Datacenters take precedence.
     pub fn separate_clusters(&self) -> Vec<u16> {
-        if self.datacenters.len() > 1 {
-            return self.each_slot().map(|(_, group, _)| self.datacenter_of(group)).collect();
-        }
         fn service(group: &Group) -> Option<&str> {
             group.labels.iter().find(|(key, _)| key == "service").map(|(_, name)| name.as_str())
+        }
+        if self.datacenters.len() > 1 {
+            return self.each_slot().map(|(_, group, _)| self.datacenter_of(group)).collect();
         }
         let services: BTreeSet<&str> = self.groups.iter().filter_map(service).collect();
         let initial = self.groups.iter().filter(|g| !g.stopped && self.start != Start::Empty);

@@ -20,7 +20,7 @@ fn cluster(product: &str, servers: u32, clients: u32, keys: &str) -> String {
     )
 }
 
-struct Runs(Vec<Outcome>);
+pub struct Runs(pub Vec<Outcome>);
 
 fn runs(cluster: &str, duration: &str, timeline: &[&str], seeds: u64) -> Runs {
     let plan = plan_of(cluster, "latency: 100us", duration, timeline);
@@ -33,12 +33,12 @@ fn three(product: &str, keys: &str, duration: &str, timeline: &[&str]) -> Runs {
 }
 
 /// Returns a metric's samples in seconds. A missing one is infinite.
-fn seconds(run: &Outcome, metric: &str) -> Vec<f64> {
+pub fn seconds(run: &Outcome, metric: &str) -> Vec<f64> {
     let samples = run.samples.iter().filter(|sample| sample.metric == metric);
     samples.map(|sample| sample.value.map_or(f64::INFINITY, |ns| ns as f64 / 1e9)).collect()
 }
 
-fn count(run: &Outcome, metric: &str) -> u64 {
+pub fn count(run: &Outcome, metric: &str) -> u64 {
     run.counters.iter().find(|counter| counter.metric == metric).expect("a counter").count
 }
 
@@ -53,17 +53,17 @@ fn entered(run: &Outcome, role: f64) -> Vec<f64> {
 }
 
 impl Runs {
-    fn fraction(&self, holds: impl Fn(&Outcome) -> bool) -> f64 {
+    pub fn fraction(&self, holds: impl Fn(&Outcome) -> bool) -> f64 {
         self.0.iter().filter(|run| holds(run)).count() as f64 / self.0.len() as f64
     }
 
-    fn sorted(&self, metric: &str) -> Vec<f64> {
+    pub fn sorted(&self, metric: &str) -> Vec<f64> {
         let mut all: Vec<f64> = self.0.iter().flat_map(|run| seconds(run, metric)).collect();
         all.sort_by(f64::total_cmp);
         all
     }
 
-    fn median(&self, metric: &str) -> f64 {
+    pub fn median(&self, metric: &str) -> f64 {
         let all = self.sorted(metric);
         all[all.len() / 2]
     }
@@ -90,7 +90,7 @@ fn assert_matches(name: &str, simulated: &[f64], trials: f64, measured: [f64; 3]
 }
 
 #[track_caller]
-fn assert_within(value: f64, low: f64, high: f64) {
+pub fn assert_within(value: f64, low: f64, high: f64) {
     assert!((low..=high).contains(&value), "{value} is not within {low}..{high}");
 }
 

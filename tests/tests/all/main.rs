@@ -8,6 +8,7 @@ mod calibration;
 mod common;
 mod conclusions;
 mod consul;
+mod consul_applications;
 mod determinism;
 mod engine;
 mod exactness;

@@ -31,7 +31,7 @@ pub(super) const VERBS: &[Verb] = &[
         parameters: &[INSTANCES, MODE],
         read: |v| {
             let (instances, state) = (v.instances(), v.failure());
-            service_action("fail-service", instances?, state, None)
+            Some(service_action("fail-service", instances?, state, None))
         },
         ..CONDITION
     },
@@ -40,7 +40,7 @@ pub(super) const VERBS: &[Verb] = &[
         help: "Makes failed instances work again, and registers deregistered ones.",
         duration_error_help: "add a `fail-service` event",
         parameters: &[INSTANCES],
-        read: |v| service_action("recover-service", v.instances()?, ServiceState::Up, None),
+        read: |v| Some(service_action("recover-service", v.instances()?, ServiceState::Up, None)),
         ..CONDITION
     },
     Verb {
@@ -48,7 +48,8 @@ pub(super) const VERBS: &[Verb] = &[
         help: "Deregisters instances of a service from their agents.",
         parameters: &[INSTANCES],
         read: |v| {
-            service_action("deregister-service", v.instances()?, ServiceState::Deregistered, None)
+            let state = ServiceState::Deregistered;
+            Some(service_action("deregister-service", v.instances()?, state, None))
         },
         ..CONDITION
     },
@@ -66,7 +67,7 @@ pub(super) const VERBS: &[Verb] = &[
         read: |v| {
             let (instances, state) = (v.instances(), v.failure());
             let flap = ["down", "up"].map(|key| pause(&mut v.fields, key, 15 * SECOND));
-            service_action("flap-service", instances?, state, Some(flap))
+            Some(service_action("flap-service", instances?, state, Some(flap)))
         },
         ..CONDITION
     },
@@ -115,9 +116,9 @@ fn service_action(
     (id, who): (ServiceId, Selector),
     state: ServiceState,
     flap: Option<[u64; 2]>,
-) -> Option<Action> {
+) -> Action {
     let [begin, undo] = [state, ServiceState::Up].map(|state| Control::Service(id, state));
-    Some(Action::Control { who, change: Change { verb, begin, undo, flap } })
+    Action::Control { who, change: Change { verb, begin, undo, flap } }
 }
 
 impl<'t> VerbReader<'t> {

@@ -75,6 +75,9 @@ impl<W: Watch> Simulation<'_, W> {
     fn report_program_events(&mut self) {
         let Some(programs) = self.programs.as_deref_mut() else { return };
         programs.observe(&self.lan.kernel);
+        for (slot, record) in programs.take_facts(W::DETAILED.then_some(&self.lan.world.interner)) {
+            self.lan.watch.program(event_context!(self.lan, slot), &record);
+        }
         let mut events = std::mem::take(&mut programs.events);
         for (slot, event) in events.drain(..) {
             let (kind, value) = Programs::digest_words(&event);
@@ -159,6 +162,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Ends the WAN pool and the programs, and adds their results to the LAN pool's.
     pub(super) fn finish_programs(&mut self) {
+        self.with_programs(|programs, _| programs.note_end());
         let wan = self.wan.take().map(|wan| wan.into_outcome(&METRICS).0);
         if let Some(wan) = &wan {
             let words: Vec<u64> = wan.digest.bytes().map(u64::from).collect();

@@ -834,7 +834,10 @@ impl<W: Watch> Simulation<'_, W> {
             TemporaryFault::Condition(id, refusing) => {
                 self.lan.kernel.net.remove(id);
                 self.wan.iter_mut().for_each(|wan| wan.kernel.net.remove(id));
-                self.with_programs(|programs, _| programs.runtime.remove_condition(id));
+                self.with_programs(|programs, hosts| {
+                    programs.runtime.remove_condition(id);
+                    programs.network_changed(hosts.now());
+                });
                 self.end_node_fault(occurrence, &refusing, NodeFault::Block);
                 self.update_reachability_later(occurrence);
             }

@@ -7,10 +7,10 @@ use std::{
 };
 
 use wavetank_protocol::{
-    Nanos, Time,
+    Config, Nanos, Time,
     belief::MemberId,
     consul::{
-        Agent, Application, Catalog, Command, Control, Definitions, Event, Health, LockId,
+        Agent, Application, Catalog, Command, Control, Definitions, Event, Health, Listing, LockId,
         ServiceId, ServiceState,
     },
     program::Input,
@@ -20,7 +20,7 @@ use wavetank_protocol::{
 use super::{dns::DnsMeasures, locks::LockMeasures, spread_evenly};
 use crate::{
     Slot,
-    expectation::Deadline,
+    expectation::{Deadline, Excuse},
     outcome::{Outcome, Sample},
     plan::{Applications, CrashKind, Plan, Servers, SlotSet},
     runtime::{Hosts, Runtime},
@@ -42,6 +42,26 @@ pub(super) enum AgentState {
     Down,
 }
 
+/// Something that the metrics depend on, but that no agent reports. Facts appear in traces and do not
+/// affect the digest.
+#[derive(Clone, Debug)]
+pub(super) enum Fact {
+    Agent(AgentState),
+    Service(ServiceId, ServiceState),
+    /// A partition or a firewall rule may have changed what any node can reach.
+    Network,
+    /// The node's applications began to query DNS. The flag is set for a probe.
+    ResolverStarted(bool),
+    /// The node's applications stopped with their host.
+    HostStopped,
+    /// The answer that a resolver has at a converged start.
+    Preloaded(ServiceId, Listing),
+    /// The query that was sent at this time succeeded after it had begun to hang.
+    Slow(ServiceId, Time),
+    /// The query that was sent at this time no longer counts, or else the run has ended.
+    Unanswered(ServiceId, Time, Option<Excuse>),
+}
+
 /// The true state of a node.
 #[derive(Debug)]
 pub(super) struct NodeTruth {
@@ -59,10 +79,10 @@ pub(super) struct NodeTruth {
 #[derive(Debug)]
 pub(super) struct Truth {
     pub definitions: Arc<Definitions>,
-    nodes: Vec<NodeTruth>,
+    pub nodes: Vec<NodeTruth>,
     /// The servers of each datacenter.
     servers: Vec<Vec<Slot>>,
-    /// The time within which gossip should detect a failed node.
+    /// The time within which gossip should detect a failed node, given the agents so far.
     pub detection: Nanos,
 }
 
@@ -110,7 +130,11 @@ pub(super) struct Apps {
     pub truth: Truth,
     /// Each datacenter's catalog before a converged start.
     genesis: Vec<Arc<Catalog>>,
-    resolvers: SlotSet,
+    configs: Vec<Config>,
+    /// The slots that have run an agent.
+    started: BTreeSet<Slot>,
+    facts: Vec<(Slot, Fact)>,
+    pub resolvers: SlotSet,
     /// Whether the resolvers are probes, which measure without adding load.
     are_probes: bool,
     /// The nodes that should contend for each lock whenever their host is up.
@@ -148,13 +172,14 @@ impl Apps {
             probes.extend(spread_evenly(if clients.is_empty() { &own } else { &clients }, PROBES));
             servers.push(own);
         }
-        let due = |config| Deadline::detection(config, cluster.slots()).due;
-        let detection = cluster.configs.iter().map(due).max().unwrap_or(0);
         let contenders =
             (0..).zip(contenders).flat_map(|(id, all)| all.iter().map(move |s| (id, s)));
         Some(Self {
             genesis: servers.iter().map(|_| Arc::new(Catalog::new(definitions))).collect(),
-            truth: Truth { definitions: Arc::clone(definitions), nodes, servers, detection },
+            truth: Truth { definitions: Arc::clone(definitions), nodes, servers, detection: 0 },
+            configs: cluster.configs.clone(),
+            started: BTreeSet::new(),
+            facts: vec![(Slot(0), Fact::Network)],
             resolvers: resolvers.clone().unwrap_or_else(|| SlotSet::from_slots(probes)),
             are_probes: resolvers.is_none(),
             contenders: contenders.collect(),
@@ -183,10 +208,26 @@ impl Apps {
     }
 
     /// Gives the resolvers the answers that they had before a converged start.
-    pub fn converged(&mut self) {
+    pub fn converged(&mut self, runtime: &Runtime<Agent>) {
+        let scene = Scene { truth: &self.truth, runtime, now: Time::ZERO };
         for slot in self.resolvers.iter() {
-            self.dns.preload(slot, &self.genesis[usize::from(self.truth.node(slot).home)].listings);
+            for (id, listing) in (0..).zip(&self.genesis(slot).listings) {
+                if self.dns.resolved(scene, slot, id, Time::ZERO, &Ok(listing.clone())) {
+                    self.facts.push((slot, Fact::Preloaded(id, listing.clone())));
+                }
+            }
         }
+    }
+
+    /// Takes the facts since the last call.
+    pub fn take_facts(&mut self) -> Vec<(Slot, Fact)> {
+        self.facts.append(&mut self.dns.take_facts());
+        std::mem::take(&mut self.facts)
+    }
+
+    /// Adds the facts about the queries that the end of the run leaves unanswered.
+    pub fn note_open_queries(&mut self) {
+        self.facts.extend(self.dns.open_queries());
     }
 
     /// Records a new agent, and starts the applications unless they have outlived its predecessor.
@@ -196,6 +237,10 @@ impl Apps {
             self.stopped(runtime, slot, CrashKind::Host, now);
         }
         self.truth.nodes[slot.index()].name = name;
+        self.started.insert(slot);
+        let config = &self.configs[usize::from(hosts.host(slot).config())];
+        let due = Deadline::detection(config, self.started.len() as u32).due;
+        self.truth.detection = self.truth.detection.max(due);
         if !runtime.has_application(slot) {
             let queries = self.resolvers.contains(slot).then_some(self.are_probes);
             let definitions = Arc::clone(&self.truth.definitions);
@@ -204,6 +249,7 @@ impl Apps {
             });
             if queries.is_some() {
                 self.dns.add_resolver(&self.truth, slot, self.are_probes);
+                self.facts.push((slot, Fact::ResolverStarted(self.are_probes)));
             }
             for id in 0..self.truth.definitions.locks.len() as LockId {
                 if self.contenders.contains(&(id, slot)) {
@@ -228,6 +274,7 @@ impl Apps {
         self.set_agent(runtime, slot, AgentState::Down, now);
         if kind == CrashKind::Host {
             runtime.stop_application(slot);
+            self.facts.push((slot, Fact::HostStopped));
             let scene = Scene { truth: &self.truth, runtime, now };
             self.dns.remove_resolver(scene, slot);
             self.locks.host_stopped(scene, slot);
@@ -243,11 +290,13 @@ impl Apps {
         now: Time,
     ) {
         self.truth.nodes[slot.index()].agent = state;
+        self.facts.push((slot, Fact::Agent(state)));
         self.changed(runtime, Some(slot), now);
     }
 
     /// Updates the metrics after a change of one node, or else of the network.
     pub fn changed(&mut self, runtime: &Runtime<Agent>, slot: Option<Slot>, now: Time) {
+        self.facts.extend(slot.is_none().then_some((Slot(0), Fact::Network)));
         let scene = Scene { truth: &self.truth, runtime, now };
         self.dns.changed(scene, slot);
         self.locks.changed(scene);
@@ -267,6 +316,7 @@ impl Apps {
                     return;
                 };
                 *own = state;
+                self.facts.push((slot, Fact::Service(id, state)));
                 self.changed(runtime, Some(slot), hosts.now());
                 return runtime.deliver(hosts, slot, Input::Control(control));
             }

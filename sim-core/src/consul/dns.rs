@@ -1,7 +1,7 @@
 //! Measures DNS as applications see it: the periods in which a resolver's latest answer is wrong
 //! about an instance, and the queries that fail or hang.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, btree_map::Entry};
 
 use wavetank_protocol::{
     NEVER, Nanos, Time,
@@ -13,7 +13,7 @@ use wavetank_protocol::{
 
 use super::{
     DnsCounts, STAGES,
-    apps::{AgentState, SLACK, Scene, Truth, run_sample},
+    apps::{AgentState, Fact, SLACK, Scene, Truth, run_sample},
 };
 use crate::{
     Slot,
@@ -43,8 +43,8 @@ struct Instance {
     noticed: Option<(Time, Nanos)>,
     /// The milestones, if the catalog's DNS answer omits it.
     unlisted: Option<Milestones>,
-    /// Whether the catalog has removed it since it failed.
-    is_removed: bool,
+    /// When the catalog should have removed it, or `None` if it has or never had it.
+    removal_due: Option<Time>,
 }
 
 /// A period in which a resolver is wrong about an instance.
@@ -53,6 +53,21 @@ struct Period {
     since: Time,
     /// Whether a dead instance is listed. Otherwise, a healthy one is missing.
     is_stale: bool,
+    /// Whether the instance's own agent can report the failure. Otherwise, it may take gossip.
+    is_reported: bool,
+    /// The time after which the period is longer than the check, gossip and the cache explain.
+    due: Time,
+}
+
+/// The way in which a period ends.
+#[derive(Clone, Copy, Debug)]
+enum End {
+    /// The query that was sent at this time returned the right answer.
+    Answered(Time),
+    /// The instance or the network changed back, so the old answer is right again.
+    Superseded,
+    /// The resolver or the run stopped first. This is the state unless the period is overdue.
+    Unseen(State),
 }
 
 /// An application that keeps querying DNS.
@@ -82,6 +97,8 @@ struct Results {
     /// The length and start of the longest missing period and the longest query.
     longest_missing: Option<(Nanos, Time)>,
     longest_query: Option<(Nanos, Time)>,
+    /// The slow and abandoned queries that the trace has yet to get.
+    facts: Vec<(Slot, Fact)>,
 }
 
 /// The state of the DNS metrics.
@@ -104,7 +121,39 @@ fn is_healthy(truth: &Truth, (id, name): Key, slot: Slot) -> bool {
         && truth.definitions.lists(node.services[&id].health())
 }
 
+/// Returns how long the catalog may take to remove a failed instance, or `None` if nothing should.
+fn removal_delay(truth: &Truth, id: ServiceId, slot: Slot) -> Option<Nanos> {
+    let (node, service) = (truth.node(slot), &truth.definitions.services[usize::from(id)]);
+    match (node.services[&id], node.agent) {
+        (ServiceState::Deregistered, _) => Some(0),
+        (ServiceState::Warning | ServiceState::Maintenance, AgentState::Up) => None,
+        _ => Some(service.deregister_after? + REAP_INTERVAL + service.check.longest_delay()),
+    }
+}
+
+impl Instance {
+    /// Returns the sample of a removal that has happened, or else is overdue.
+    fn removal(&self, truth: &Truth, id: ServiceId, now: Time, happened: bool) -> Option<Sample> {
+        let (since, due) = (self.failed_at?, self.removal_due?);
+        let of = (truth.definitions.services[usize::from(id)].name.as_str(), self.slot);
+        let time = happened.then(|| now - since);
+        (happened || now > due).then(|| truth.sample("catalog.removal_time", of, since, time))
+    }
+}
+
 impl DnsMeasures {
+    /// Takes the facts about queries that the trace has yet to get.
+    pub fn take_facts(&mut self) -> Vec<(Slot, Fact)> {
+        std::mem::take(&mut self.results.facts)
+    }
+
+    /// Returns the facts about the queries that are in progress.
+    pub fn open_queries(&self) -> impl Iterator<Item = (Slot, Fact)> {
+        self.resolvers.iter().flat_map(|(slot, resolver)| {
+            resolver.queries.iter().map(|&(id, sent)| (*slot, Fact::Unanswered(id, sent, None)))
+        })
+    }
+
     pub fn add_resolver(&mut self, truth: &Truth, slot: Slot, is_probe: bool) {
         let (periods, recoveries, queries) = Default::default();
         let (answers, excuse) =
@@ -115,14 +164,7 @@ impl DnsMeasures {
 
     pub fn remove_resolver(&mut self, scene: Scene<'_>, slot: Slot) {
         if let Some(mut resolver) = self.resolvers.remove(&slot) {
-            self.results.abandon_queries(&mut resolver, scene.now, Excuse::Stopped);
-        }
-    }
-
-    pub fn preload(&mut self, slot: Slot, listings: &[Listing]) {
-        if let Some(resolver) = self.resolvers.get_mut(&slot) {
-            resolver.answers = listings.iter().map(|all| Some((Time::ZERO, all.clone()))).collect();
-            self.results.longest_missing.get_or_insert_default();
+            self.results.abandon_queries(slot, &mut resolver, scene.now, Excuse::Stopped);
         }
     }
 
@@ -143,23 +185,31 @@ impl DnsMeasures {
                         failed_at: None,
                         noticed: None,
                         unlisted: None,
-                        is_removed: false,
+                        removal_due: None,
                     };
                     if node.agent == AgentState::Up {
                         self.instances.entry(key).or_insert(new).slot = slot;
                     }
                     let Some(instance) = self.instances.get_mut(&key) else { continue };
                     if is_healthy(truth, key, instance.slot) {
-                        (instance.failed_at, instance.is_removed) = (None, false);
+                        if let Some(never) = instance.removal(truth, key.0, now, false) {
+                            self.results.samples.push(never);
+                        }
+                        (instance.failed_at, instance.removal_due) = (None, Some(NEVER));
                     } else {
                         instance.failed_at.get_or_insert(now);
+                        let delay = removal_delay(truth, key.0, instance.slot);
+                        let due = delay.map_or(NEVER, |delay| now + delay + SLACK);
+                        instance.removal_due = instance.removal_due.map(|old| old.min(due));
                     }
                 }
                 keys.collect()
             }
         };
         for resolver in resolvers {
-            keys.iter().for_each(|key| self.compare(scene, resolver, *key, None));
+            for key in &keys {
+                self.compare(scene, resolver, *key, None);
+            }
         }
     }
 
@@ -175,19 +225,10 @@ impl DnsMeasures {
         let Some(excuse) = resolver.excuse else { return };
         resolver.answers.fill(None);
         if resolver.is_probe {
-            self.results.abandon_queries(resolver, now, excuse);
+            self.results.abandon_queries(slot, resolver, now, excuse);
         }
         for (key, period) in std::mem::take(&mut resolver.periods) {
-            let state = if self.is_overdue(truth, key, period, now) {
-                State::Missed
-            } else {
-                State::Excused(excuse)
-            };
-            self.results.changes.record(state);
-            // A period that its resolver did not see to the end would understate the time.
-            if state == State::Missed {
-                self.measure(truth, (slot, key), period, now, now);
-            }
+            self.end_period(truth, (slot, key), period, now, End::Unseen(State::Excused(excuse)));
         }
         self.end_recoveries(truth, slot, None);
     }
@@ -202,30 +243,36 @@ impl DnsMeasures {
             return;
         };
         let Some((_, answer)) = &resolver.answers[usize::from(key.0)] else { return };
-        let is_usable = instance.failed_at.is_none()
-            && truth.node(slot).home == truth.node(instance.slot).home
-            && runtime.is_connected(slot, instance.slot);
-        let is_listed = answer.contains(&key.1);
-        if is_listed != is_usable {
-            if !resolver.periods.contains_key(&key) {
-                resolver.periods.insert(key, Period { since: now, is_stale: is_listed });
-                self.results.changes.expected += 1;
-                if is_usable && sent.is_none() {
-                    resolver.recoveries.insert(key, (now, now));
+        let node = truth.node(instance.slot);
+        let is_near =
+            truth.node(slot).home == node.home && runtime.is_connected(slot, instance.slot);
+        let is_usable = instance.failed_at.is_none() && is_near;
+        let is_stale = answer.contains(&key.1);
+        if is_stale != is_usable {
+            let service = &truth.definitions.services[usize::from(key.0)];
+            let is_reported =
+                is_stale && is_near && node.agent == AgentState::Up && node.name == key.1;
+            let gossip = if is_reported { 0 } else { truth.detection };
+            let cache = service.dns_ttl.max(truth.definitions.query_interval);
+            let due = now + service.check.longest_delay() + gossip + cache + SLACK;
+            match resolver.periods.entry(key) {
+                Entry::Vacant(entry) => {
+                    entry.insert(Period { since: now, is_stale, is_reported, due });
+                    self.results.changes.expected += 1;
+                    if is_usable && sent.is_none() {
+                        resolver.recoveries.insert(key, (now, now));
+                    }
+                }
+                Entry::Occupied(entry) => {
+                    let period = entry.into_mut();
+                    if period.is_reported && !is_reported && now <= period.due {
+                        (period.is_reported, period.due) = (false, due);
+                    }
                 }
             }
         } else if let Some(period) = resolver.periods.remove(&key) {
-            let state =
-                if sent.is_some() { State::Met } else { State::Excused(Excuse::Superseded) };
-            self.results.changes.record(state);
-            // After its agent restarts, an instance can return and vanish again until its check runs.
-            let settles = truth.definitions.services[usize::from(key.0)].check.longest_delay();
-            if let Some((began, ended)) = resolver.recoveries.get_mut(&key)
-                && period.since <= *began + settles
-            {
-                *ended = now;
-            }
-            self.measure(truth, (slot, key), period, sent.unwrap_or(now), now);
+            let end = sent.map_or(End::Superseded, End::Answered);
+            self.end_period(truth, (slot, key), period, now, end);
         }
         if !is_usable {
             self.end_recoveries(truth, slot, Some(key));
@@ -235,9 +282,10 @@ impl DnsMeasures {
     /// Records a resolver's recovery of one instance, or of all.
     fn end_recoveries(&mut self, truth: &Truth, slot: Slot, only: Option<Key>) {
         let Some(resolver) = self.resolvers.get_mut(&slot) else { return };
-        let (first, last) =
-            only.map_or(((0, MemberId(0)), (ServiceId::MAX, MemberId(u32::MAX))), |key| (key, key));
-        let ended: Vec<_> = resolver.recoveries.extract_if(first..=last, |_, _| true).collect();
+        let ended = match only {
+            Some(key) => resolver.recoveries.remove_entry(&key).into_iter().collect(),
+            None => std::mem::take(&mut resolver.recoveries),
+        };
         for (key, (began, ended)) in ended.into_iter().filter(|(_, times)| times.0 < times.1) {
             self.push(truth, "dns.recovery_time", (slot, key), began, Some(ended - began));
         }
@@ -257,17 +305,6 @@ impl DnsMeasures {
         );
         let observer = truth.node(resolver).label.clone();
         self.results.samples.push(Sample { observer, ..truth.sample(metric, of, since, value) });
-    }
-
-    /// Returns whether a period has lasted longer than the check or gossip and the cache explain.
-    fn is_overdue(&self, truth: &Truth, key: Key, period: Period, now: Time) -> bool {
-        let (service, instance) =
-            (&truth.definitions.services[usize::from(key.0)], &self.instances[&key]);
-        let state = truth.node(instance.slot).services[&key.0];
-        let is_service = period.is_stale && !truth.definitions.lists(state.health());
-        let gossip = if is_service { 0 } else { truth.detection };
-        let cache = service.dns_ttl.max(truth.definitions.query_interval);
-        now - period.since > service.check.longest_delay() + gossip + cache + SLACK
     }
 
     /// Returns the milestones of an instance that the catalog still lists.
@@ -304,23 +341,38 @@ impl DnsMeasures {
         [noticed - since, synced - noticed, now - synced - cached, cached]
     }
 
-    /// Records the length of a period that has ended.
-    fn measure(
-        &mut self,
-        truth: &Truth,
-        who: (Slot, Key),
-        Period { since, is_stale }: Period,
-        sent: Time,
-        now: Time,
-    ) {
+    /// Records the state and the length of a period. One that is overdue when its resolver stops
+    /// looking has an infinite length, because the time so far would understate it.
+    fn end_period(&mut self, truth: &Truth, who: (Slot, Key), period: Period, now: Time, end: End) {
+        let (Period { since, is_stale, due, .. }, (slot, key)) = (period, who);
+        let (state, sent) = match end {
+            End::Answered(sent) => (State::Met, Some(sent)),
+            End::Superseded => (State::Excused(Excuse::Superseded), Some(now)),
+            End::Unseen(state) => (state, None),
+        };
+        let state = if state != State::Met && now > due { State::Missed } else { state };
+        self.results.changes.record(state);
+        let is_endless = state == State::Missed && sent.is_none();
         if !is_stale {
-            self.results.longest_missing =
-                self.results.longest_missing.max(Some((now - since, since)));
-        } else if since < now {
-            let stages = self.stages(truth, who.1, since, sent, now);
-            self.push(truth, "dns.stale_time", who, since, Some(now - since));
+            let length = if is_endless { Nanos::MAX } else { now - since };
+            self.results.longest_missing = self.results.longest_missing.max(Some((length, since)));
+            // After its agent restarts, an instance can return and vanish again until its check runs.
+            let settles = truth.definitions.services[usize::from(key.0)].check.longest_delay();
+            let Some(Resolver { recoveries, .. }) = self.resolvers.get_mut(&slot) else { return };
+            let Some(&(began, _)) = recoveries.get(&key).filter(|r| since <= r.0 + settles) else {
+                return;
+            };
+            if state == State::Met {
+                recoveries.insert(key, (began, now));
+            } else if recoveries.remove(&key).is_some() && state == State::Missed {
+                self.push(truth, "dns.recovery_time", who, began, None);
+            }
+        } else if is_endless || sent.is_some() && since < now {
+            let stages = self.stages(truth, key, since, sent.unwrap_or(since), now);
+            let endless = stages.into_iter().max().filter(|_| is_endless);
+            self.push(truth, "dns.stale_time", who, since, (!is_endless).then(|| now - since));
             for (metric, time) in STAGES.into_iter().zip(stages) {
-                self.push(truth, metric, who, since, Some(time));
+                self.push(truth, metric, who, since, Some(time).filter(|_| Some(time) != endless));
             }
             self.results.stages.push((since, stages));
         }
@@ -380,17 +432,10 @@ impl DnsMeasures {
                 )
             }
             Effect::Deregistered(name, id) => {
-                let instance = self.instances.get_mut(&(id, name)).filter(|i| !i.is_removed);
-                if let Some(instance @ &mut Instance { failed_at: Some(since), .. }) = instance {
-                    instance.is_removed = true;
-                    let of =
-                        (truth.definitions.services[usize::from(id)].name.as_str(), instance.slot);
-                    self.results.samples.push(truth.sample(
-                        "catalog.removal_time",
-                        of,
-                        since,
-                        Some(now - since),
-                    ));
+                let Some(instance) = self.instances.get_mut(&(id, name)) else { return };
+                if let Some(sample) = instance.removal(truth, id, now, true) {
+                    instance.removal_due = None;
+                    self.results.samples.push(sample);
                 }
                 return;
             }
@@ -402,7 +447,7 @@ impl DnsMeasures {
     }
 
     /// Handles the end of a query. Returns whether it failed or changed the resolver's answer.
-    fn resolved(
+    pub fn resolved(
         &mut self,
         scene: Scene<'_>,
         slot: Slot,
@@ -414,6 +459,9 @@ impl DnsMeasures {
         let index = resolver.queries.iter().position(|query| *query == (id, sent));
         if let Some(index) = index {
             resolver.queries.swap_remove(index);
+            if result.is_ok() && scene.now - sent > HANGING {
+                self.results.facts.push((slot, Fact::Slow(id, sent)));
+            }
             self.results.query_ended(
                 sent,
                 scene.now - sent,
@@ -425,56 +473,23 @@ impl DnsMeasures {
         if resolver.excuse.is_some() || latest.as_ref().is_some_and(|(newer, _)| *newer > sent) {
             return false;
         }
+        let is_first = latest.is_none();
         let changed: Vec<MemberId> = match latest.replace((sent, listing.clone())) {
             Some((_, old)) if Listing::ptr_eq(&old, listing) => return false,
             Some((_, old)) => old.symmetric_difference(listing).copied().collect(),
             None => self.instances.keys().filter(|key| key.0 == id).map(|key| key.1).collect(),
         };
         self.results.longest_missing.get_or_insert_default();
-        changed.iter().for_each(|name| self.compare(scene, slot, (id, *name), Some(sent)));
-        !changed.is_empty()
-    }
-
-    /// Ends a period that is still open at the end of the run.
-    fn end_period(
-        &mut self,
-        truth: &Truth,
-        who @ (slot, key): (Slot, Key),
-        period: Period,
-        now: Time,
-    ) {
-        let is_overdue = self.is_overdue(truth, key, period, now);
-        self.results.changes.record(if is_overdue { State::Missed } else { State::Pending });
-        if !period.is_stale {
-            let length = if is_overdue { Nanos::MAX } else { now - period.since };
-            self.results.longest_missing =
-                self.results.longest_missing.max(Some((length, period.since)));
-            let recovery =
-                self.resolvers.get_mut(&slot).and_then(|own| own.recoveries.remove(&key));
-            if let Some((began, _)) = recovery.filter(|_| is_overdue) {
-                self.push(truth, "dns.recovery_time", who, began, None);
-            }
-        } else if is_overdue {
-            let stages = self.stages(truth, key, period.since, period.since, now);
-            let longest = stages.iter().max().copied();
-            self.push(truth, "dns.stale_time", who, period.since, None);
-            for (metric, time) in STAGES.into_iter().zip(stages) {
-                self.push(
-                    truth,
-                    metric,
-                    who,
-                    period.since,
-                    Some(time).filter(|_| Some(time) != longest),
-                );
-            }
-            self.results.stages.push((period.since, stages));
+        for name in &changed {
+            self.compare(scene, slot, (id, *name), Some(sent));
         }
+        is_first || !changed.is_empty()
     }
 
     pub fn finish(&mut self, truth: &Truth, now: Time, outcome: &mut Outcome) {
         for slot in self.resolvers.keys().copied().collect::<Vec<_>>() {
             for (key, period) in self.resolvers[&slot].periods.clone() {
-                self.end_period(truth, (slot, key), period, now);
+                self.end_period(truth, (slot, key), period, now, End::Unseen(State::Pending));
             }
             self.end_recoveries(truth, slot, None);
             for &(_, sent) in &self.resolvers[&slot].queries {
@@ -485,20 +500,10 @@ impl DnsMeasures {
                 }
             }
         }
-        for (&(id, _), instance) in self.instances.iter().filter(|(_, i)| !i.is_removed) {
-            let service = &truth.definitions.services[usize::from(id)];
-            let due = match truth.node(instance.slot).services[&id] {
-                ServiceState::Deregistered => Some(0),
-                _ => service
-                    .deregister_after
-                    .map(|after| after + REAP_INTERVAL + service.check.longest_delay()),
-            };
-            if let (Some(since), Some(due)) = (instance.failed_at, due)
-                && now - since > due + SLACK
-            {
-                let of = (service.name.as_str(), instance.slot);
-                self.results.samples.push(truth.sample("catalog.removal_time", of, since, None));
-            }
+        for never in
+            self.instances.iter().filter_map(|(key, i)| i.removal(truth, key.0, now, false))
+        {
+            self.results.samples.push(never);
         }
         std::mem::take(&mut self.results).add_to(outcome);
     }
@@ -512,8 +517,9 @@ impl Results {
     }
 
     /// Ends the queries of a resolver that no longer counts. Those that already hang have failed.
-    fn abandon_queries(&mut self, resolver: &mut Resolver, now: Time, excuse: Excuse) {
-        for (_, sent) in resolver.queries.drain(..) {
+    fn abandon_queries(&mut self, slot: Slot, resolver: &mut Resolver, now: Time, excuse: Excuse) {
+        for (id, sent) in resolver.queries.drain(..) {
+            self.facts.push((slot, Fact::Unanswered(id, sent, Some(excuse))));
             let state = if now - sent > HANGING { State::Missed } else { State::Excused(excuse) };
             self.query_ended(sent, now - sent, state);
         }

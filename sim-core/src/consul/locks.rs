@@ -1,7 +1,7 @@
 //! Measures locks as their contenders see them: failovers, losses by healthy holders, and the time
 //! with two holders.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_protocol::{
     Nanos, Time,
@@ -32,6 +32,31 @@ struct Tenure {
     failed_at: Option<Time>,
 }
 
+/// A period in which a lock has no working holder.
+#[derive(Clone, Copy, Debug)]
+struct Failover {
+    since: Time,
+    /// The holder that it replaces.
+    holder: (Slot, Session),
+    /// The time for which some contender could have taken over, up to the latest change.
+    waited: Nanos,
+    /// The time of the latest change, if some contender could take over then.
+    waits_since: Option<Time>,
+}
+
+impl Failover {
+    fn waited(&self, now: Time) -> Nanos {
+        self.waited + self.waits_since.map_or(0, |since| now - since)
+    }
+}
+
+/// Returns the times within which Consul should free a failed holder's lock, and within which
+/// another contender should have it.
+fn deadlines(truth: &Truth, lock: &Lock) -> (Nanos, Nanos) {
+    let release = SLACK + if lock.ttl == 0 { truth.detection } else { 2 * lock.ttl };
+    (release, release + lock.lock_delay + lock.retry_interval + lock.restart_delay)
+}
+
 /// One contender's state.
 #[derive(Debug, Default)]
 struct Contender {
@@ -49,8 +74,9 @@ struct LockHistory {
     tenures: Vec<Tenure>,
     /// The holder that is doing the lock's work, with its session.
     worker: Option<(Slot, Session)>,
-    /// The start of the current failover, and the holder that it replaces.
-    failover: Option<(Time, Slot, Session)>,
+    failover: Option<Failover>,
+    /// The sessions that lost the lock before their contenders learned that they had it.
+    freed_early: BTreeSet<Session>,
     /// Since when there have been two holders, if there are.
     overlap_since: Option<Time>,
 }
@@ -92,7 +118,7 @@ impl LockMeasures {
                 lock.contenders.entry(slot).or_default().is_contending = state != LockState::Idle;
                 if let LockState::Holding(session) = state {
                     self.counts.acquired += 1;
-                    let (is_freed, has_stopped) = (false, false);
+                    let (is_freed, has_stopped) = (lock.freed_early.remove(&session), false);
                     lock.tenures.push(Tenure {
                         slot,
                         session,
@@ -105,11 +131,9 @@ impl LockMeasures {
                 }
             }
             Event::Applied(Effect::Freed(session, _), _) => {
-                let tenures =
-                    self.locks.get_mut(&(session.lock, home)).map(|lock| &mut lock.tenures);
-                let Some(tenure) =
-                    tenures.and_then(|all| all.iter_mut().find(|t| t.session == session))
-                else {
+                let own = self.locks.entry((session.lock, home)).or_default();
+                let Some(tenure) = own.tenures.iter_mut().find(|t| t.session == session) else {
+                    own.freed_early.insert(session);
                     return;
                 };
                 let lock = &scene.truth.definitions.locks[usize::from(session.lock)];
@@ -139,14 +163,16 @@ impl LockMeasures {
     /// has concluded that the lock is lost, rather than the timeline stopping it.
     fn stop(&mut self, scene: Scene<'_>, key: (LockId, u16), slot: Slot, gives_up: bool) {
         let lock = &scene.truth.definitions.locks[usize::from(key.0)];
-        let tenures = self.locks.get_mut(&key).into_iter().flat_map(|own| &mut own.tenures);
-        for tenure in tenures.filter(|tenure| tenure.slot == slot && !tenure.has_stopped) {
+        let Some(own) = self.locks.get_mut(&key) else { return };
+        for tenure in own.tenures.iter_mut().filter(|t| t.slot == slot && !t.has_stopped) {
             tenure.has_stopped = true;
             self.counts.lost +=
                 u64::from(gives_up && !tenure.is_freed && is_healthy(scene, lock, slot));
             let since = *tenure.failed_at.get_or_insert(scene.now);
-            if gives_up && since < scene.now {
-                let time = Some(scene.now - since);
+            let is_overdue =
+                own.overlap_since.is_some() || scene.now - since > deadlines(scene.truth, lock).1;
+            if since < scene.now && (gives_up || is_overdue) {
+                let time = gives_up.then(|| scene.now - since);
                 self.samples.push(scene.truth.sample(
                     "locks.stop_time",
                     (&lock.name, slot),
@@ -178,16 +204,19 @@ impl LockMeasures {
             let worker = own.tenures.iter().find(|tenure| tenure.failed_at.is_none());
             let worker = worker.map(|tenure| (tenure.slot, tenure.session));
             match (std::mem::replace(&mut own.worker, worker), worker, own.failover) {
-                (Some((slot, session)), None, _) => {
-                    own.failover = Some((now, slot, session));
+                (Some(holder), None, _) => {
+                    own.failover =
+                        Some(Failover { since: now, holder, waited: 0, waits_since: None });
                     self.failovers.expected += 1;
                 }
-                (None, Some((_, new)), Some((since, slot, old))) => {
+                (None, Some(new), Some(failover @ Failover { since, holder: (slot, _), .. })) => {
                     own.failover = None;
-                    self.failovers.record(if new == old {
-                        State::Excused(Excuse::Superseded)
-                    } else {
+                    self.failovers.record(if new != failover.holder {
                         State::Met
+                    } else if failover.waited(now) > deadlines(truth, lock).1 {
+                        State::Missed
+                    } else {
+                        State::Excused(Excuse::Superseded)
                     });
                     if since < now {
                         self.samples.push(truth.sample(
@@ -199,6 +228,12 @@ impl LockMeasures {
                     }
                 }
                 _ => {}
+            }
+            if let Some(failover) = &mut own.failover {
+                let has_successor =
+                    own.contenders.values().any(|c| c.is_contending && c.is_available);
+                (failover.waited, failover.waits_since) =
+                    (failover.waited(now), has_successor.then_some(now));
             }
             if own.tenures.iter().filter(|tenure| !tenure.has_stopped).count() < 2 {
                 self.overlap += own.overlap_since.take().map_or(0, |since| now - since);
@@ -212,28 +247,24 @@ impl LockMeasures {
     pub fn finish(&mut self, truth: &Truth, now: Time, outcome: &mut Outcome) {
         for (&(id, _), own) in &self.locks {
             let lock = &truth.definitions.locks[usize::from(id)];
-            let frees_within = if lock.ttl == 0 { truth.detection } else { 2 * lock.ttl };
-            let due =
-                frees_within + lock.lock_delay + lock.retry_interval + lock.restart_delay + SLACK;
+            let (frees_within, due) = deadlines(truth, lock);
             let mut never = |metric, slot, since| {
                 self.samples.push(truth.sample(metric, (&lock.name, slot), since, None))
             };
             for &Tenure { slot, is_freed, has_stopped, failed_at, .. } in &own.tenures {
                 let Some(since) = failed_at else { continue };
-                if !is_freed && now - since > frees_within + SLACK {
+                if !is_freed && now - since > frees_within {
                     never("locks.release_time", slot, since);
                 }
                 if !has_stopped && (own.overlap_since.is_some() || now - since > due) {
                     never("locks.stop_time", slot, since);
                 }
             }
-            if let Some((since, slot, _)) = own.failover {
-                let has_successor =
-                    own.contenders.values().any(|c| c.is_contending && c.is_available);
-                let state = match (has_successor, now - since > due) {
-                    (false, _) => State::Excused(Excuse::Stopped),
-                    (true, false) => State::Pending,
-                    (true, true) => State::Missed,
+            if let Some(failover @ Failover { since, holder: (slot, _), .. }) = own.failover {
+                let state = match failover.waits_since {
+                    _ if failover.waited(now) > due => State::Missed,
+                    Some(_) => State::Pending,
+                    None => State::Excused(Excuse::Stopped),
                 };
                 if state == State::Missed {
                     never("locks.failover_time", slot, since);

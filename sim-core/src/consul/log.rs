@@ -2,14 +2,20 @@
 //! lines have the wording of the real agents.
 
 use wavetank_protocol::{
+    Time,
     belief::Interner,
     consul::{Effect, Event, Health, LockState, Loss},
     raft::{self, Change, Role, ServerId},
     serf::Status,
 };
 
-use super::Agents;
+use super::{
+    Agents,
+    apps::{AgentState, Apps, Fact},
+};
 use crate::{
+    Slot,
+    expectation::Excuse,
     runtime::Hosts,
     watch::{Record, Severity},
 };
@@ -17,7 +23,7 @@ use crate::{
 /// Creates a record from its kind and fields, optionally followed by its log level and line.
 macro_rules! record {
     ($what:literal $(, $key:ident = $value:expr)* $(; $level:ident $($line:tt)*)?) => {{
-        $(let $key = $value;)*
+        $(#[allow(clippy::redundant_locals)] let $key = $value;)*
         Record {
             what: $what,
             log: None$(.or(Some((Severity::$level, format!($($line)*)))))?,
@@ -109,6 +115,82 @@ impl Agents {
         }
     }
 
+    /// Takes the true changes of agents, services and the network since the last call. Returns their
+    /// records if `names` is given.
+    #[inline]
+    pub fn take_facts(&mut self, names: Option<&Interner>) -> Vec<(Slot, Record)> {
+        let facts = self.apps.as_mut().map(Apps::take_facts).unwrap_or_default();
+        let mut records = Vec::new();
+        let Some(names) = names else { return records };
+        for (slot, fact) in facts {
+            let name = |id: u16| &self.definitions.services[usize::from(id)].name;
+            let record = match fact {
+                Fact::Network => {
+                    self.reach_records(&mut records);
+                    continue;
+                }
+                Fact::Agent(state) => {
+                    let state = match state {
+                        AgentState::Up => "up",
+                        AgentState::Paused => "paused",
+                        AgentState::Down => "down",
+                    };
+                    record!(
+                        "agent state",
+                        status = state,
+                        datacenter = &self.datacenter_of(slot).name
+                    )
+                }
+                Fact::Service(id, state) => {
+                    record!("service state", service = name(id), status = state.name())
+                }
+                Fact::ResolverStarted(is_probe) => {
+                    record!(
+                        "resolver started",
+                        role = if is_probe { "probe" } else { "application" }
+                    )
+                }
+                Fact::HostStopped => record!("applications stopped"),
+                Fact::Preloaded(id, listing) => {
+                    self.application_record(names, &Event::Resolved(id, Time::ZERO, Ok(listing)))
+                }
+                Fact::Slow(id, sent) => record!("dns slow", service = name(id), sent_ns = sent.0),
+                Fact::Unanswered(id, sent, excuse) => {
+                    let why = match excuse {
+                        Some(Excuse::Partitioned) => "partitioned",
+                        Some(_) => "stopped",
+                        None => "run ended",
+                    };
+                    record!("dns unanswered", service = name(id), sent_ns = sent.0, reason = why)
+                }
+            };
+            records.push((slot, record));
+        }
+        records
+    }
+
+    /// Adds a record for each node whose reach has changed.
+    fn reach_records(&mut self, records: &mut Vec<(Slot, Record)>) {
+        let Some(Apps { truth, resolvers, .. }) = &self.apps else { return };
+        for slot in Slot::all(truth.nodes.len()) {
+            let (reached, total) = truth.servers_in_reach(&self.runtime, slot);
+            let others = Slot::all(if resolvers.contains(slot) { truth.nodes.len() } else { 0 });
+            let others = others.filter(|other| !self.runtime.is_connected(slot, *other));
+            let others: Vec<&str> = others.map(|other| truth.node(other).label.as_str()).collect();
+            let last = self.reported_reach.entry(slot).or_insert((total, String::new()));
+            let new = (reached, others.join(" "));
+            if std::mem::replace(last, new) != *last {
+                let record = record!(
+                    "rpc reach",
+                    reachable = reached,
+                    servers = total,
+                    unreachable = &last.1
+                );
+                records.push((slot, record));
+            }
+        }
+    }
+
     /// Returns the record of an event about services, DNS or locks.
     fn application_record(&self, names: &Interner, event: &Event) -> Record {
         let service_name = |id: u16| &self.definitions.services[usize::from(id)].name;
@@ -158,6 +240,7 @@ impl Agents {
                 "lock freed",
                 about = names.name(session.node),
                 lock = lock_name(session.lock),
+                session = session.nonce,
                 reason = why.name()
             ),
             Event::SessionExpired(session) => {
@@ -168,8 +251,8 @@ impl Agents {
                 record!("lock delayed", about = names.name(session.node), lock = lock_name(session.lock);
                 Warning "server.kvs: Rejecting lock of key due to lock-delay: key={lock}")
             }
-            Event::Lock(id, LockState::Holding(_)) => {
-                record!("lock acquired", lock = lock_name(id);
+            Event::Lock(id, LockState::Holding(session)) => {
+                record!("lock acquired", lock = lock_name(id), session = session.nonce;
                 Info "lock: Lock acquired: key={lock}")
             }
             Event::Lock(id, LockState::Waiting) => record!("lock wanted", lock = lock_name(id)),
@@ -184,10 +267,16 @@ impl Agents {
                     Error "lock: Lock lost, killing child: key={lock} reason=\"{reason}\"")
             }
             Event::Resolved(id, _, Ok(ref listing)) => {
-                record!("dns answer", service = service_name(id), instances = listing.len())
+                let all: Vec<&str> = listing.iter().map(|member| names.name(*member)).collect();
+                record!(
+                    "dns answer",
+                    service = service_name(id),
+                    instances = all.len(),
+                    listed = all.join(" ")
+                )
             }
-            Event::Resolved(id, _, Err(error)) => {
-                record!("dns failed", service = service_name(id), error = error.text();
+            Event::Resolved(id, sent, Err(error)) => {
+                record!("dns failed", service = service_name(id), sent_ns = sent.0, error = error.text();
                 Error "agent.dns: rpc error: error=\"{error}\"")
             }
             _ => record!("dns query"),

@@ -84,6 +84,8 @@ pub struct Agents {
     measures: AgentMeasures,
     definitions: Arc<Definitions>,
     apps: Option<Apps>,
+    /// For traces: the number of servers that each node can call, and the nodes that it cannot reach.
+    reported_reach: BTreeMap<Slot, (usize, String)>,
     /// The events that the metrics have seen, but the digest and the watcher have not.
     pub events: Vec<(Slot, Event)>,
 }
@@ -128,6 +130,7 @@ impl Agents {
             measures: AgentMeasures::new(plan, slots, config.product),
             definitions: Arc::clone(&settings.applications.definitions),
             apps: Apps::new(plan, settings),
+            reported_reach: BTreeMap::new(),
             datacenters,
             ids: cluster.all_slots().map(|slot| ServerId(slot.into())).collect(),
             homes,
@@ -239,10 +242,10 @@ impl Agents {
                 }
             }
         }
-        self.apps.iter_mut().for_each(Apps::converged);
+        self.apps.iter_mut().for_each(|apps| apps.converged(&self.runtime));
         self.observe(hosts);
         self.measures.reset();
-        self.events.clear();
+        self.events.retain(|(_, event)| matches!(event, Event::Lock(..)));
     }
 
     /// Starts the agent of a new process.
@@ -475,6 +478,11 @@ impl Agents {
             )
         };
         raft.configuration().0.iter().map(row).collect()
+    }
+
+    /// Notes for the trace what is still in progress at the end of the run.
+    pub fn note_end(&mut self) {
+        self.apps.iter_mut().for_each(Apps::note_open_queries);
     }
 
     /// Ends the run and returns the state of the metrics, which includes the WAN pool's outcome.

@@ -5,6 +5,7 @@
 
 mod app;
 mod date;
+mod definitions;
 mod network;
 mod serf;
 mod settings;

@@ -118,6 +118,9 @@ impl<'a, O: Write> TraceWriter<'a, O> {
         if let Some(app) = plan.cluster.configs.iter().find_map(|config| config.app) {
             self.put("application", super::app::app_name(app.kind));
         }
+        if let Some(servers) = &plan.cluster.servers {
+            self.definitions(&servers.applications);
+        }
         let mut clusters: BTreeMap<u16, Vec<Slot>> = BTreeMap::new();
         for (slot, cluster) in plan.cluster.all_slots().zip(plan.cluster.separate_clusters()) {
             clusters.entry(cluster).or_default().push(slot);

@@ -12,9 +12,10 @@ fn main() {
             ("--seed", Some(n)) => campaign.seed = n,
             ("--only", Some(n)) => only = Some(campaign.scenario(n)),
             ("--application", Some(n)) => only = Some(campaign.application(n)),
+            ("--consul", Some(n)) => only = Some(campaign.consul(n)),
             _ => {
                 eprintln!(
-                    "usage: recount [--scenarios N] [--seed S] [--only NUMBER | --application NUMBER]"
+                    "usage: recount [--scenarios N] [--seed S] [--only N | --application N | --consul N]"
                 );
                 std::process::exit(2);
             }

@@ -23,18 +23,22 @@ use wavetank_sim_core::{
 };
 
 use super::{
-    Recount, application_scenarios::application, differences, random_scenarios::random_scenario,
-    recount,
+    Recount, application_scenarios::application, consul_scenarios, differences,
+    random_scenarios::random_scenario, recount,
 };
 
-/// Returns the metrics that the recount covers: all but those of servers and joins.
+/// Returns the metrics that the recount does not cover: those of servers and joins, the stages of
+/// `dns.stale_time`, and the two that need the routine queries, which traces omit.
+pub fn uncovered() -> Vec<&'static str> {
+    let tables = [consul::METRICS, consul::AgentCounts::METRICS, JoinCounts::METRICS];
+    let names = tables.into_iter().flatten().map(|metric| metric.name);
+    names.chain(consul::STAGES).chain(["dns.queries", "dns.query_time"]).collect()
+}
+
+/// Returns the metrics that the recount covers.
 pub fn metrics() -> impl Iterator<Item = &'static str> {
-    let is_covered = |metric| {
-        !consul::METRICS.contains(metric)
-            && !consul::AgentCounts::METRICS.contains(metric)
-            && !JoinCounts::METRICS.contains(metric)
-    };
-    METRICS.iter().filter(move |metric| is_covered(*metric)).map(|metric| metric.name)
+    let uncovered = uncovered();
+    METRICS.iter().map(|metric| metric.name).filter(move |name| !uncovered.contains(name))
 }
 
 /// Maximum number of scenarios to list.
@@ -54,7 +58,7 @@ pub struct Campaign {
 pub struct ScenarioResult {
     /// The differences between outcome and trace, by metric.
     pub differs: BTreeMap<&'static str, String>,
-    /// Whether a process was stopped, paused or slowed down, or a UDP packet was lost.
+    /// Whether a process was stopped, paused or slowed down, a service failed, or a UDP packet was lost.
     pub harmed: bool,
     /// Metrics above zero.
     pub above_zero: BTreeSet<&'static str>,
@@ -92,6 +96,15 @@ impl Campaign {
         self.draw(number, &application(number as usize))
     }
 
+    /// Generates the scenario with services and locks that has this number.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the strategy fails to generate a scenario.
+    pub fn consul(&self, number: u64) -> Scenario {
+        self.draw(number, &consul_scenarios::consul())
+    }
+
     fn draw(&self, number: u64, scenarios: &impl Strategy<Value = Scenario>) -> Scenario {
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&self.seed.to_le_bytes());
@@ -102,7 +115,7 @@ impl Campaign {
     }
 
     /// Runs scenarios until the requested number have had a fault, then a quarter as many
-    /// application scenarios.
+    /// application scenarios, and as many with services and locks.
     pub fn run(&self) -> Verdict {
         let mut verdict = Verdict::default();
         let mut next = 0;
@@ -112,7 +125,8 @@ impl Campaign {
             verdict.judge("--only", numbers, |number| self.scenario(number));
         }
         let numbers = 0..self.scenarios / 4;
-        verdict.judge("--application", numbers, |number| self.application(number));
+        verdict.judge("--application", numbers.clone(), |number| self.application(number));
+        verdict.judge("--consul", numbers, |number| self.consul(number));
         verdict
     }
 }
@@ -145,6 +159,7 @@ pub fn compare(scenario: &Scenario) -> ScenarioResult {
     let harms = [
         r#""kind":"lost""#,
         r#""what":"suffers""#,
+        r#""what":"service state""#,
         r#""what":"crash","nodes":[""#,
         r#""what":"restart","nodes":[""#,
     ];
@@ -223,6 +238,8 @@ impl fmt::Display for Verdict {
         for (metric, many) in above_zero {
             writeln!(f, "{many:>6}  {metric}")?;
         }
+        writeln!(f, "not covered by the recount:")?;
+        uncovered().iter().try_for_each(|metric| writeln!(f, "        {metric}"))?;
         for ((metric, option), (numbers, how)) in differs {
             let many = numbers.len();
             let first = &numbers[..many.min(LISTED)];

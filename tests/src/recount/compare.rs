@@ -8,7 +8,7 @@ use wavetank_sim_core::{
     outcome::{self, Outcome},
 };
 
-use super::{Curve, Recount, Sample, State, incidents::Incident};
+use super::{Curve, Recount, Sample, State, consul, incidents::Incident};
 
 /// Relative tolerance for floating-point summation order.
 const ROUNDING: f64 = 1e-9;
@@ -16,6 +16,20 @@ const ROUNDING: f64 = 1e-9;
 /// Returns a description of each metric on which a run's outcome and trace disagree.
 pub fn differences(recount: &Recount, outcome: &Outcome) -> BTreeMap<&'static str, String> {
     let mut all = BTreeMap::new();
+    if recount.has_catalog {
+        let mut outcome = outcome.clone();
+        outcome.samples.retain(|sample| consul::METRICS.contains(&sample.metric));
+        outcome.counters.retain(|counter| consul::METRICS.contains(&counter.metric));
+        outcome.expectations.retain(|name, _| ["dns", "dns queries", "failovers"].contains(name));
+        // The trace omits most of the queries that were answered.
+        if let Some(queries) = outcome.expectations.get_mut("dns queries") {
+            queries.expected -= std::mem::take(&mut queries.met);
+        }
+        samples(recount, &outcome, &mut all);
+        counters(recount, &outcome, &mut all);
+        expectations(recount, &outcome, &mut all);
+        return all;
+    }
     if recount.exposure != outcome.exposure {
         let text =
             format!("{} in the trace, {} in the outcome", recount.exposure, outcome.exposure);

@@ -33,14 +33,16 @@ impl Deadline {
     /// Returns the deadline for these observers to detect a crash that has just happened.
     pub fn of_crash(world: &World, observers: &[String]) -> Self {
         let nodes = world.running().count() as u64 + 1;
-        let of_observer = |slot: &String| {
-            let says = world.settings(slot);
-            let due = 2 * says.number("probe_interval_ns")
-                + longest_suspicion(says, nodes)
-                + gossip_time(says, "retransmit_mult", nodes);
-            Self::new(due, says, nodes)
-        };
+        let of_observer = |slot: &String| Self::of_detection(world.settings(slot), nodes);
         observers.iter().map(of_observer).min().unwrap_or(Self::NONE)
+    }
+
+    /// Returns the deadline for a node with the settings of a `says` line to detect a crash.
+    pub fn of_detection(says: &Line, nodes: u64) -> Self {
+        let due = 2 * says.number("probe_interval_ns")
+            + longest_suspicion(says, nodes)
+            + gossip_time(says, "retransmit_mult", nodes);
+        Self::new(due, says, nodes)
     }
 
     fn new(due: u64, says: &Line, nodes: u64) -> Self {

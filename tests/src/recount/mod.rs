@@ -15,6 +15,8 @@ mod beliefs;
 pub mod campaign;
 mod changes;
 mod compare;
+mod consul;
+mod consul_scenarios;
 mod convergence;
 mod counts;
 mod deadlines;
@@ -95,6 +97,8 @@ pub struct Recount {
     pub incidents: incidents::Incidents,
     /// Total uptime of all nodes, in nanoseconds.
     pub exposure: u128,
+    /// Whether the run has services or locks. Then only their metrics are recomputed.
+    pub has_catalog: bool,
 }
 
 impl Recount {
@@ -147,12 +151,17 @@ pub fn recount(trace: &str) -> Recount {
         Box::<periodic::PeriodicSamples>::default(),
         Box::<time_series::TimeSeries>::default(),
     ];
+    recount.has_catalog = trace.lines().next().is_some_and(|run| Line::read(run).has("services"));
+    if recount.has_catalog {
+        families = vec![Box::<consul::Consul>::default()];
+    }
     let mut lines = trace.lines();
     while let Some(line) = lines.next().map(Line::read) {
         // Nearly all lines are traffic, which only these two need.
         if matches!(line.kind(), "sent" | "lost" | "stream") {
-            families[..TRAFFIC_FAMILIES]
+            families
                 .iter_mut()
+                .take(TRAFFIC_FAMILIES)
                 .for_each(|f| f.line(&world, &line, &mut recount));
             continue;
         }

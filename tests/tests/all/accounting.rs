@@ -9,19 +9,31 @@ use std::collections::{BTreeMap, BTreeSet};
 use rayon::prelude::*;
 use wavetank_protocol::time::{MINUTE, SECOND};
 use wavetank_sim_core::{
-    cluster::Simulation, expectation::Tally, metrics::FAMILIES, outcome::Outcome, watch::NoWatch,
+    cluster::Simulation, consul::STAGES, expectation::Tally, metrics::FAMILIES, outcome::Outcome,
+    watch::NoWatch,
 };
 use wavetank_tests::recount::campaign::Campaign;
 
 use crate::common::{plan, text};
 
 /// Returns `rounds` random scenarios of each application, and four times as many of memberlist or Serf.
-/// Set `ACCOUNTING_SCALE` to multiply their number.
+/// Twice as many have Consul services and locks. Set `ACCOUNTING_SCALE` to multiply their number.
 fn scenarios(seed: u64, rounds: u64) -> Vec<String> {
-    let scale = std::env::var("ACCOUNTING_SCALE").map_or(1, |scale| scale.parse().unwrap());
     let campaign = Campaign { scenarios: 0, seed };
     let pair = |number| [campaign.scenario(number), campaign.application(number)];
-    (0..4 * rounds * scale).flat_map(pair).map(|scenario| scenario.text().to_owned()).collect()
+    let others =
+        (0..4 * rounds * scale()).flat_map(pair).map(|scenario| scenario.text().to_owned());
+    others.chain(consul_scenarios(seed, 2 * rounds)).collect()
+}
+
+/// Returns random scenarios with Consul services and locks.
+fn consul_scenarios(seed: u64, count: u64) -> Vec<String> {
+    let campaign = Campaign { scenarios: 0, seed };
+    (0..count * scale()).map(|number| campaign.consul(number).text().to_owned()).collect()
+}
+
+fn scale() -> u64 {
+    std::env::var("ACCOUNTING_SCALE").map_or(1, |scale| scale.parse().unwrap())
 }
 
 fn run(text: &str) -> Outcome {
@@ -33,6 +45,9 @@ fn run(text: &str) -> Outcome {
 fn with_event(text: &str, event: &str) -> String {
     format!("{text}  - {{{event}}}\n")
 }
+
+/// The families of services and locks. Their expectations do not expire.
+const CONSUL_FAMILIES: [&str; 3] = ["dns", "dns queries", "failovers"];
 
 /// Two runs that a property compares.
 struct Pair {
@@ -54,7 +69,10 @@ fn assert_property(
     let found: Vec<String> = found.collect();
     assert!(found.is_empty(), "{} of {} failed:\n{}", found.len(), pairs.len(), found.join("\n"));
     let families: BTreeSet<_> = pairs.iter().flat_map(|p| p.after.expectations.keys()).collect();
-    for family in ["updates", "broadcasts", "silences", "notifications", "ring", "endpoints"] {
+    for family in ["updates", "broadcasts", "silences", "notifications", "ring", "endpoints"]
+        .into_iter()
+        .chain(CONSUL_FAMILIES)
+    {
         assert!(families.contains(&family), "no scenario has {family}");
     }
     assert!(families.contains(&"events") || families.contains(&"queries"), "no scenario has Serf");
@@ -148,12 +166,71 @@ fn later_repairs_never_erase_an_expired_message() {
     );
 }
 
+#[test]
+fn recovering_or_stopping_never_erases_a_miss_of_dns_or_locks() {
+    const ENDINGS: [&str; 3] = [
+        "recover-service: {service: web}}\n  - {at: 75s, recover-service: {service: db}",
+        "release-lock: {lock: job, nodes: all}",
+        "crash: {nodes: all, kind: host}",
+    ];
+    let check = |text: String| {
+        // Without a quorum, no failure reaches DNS and no lock is freed.
+        let text = with_event(&text, "at: 9s, crash: [a-1, a-2]");
+        let text = with_event(&text, "at: 10s, fail-service: {service: web, nodes: b-1}");
+        let before = run(&text);
+        for ending in ENDINGS {
+            let longer = text.replace("duration: 75000ms", "duration: 75001ms");
+            let after = run(&with_event(&longer, &format!("at: 75s, {ending}")));
+            for metric in ["dns.missed", "dns.failed", "dns.hanging", "locks.missed"] {
+                assert!(
+                    count(&after, metric) >= count(&before, metric),
+                    "{metric} {ending}\n{text}"
+                );
+            }
+        }
+        ["dns.missed", "locks.missed"].map(|metric| count(&before, metric))
+    };
+    let missed: Vec<[u64; 2]> = consul_scenarios(8, 3).into_par_iter().map(check).collect();
+    assert!((0..2).all(|i| missed.iter().any(|counts| counts[i] > 0)), "nothing to erase");
+}
+
+#[test]
+fn the_stages_add_up_to_the_stale_time() {
+    let check = |text: String| {
+        let outcome = run(&text);
+        let stages = STAGES.map(|stage| values(&outcome, stage));
+        let total = values(&outcome, "dns.stale_time");
+        assert!(stages.iter().all(|stage| stage.len() == total.len()), "{text}");
+        let sum = |i: usize| stages.iter().map(|stage| stage[i]).sum::<Option<u64>>();
+        assert_eq!((0..total.len()).map(sum).collect::<Vec<_>>(), total, "{text}");
+        stages.map(|stage| stage.iter().any(|time| *time > Some(0)))
+    };
+    let seen: Vec<[bool; 4]> = consul_scenarios(9, 6).into_par_iter().map(check).collect();
+    assert!((0..4).all(|i| seen.iter().any(|stages| stages[i])), "a stage is always zero");
+}
+
 /// Returns a family with fewer misses in the second run, or a trend that lost a sample.
 fn erased_miss(Pair { before, after, .. }: &Pair) -> Option<String> {
-    let fewer = before.expectations.iter().find(|(name, t)| tally(after, name).missed < t.missed);
+    // An expectation that does not expire can still be met, but it must not be excused.
+    let is_fewer = |(name, old): &(&&str, &Tally)| {
+        let new = tally(after, name);
+        let newly_met = if CONSUL_FAMILIES.contains(name) { new.met - old.met } else { 0 };
+        new.missed + newly_met < old.missed
+    };
+    let fewer = before.expectations.iter().find(is_fewer);
     let fewer = fewer.map(|(name, t)| format!("{name}: {t:?}\nbecame {:?}", tally(after, name)));
     fewer.or_else(|| {
-        let mut trends = ["heal", "reconnect.time", "leave.time", "refutation.time"].into_iter();
+        let mut trends = [
+            "heal",
+            "reconnect.time",
+            "leave.time",
+            "refutation.time",
+            "dns.stale_time",
+            "catalog.removal_time",
+            "locks.failover_time",
+            "locks.release_time",
+        ]
+        .into_iter();
         let lost = trends.find(|trend| values(after, trend).len() < values(before, trend).len());
         lost.map(|trend| format!("{trend} lost a sample"))
     })
@@ -181,7 +258,12 @@ fn a_node_that_never_starts_changes_nothing() {
         let spare = format!("}}, {{name: spare, nodes: 1, start: stopped{own}}}], config: {{");
         let with_spare = text.replacen("}], config: {", &spare, 1);
         assert_ne!(text, with_spare);
-        Pair { before: run(&text), after: run(&with_spare), text: with_spare }
+        let [mut before, mut after] = [run(&text), run(&with_spare)];
+        // The WAN pool has its own settings, so it still compresses.
+        for outcome in [&mut before, &mut after] {
+            outcome.gauges.retain(|gauge| gauge.metric != "wan.bandwidth");
+        }
+        Pair { before, after, text: with_spare }
     };
     let expect_spare = |outcome: &mut Outcome| {
         if let Some(tally) = outcome.expectations.get_mut("silences") {

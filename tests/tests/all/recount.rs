@@ -22,6 +22,9 @@ const SCENARIOS: u64 = 40;
 /// metrics occurs at least once.
 const APPLICATIONS: u64 = 8;
 
+/// Number of random scenarios with services and locks.
+const CONSULS: u64 = 10;
+
 /// Metrics that have incidents, but for `event.missed`, which is rare and made as `query.missed`
 /// is.
 const INCIDENTS: [&str; 11] = [
@@ -111,11 +114,13 @@ fn a_wrong_number_of_any_metric_incident_or_curve_is_caught() {
     left.push(("expectations", falsify_expectations));
     let campaign = Campaign { scenarios: SCENARIOS, seed: 1 };
     let applications = (0..APPLICATIONS).map(|number| campaign.application(number));
+    let applications = applications.chain((0..CONSULS).map(|number| campaign.consul(number)));
     for scenario in applications.chain((0..SCENARIOS).map(|number| campaign.scenario(number))) {
         let (found, outcome, _) = count_twice(&scenario);
         left.retain(|(name, falsify)| {
             let mut wrong = outcome.clone();
-            if !falsify(&mut wrong, name) {
+            let is_of_catalog = ["dns.", "catalog.", "locks."].iter().any(|p| name.starts_with(p));
+            if found.has_catalog != is_of_catalog || !falsify(&mut wrong, name) {
                 return true;
             }
             let caught = differences(&found, &wrong);
@@ -176,6 +181,7 @@ fn the_document_has_every_kind_of_line_and_every_key() {
     let verbs = include_str!("../../../docs/scenario-reference.md");
     let campaign = Campaign { scenarios: SCENARIOS, seed: 2 };
     let random = (0..SCENARIOS / 8).map(|number| campaign.scenario(number));
+    let random = random.chain([campaign.consul(0)]);
     for scenario in random.chain((0..4).map(|number| campaign.application(number))) {
         let plan = scenario.check().expect("a scenario").plan;
         let (_, lines) = trace::run(&plan, plan.seed, Filter::default());

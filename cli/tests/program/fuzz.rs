@@ -66,6 +66,28 @@ fn a_lost_majority_is_found_and_the_minimal_scenario_reproduces_it() {
 }
 
 #[test]
+fn faults_on_services_and_lock_holders_are_found_and_shrunk() {
+    let shell = Shell::new();
+    let consul = "version: 1\nname: mine\nduration: 10s\n\
+                  cluster: {preset: consul-lan, nodes: 5, consul: {servers: 3, writers: 0}}\n\
+                  services: {web: {nodes: clients, check: {interval: 5s}}}\ndns: {interval: 1s}\n\
+                  locks: {job: {nodes: clients}}\n";
+    let bounds = "max_faults: 1, max_duration: 30s, settle: 1s, properties: []";
+    for (faults, threshold, phrase) in [
+        ("[partition, release-lock]", "locks.overlaps:count==0", "partition: "),
+        ("[fail-service, flap-service, deregister-service]", "dns.stale_time:max<3s", "-service: "),
+    ] {
+        let fuzz = format!("{{faults: {faults}, {bounds}}}");
+        shell.write("mine.yaml", &format!("{consul}fuzz: {fuzz}\n"));
+        let done = shell.run(&format!("fuzz mine.yaml --cases 16 --require {threshold}"));
+        let is_minimal = done.out.contains("has 1 fault") && done.out.contains(phrase);
+        assert!(done.code == 99 && is_minimal, "{}{}", done.out, done.err);
+        assert_fits(&done.out);
+        assert_eq!(shell.run("run mine-failure.yaml").code, 99);
+    }
+}
+
+#[test]
 fn settling_time_does_not_dilute_bandwidth_and_small_losses_are_injected() {
     let shell = Shell::new();
     let busy = "version: 1\nname: busy\nduration: 10s\ncluster: {nodes: 10}\n\

@@ -14,7 +14,7 @@ use crate::{
 };
 
 pub(crate) const FUZZ: &[Key] = keys! {
-    "faults" otherwise "all that apply, except `readdress`": ValueType::Definition("fault-kinds"), "Kinds of fault to generate: `crash`, `leave`, `restart`, `readdress`, `update`, `pause`, `slow`, `loss`, `delay`, `duplicate`, `block`, `partition` and, with servers, `disk`.";
+    "faults" otherwise "all that apply, except `readdress`": ValueType::Definition("fault-kinds"), "Kinds of fault to generate: `crash`, `leave`, `restart`, `readdress`, `update`, `pause`, `slow`, `loss`, `delay`, `duplicate`, `block` and `partition`. With servers, also `disk`. With services, `fail-service`, `flap-service` and `deregister-service`. With locks, `release-lock`.";
     "max_faults" default "3": ValueType::Number(1, 100), "Maximum number of faults per case.";
     "max_duration" default "2m": DURATION, "Maximum length of a fault, or downtime of a restart.";
     "max_nodes" default "30%": SHARE, "Maximum fraction of the nodes that one fault affects. A fault affects at least one node.";
@@ -54,11 +54,27 @@ pub enum Fault {
     Partition,
     /// The disks of some Consul or Nomad servers are slow or frozen.
     Disk,
+    /// Some instances of a service exit or hang.
+    FailService,
+    /// Some instances of a service fail and recover repeatedly.
+    FlapService,
+    /// Some instances of a service are deregistered.
+    DeregisterService,
+    /// The holder of a lock releases it or is killed.
+    ReleaseLock,
+}
+
+/// A part of a scenario that a fault or a property requires.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Requirement {
+    Servers,
+    Services,
+    Locks,
 }
 
 impl Fault {
     /// All kinds with their names.
-    pub const NAMED: [(&'static str, Self); 13] = [
+    pub const NAMED: [(&'static str, Self); 17] = [
         ("crash", Self::Crash),
         ("leave", Self::Leave),
         ("restart", Self::Restart),
@@ -72,15 +88,26 @@ impl Fault {
         ("block", Self::Block),
         ("partition", Self::Partition),
         ("disk", Self::Disk),
+        ("fail-service", Self::FailService),
+        ("flap-service", Self::FlapService),
+        ("deregister-service", Self::DeregisterService),
+        ("release-lock", Self::ReleaseLock),
     ];
 
     /// Returns all kinds that apply to every cluster, with or without servers.
     pub fn all() -> Vec<Self> {
-        Self::NAMED.iter().map(|(_, kind)| *kind).filter(|kind| !kind.needs_servers()).collect()
+        Self::NAMED.iter().map(|(_, kind)| *kind).filter(|kind| kind.requires().is_none()).collect()
     }
 
-    const fn needs_servers(self) -> bool {
-        matches!(self, Self::Disk)
+    const fn requires(self) -> Option<Requirement> {
+        match self {
+            Self::Disk => Some(Requirement::Servers),
+            Self::FailService | Self::FlapService | Self::DeregisterService => {
+                Some(Requirement::Services)
+            }
+            Self::ReleaseLock => Some(Requirement::Locks),
+            _ => None,
+        }
     }
 }
 
@@ -109,8 +136,8 @@ impl Property {
         ("has-leader", Self::HasLeader),
     ];
 
-    const fn needs_servers(self) -> bool {
-        matches!(self, Self::RaftIsSafe | Self::HasLeader)
+    fn requires(self) -> Option<Requirement> {
+        matches!(self, Self::RaftIsSafe | Self::HasLeader).then_some(Requirement::Servers)
     }
 
     /// Returns the property's description, and the metric and expression of the equivalent
@@ -141,6 +168,10 @@ pub struct FuzzBounds {
     /// Whether faults can target the leader, the followers or the servers. The cluster must have
     /// servers.
     pub targets_servers: bool,
+    /// The names of the services that faults can target.
+    pub services: Vec<String>,
+    /// The names of the locks that faults can target. With any, faults also target their holders.
+    pub locks: Vec<String>,
     /// Maximum number of faults per case.
     pub max_faults: usize,
     /// Maximum length of a fault, in nanoseconds.
@@ -160,10 +191,19 @@ pub struct FuzzBounds {
 pub(super) fn read(fields: &mut Fields<'_>, cluster: Option<&Cluster>) -> FuzzBounds {
     // An invalid `cluster` section has its own errors.
     let has_servers = cluster.is_none_or(|cluster| cluster.servers.is_some());
-    let applies = |kind: Fault| has_servers || !kind.needs_servers();
-    let faults = words(fields, "faults", &Fault::NAMED, applies).unwrap_or_else(|| {
+    let servers = cluster.and_then(|cluster| cluster.servers.as_ref());
+    let all = || servers.iter().map(|servers| &servers.applications.definitions);
+    let services: Vec<_> = all().flat_map(|all| &all.services).map(|s| s.name.clone()).collect();
+    let locks: Vec<_> = all().flat_map(|all| &all.locks).map(|lock| lock.name.clone()).collect();
+    let is_unmet = |requirement: &Requirement| match requirement {
+        Requirement::Servers => !has_servers,
+        Requirement::Services => cluster.is_some() && services.is_empty(),
+        Requirement::Locks => cluster.is_some() && locks.is_empty(),
+    };
+    let lacks = |kind: Fault| kind.requires().filter(is_unmet);
+    let faults = words(fields, "faults", &Fault::NAMED, lacks).unwrap_or_else(|| {
         let kinds = Fault::NAMED.into_iter().map(|(_, kind)| kind);
-        kinds.filter(|kind| applies(*kind) && *kind != Fault::Readdress).collect()
+        kinds.filter(|kind| lacks(*kind).is_none() && *kind != Fault::Readdress).collect()
     });
     if faults.is_empty() && fields.at("faults").node.children().next().is_none() {
         fields.at("faults").error("expected at least one kind of fault", "such as `[crash, loss]`");
@@ -181,13 +221,18 @@ pub(super) fn read(fields: &mut Fields<'_>, cluster: Option<&Cluster>) -> FuzzBo
         ["max_nodes", "max_loss"].map(|key| fields.or_default::<Share>(key).0);
     let settle = fields.optional::<Duration>("settle").map(|Duration(time)| time);
     let settle = settle.unwrap_or_else(|| cluster.map_or(0, settling_time));
-    let applies = |property: Property| has_servers || !property.needs_servers();
-    let properties = words(fields, "properties", &Property::NAMED, applies).unwrap_or_else(|| {
-        [Property::Converges, Property::RaftIsSafe].into_iter().filter(|p| applies(*p)).collect()
+    let lacks = |property: Property| property.requires().filter(is_unmet);
+    let properties = words(fields, "properties", &Property::NAMED, lacks).unwrap_or_else(|| {
+        [Property::Converges, Property::RaftIsSafe]
+            .into_iter()
+            .filter(|p| lacks(*p).is_none())
+            .collect()
     });
     FuzzBounds {
         faults,
         targets_servers: has_servers,
+        services,
+        locks,
         max_faults,
         max_duration,
         max_nodes,
@@ -198,20 +243,29 @@ pub(super) fn read(fields: &mut Fields<'_>, cluster: Option<&Cluster>) -> FuzzBo
     }
 }
 
-/// Reads one word or a list of them, or returns `None` if the key is missing. `applies` returns
-/// false for a word that requires servers if the cluster has none.
+/// Reads one word or a list of them, or returns `None` if the key is missing. `lacks` returns
+/// what a word requires and the scenario does not have.
 fn words<T: Copy>(
     fields: &mut Fields<'_>,
     key: &'static str,
     named: &[(&str, T)],
-    applies: impl Fn(T) -> bool,
+    lacks: impl Fn(T) -> Option<Requirement>,
 ) -> Option<Vec<T>> {
     fields.read(key, |value| {
         let found = value.one_or_more().filter_map(|item| {
             let (name, word) = item.word(named.iter().copied())?;
-            if !applies(word) {
-                let help = "add `consul: {servers: 3}` or `nomad: {servers: 3}` to `cluster`";
-                item.error(format!("`{name}` requires servers"), help);
+            if let Some(requirement) = lacks(word) {
+                let (what, help) = match requirement {
+                    Requirement::Servers => (
+                        "servers",
+                        "add `consul: {servers: 3}` or `nomad: {servers: 3}` to `cluster`",
+                    ),
+                    Requirement::Services => {
+                        ("a service", "define one under the top-level key `services`")
+                    }
+                    Requirement::Locks => ("a lock", "define one under the top-level key `locks`"),
+                };
+                item.error(format!("`{name}` requires {what}"), help);
             }
             Some((name, word))
         });

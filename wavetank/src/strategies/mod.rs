@@ -136,6 +136,8 @@ pub fn scenarios_on<C: Strategy<Value = Cluster>>(
     let bounds = FuzzBounds {
         faults: kinds.to_vec(),
         targets_servers: false,
+        services: Vec::new(),
+        locks: Vec::new(),
         max_faults: 4,
         max_duration: 10 * SECOND,
         max_nodes: 0.4,

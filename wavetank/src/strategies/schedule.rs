@@ -86,19 +86,29 @@ fn fault(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Event> + u
     let max_loss = bounds.max_loss;
     let kind = select(bounds.faults.clone()).no_shrink();
     // A few servers among many clients would rarely be picked, so half of the faults target them.
-    let role = if bounds.targets_servers {
-        select(&[None, None, None, Some("leader"), Some("followers"), Some("servers")][..]).boxed()
+    // With locks, a third of all faults target the holders instead.
+    let mut roles = vec![None, None, None, Some("leader"), Some("followers"), Some("servers")];
+    roles.extend([Some("holder"); 3].into_iter().filter(|_| !bounds.locks.is_empty()));
+    let role = if bounds.targets_servers { select(roles).boxed() } else { Just(None).boxed() };
+    let has_applications = !(bounds.services.is_empty() && bounds.locks.is_empty());
+    // The service, the lock, and the numbers of a flap's failures and of tenths that each lasts.
+    let targets = if has_applications {
+        (one_of(&bounds.services), one_of(&bounds.locks), 2..=10_u64, 1..=9_u64).boxed()
     } else {
-        Just(None).boxed()
+        Just((String::new(), String::new(), 1, 1)).boxed()
     };
-    let parts = (kind, severity, duration, in_steps(EARLIEST.min(window), window), role);
-    parts.prop_map(move |(kind, (nodes, loss, delay, variant), duration, at, role)| {
+    let parts = (kind, severity, duration, in_steps(EARLIEST.min(window), window), role, targets);
+    parts.prop_map(move |(kind, (nodes, loss, delay, variant), duration, at, role, targets)| {
+        let (service, lock, flaps, tenths) = targets;
         // A percentage of the bound, in percent with at most four decimals.
         let loss = libm::rint(1e4 * max_loss * f64::from(loss)) / 1e4;
         let pick = if nodes == 0 { "1".to_owned() } else { format!("{nodes}%") };
+        let role = role.filter(|role| kind != Fault::Disk || *role != "holder");
+        let instances = format!("service: {service}, nodes: {{pick: {pick}}}");
+        let mode = if variant { "hang" } else { "exit" };
         let who = match role.or((kind == Fault::Disk).then_some("servers")) {
             None => format!("{{pick: {pick}}}"),
-            Some("leader") => "leader".to_owned(),
+            Some(role @ ("leader" | "holder")) => role.to_owned(),
             Some(role) => format!("{{nodes: {role}, pick: {pick}}}"),
         };
         let [start, length] = [at, duration].map(|time| write_duration(time * MILLISECOND));
@@ -110,6 +120,10 @@ fn fault(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Event> + u
             (duration, once(action).1)
         };
         let (length, text) = match kind {
+            // Services and lock holders outlive their agent, but not their host.
+            Fault::Crash if variant && has_applications => {
+                once(format!("crash: {{nodes: {who}, kind: host}}"))
+            }
             Fault::Crash => once(format!("crash: {{nodes: {who}}}")),
             Fault::Leave => once(format!("leave: {{nodes: {who}}}")),
             Fault::Restart => restart("same"),
@@ -134,9 +148,29 @@ fn fault(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Event> + u
                 let latency = if variant { String::new() } else { format!(", latency: {delay}ms") };
                 during(format!("disk: {{nodes: {who}{latency}}}"))
             }
+            Fault::FailService => during(format!("fail-service: {{{instances}, mode: {mode}}}")),
+            Fault::FlapService => {
+                let [down, up] = [tenths, 10 - tenths].map(|tenths| {
+                    write_duration((duration * tenths / (10 * flaps)).max(10) * MILLISECOND)
+                });
+                during(format!(
+                    "flap-service: {{{instances}, mode: {mode}, down: {down}, up: {up}}}"
+                ))
+            }
+            Fault::DeregisterService => during(format!("deregister-service: {{{instances}}}")),
+            Fault::ReleaseLock => {
+                let mode = if variant { "kill" } else { "graceful" };
+                during(format!("release-lock: {{lock: {lock}, mode: {mode}}}"))
+            }
         };
         Event { at, end: at + length, kind, text }
     })
+}
+
+/// Generates one of the names as a YAML string. Without names, the string is empty.
+fn one_of(names: &[String]) -> BoxedStrategy<String> {
+    let names: Vec<String> = names.iter().map(|name| format!("\"{name}\"")).collect();
+    if names.is_empty() { Just(String::new()).boxed() } else { select(names).boxed() }
 }
 
 /// A scenario that is ready to receive fault schedules.

@@ -292,7 +292,8 @@ fn print_notes(imported: &Imported, screen: &Screen) {
     }
 }
 
-/// Prints a note if the files have server settings but the scenario has no servers to apply them to.
+/// Prints a note if the files have server settings but the scenario has no servers to apply them to,
+/// and if they have services.
 pub fn note_unused_servers(imported: &Imported, scenario: &Scenario, screen: &Screen) {
     let is_set = imported.servers.iter().any(|s| matches!(s.origin, Origin::File { .. }));
     if is_set && imported.server_changes(scenario.text()).is_empty() {
@@ -301,6 +302,12 @@ pub fn note_unused_servers(imported: &Imported, scenario: &Scenario, screen: &Sc
              import` to create one",
             imported.product
         ));
+    }
+    if !imported.services.is_empty() {
+        screen.note(
+            "service definitions and `dns_config` were ignored; run `wavetank import` to create a \
+             scenario with them",
+        );
     }
 }
 

@@ -135,6 +135,13 @@ pub fn guess(files: &[File<'_>]) -> Result<Guess, String> {
         let decisive = guess.evidence.iter().filter(|w| DECISIVE_WORDS.contains(w)).count();
         (decisive > 0 || guess.product == Product::Dskit && chart.is_some(), guess.evidence.len())
     };
+    // Service definitions can contain any word, so their structure identifies them.
+    if let Some(key) = crate::consul::evidence(files)
+        && !found.iter().any(|guess| weight(guess).0)
+    {
+        let consul = found.into_iter().find(|guess| guess.product == Product::Consul);
+        return Ok(consul.unwrap_or(Guess { product: Product::Consul, evidence: vec![key] }));
+    }
     found.sort_by_key(|guess| std::cmp::Reverse(weight(guess)));
     match found.as_slice() {
         [] => Err(format!(

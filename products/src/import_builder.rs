@@ -7,7 +7,7 @@ use wavetank_protocol::{Config, Encryption, Label, serf};
 use wavetank_scenarios::{CONFIG_KEYS, ConfigKey, ConfigValue, Layer, Problems, presets};
 
 use crate::{
-    Form, Imported, Note, NoteKind, Origin, Pool, Product, Setting,
+    Form, Imported, Note, NoteKind, Origin, Pool, Product, Service, Setting,
     placeholders::resolve_placeholders,
     preset_config, servers,
     size::Size,
@@ -34,6 +34,10 @@ pub struct ImportBuilder<'a> {
     pub product: Product,
     /// The settings of Consul or Nomad servers.
     pub servers: servers::Found,
+    /// See [`Imported::services`].
+    pub services: Vec<Service>,
+    /// See [`Imported::dns`].
+    pub dns: Vec<Setting>,
     /// The preset that the settings start from.
     pub preset: &'static str,
     pool: Pool,
@@ -85,6 +89,8 @@ impl<'a> ImportBuilder<'a> {
             size,
             product,
             servers: servers::Found::default(),
+            services: Vec::new(),
+            dns: Vec::new(),
             pool,
             preset,
             origins,
@@ -321,6 +327,8 @@ impl<'a> ImportBuilder<'a> {
             settings: settings.collect(),
             cluster: self.cluster,
             servers,
+            services: self.services,
+            dns: self.dns,
             nodes,
             nodes_assumed,
             nodes_source,

@@ -46,7 +46,8 @@ use wavetank_scenarios::{Problems, presets};
 pub use export::{ExportOptions, Form, OnInexpressible};
 pub use guess::{Guess, guess};
 pub use model::{
-    Exported, File, Imported, Inexpressible, Note, NoteKind, Origin, Pool, Product, Setting,
+    Exported, File, Imported, Inexpressible, Note, NoteKind, Origin, Pool, Product, Service,
+    Setting,
 };
 pub use remarks::Remarks;
 pub use servers::product_with_servers;

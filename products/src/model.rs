@@ -136,6 +136,26 @@ pub struct Setting {
     pub origin: Origin,
 }
 
+/// A Consul service definition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Service {
+    /// The service's name.
+    pub name: String,
+    /// Its keys and values in scenario syntax, except for `nodes`.
+    pub keys: Vec<(&'static str, String)>,
+    /// The location of the definition.
+    pub origin: Origin,
+}
+
+impl Service {
+    /// Returns the keys and values on one line, such as `port: 80, dns_ttl: 5s`.
+    pub fn describe(&self) -> String {
+        let pairs: Vec<String> =
+            self.keys.iter().map(|(k, value)| format!("{k}: {value}")).collect();
+        if pairs.is_empty() { "no check".to_owned() } else { pairs.join(", ") }
+    }
+}
+
 /// The category of an import note.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoteKind {
@@ -151,7 +171,7 @@ pub enum NoteKind {
     NotModelled,
     /// A file or variable that may contain gossip settings but was not imported.
     UnreadSource,
-    /// The product was detected automatically.
+    /// An assumption, such as the automatically detected product.
     Guess,
 }
 
@@ -188,6 +208,10 @@ pub struct Imported {
     /// The keys of `cluster.consul` or `cluster.nomad` that the files set, and `cluster.retry_join`.
     /// Empty if the files describe no servers. Otherwise it includes `servers`.
     pub servers: Vec<Setting>,
+    /// Consul's services. If there are any, so are [`Self::servers`].
+    pub services: Vec<Service>,
+    /// The keys of the scenario's `dns` section that the files set. Empty without services.
+    pub dns: Vec<Setting>,
     /// The node count from the files, or the preset's typical size.
     pub nodes: u32,
     /// Whether [`Self::nodes`] is an assumption rather than a count from the files.

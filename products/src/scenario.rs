@@ -8,7 +8,7 @@ use wavetank_scenarios::{
 };
 
 use crate::{
-    Imported, Origin, Product, Setting, remarks::single_line, servers::RETRY_JOIN,
+    Imported, Origin, Product, Service, Setting, remarks::single_line, servers::RETRY_JOIN,
     writers::flow_yaml,
 };
 
@@ -64,7 +64,30 @@ impl Imported {
         // `retry_join` comes last and is not part of the section.
         let indent = |setting: &Setting| if setting.name == RETRY_JOIN { "  " } else { "    " };
         out.extend(self.servers.iter().map(|setting| line(indent(setting), setting)));
-        out + after
+        if self.services.is_empty() {
+            return out + after;
+        }
+        let (after, timeline) = after.split_once("timeline:\n").unwrap_or((after, ""));
+        out.extend([after, "services:\n"]);
+        let hosts = if self.server_count() < Some(nodes) { "clients" } else { "all" };
+        for Service { name, keys, origin } in &self.services {
+            let name = format!("{}:", scalar("service", name));
+            let _ = writeln!(out, "  {name:<31} # {}", single_line(&origin.describe()));
+            let _ = writeln!(out, "{:<33} # assumed", format!("    nodes: {hosts}"));
+            out.extend(keys.iter().map(|(key, value)| format!("    {key}: {value}\n")));
+        }
+        out += if self.dns.is_empty() { "" } else { "dns:\n" };
+        out.extend(self.dns.iter().map(|setting| line("  ", setting)));
+        out.extend(["timeline:\n", timeline]);
+        let has_check = |service: &&Service| service.keys.iter().any(|(key, _)| *key == "check");
+        if let Some(Service { name, .. }) = self.services.iter().find(has_check) {
+            let target = format!("service: {}, nodes: {{pick: 1}}", scalar("service", name));
+            let _ = writeln!(
+                out,
+                "  - {{at: {{from: 10s, to: 30s}}, for: 3m, fail-service: {{{target}}}}}"
+            );
+        }
+        out
     }
 
     /// Returns the number of servers, or `None` if the files describe none.
@@ -222,10 +245,16 @@ impl Origin {
     }
 }
 
-/// Formats the value of a `cluster` key as YAML. Only labels and releases are quoted.
+/// Formats the value of a key as YAML. Labels and releases are quoted, and so are service names
+/// that YAML would not read as text.
 fn scalar(key: &str, value: &str) -> String {
     match key {
         "label" | "release" => crate::writers::quoted(value),
+        "service"
+            if !value.starts_with(char::is_alphabetic) || value.eq_ignore_ascii_case("null") =>
+        {
+            crate::writers::quoted(value)
+        }
         _ => value.to_owned(),
     }
 }

@@ -111,6 +111,11 @@ impl<'a> SourceFiles<'a> {
         !self.problems.is_empty()
     }
 
+    /// Returns the number of problems so far.
+    pub fn problem_count(&self) -> usize {
+        self.problems.len()
+    }
+
     /// Returns the problems, sorted by file and position.
     pub fn into_problems(mut self) -> Problems {
         let files = self.files;

@@ -4,7 +4,7 @@ use std::{fmt::Write, path::PathBuf};
 
 use serde_json::{Value, json};
 use wavetank::{
-    products::{Imported, Note, NoteKind, Origin, Setting},
+    products::{Imported, Note, NoteKind, Origin, Service, Setting},
     reports::terminal::style,
 };
 
@@ -134,10 +134,19 @@ fn as_text(imported: &Imported, screen: &Screen) -> String {
             let _ = writeln!(out, "{}", line.trim_end());
         }
     }
-    if !imported.servers.is_empty() {
-        let _ = writeln!(out, "\n{}", screen.style(style::BOLD, "SERVER SETTINGS"));
-        for Setting { name, value, origin, .. } in &imported.servers {
-            paragraph(&mut out, &format!("{name}: {value} ({})", origin.describe()));
+    let line =
+        |name: &str, value: &str, from: &Origin| format!("{name}: {value} ({})", from.describe());
+    let lines = |all: &[Setting]| all.iter().map(|s| line(s.name, &s.value, &s.origin)).collect();
+    let services = imported.services.iter().map(|s| line(&s.name, &s.describe(), &s.origin));
+    let lists: [(_, Vec<String>); 3] = [
+        ("SERVER SETTINGS", lines(&imported.servers)),
+        ("SERVICES", services.collect()),
+        ("DNS SETTINGS", lines(&imported.dns)),
+    ];
+    for (title, lines) in lists.iter().filter(|(_, lines)| !lines.is_empty()) {
+        let _ = writeln!(out, "\n{}", screen.style(style::BOLD, title));
+        for line in lines {
+            paragraph(&mut out, line);
         }
     }
     let _ = writeln!(out, "\n{}", screen.style(style::BOLD, "CLUSTER SIZE"));
@@ -242,8 +251,15 @@ fn as_json(imported: &Imported) -> String {
             "name": s.name, "value": s.value, "origin": origin(&s.origin),
         })
     };
-    let [settings, servers]: [Vec<Value>; 2] =
-        [&imported.settings, &imported.servers].map(|all| all.iter().map(setting).collect());
+    let service = |s: &Service| {
+        let keys: serde_json::Map<_, _> =
+            s.keys.iter().map(|(k, v)| ((*k).to_owned(), json!(v))).collect();
+        json!({"name": s.name, "keys": keys, "origin": origin(&s.origin)})
+    };
+    let services: Vec<Value> = imported.services.iter().map(service).collect();
+    let [settings, servers, dns]: [Vec<Value>; 3] =
+        [&imported.settings, &imported.servers, &imported.dns]
+            .map(|all| all.iter().map(setting).collect());
     let notes: Vec<Value> = imported
         .notes
         .iter()
@@ -265,7 +281,7 @@ fn as_json(imported: &Imported) -> String {
             "source": imported.nodes_source,
         },
         "preset": imported.preset, "cluster": cluster, "settings": settings,
-        "servers": servers, "notes": notes,
+        "servers": servers, "services": services, "dns": dns, "notes": notes,
     });
     pretty_json(&object)
 }

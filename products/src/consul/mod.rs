@@ -6,6 +6,7 @@
 //! pool's block is an error.
 
 mod helm;
+mod services;
 mod table;
 mod write;
 
@@ -23,6 +24,7 @@ use crate::{
 };
 use KeyMeaning::{EncryptionKey, Setting};
 
+pub use services::evidence;
 pub use write::export;
 
 /// Returns the names of a pool's preset and its underlying memberlist profile.
@@ -87,11 +89,13 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
         let off = ConfigValue::Flag(false);
         builder.set("enable_name_conflict_resolution", "", off, Origin::Fixed, None);
     }
+    let mut definitions = services::Entries::default();
     for tree in &trees {
         let custom = &mut |builder: &mut ImportBuilder<'_>, key: &str, meaning, entry: &Pair| {
             servers::read(builder, key, entry);
             key == "bootstrap_expect" && read_servers(builder, key, entry, pool)
                 || read_reconnect_timeout(builder, key, meaning, entry)
+                || definitions.take(key, entry)
         };
         keys::read(&mut builder, tree.pairs(), "", &table, UnknownKeys::Noted, custom);
     }
@@ -101,6 +105,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     builder.size = Size::larger(agents(files, pool), builder.size.take());
     agents(files, Pool::Wan).inspect(|servers| builder.servers.count(servers));
     chart.apply(&mut builder);
+    definitions.apply(&mut builder);
     note_rules(&mut builder, pool, dev);
     builder.finish()
 }

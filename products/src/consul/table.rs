@@ -77,6 +77,7 @@ const SHARED: &[Key] = &[
             "each admin partition is a separate gossip pool; import its agents as a separate cluster",
         ),
     ),
+    ("service services check checks dns_config", KeyMeaning::Custom),
     ("node_meta", NotModelled("catalog metadata is not gossiped")),
     (
         "acl acl_token acl_agent_token acl_agent_master_token acl_master_token \
@@ -89,11 +90,11 @@ const SHARED: &[Key] = &[
          acl_enable_key_list_policy addresses advertise_addr advertise_addr_ipv4 \
          advertise_addr_ipv6 advertise_addr_wan advertise_addr_wan_ipv4 advertise_addr_wan_ipv6 \
          alt_domain audit auto_reload_config bind_addr bootstrap bootstrap_expect cache \
-         check checks check_output_max_size check_update_interval client_addr cloud \
+         check_output_max_size check_update_interval client_addr cloud \
          config_entries connect data_dir datacenter default_intention_policy default_query_time \
          disable_anonymous_signature disable_host_node_id disable_http_unprintable_char_filter \
          disable_keyring_file disable_remote_exec disable_update_check discard_check_output \
-         discovery_max_stale dns_config domain enable_acl_replication enable_agent_tls_for_checks \
+         discovery_max_stale domain enable_acl_replication enable_agent_tls_for_checks \
          enable_central_service_config enable_debug enable_local_script_checks \
          enable_script_checks enable_syslog experiments http_config limits locality log_file \
          log_json log_level log_rotate_bytes log_rotate_duration log_rotate_max_files \
@@ -102,8 +103,8 @@ const SHARED: &[Key] = &[
          raft_logstore raft_prevote_disabled raft_protocol raft_snapshot_interval \
          raft_snapshot_threshold raft_trailing_logs \
          read_replica recursors reporting rpc serf_lan serf_lan_allowed_cidrs \
-         serf_wan serf_wan_allowed_cidrs server server_name server_rejoin_age_max service \
-         services session_ttl_min syslog_facility telemetry tls_cipher_suites tls_min_version \
+         serf_wan serf_wan_allowed_cidrs server server_name server_rejoin_age_max \
+         session_ttl_min syslog_facility telemetry tls_cipher_suites tls_min_version \
          tls_prefer_server_cipher_suites translate_wan_addrs ui ui_config ui_content_path ui_dir \
          unix_sockets use_streaming_backend verify_incoming verify_incoming_https \
          verify_incoming_rpc verify_outgoing verify_server_hostname watches xds",

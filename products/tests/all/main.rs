@@ -16,5 +16,6 @@ mod remarks;
 mod scenario;
 mod serf;
 mod servers;
+mod services;
 mod size;
 mod variables;

@@ -211,8 +211,8 @@ impl Agents {
             Event::Synced(id) => record!("synced", service = service_name(id);
                 Info "agent: Synced check: check=service:{service}"),
             Event::SyncFailed(is_full, error) => record!("sync failed",
-                what = if is_full { "remote state" } else { "changes" }, error = error.text();
-                Error "agent.anti_entropy: failed to sync {what}: error=\"{error}\""),
+                scope = if is_full { "remote state" } else { "changes" }, error = error.text();
+                Error "agent.anti_entropy: failed to sync {scope}: error=\"{error}\""),
             Event::MemberChanged(member, status) => {
                 record!("server saw member", about = names.name(member), status = status.name())
             }

@@ -40,11 +40,11 @@ export class Acts {
   }
 
   /** Shows a run's nodes and timeline events. */
-  show({ names, groups, acts, duration_ns, raft }, entries) {
+  show({ names, groups, acts, duration_ns, raft, locks }, entries) {
     this.groups = groups;
     this.names = names;
     const roles = raft ? ["leader", "followers", "servers", ...(raft.servers.length < names.length ? ["clients"] : [])] : [];
-    const targets = [...roles, ...names];
+    const targets = [...(locks ? ["holder"] : []), ...roles, ...names];
     if (this.targets?.join() !== targets.join()) {
       const chosen = this.member.value;
       this.targets = targets;

@@ -3,7 +3,7 @@
 import { make } from "./dom.js";
 
 /** Section headings. */
-const PARTS = { cluster: "Cluster and network", servers: "Servers", settings: "Settings", timeline: "Event durations" };
+const PARTS = { cluster: "Cluster and network", applications: "Services and locks", servers: "Servers", settings: "Settings", timeline: "Event durations" };
 
 /** Removes backticks from help text. */
 const plain = (help) => help.replaceAll("`", "");
@@ -91,7 +91,7 @@ export class Controls {
         else this.showValue(slider);
       },
     });
-    const key = ["servers", "settings"].includes(control.part) ? `${control.path.split(".").at(-1)}: ` : "";
+    const key = ["applications", "servers", "settings"].includes(control.part) ? `${control.path.split(".").at(-1)}: ` : "";
     const help = make("small", { class: "help", id: `${id}-help` }, `${key}${plain(control.help)}`);
     slider.input.setAttribute("aria-describedby", help.id);
     slider.row = make("div", { class: "slider" }, make("label", { for: id }, control.label), slider.field, slider.input, help);

@@ -11,6 +11,7 @@ import { Player } from "./player.js";
 import { Runs } from "./runs.js";
 import { ScenarioText } from "./scenario.js";
 import { scorecard } from "./scorecard.js";
+import { stageBars } from "./stages.js";
 import { gain, neighbours } from "./trials.js";
 import { quantity } from "./units.js";
 import { Updates } from "./updates.js";
@@ -233,6 +234,8 @@ class Page {
     this.latest = { name, text, runs, figure: headline.figure, digest: report.digest, took: performance.now() - this.began };
     this.say(headline);
     find("scorecard").replaceChildren(...scorecard(report.scorecard, report.notes));
+    find("stages").hidden = !report.stages;
+    if (report.stages) find("stages").replaceChildren(...stageBars(report.stages, report.stage_names));
     this.curves.show(report.dissemination, name);
     find("runs-title").textContent = `${runs.length} runs: ${headline.figure.help}`;
     find("answers").replaceChildren(...report.answers.flatMap(({ subject, sentences }) => [make("dt", {}, subject), make("dd", {}, sentences.join(" "))]));

@@ -1,7 +1,8 @@
-// The replay player: playback buttons, the time slider, the servers' roles and the membership matrix.
+// The replay player: playback buttons, the time slider, the servers' roles, the locks and the membership matrix.
 
 import { BELIEFS, Beliefs } from "./beliefs.js";
 import { make, onRedraw } from "./dom.js";
+import { Locks, Story } from "./locks.js";
 import { Matrix } from "./matrix.js";
 import { Messages } from "./messages.js";
 import { Roles } from "./roles.js";
@@ -24,6 +25,8 @@ export class Player {
     this.matrix = new Matrix({ cut, pick: (observer, subject, chosen) => this.tell(observer, subject, chosen) });
     this.messages = new Messages();
     this.roles = new Roles();
+    this.locks = new Locks();
+    this.story = new Story((seconds) => { this.pause(); this.goto(seconds); });
     const button = (sign, label, act) => make("button", { type: "button", "aria-label": label, title: label, onclick: act }, sign);
     this.playing = button("▶", "Play", () => (this.timer ? this.pause() : this.play()));
     this.clock = make("strong", { class: "now" });
@@ -35,7 +38,9 @@ export class Player {
         button("‹", "Previous change", () => this.step(false)), this.playing,
         button("›", "Next change", () => this.step(true)), this.clock, this.state),
       this.timeline.root,
+      this.locks.root,
       this.roles.root,
+      this.story.root,
       tools,
       make("div", { class: "look" },
         make("div", { class: "picture" }, this.messages.root, this.matrix.canvas),
@@ -44,17 +49,20 @@ export class Player {
     onRedraw(() => this.draw());
   }
 
-  /** Shows a run at the current playback time, or, if `fresh` is true, in its first write outage or at its busiest time. */
+  /** Shows a run at the current playback time, or, if `fresh` is true, at its first time with two lock holders,
+   *  in its first write outage or at its busiest time. */
   show(replay, fresh = !this.beliefs) {
     const now = this.now;
     this.replay = replay;
     this.beliefs = new Beliefs(replay);
     this.timeline.show(this.beliefs, replay.acts);
     this.roles.show(replay, this.beliefs.end);
+    this.locks.show(replay, this.beliefs.end);
+    this.story.show(replay);
     this.matrix.show(this.beliefs, replay.groups);
     this.messages.show(this.beliefs);
     this.asked = this.matrix.chosen;
-    this.goto(fresh ? this.roles.outageTime() ?? this.timeline.busiestTime() : Math.min(now, this.beliefs.end));
+    this.goto(fresh ? this.locks.overlapTime() ?? this.roles.outageTime() ?? this.timeline.busiestTime() : Math.min(now, this.beliefs.end));
     const { chosen } = this.matrix;
     if (chosen) this.tell(...chosen, true);
     else {
@@ -69,6 +77,7 @@ export class Player {
     this.beliefs.goto(seconds);
     const words = this.summary();
     this.matrix.servers = this.roles.at(seconds);
+    this.story.goto(seconds);
     this.clock.textContent = duration(seconds);
     this.state.textContent = words;
     this.timeline.set(seconds, `${duration(seconds)}: ${words}`);
@@ -85,7 +94,7 @@ export class Player {
     const troubles = ["suspect", "dead", "unknown"].map((name) => [counts[BELIEFS.indexOf(name)], name]).filter(([count]) => count);
     const all = counts.reduce((sum, count) => sum + count, 0) - counts[BELIEFS.indexOf("stopped")];
     const told = troubles.map(([count, name]) => `${quantity(count, "count")} ${name}`).join(", ");
-    const words = [...this.roles.summary(this.now), told ? `${told} of ${quantity(all, "count")} member list entries` : "no suspect or dead nodes"];
+    const words = [...this.locks.summary(this.now), ...this.roles.summary(this.now), told ? `${told} of ${quantity(all, "count")} member list entries` : "no suspect or dead nodes"];
     const open = awaited.filter((members) => members).length;
     if (open) words.push(`${open} message${open > 1 ? "s" : ""} in flight`);
     if (extra) words.push(`${extra} extra notification${extra > 1 ? "s" : ""}`);
@@ -94,6 +103,7 @@ export class Player {
 
   draw() {
     this.timeline.draw();
+    this.locks.draw(this.now);
     this.roles.draw(this.now);
     this.messages.draw(this.matrix);
     this.matrix.draw();
@@ -101,7 +111,7 @@ export class Player {
 
   step(forward) {
     this.pause();
-    const next = this.beliefs.step(this.now, forward), { times } = this.roles;
+    const next = this.beliefs.step(this.now, forward), times = [...this.roles.times, ...this.story.times];
     this.goto(forward ? Math.min(next, ...times.filter((time) => time > this.now)) : Math.max(next, ...times.filter((time) => time < this.now)));
   }
 

@@ -4,15 +4,26 @@ import { colour, make, pen } from "./dom.js";
 import { timeAxis } from "./timeline.js";
 
 /** Height of a server's row, and of the bar below its label, in pixels. */
-const SERVER_ROW = 33, SERVER_BAR = 14;
+export const SERVER_ROW = 33, SERVER_BAR = 14;
 /** The names of the fill and text colors for each role of a running server. */
 export const ROLE_COLOURS = { leader: ["accent", "paper"], candidate: ["suspect", "on-suspect"], follower: ["self", "ink"], "non-voter": ["line", "ink"] };
 
 /** Returns the value of a step curve at a time in seconds. */
-const valueAt = (steps, seconds) => steps.findLast(([time]) => time / 1e9 <= seconds)?.[1] ?? 0;
+export const valueAt = (steps, seconds) => steps.findLast(([time]) => time / 1e9 <= seconds)?.[1] ?? 0;
 
 /** Returns the sorted times at which any of the step curves changes, in seconds. */
-const changeTimes = (...curves) => [...new Set(curves.flat().map(([time]) => time / 1e9))].sort((a, b) => a - b);
+export const changeTimes = (...curves) => [...new Set(curves.flat().map(([time]) => time / 1e9))].sort((a, b) => a - b);
+
+/** Returns the middle of the first period before `limit` in which a step curve is not 0, or null if there is none. */
+export function firstPeriod(steps, limit) {
+  const start = steps.find(([, value]) => value)?.[0] / 1e9;
+  const end = steps.find(([time, value]) => time / 1e9 > start && !value)?.[0] / 1e9 || limit;
+  return start < limit ? (start + Math.min(end, limit)) / 2 : null;
+}
+
+/** Calls `paint(time, left, width)` for each period before `end` in which the curves are constant. `x` is the time axis. */
+export const paintPeriods = (curves, x, end, paint) => changeTimes(...curves).filter((time) => time < end)
+  .forEach((time, nth, times) => paint(time, x(time), x(times[nth + 1] ?? end) - x(time)));
 
 export class Roles {
   constructor() {
@@ -54,17 +65,13 @@ export class Roles {
 
   /** Returns the middle of the first write outage in seconds, or null if there is none. */
   outageTime() {
-    const start = this.writesDown.find(([, clients]) => clients)?.[0] / 1e9;
-    const end = this.writesDown.find(([time, clients]) => time / 1e9 > start && !clients)?.[0] / 1e9 || this.end;
-    return start < this.end ? (start + Math.min(end, this.end)) / 2 : null;
+    return firstPeriod(this.writesDown, this.end);
   }
 
   draw(seconds) {
     if (!this.servers?.length) return;
     const [context, width, height] = pen(this.canvas), x = timeAxis(width, this.end);
-    // Calls `paint(time, left, width)` for each period in which the curves are constant.
-    const periods = (curves, paint) => changeTimes(...curves).filter((time) => time < this.end)
-      .forEach((time, nth, times) => paint(time, x(time), x(times[nth + 1] ?? this.end) - x(time)));
+    const periods = (curves, paint) => paintPeriods(curves, x, this.end, paint);
     context.fillStyle = colour("outage");
     periods([this.writesDown], (time, left, room) => valueAt(this.writesDown, time) && context.fillRect(Math.floor(left), 0, Math.ceil(left + room) - Math.floor(left), height));
     const labels = this.at(seconds).map(({ name, words }) => `${name}: ${words}`);

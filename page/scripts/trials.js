@@ -14,10 +14,10 @@ function size(text) {
 
 /** Returns the nearby values as pairs of a control and a value index. */
 export function neighbours(controls) {
-  return controls.filter(({ part, path }) => part === "settings" || path.endsWith(".raft_multiplier")).flatMap((control) => {
+  return controls.filter(({ part, path }) => ["applications", "settings"].includes(part) || path.endsWith(".raft_multiplier")).flatMap((control) => {
     const now = size(control.values[control.now]);
-    const up = control.values.findIndex((value) => size(value) >= now * STEP);
-    const down = control.values.findLastIndex((value) => size(value) <= now / STEP);
+    const up = control.values.findIndex((value) => size(value) >= now * STEP && size(value) > 0);
+    const down = control.values.findLastIndex((value) => size(value) <= now / STEP && now > 0);
     return [up, down].filter((place) => place >= 0).map((place) => ({ control, place }));
   });
 }

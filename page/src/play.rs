@@ -27,7 +27,7 @@ macro_rules! stories {
 /// Returns the built-in examples. The first line of each file is the title.
 pub fn stories() -> Vec<Story> {
     let all = stories! {
-        "update" "cut" "lossy" "crash" "leader" "twice" "silence" "sick" "outage" "frozen"
+        "update" "cut" "lossy" "crash" "leader" "dns" "lock" "twice" "silence" "sick" "outage" "frozen"
         "restarts" "leave" "rollout" "serf"
     };
     let story = |(name, text): (&str, &str)| {
@@ -53,7 +53,7 @@ pub fn play(engine: &[u8], stories: &[Story]) -> String {
         join(&[include_str!("../scripts/engine.js"), include_str!("../scripts/worker.js")]);
     let parts = scripts! {
         "engine" "worker_pool" "runs" "curves" "scorecard" "updates" "address" "trials" "controls"
-        "acts" "scenario" "play"
+        "acts" "scenario" "stages" "play"
     };
     let script = join(&[PLAYER, parts].concat());
     let style = [BASE_STYLE, PLAYER_STYLE, STYLE].concat();
@@ -123,7 +123,7 @@ mod tests {
     #[test]
     fn each_story_asks_a_question() {
         let stories = stories();
-        assert_eq!(stories.len(), 14);
+        assert_eq!(stories.len(), 16);
         for story in stories {
             assert!(
                 story.title.ends_with('?') && story.text.starts_with("version: 1\n"),

@@ -4,6 +4,7 @@ import { Beliefs } from "../scripts/beliefs.js";
 import { curveAxes } from "../scripts/curves.js";
 import { Messages } from "../scripts/messages.js";
 import { unpackBase91 } from "../scripts/packed.js";
+import { Locks } from "../scripts/locks.js";
 import { Player } from "../scripts/player.js";
 import { Roles } from "../scripts/roles.js";
 import { axisEnd } from "../scripts/runs.js";
@@ -35,6 +36,13 @@ function roles(replay) {
   return roles;
 }
 
+/** Returns the locks of a replay, without any elements. */
+function locks(replay) {
+  const locks = Object.assign(Object.create(Locks.prototype), { root: {}, omitted: {}, canvas: { style: {} } });
+  locks.show(replay, 1000);
+  return locks;
+}
+
 const START = [[0, 0, 0, STARTS], [0, 1, 1, STARTS], [0, 0, 0, KNOWS_ALL], [0, 1, 1, KNOWS_ALL]];
 
 export default async function scripts() {
@@ -52,7 +60,7 @@ export default async function scripts() {
 
   const apart = new Beliefs(replay([...START, [10, 0, 1, FORGOTTEN]]));
   apart.goto(20);
-  const state = Player.prototype.summary.call({ beliefs: apart, now: 20, replay: {}, roles: roles({}) });
+  const state = Player.prototype.summary.call({ beliefs: apart, now: 20, replay: {}, roles: roles({}), locks: locks({}) });
   check("the summary counts removed members", state === "1 unknown of 2 member list entries", state);
 
   const long = { ...replay(START), ends_ns: 90_431_320_041 };
@@ -60,7 +68,7 @@ export default async function scripts() {
   check("the last slider position reports a truncated replay", last === "replay truncated (size limit reached)", last);
 
   const player = Object.assign(Object.create(Player.prototype), {
-    beliefs, replay: {}, clock: {}, state: {}, told: {}, matrix: {}, roles: roles({}), timeline: { set() {} }, draw() {}, onMoved() {},
+    beliefs, replay: {}, clock: {}, state: {}, told: {}, matrix: {}, roles: roles({}), locks: locks({}), story: { goto() {} }, timeline: { set() {} }, draw() {}, onMoved() {},
   });
   player.goto(5);
   player.tell(0, 1);
@@ -71,6 +79,10 @@ export default async function scripts() {
   const deposed = roles({ names: ["a", "b"], raft: { role_names: ["follower", "leader"], servers, writes_down: [[0, 0], [4e9, 2], [9e9, 0]] } });
   const leaders = [1, 5, 9].map((seconds) => deposed.summary(seconds).join(", ")).join("; ");
   check("the summary names the leader with the highest term", leaders === "leader a; leader a, write outage; leader b", leaders);
+
+  const shared = locks({ locks: { contenders: [], overlaps: [[0, 0], [4e9, 1], [8e9, 0]] } });
+  const holders = [1, 5, 9].map((seconds) => shared.summary(seconds).join()).join(";");
+  check("the summary names two holders only while they last", holders === ";two lock holders;" && shared.overlapTime() === 6, holders);
 
   const decoded = ["", "m$", "#~*", "#~#~c", "#~".repeat(8)].map(unpackBase91);
   check("base91 decodes without extra bytes", decoded.map(({ length }) => length).join() === "0,1,2,4,13" && decoded.every((bytes) => bytes.every((byte) => byte === 255)));

@@ -23,7 +23,7 @@ pub mod units;
 pub mod vocabulary;
 
 pub use format::{Format, RenderOptions, render};
-pub use report::{Figure, Report, ScenarioInfo, dissemination};
+pub use report::{Figure, Report, ScenarioInfo, dissemination, stages};
 
 #[cfg(test)]
 #[path = "tests/synthetic.rs"]

@@ -1,6 +1,10 @@
 //! Replay data for the browser: each node's view and the messages it has received, over time.
 
 use serde::Serialize;
+use wavetank_sim_core::consul::LOCK_STATES;
+
+/// The maximum number of contenders in a [`LockHistory`].
+const MAX_CONTENDERS: usize = 12;
 
 /// The data needed to replay one run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -26,6 +30,12 @@ pub struct Replay {
     /// The history of the Consul or Nomad servers, if the cluster has any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub raft: Option<RaftHistory>,
+    /// The history of the locks, if any node contends for one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub locks: Option<LockHistory>,
+    /// What happens to services and locks, as times in nanoseconds and sentences.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub story: Vec<(u64, String)>,
     /// The changes, in base64. Each consists of three numbers encoded by [`Varints::push`]: the
     /// microseconds since the previous change, the observer's slot, and the [`Change`] plus 16
     /// times the subject's slot or the message index.
@@ -55,6 +65,44 @@ pub struct ServerHistory {
     pub roles: Steps,
     /// The server's Raft term.
     pub terms: Steps,
+}
+
+/// The states of the contenders for locks, and the time with two holders.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct LockHistory {
+    /// The names of the contenders' states, in order from 0.
+    pub state_names: &'static [&'static str],
+    /// The contenders' names and states.
+    pub contenders: Vec<(String, Steps)>,
+    /// The number of contenders that are not listed because there are too many.
+    pub omitted: usize,
+    /// The number of locks with two holders.
+    pub overlaps: Steps,
+}
+
+impl LockHistory {
+    /// Creates the history of a run, or returns `None` if it has no contenders. `curves` returns the
+    /// subject and points of each of the run's curves with a name.
+    pub fn new<'a>(curves: impl Fn(&str) -> Vec<(&'a str, &'a [(u64, f64)])>) -> Option<Self> {
+        let mut all: Vec<_> = curves("locks.state").into_iter().enumerate().collect();
+        let omitted = all.len().saturating_sub(MAX_CONTENDERS);
+        // Keep the holders, starting with those that outlasted their session.
+        all.sort_by_cached_key(|(_, (_, states))| {
+            std::cmp::Reverse(states.iter().map(|state| state.1 as usize).max())
+        });
+        all.truncate(MAX_CONTENDERS);
+        all.sort_by_key(|(index, _)| *index);
+        let contenders =
+            all.iter().map(|(_, (name, states))| ((*name).to_owned(), states.to_vec()));
+        let overlaps = curves("locks.overlap").first().map(|c| c.1.to_vec()).unwrap_or_default();
+        let contenders = contenders.collect();
+        (!all.is_empty()).then_some(Self {
+            state_names: &LOCK_STATES,
+            contenders,
+            omitted,
+            overlaps,
+        })
+    }
 }
 
 /// A message that spreads through the cluster, or an alert group.

@@ -41,6 +41,16 @@ enum Shown {
 
 /// The label, metric and aggregation of each row, in display order.
 const ROWS: &[(&str, &str, Shown)] = &[
+    ("Dead in DNS", "dns.stale_time:med", Shown::Measured),
+    // A lost update keeps a few instances in DNS for much longer than the rest.
+    ("Dead in DNS (p99)", "dns.stale_time:p(99)", Shown::Measured),
+    ("Missing from DNS", "dns.missing_time:med", Shown::Nonzero),
+    ("Failed DNS queries", "dns.failed:share", Shown::Measured),
+    ("Hanging DNS queries", "dns.hanging:share", Shown::Nonzero),
+    ("Lock failover", "locks.failover_time:med", Shown::Measured),
+    ("Two holders", "locks.overlaps:count", Shown::Measured),
+    ("Lock overlap", "locks.overlap_time:med", Shown::Nonzero),
+    ("Locks lost", "locks.lost:count", Shown::Measured),
     ("Writes unavailable", "writes.unavailable:avg", Shown::Measured),
     ("Longest write outage", "writes.outage:med", Shown::Measured),
     ("Time without leader", "leader.downtime:med", Shown::Measured),

@@ -6,8 +6,27 @@ use crate::report::{Figure, MEDIAN};
 
 /// The topic, metric name, display name and default aggregations of each metric, most important
 /// first. A summary sentence mentions each topic once. Unlisted metrics are shown by their name.
-const VOCABULARY: [(&str, &str, &str, &str); 83] = [
+const VOCABULARY: [(&str, &str, &str, &str); 102] = [
     ("Raft safety", "raft.violations", "Raft safety violations", "count"),
+    ("two holders", "locks.overlaps", "two-holder periods", "count"),
+    ("two holders", "locks.overlap_time", "lock overlap time", "med"),
+    ("lost locks", "locks.lost", "lost locks", "count"),
+    ("lock failover", "locks.failover_time", "lock failover time", "med"),
+    ("lock failover", "locks.missed", "failed lock failovers", "count"),
+    ("lock failover", "locks.release_time", "lock release time", ""),
+    ("lock failover", "locks.stop_time", "holder stop time", ""),
+    ("DNS staleness", "dns.stale_time", "DNS stale time", "med p(99)"),
+    ("DNS staleness", "dns.missed", "missed DNS changes", "count"),
+    ("DNS staleness", "dns.stale_time.detection", "detection stage time", ""),
+    ("DNS staleness", "dns.stale_time.sync", "sync stage time", ""),
+    ("DNS staleness", "dns.stale_time.raft", "Raft stage time", ""),
+    ("DNS staleness", "dns.stale_time.ttl", "TTL stage time", ""),
+    ("DNS staleness", "catalog.removal_time", "deregistration time", ""),
+    ("missing instances", "dns.missing_time", "DNS missing time", "med"),
+    ("missing instances", "dns.recovery_time", "DNS return time", ""),
+    ("DNS queries", "dns.failed", "failed DNS queries", "share"),
+    ("DNS queries", "dns.hanging", "hanging DNS queries", "share"),
+    ("DNS queries", "dns.query_time", "longest DNS query time", ""),
     ("write availability", "writes.unavailable", "write unavailability", "avg"),
     ("write availability", "writes.outage", "write outage time", "med"),
     ("write availability", "writes.failed", "failed writes", "share"),

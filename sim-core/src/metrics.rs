@@ -151,7 +151,9 @@ pub fn metric(name: &str) -> Option<&'static Metric> {
 
 /// Counters that support the `share` aggregation, each with the counters that sum to its
 /// denominator.
-const SHARES: [(&str, &[&str]); 4] = [
+const SHARES: [(&str, &[&str]); 6] = [
+    ("dns.failed", &["dns.queries", "dns.failed"]),
+    ("dns.hanging", &["dns.queries", "dns.failed"]),
     ("writes.failed", &["writes", "writes.failed"]),
     ("silences.late", &["silences"]),
     ("notifications.duplicates", &["notifications"]),

@@ -163,6 +163,8 @@ pub trait Watch {
     const DETAILED: bool = false;
     /// Whether the watcher receives application dissemination and expected alert notifications.
     const SPREADS: bool = Self::DETAILED;
+    /// Whether the watcher receives the events of programs.
+    const PROGRAMS: bool = Self::DETAILED;
 
     /// Called when a UDP packet is sent to a slot.
     fn sent(&mut self, _context: EventContext<'_>, _to: Slot, _packet: &Packet<'_>) {}

@@ -1,6 +1,7 @@
 //! Records a run for replay in the browser: each node's view and the messages it has received.
 
 mod messages;
+mod story;
 
 use wavetank_protocol::{
     Nanos, Time,
@@ -13,7 +14,7 @@ use wavetank_reports::{
     Report,
     answers::headline,
     plots::PlanFacts,
-    replay::{Change, RaftHistory, Replay, ReplayedEntry, ServerHistory, Varints},
+    replay::{Change, LockHistory, RaftHistory, Replay, ReplayedEntry, ServerHistory, Varints},
 };
 use wavetank_sim_core::{
     Slot,
@@ -21,11 +22,12 @@ use wavetank_sim_core::{
     consul::ROLES,
     outcome::Outcome,
     plan::Plan,
-    watch::{AppStep, EventContext, NodeFault, SerfStep, Watch},
+    watch::{AppStep, EventContext, NodeFault, Record, SerfStep, Watch},
 };
 
 use crate::{Error, Scenario};
 use messages::Messages;
+use story::Story;
 
 /// Maximum cluster size that a replay can display.
 pub const MAX_MEMBERS: u32 = 1000;
@@ -119,6 +121,7 @@ pub struct Recorder {
     /// than one slot.
     slots: Vec<Vec<Slot>>,
     messages: Messages,
+    story: Story,
 }
 
 impl Recorder {
@@ -129,6 +132,7 @@ impl Recorder {
             entries: Vec::new(),
             slots: Vec::new(),
             messages: Messages::new(plan),
+            story: Story::default(),
         }
     }
 
@@ -141,7 +145,13 @@ impl Recorder {
                 replayed.until_ns = Some(outcome.simulated);
             }
         }
+        let locks = LockHistory::new(|name| {
+            let curves = outcome.curves.iter().filter(|curve| curve.curve == name);
+            curves.map(|curve| (&*curve.subject, &*curve.points)).collect()
+        });
         Replay {
+            story: self.story.lines(plan, &self.entries, locks.as_ref()),
+            locks,
             seed: outcome.seed,
             digest: outcome.digest.clone(),
             duration_ns: outcome.simulated,
@@ -170,6 +180,11 @@ impl Recorder {
 impl Watch for Recorder {
     /// Enables [`Watch::app`] callbacks for application broadcasts and alerts.
     const SPREADS: bool = true;
+    const PROGRAMS: bool = true;
+
+    fn program(&mut self, context: EventContext<'_>, record: &Record) {
+        self.story.record(context.now, context.slot, record);
+    }
 
     fn event(&mut self, context: EventContext<'_>, event: &Event) {
         match *event {

@@ -3,6 +3,7 @@
 mod commands;
 mod compare;
 mod confidence;
+mod discovery;
 mod estimates;
 mod folder;
 #[cfg(unix)]

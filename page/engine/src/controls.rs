@@ -19,6 +19,8 @@ const LATENCY_PATH: &str = "network.latency";
 const LATENCIES: &str = "latency=100us..1s";
 /// Durations of a fault in the timeline.
 const FAULT_DURATIONS: &str = "for=1s..5m";
+/// The maximum number of services, and of locks, that have sliders.
+const MAX_DEFINITIONS: usize = 3;
 /// The 99th percentile of latency, as a multiple of the median.
 const P99_TO_MEDIAN: u64 = 6;
 
@@ -31,7 +33,7 @@ pub struct Control {
     pub label: String,
     /// A lowercase description with no final period.
     pub help: &'static str,
-    /// The playground section: `cluster`, `servers`, `settings` or `timeline`.
+    /// The playground section: `cluster`, `applications`, `servers`, `settings` or `timeline`.
     #[serde(rename = "part")]
     pub section: &'static str,
     /// The values in ascending order, in the syntax that [`expand`] accepts.
@@ -68,6 +70,7 @@ pub fn of(scenario: &CheckedScenario) -> Vec<Control> {
         controls.push(control("network.loss", "Packet loss", help, "cluster", losses, current));
     }
     controls.extend(latency(scenario));
+    controls.extend(applications(scenario));
     controls.extend(servers(scenario).into_iter().flatten());
     controls.extend(settings(scenario));
     for entry in &plan.timeline {
@@ -156,6 +159,57 @@ fn servers(scenario: &CheckedScenario) -> Option<[Control; 2]> {
         slider("raft_multiplier", "Raft multiplier", timeouts, multipliers)?,
         slider("version", "Version", "release whose behavior is simulated", versions)?,
     ])
+}
+
+/// Returns the sliders for the durations of Consul's checks, DNS and locks.
+fn applications(scenario: &CheckedScenario) -> Vec<Control> {
+    let Some(servers) = &scenario.plan.cluster.servers else { return Vec::new() };
+    let (definitions, all) = (&servers.applications.definitions, scenario.settings());
+    let mut controls = Vec::new();
+    let mut add = |path: String, label: String, help, values: &str| {
+        if let Some((_, current)) = all.iter().find(|(key, _)| *key == path) {
+            let values = values.split(' ').map(str::to_owned).collect();
+            controls.push(control(&path, &label, help, "applications", values, current.clone()));
+        }
+    };
+    for name in definitions.services.iter().take(MAX_DEFINITIONS).map(|service| &service.name) {
+        for (key, label, help) in [
+            ("interval", "Check interval", "pause between two probes"),
+            ("timeout", "Check timeout", "time for which a probe waits for a hung service"),
+            ("ttl", "Check TTL", "time without a report after which the check is critical"),
+        ] {
+            let (path, label) =
+                (format!("services.{name}.check.{key}"), format!("{label} ({name})"));
+            add(path, label, help, "1s 2s 3s 5s 10s 15s 20s 30s 1m");
+        }
+    }
+    let cache = "time for which resolvers cache an answer";
+    add("dns.ttl".to_owned(), "DNS TTL".to_owned(), cache, "0s 1s 2s 5s 10s 15s 30s 1m");
+    for name in definitions.locks.iter().take(MAX_DEFINITIONS).map(|lock| &lock.name) {
+        for (key, label, help, values) in [
+            (
+                "ttl",
+                "Session TTL",
+                "the leader ends a session after twice this time without a renewal",
+                "10s 15s 20s 30s 1m",
+            ),
+            (
+                "lock_delay",
+                "Lock-delay",
+                "time after a session ends in which the lock cannot be acquired",
+                "0s 5s 10s 15s 20s 30s 45s 1m",
+            ),
+            (
+                "renew_timeout",
+                "Renew timeout",
+                "time without a renewal after which the holder stops; 0s disables it",
+                "0s 10s 15s 20s 30s 1m",
+            ),
+        ] {
+            add(format!("locks.{name}.{key}"), format!("{label} ({name})"), help, values);
+        }
+    }
+    controls
 }
 
 /// Returns the group name if `path` is a per-group override of `setting`.

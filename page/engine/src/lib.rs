@@ -21,6 +21,7 @@ use wavetank_reports::{
     plots::PlanFacts,
     report::RunWithCurves,
     scorecard,
+    stages::{STAGES, Stages},
     units::brief,
 };
 use wavetank_scenarios::{Overrides, edit, full_path};
@@ -227,6 +228,8 @@ fn report(text: &str, runs: &str, name: &str, before: Option<&Before>) -> Result
         "scorecard": scorecard::table(&figures, &columns),
         "notes": notes.collect::<Vec<_>>(),
         "dissemination": Curves::new(columns.iter().map(|&(name, r)| (name.to_owned(), r))),
+        "stages": Stages::new(columns.iter().map(|&(name, r)| (name.to_owned(), r))),
+        "stage_names": STAGES,
         "answers": answers.collect::<Vec<_>>(),
         "digest": report.digest,
         "metrics": report.metrics.keys().collect::<Vec<_>>(),

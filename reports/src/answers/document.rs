@@ -295,7 +295,7 @@ fn runs(report: &Report) -> Table {
     let number = |n: u64| Cell::number(human(n as f64, Unit::Count), n as f64);
     let row = |run: &Run| {
         let worst = present.iter().map(|metric| {
-            headline::worst_value(run, metric.name).map_or_else(
+            run.worst_value(metric.name).map_or_else(
                 || Cell::number("–", -1.0),
                 |worst| Cell::estimate(worst, [None, None], metric.unit),
             )

@@ -9,13 +9,13 @@ use wavetank_sim_core::{
 use super::{
     Answer, FALSE_POSITIVE_RATE, Tone,
     apps::percentage,
-    number, only_about, sentence,
+    discovery, number, only_about, sentence,
     times::{ENDED_TOO_SOON, is_convergence_notable},
 };
 use crate::{
     document::{Headline, MetricByRun},
     plots::PlanFacts,
-    report::{Report, Run, RunMetric, Summary},
+    report::{Report, RunMetric, Summary},
     stats::bounds::share_interval,
     units::{brief, from_name},
 };
@@ -24,11 +24,8 @@ impl MetricByRun {
     /// Returns the per-run values of a metric, or `None` if the metric name is unknown.
     pub fn of(report: &Report, name: &str) -> Option<Self> {
         let metric = metric(name)?;
-        let values: Vec<(u64, f64)> = report
-            .runs
-            .iter()
-            .filter_map(|run| Some((run.seed, worst_value(run, name)?)))
-            .collect();
+        let values: Vec<(u64, f64)> =
+            report.runs.iter().filter_map(|run| Some((run.seed, run.worst_value(name)?))).collect();
         let most = values.iter().map(|run| run.1).fold(f64::NEG_INFINITY, f64::max);
         let worst = values.iter().find(|run| run.1 >= most).map(|run| run.0);
         let happened = |(seed, value): (u64, f64)| (seed, value.is_finite().then_some(value));
@@ -57,19 +54,6 @@ impl MetricByRun {
             worst,
             runs,
         })
-    }
-}
-
-/// Returns a run's maximum sample, count or gauge value. A missing sample counts as infinite.
-pub(super) fn worst_value(run: &Run, name: &str) -> Option<f64> {
-    match run.metrics.get(name)? {
-        RunMetric::Count(count) => Some(*count as f64),
-        RunMetric::Level(level) => Some(*level),
-        samples => {
-            let samples =
-                samples.samples().map(|sample| sample.map_or(f64::INFINITY, |ns| ns as f64));
-            samples.reduce(f64::max)
-        }
     }
 }
 
@@ -117,6 +101,7 @@ pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
     // The length of an outage says more than the number of writes that failed in it.
     let outage = about("writes.failed").filter(bad).and(about("writes.outage"));
     let chosen = about("raft.violations")
+        .or_else(|| discovery::most_serious(&answers))
         .or(outage)
         .or_else(|| most_serious.into_iter().find_map(|metric| about(metric).filter(bad)))
         .or_else(|| about("heal").filter(|_| plan_facts.partition_duration.is_some()))
@@ -132,7 +117,9 @@ pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
     let basis = MetricByRun { subject: answer.subject, ..basis };
     let [before, finding, after] = sentence_parts(report, answer, &basis, plan_facts);
     let uncertainty = uncertainty(report, &basis);
-    Headline { tone: answer.tone, before, finding, after, uncertainty, basis }
+    // Any time with two holders is bad, although the verdict lists only their count.
+    let tone = if answer.metric == "locks.overlap_time" { Tone::Bad } else { answer.tone };
+    Headline { tone, before, finding, after, uncertainty, basis }
 }
 
 /// Returns whether a result is about nodes that start. Convergence matters more in that case,
@@ -196,6 +183,10 @@ fn time_parts(
     plan_facts: &PlanFacts,
 ) -> [String; 2] {
     let never = basis.runs.iter().filter(|run| run.1.is_none()).count();
+    let unfinished = (never > 0).then(|| of_runs(never, &basis.runs));
+    if let Some(parts) = discovery::finding(basis.metric, &basis.words, unfinished) {
+        return parts;
+    }
     let is_mixed = has_mixed_run(report, basis);
     let subject = match basis.metric {
         _ if is_mixed => format!("At least one {noun}"),

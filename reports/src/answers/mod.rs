@@ -7,6 +7,7 @@
 mod apps;
 pub mod blame;
 pub mod cases;
+mod discovery;
 pub(crate) mod document;
 pub mod headline;
 pub mod next_steps;
@@ -35,8 +36,14 @@ pub(crate) const CONVERGENCE_TIME: &str = "Convergence time";
 /// The label of the false-positive rate row, which every summary shows.
 pub(crate) const FALSE_POSITIVE_RATE: &str = "False-positive rate";
 /// The labels of the rows that a summary never hides.
-pub(crate) const ALWAYS_SHOWN: [&str; 4] =
-    [CONVERGENCE_TIME, FALSE_POSITIVE_RATE, "Write availability", "Time without leader"];
+pub(crate) const ALWAYS_SHOWN: [&str; 6] = [
+    CONVERGENCE_TIME,
+    FALSE_POSITIVE_RATE,
+    discovery::STALE.subject,
+    discovery::FAILOVER.subject,
+    "Write availability",
+    "Time without leader",
+];
 /// The labels of the rows that count excused and pending expectations.
 pub(crate) const UNDECIDED: [&str; 2] = ["Excused", "Pending"];
 
@@ -94,6 +101,7 @@ pub struct TroubleCases<'a> {
 /// Returns all results of a report in display order.
 pub fn all(report: &Report) -> Vec<Answer<'_>> {
     let mut answers = vec![troubles::merge(report)];
+    answers.extend(discovery::all(report));
     answers.extend(servers::all(report));
     answers.extend(times::detection(report));
     answers.push(times::most_nodes(report));

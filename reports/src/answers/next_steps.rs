@@ -33,11 +33,14 @@ const DEFAULT_LEAD_TIME: u64 = 20 * SECOND;
 const SECOND: u64 = 1_000_000_000;
 
 /// Prefixes of the application metrics, whose events appear in trace lines of kind `other`.
-const APP_METRIC_PREFIXES: [&str; 7] = [
+const APP_METRIC_PREFIXES: [&str; 10] = [
     "broadcast.",
+    "catalog.",
     "direct.",
+    "dns.",
     "endpoints.missed",
     "endpoints.t",
+    "locks.",
     "notifications.",
     "ring.",
     "silences.",

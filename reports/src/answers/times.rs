@@ -392,7 +392,8 @@ pub(super) fn samples(report: &Report, name: &str) -> Samples {
     report.metric(name).sorted().clone()
 }
 
-fn time(ns: u64) -> String {
+/// Formats a time briefly.
+pub(super) fn time(ns: u64) -> String {
     brief(ns as f64, Unit::Nanoseconds)
 }
 

@@ -12,6 +12,7 @@ use wavetank_sim_core::{
 use crate::{
     report::dissemination::Curves,
     report::{Report, Run, RunMetric},
+    stages::Stages,
 };
 
 const FALSE_POSITIVES: &str = "false_positives.episodes";
@@ -176,6 +177,10 @@ pub struct Inputs<'a> {
     pub simulated: Nanos,
     /// The dissemination curve over all messages and runs.
     pub pooled: Option<Curves>,
+    /// The stages of DNS staleness.
+    pub(super) stages: Option<Stages>,
+    /// The lock contenders in the worst run.
+    pub(super) locks: Option<super::Locks<'a>>,
     /// The servers' roles in the worst run.
     pub(super) roles: Option<super::roles::Roles<'a>>,
     /// Dissemination curves of membership changes by timeline event, one per occurrence and run.
@@ -216,6 +221,8 @@ impl<'a> Inputs<'a> {
         let mut inputs = Self {
             plan_facts,
             pooled: report.dissemination(),
+            stages: Stages::new([(report.scenario.name.clone(), report)]),
+            locks: super::Locks::new(report),
             roles: super::roles::Roles::new(report),
             runs: report.runs.len(),
             simulated: report.runs.iter().map(|r| r.simulated_ns).max().unwrap_or(0),

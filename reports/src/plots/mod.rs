@@ -22,8 +22,10 @@ mod frames;
 pub mod front;
 pub(crate) mod heat;
 mod input;
+mod lanes;
 mod levels;
 mod lines;
+mod locks;
 mod marker;
 mod png;
 mod roles;
@@ -31,6 +33,7 @@ pub(crate) mod scale;
 pub(crate) mod sheet;
 mod spread;
 mod stack;
+mod stages;
 pub(crate) mod steps;
 pub(crate) mod ticks;
 
@@ -38,8 +41,12 @@ use std::borrow::Cow;
 
 pub use input::{CommonEntry, ConvergenceFormula, Inputs, PlanFacts, Series, SpreadCurve};
 pub use lines::{LabelledAxis, Line, Lines};
+pub use locks::Locks;
 
-use crate::{report::dissemination::Curves, units::plural};
+use crate::{
+    report::{dissemination::Curves, stages::Stages},
+    units::plural,
+};
 use levels::LevelCurve;
 use sheet::{BLUE, ORANGE, Sheet, VERMILION};
 use spread::SpreadLabels;
@@ -101,7 +108,9 @@ pub fn signature(name: &str) -> String {
 
 /// Returns every plot that has data, in report order.
 pub fn all(inputs: &Inputs) -> Vec<Plot> {
-    let mut plots: Vec<Plot> = inputs.roles.iter().map(roles::Roles::plot).collect();
+    let mut plots: Vec<Plot> = inputs.locks.iter().map(Locks::plot).collect();
+    plots.extend(inputs.stages.iter().map(Stages::plot));
+    plots.extend(inputs.roles.iter().map(roles::Roles::plot));
     plots.extend(inputs.pooled.iter().map(Curves::plot));
     for (i, (entry, spreads)) in inputs.dissemination.iter().take(MAX_ENTRY_PLOTS).enumerate() {
         let title = spread::finding(entry, "reach all nodes", spreads);

@@ -10,6 +10,28 @@ pub(super) fn at(points: &[(Nanos, f64)], time: f64) -> f64 {
     if next == 0 { 0.0 } else { points[next - 1].1 }
 }
 
+/// Iterates over the steps of a curve that ends at `end`, as start, end and value.
+pub(super) fn periods(
+    points: &[(Nanos, f64)],
+    end: Nanos,
+) -> impl Iterator<Item = (Nanos, Nanos, f64)> {
+    let ends = points.iter().skip(1).map(|point| point.0).chain([end]);
+    points.iter().zip(ends).map(|(&(from, value), to)| (from, to, value))
+}
+
+/// Returns the maximal periods in which a curve that ends at `end` is not 0.
+pub(super) fn nonzero(points: &[(Nanos, f64)], end: Nanos) -> Vec<(Nanos, Nanos)> {
+    let mut found: Vec<(Nanos, Nanos)> = Vec::new();
+    for (from, to, _) in periods(points, end).filter(|&(from, to, value)| value != 0.0 && from < to)
+    {
+        match found.last_mut() {
+            Some(last) if last.1 == from => last.1 = to,
+            _ => found.push((from, to)),
+        }
+    }
+    found
+}
+
 /// The statistics of a curve over one time interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Bin {

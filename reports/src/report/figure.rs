@@ -24,7 +24,8 @@ pub struct Figure {
 }
 
 /// Metrics for which higher is better. Lower is better for all others.
-const MORE_IS_BETTER: [&str; 7] = [
+const MORE_IS_BETTER: [&str; 8] = [
+    "dns.queries",
     "writes",
     "writes.availability",
     "raft.failure_tolerance",
@@ -35,10 +36,14 @@ const MORE_IS_BETTER: [&str; 7] = [
 ];
 
 /// Counters that depend on the timeline and do not grow with the cluster size.
-const INDEPENDENT_OF_NODE_COUNT: [&str; 6] = [
+const INDEPENDENT_OF_NODE_COUNT: [&str; 10] = [
     "direct.missed",
+    "dns.missed",
     "keys.failed",
     "left_as_failed",
+    "locks.lost",
+    "locks.missed",
+    "locks.overlaps",
     "notifications.silenced",
     "ring.gone",
     "stuck_leaving",

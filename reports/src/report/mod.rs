@@ -9,6 +9,7 @@ pub mod dissemination;
 mod evidence;
 mod figure;
 mod number;
+pub mod stages;
 mod view;
 
 use std::{collections::BTreeSet, iter::repeat_n};
@@ -357,6 +358,19 @@ impl Run {
             (sum + u128::from(value.unwrap_or(0)), count + 1)
         });
         (sum as f64, count as f64)
+    }
+
+    /// Returns the maximum sample, count or gauge value. A missing sample counts as infinite.
+    pub(crate) fn worst_value(&self, name: &str) -> Option<f64> {
+        match self.metrics.get(name)? {
+            RunMetric::Count(count) => Some(*count as f64),
+            RunMetric::Level(level) => Some(*level),
+            samples => {
+                let samples =
+                    samples.samples().map(|sample| sample.map_or(f64::INFINITY, |ns| ns as f64));
+                samples.reduce(f64::max)
+            }
+        }
     }
 
     /// Returns whether the run ended early, for example because of `most_queued`.

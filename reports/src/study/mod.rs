@@ -25,6 +25,7 @@ use crate::{
     format::{RenderOptions, json::pretty},
     plots::Plot,
     report::{Figure, OrderedMap, Report},
+    stages::Stages,
     terminal::TextPage,
 };
 
@@ -88,9 +89,18 @@ impl Study {
 
     /// Returns the dissemination curve of each point, or `None` if no message spread.
     pub fn dissemination(&self) -> Option<Curves> {
+        Curves::new(self.labeled_reports())
+    }
+
+    /// Returns the stages of DNS staleness at each point, or `None` if DNS was never stale.
+    pub fn stages(&self) -> Option<Stages> {
+        Stages::new(self.labeled_reports())
+    }
+
+    fn labeled_reports(&self) -> Vec<(String, &Report)> {
         let summary = StudySummary::new(self);
         let label = |i| if self.keys.is_empty() { self.title.clone() } else { summary.settings(i) };
-        Curves::new(self.points.iter().enumerate().map(|(i, point)| (label(i), &point.report)))
+        self.points.iter().enumerate().map(|(i, point)| (label(i), &point.report)).collect()
     }
 
     /// The settings of a point by key.

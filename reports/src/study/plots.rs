@@ -61,6 +61,7 @@ impl Study {
         let summary = StudySummary::new(self);
         let grid = Grid::new(&summary);
         let mut plots: Vec<Plot> = self.dissemination().iter().map(Curves::plot).collect();
+        plots.extend(self.stages().map(|stages| stages.plot()));
         for (f, figure) in self.figures.iter().enumerate() {
             let name = words::file_name(figure);
             if plots.iter().any(|p| p.name == name) {

@@ -79,7 +79,7 @@ impl<W: Watch> Simulation<'_, W> {
         for (slot, event) in events.drain(..) {
             let (kind, value) = Programs::digest_words(&event);
             self.lan.kernel.record_effect(slot, EffectKind::Program, kind, value);
-            if W::DETAILED {
+            if W::PROGRAMS {
                 let record = programs.record(&self.lan.kernel, &self.lan.world.interner, &event);
                 self.lan.watch.program(event_context!(self.lan, slot), &record);
             }

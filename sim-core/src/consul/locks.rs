@@ -62,6 +62,8 @@ pub(super) struct LockMeasures {
     counts: LockCounts,
     failovers: Tally,
     overlap: Nanos,
+    /// The number of locks with two holders over time.
+    overlapping: Vec<(Nanos, f64)>,
     samples: Vec<Sample>,
 }
 
@@ -207,6 +209,8 @@ impl LockMeasures {
                 self.counts.overlaps += 1;
             }
         }
+        let overlapping = self.locks.values().filter(|own| own.overlap_since.is_some());
+        step(&mut self.overlapping, now, overlapping.count() as f64);
     }
 
     pub fn finish(&mut self, truth: &Truth, now: Time, outcome: &mut Outcome) {
@@ -252,6 +256,8 @@ impl LockMeasures {
             }
         }
         if self.counts.acquired > 0 {
+            let points = std::mem::take(&mut self.overlapping);
+            outcome.curves.push(Curve { curve: "locks.overlap", points, ..Curve::default() });
             outcome.preconditions.insert("lock");
             let has_ended = self.locks.values().all(|lock| lock.overlap_since.is_none());
             self.samples.push(run_sample(

@@ -4,6 +4,7 @@
 //! The text matches upstream. Log timestamps start at 2000/01/01 00:00:00. Members are sorted by
 //! name and tags by key, whereas the upstream order is random.
 
+mod catalog;
 mod failures;
 mod log;
 mod memberlist;
@@ -35,6 +36,8 @@ pub struct OperatorView {
     pub ring: Vec<String>,
     /// The Raft configuration, if the node is a Consul or Nomad server.
     pub raft_peers: Vec<String>,
+    /// Consul's answers about services and locks, each after a blank line and its command.
+    pub catalog: Vec<String>,
     /// The name of the product's command, if the cluster has servers.
     pub product: Option<&'static str>,
     /// Whether the node runs the `serf` agent rather than an application that embeds the library.
@@ -67,8 +70,19 @@ impl OperatorView {
         // Both products serve Raft on the port below their gossip port.
         let raft_peers = tables::raft_peers(&sim, slot, port - 1);
         let product = plan.cluster.servers.as_ref().map(|servers| servers.config.product.name());
+        let catalog = if is_running { catalog::answers(&sim, plan, slot) } else { Vec::new() };
         let (_, log) = sim.finish();
-        Self { log: log.lines, is_running, members, info, ring, raft_peers, product, is_agent }
+        Self {
+            log: log.lines,
+            is_running,
+            members,
+            info,
+            ring,
+            raft_peers,
+            catalog,
+            product,
+            is_agent,
+        }
     }
 }
 
@@ -105,7 +119,7 @@ impl fmt::Display for OperatorView {
                 writeln!(f, "{line}")?;
             }
         }
-        Ok(())
+        self.catalog.iter().try_for_each(|line| writeln!(f, "{line}"))
     }
 }
 

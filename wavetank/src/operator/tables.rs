@@ -117,7 +117,7 @@ fn table(mut rows: Vec<[String; 4]>) -> Vec<String> {
 }
 
 /// Formats rows with columns two spaces apart.
-fn columns<const N: usize>(rows: Vec<[String; N]>) -> Vec<String> {
+pub(super) fn columns<const N: usize>(rows: Vec<[String; N]>) -> Vec<String> {
     let rows = rows.into_iter().map(|row| row.map(Cell::from).to_vec());
     let text = Table::new(&[""; N], rows).plain_text(usize::MAX);
     // A `Table` is indented by two spaces.

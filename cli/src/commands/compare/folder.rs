@@ -10,6 +10,7 @@ use wavetank::{
         dissemination::Curves,
         plots::{self, Plot},
         render,
+        stages::Stages,
     },
 };
 
@@ -46,12 +47,14 @@ pub fn write(
     let mut results = output.results();
     let plot = comparison.plot();
     let labels = comparison.curve_labels();
-    let curves = Curves::new(labels.into_iter().zip(reports));
-    let dissemination: Vec<Plot> = curves.iter().map(Curves::plot).collect();
-    let all = [&dissemination[..], plot.as_slice()].concat();
+    let curves = Curves::new(labels.iter().cloned().zip(reports));
+    let stages = Stages::new(labels.into_iter().zip(reports));
+    let by_side: Vec<Plot> =
+        curves.iter().map(Curves::plot).chain(stages.iter().map(Stages::plot)).collect();
+    let all = [&by_side[..], plot.as_slice()].concat();
     results.put("compare.html", comparison.html(&all).as_bytes())?;
     results.dissemination(curves.as_ref())?;
-    results.plots(&dissemination, png)?;
+    results.plots(&by_side, png)?;
     results.put("compare.md", comparison.markdown().as_bytes())?;
     results.put("compare.csv", comparison.csv().as_bytes())?;
     results.put("runs.csv", comparison.runs_csv().as_bytes())?;

@@ -14,6 +14,7 @@ use wavetank::{
             front::{self, Candidate, Role},
         },
         scorecard::{self, Change, LARGE},
+        stages::Stages,
         terminal::{TextPage, Tone, style},
         units::{brief, human_or_never, plural},
         vocabulary::noun,
@@ -397,8 +398,10 @@ impl Answer<'_> {
 
     /// Writes all result files, replacing any earlier ones as a set.
     pub fn write(&self, output: &OutputFolder, png: bool) -> Result<WrittenFiles, Failure> {
-        let curves = Curves::new(self.choices().iter().map(|c| (c.name.clone(), &c.report)));
-        let plots: Vec<Plot> = curves.iter().map(Curves::plot).chain(self.front_plots()).collect();
+        let reports: Vec<_> = self.choices().iter().map(|c| (c.name.clone(), &c.report)).collect();
+        let (curves, stages) = (Curves::new(reports.clone()), Stages::new(reports));
+        let plots = curves.iter().map(Curves::plot).chain(stages.iter().map(Stages::plot));
+        let plots: Vec<Plot> = plots.chain(self.front_plots()).collect();
         let (document, json) = (self.document(), self.json());
         let mut results = output.results();
         results.put("answer.html", document.html(&plots, &json).as_bytes())?;

@@ -71,7 +71,7 @@ pub struct Args {
     scenario: Option<String>,
     /// Metric to minimize, such as bandwidth.node:avg or detection.all:p99 (maximized if higher is
     /// better); repeat for up to three options
-    #[arg(long, value_name = "METRIC:AGG", value_parser = Figure::parse)]
+    #[arg(long, value_name = "METRIC[:AGG]", value_parser = goal)]
     goal: Vec<Figure>,
     /// Setting to search, optionally with a range or values, such as gossip_interval=100ms..1s
     /// (repeatable)
@@ -193,8 +193,12 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
             Some(_) => format!("{}: {}", best.name, answer.describe(best)),
             None => answer.conclusion().1,
         };
-        let header =
+        let mut header =
             export::header_lines(Some(&why), &shell::command_without(&shell::OUTPUT_OPTIONS));
+        // Services, resolvers and locks are configured outside of the exported file.
+        let sections = ["services.", "dns.", "locks."];
+        let others = best.changes.iter().filter(|c| sections.iter().any(|s| c.0.starts_with(s)));
+        header.extend(others.map(|(key, value)| format!("Not set by this file: {key} = {value}")));
         let changed =
             tuned.knobs.iter().filter(|(knob, _)| best.changes.iter().any(|c| c.0 == knob.path));
         let per_setting: Vec<_> = changed
@@ -410,6 +414,12 @@ fn configuration(
     };
     export(target.product, target.pool, config, options)
         .map_err(|all| Failure::Usage(export::inexpressible_error(target.product, &all)))
+}
+
+/// Parses a goal. A metric without an aggregation gets its usual one.
+fn goal(text: &str) -> Result<Figure, String> {
+    let bare = wavetank::sim_core::metrics::metric(text.trim());
+    bare.map_or_else(|| Figure::parse(text), |metric| Ok(Figure::default_for(metric)))
 }
 
 fn rate(text: &str) -> Result<f64, String> {

@@ -19,6 +19,6 @@ export function stageBars({ rows }, stages) {
     make("p", {}, `${label}: mean ${total}; largest stage: ${stages[largest].name}`),
     make("div", { class: "stack" }, ...means.map(part)),
   ];
-  const key = ({ name, meaning, settings }, nth) => make("span", {}, make("i", { style: fill(nth) }), `${name}: ${meaning} (${settings})`);
+  const key = ({ name, meaning, settings }, nth) => make("span", {}, make("i", { style: fill(nth) }), `${name}: ${meaning}; ${settings}`);
   return [make("h2", {}, "Time for which DNS returns a dead instance"), ...rows.flatMap(bar), make("div", { class: "legend" }, ...stages.map(key))];
 }

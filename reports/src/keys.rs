@@ -41,7 +41,8 @@ pub fn words(short: &str) -> String {
 /// for other keys, such as those of a timeline event.
 fn distinctive_parts(key: &str) -> usize {
     let alone = key.split('.').count() < 3 || key.starts_with("cluster.config.");
-    if alone { 1 } else { 2 }
+    // Checks and locks also have a `ttl`.
+    if alone && !key.starts_with("dns.") { 1 } else { 2 }
 }
 
 /// The dimension of a quantity. All values on an axis must have the same dimension.

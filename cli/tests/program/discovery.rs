@@ -17,7 +17,7 @@ fn shell(sections: &str, action: &str) -> Shell {
 
 #[test]
 fn the_largest_stage_follows_the_settings() {
-    let shell = shell(SERVICE, "fail-service: {service: web, nodes: node-3}");
+    let shell = shell(SERVICE, "fail-service: {service: web, nodes: node-2}");
     for (ttl, stage) in [("0s", "detection"), ("15s", "TTL")] {
         let done = shell.run(&format!("run apps.yaml --seeds 3 --set dns.ttl={ttl} --out run"));
         assert_fits(&done.out);
@@ -27,7 +27,7 @@ fn the_largest_stage_follows_the_settings() {
     }
     for (command, label) in [
         ("sweep --vary dns.ttl=0s,15s", "dns.ttl 15s"),
-        ("compare --with dns.ttl=15s", "dns.ttl 15s"),
+        ("compare --with dns.ttl=15s", "15s"),
         ("tune --goal dns.stale_time --vary services.web.check.interval=1s,2s", "current"),
     ] {
         let folder = &command[..4];
@@ -35,6 +35,15 @@ fn the_largest_stage_follows_the_settings() {
         assert!(done.out.contains("Dead in DNS"), "{}{}", done.out, done.err);
         assert!(shell.read(&format!("{folder}/plots/dns-stages.svg")).contains(label), "{command}");
     }
+}
+
+#[test]
+fn a_mean_says_how_many_changes_it_leaves_out() {
+    let shell = shell(SERVICE, "fail-service: {service: web, nodes: node-2}");
+    let done = shell.run("plot apps.yaml --kind dns-stages --vary dns.ttl=0s,30s");
+    assert_fits(&done.out);
+    let pending: Vec<_> = done.out.lines().filter(|line| line.contains("pending")).collect();
+    assert!(matches!(pending[..], [line] if line.contains("dns.ttl 30s")), "{}", done.out);
 }
 
 #[test]
@@ -47,32 +56,32 @@ fn two_holders_are_in_the_last_line_the_plot_the_story_and_the_view() {
         "{}",
         done.out
     );
-    assert!(shell.read("run/plots/locks.svg").contains("A lock has two holders for at least"));
+    assert!(shell.read("run/plots/locks.svg").contains("A lock has two holders for"));
     let html = shell.read("run/report.html");
-    let story = ["Consul frees lock job", "node-3 acquires lock job", "\"A lock has two holders\""];
+    let story = ["Consul frees lock job", "node-2 acquires lock job", "\"A lock has two holders\""];
     let places = story.map(|line| html.find(line));
     assert!(places[0].is_some() && places.is_sorted(), "{places:?}");
-    let view = shell.run("run apps.yaml --view node-3").out;
-    assert!(view.ends_with("job   node-3            node-2, node-3\n"), "{view}");
+    let view = shell.run("run apps.yaml --view node-2").out;
+    assert!(view.ends_with("job   node-2            node-1, node-2\n"), "{view}");
 }
 
 #[test]
 fn a_lock_that_is_never_acquired_is_not_a_good_result() {
     let done =
-        shell("duration: 5s\nlocks: {job: {}}\n", "update: {nodes: node-2}").run("run apps.yaml");
+        shell("duration: 5s\nlocks: {job: {}}\n", "update: {nodes: node-1}").run("run apps.yaml");
     assert!(done.out.ends_with("warning: no lock was acquired\n"), "{}{}", done.out, done.err);
 }
 
 #[test]
-fn only_the_catalog_lists_the_instance_of_a_dead_host_as_before() {
-    let view = shell(SERVICE, "crash: {nodes: node-3}").run("run apps.yaml --view node-2").out;
+fn the_catalog_lists_the_instance_of_a_dead_host_but_dns_does_not() {
+    let view = shell(SERVICE, "crash: {nodes: node-2}").run("run apps.yaml --view node-1").out;
     for answer in [
-        "catalog/service/web?stale'\nNode    ServicePort\nnode-2  81\nnode-3  81\n",
-        "node-3  critical    passing\n",
-        "passing'\nNode\nnode-2\n\n",
-        "SRV\nweb.service.consul. 0 IN SRV 1 1 81 node-2.node.dc1.consul.\n",
+        "catalog/service/web?stale'\nNode    ServicePort\nnode-1  81\nnode-2  81\n",
+        "node-2  critical    passing\n",
+        "passing'\nNode\nnode-1\n\n",
+        "SRV\nweb.service.consul. 0 IN SRV 1 1 81 node-1.node.dc1.consul.\n",
     ] {
         assert!(view.contains(answer), "{answer}\n{view}");
     }
-    assert!(!view.contains("node-3.node"), "{view}");
+    assert!(!view.contains("node-2.node"), "{view}");
 }

@@ -235,3 +235,32 @@ fn report(text: &str, runs: &str, name: &str, before: Option<&Before>) -> Result
         "metrics": report.metrics.keys().collect::<Vec<_>>(),
     }))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn services_and_locks_have_sliders_a_story_and_stages() {
+        let paths = |text| {
+            let controls = controls::of(&checked(text).expect("a scenario").1);
+            let own = controls.into_iter().filter(|control| control.section == "applications");
+            own.map(|control| control.path).collect::<Vec<_>>().join(" ")
+        };
+        let dns = include_str!("../../stories/dns.yaml");
+        assert_eq!(paths(dns), "services.web.check.interval services.web.check.timeout dns.ttl");
+        assert_eq!(
+            paths(include_str!("../../stories/lock.yaml")),
+            "locks.job.ttl locks.job.lock_delay locks.job.renew_timeout"
+        );
+
+        let answer = run(dns, 1).expect("a run");
+        let lines: Vec<&str> = answer.lines().collect();
+        let story =
+            [" fails", " is critical", " is dropped from DNS"].map(|end| lines[1].find(end));
+        assert!(story[0].is_some() && story.is_sorted(), "{story:?}");
+        let report = report(dns, lines[0], "current", None).expect("a report");
+        assert_eq!(report["headline"]["before"], "DNS returns a dead instance ");
+        assert_eq!(report["stages"]["rows"][0]["largest"], 0);
+    }
+}

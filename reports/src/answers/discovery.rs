@@ -60,7 +60,8 @@ pub(super) const FAILOVER: Timing = Timing {
     never: "never had a working holder again",
 };
 
-const OVERLAP: Timing = Timing {
+/// The time with two holders.
+pub(super) const OVERLAP: Timing = Timing {
     subject: "Lock overlap",
     metric: "locks.overlap_time",
     noun: "run",

@@ -118,7 +118,7 @@ pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
     let [before, finding, after] = sentence_parts(report, answer, &basis, plan_facts);
     let uncertainty = uncertainty(report, &basis);
     // Any time with two holders is bad, although the verdict lists only their count.
-    let tone = if answer.metric == "locks.overlap_time" { Tone::Bad } else { answer.tone };
+    let tone = if answer.metric == discovery::OVERLAP.metric { Tone::Bad } else { answer.tone };
     Headline { tone, before, finding, after, uncertainty, basis }
 }
 

@@ -36,11 +36,12 @@ pub(crate) const CONVERGENCE_TIME: &str = "Convergence time";
 /// The label of the false-positive rate row, which every summary shows.
 pub(crate) const FALSE_POSITIVE_RATE: &str = "False-positive rate";
 /// The labels of the rows that a summary never hides.
-pub(crate) const ALWAYS_SHOWN: [&str; 6] = [
+pub(crate) const ALWAYS_SHOWN: [&str; 7] = [
     CONVERGENCE_TIME,
     FALSE_POSITIVE_RATE,
     discovery::STALE.subject,
     discovery::FAILOVER.subject,
+    discovery::OVERLAP.subject,
     "Write availability",
     "Time without leader",
 ];

@@ -94,14 +94,12 @@ impl Stages {
         if self.rows.iter().any(|row| row.largest != first.largest) {
             "Time for which DNS returns a dead instance, by stage".to_owned()
         } else if self.rows.len() > 1 {
-            format!("The largest stage of DNS staleness is {name}")
+            format!("Largest stage of DNS staleness: {name}")
         } else if first.means.contains(&None) {
             format!("A dead instance never leaves DNS; it is stuck in the {name} stage")
         } else {
             let time = &first.total;
-            format!(
-                "DNS returns a dead instance for {time} on average; the largest stage is {name}"
-            )
+            format!("DNS returns a dead instance for a mean of {time}; the largest stage is {name}")
         }
     }
 }

@@ -28,7 +28,7 @@ pub const STAGES: [Stage; consul::STAGES.len()] = [
     Stage {
         name: "sync",
         meaning: "the agent's update reaches the leader",
-        settings: "no setting: a failed update waits for a full sync",
+        settings: "no setting (a failed update waits for a full sync)",
     },
     Stage {
         name: "Raft",
@@ -45,7 +45,7 @@ pub struct Breakdown {
     pub label: String,
     /// The mean of each stage, or `None` if a stale period never got past it.
     pub means: [Option<Nanos>; STAGES.len()],
-    /// The mean stale time, or how many periods never ended, as text.
+    /// The mean stale time, or how many periods never ended, with any pending DNS changes.
     pub total: String,
     /// The index of the stage in which most periods are stuck, or else of the longest one.
     pub largest: usize,
@@ -65,6 +65,11 @@ impl Breakdown {
                 let [never, all] = counts.map(|count| brief(count as f64, Unit::Count));
                 format!("never ({never} of {all})")
             }
+        };
+        // Periods that the end of the run cuts short have no samples, which lowers the mean.
+        let total = match all.pending("dns") {
+            0 => total,
+            pending => format!("{total} ({} pending)", brief(pending as f64, Unit::Count)),
         };
         Some(Self { label, means, total, largest })
     }

@@ -27,7 +27,7 @@ fn the_largest_stage_follows_the_settings() {
     }
     for (command, label) in [
         ("sweep --vary dns.ttl=0s,15s", "dns.ttl 15s"),
-        ("compare --with dns.ttl=15s", "15s"),
+        ("compare --with=dns.ttl=15s", "15s"),
         ("tune --goal dns.stale_time --vary services.web.check.interval=1s,2s", "current"),
     ] {
         let folder = &command[..4];
@@ -61,7 +61,7 @@ fn two_holders_are_in_the_last_line_the_plot_the_story_and_the_view() {
     let story = ["Consul frees lock job", "node-2 acquires lock job", "\"A lock has two holders\""];
     let places = story.map(|line| html.find(line));
     assert!(places[0].is_some() && places.is_sorted(), "{places:?}");
-    let view = shell.run("run apps.yaml --view node-2").out;
+    let view = shell.run("run apps.yaml --view node-2 --at 20s").out;
     assert!(view.ends_with("job   node-2            node-1, node-2\n"), "{view}");
 }
 

@@ -6,7 +6,8 @@ const CLUSTER: &str = "version: 1\nname: apps\n\
                        cluster: {preset: consul-lan, nodes: 3, consul: {servers: 1, writers: 0}}\n";
 const SERVICE: &str = "duration: 20s\ndns: {interval: 500ms}\n\
                        services: {web: {nodes: clients, port: 81, check: {interval: 2s}}}\n";
-const LOCK: &str = "duration: 40s\nlocks: {job: {nodes: clients, lock_delay: 1s}}\n";
+const LOCK: &str =
+    "duration: 25s\nlocks: {job: {nodes: clients, lock_delay: 1s, monitor_retries: 99}}\n";
 
 /// Returns a shell whose `apps.yaml` has these sections and one event at 2s.
 fn shell(sections: &str, action: &str) -> Shell {
@@ -56,7 +57,7 @@ fn two_holders_are_in_the_last_line_the_plot_the_story_and_the_view() {
         "{}",
         done.out
     );
-    assert!(shell.read("run/plots/locks.svg").contains("A lock has two holders for"));
+    assert!(shell.read("run/plots/locks.svg").contains("A lock has two holders for at least"));
     let html = shell.read("run/report.html");
     let story = ["Consul frees lock job", "node-2 acquires lock job", "\"A lock has two holders\""];
     let places = story.map(|line| html.find(line));

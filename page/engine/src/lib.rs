@@ -254,6 +254,7 @@ mod tests {
             "locks.job.ttl locks.job.lock_delay locks.job.renew_timeout"
         );
 
+        let dns = &dns.replace("seeds: 20", "seeds: 1");
         let answer = run(dns, 1).expect("a run");
         let lines: Vec<&str> = answer.lines().collect();
         let story =

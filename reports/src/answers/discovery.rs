@@ -6,11 +6,12 @@ use super::{
     times::{Timing, samples, time},
 };
 use crate::{
+    document::{Cell, Table},
     report::{
         MEDIAN, NO_DATA, Report,
-        stages::{Breakdown, STAGES},
+        stages::{self, Breakdown, STAGES, Stages},
     },
-    units::plural,
+    units::{capitalized, plural},
 };
 
 /// The time for which DNS returns a dead instance.
@@ -188,4 +189,17 @@ fn locks(report: &Report) -> Vec<Answer<'_>> {
         if overlaps > 0 { OVERLAP.answer(report) } else { Answer::default() },
         Answer::new("Locks lost", "locks.lost", lost_locks).with_problem(lost, "lost lock"),
     ]
+}
+
+impl Stages {
+    /// Returns a table of the means, with one row per report.
+    pub fn table(&self) -> Table {
+        let names = STAGES.map(|stage| format!(">{}", capitalized(stage.name)));
+        let head = ["Mean time".to_owned()].into_iter().chain(names).chain([">Total".to_owned()]);
+        let rows = self.rows.iter().map(|row| {
+            let cells = [row.label.clone()].into_iter().chain(row.means.map(stages::time));
+            cells.chain([row.total.clone()]).map(Cell::from).collect()
+        });
+        Table { head: head.collect(), rows: rows.collect(), more: 0 }
+    }
 }

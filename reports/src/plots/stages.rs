@@ -11,8 +11,7 @@ use super::{
     ticks::Axis,
 };
 use crate::{
-    document::{Cell, Table},
-    report::stages::{STAGES, Stages, time},
+    report::stages::{STAGES, Stages},
     units::capitalized,
 };
 
@@ -76,17 +75,6 @@ impl Stages {
                        its address. If it never ends, the stage in which it is stuck fills the bar \
                        of means.";
         Plot::new("dns-stages".to_owned(), title, caption, sheet)
-    }
-
-    /// Returns a table of the means, with one row per report.
-    pub fn table(&self) -> Table {
-        let names = STAGES.map(|stage| format!(">{}", capitalized(stage.name)));
-        let head = ["Mean time".to_owned()].into_iter().chain(names).chain([">Total".to_owned()]);
-        let rows = self.rows.iter().map(|row| {
-            let cells = [row.label.clone()].into_iter().chain(row.means.map(time));
-            cells.chain([row.total.clone()]).map(Cell::from).collect()
-        });
-        Table { head: head.collect(), rows: rows.collect(), more: 0 }
     }
 
     fn title(&self) -> String {

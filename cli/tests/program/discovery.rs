@@ -39,7 +39,7 @@ fn the_largest_stage_follows_the_settings() {
 }
 
 #[test]
-fn a_mean_says_how_many_changes_it_leaves_out() {
+fn the_stages_say_how_many_changes_are_pending() {
     let shell = shell(SERVICE, "fail-service: {service: web, nodes: node-2}");
     let done = shell.run("plot apps.yaml --kind dns-stages --vary dns.ttl=0s,30s");
     assert_fits(&done.out);

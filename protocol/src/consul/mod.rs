@@ -383,7 +383,7 @@ impl Agent {
             name: start.name,
             datacenter: start.datacenter,
             peers: Vec::new(),
-            router: Router::new(cx, &start.peers),
+            router: Router::new(cx, &start.peers, start.storage.is_some()),
             workload: Workload::new(cx, &config, &start),
             server: None,
             definitions: Arc::clone(&start.definitions),

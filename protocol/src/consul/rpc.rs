@@ -17,6 +17,8 @@ use crate::{
 const KEEP_ALIVE_INTERVAL: Nanos = 30 * SECOND;
 /// yamux's `ConnectionWriteTimeout`, which equals the dial timeout.
 const KEEP_ALIVE_TIMEOUT: Nanos = 10 * SECOND;
+/// `clientRPCConnMaxIdle`: a connection is closed after this long without calls.
+const MAX_IDLE: Nanos = 127 * SECOND;
 /// `JitterFraction`: the wait before a retry is at most this part of `rpc_hold_timeout`.
 const JITTER_FRACTION: u64 = 16;
 /// `clientRPCMinReuseDuration`: a client picks a new server after 1 to 1.5 times this long.
@@ -49,6 +51,12 @@ struct Pending {
     deadline: Time,
 }
 
+impl Pending {
+    fn waits_for(&self, server: AddressId) -> bool {
+        matches!(self.waiting, Waiting::Server(_, to) if to == server)
+    }
+}
+
 /// A long-lived connection to a server.
 #[derive(Clone, Copy, Debug)]
 struct Connection {
@@ -56,6 +64,8 @@ struct Connection {
     address: AddressId,
     /// The time of the next keep-alive, or [`NEVER`] while one is in flight.
     ping_at: Time,
+    /// The time of its latest call.
+    used: Time,
 }
 
 /// An agent's servers, connections and operations in progress.
@@ -71,8 +81,9 @@ pub(super) struct Router {
 }
 
 impl Router {
-    /// Creates a router that already has connections to `peers`.
-    pub fn new(cx: &mut impl Context<Agent>, peers: &[Peer]) -> Self {
+    /// Creates a router that knows `peers`. A server is already connected to all of them, and a
+    /// client only to the one that it uses.
+    pub fn new(cx: &mut impl Context<Agent>, peers: &[Peer], is_server: bool) -> Self {
         let mut router = Self {
             orders: [peers.iter().map(|peer| peer.address).collect(), Vec::new()],
             rebalance_at: NEVER,
@@ -82,10 +93,12 @@ impl Router {
         };
         router.rebalance(cx);
         // The keep-alives of these connections start when they are first used.
-        router.connections.extend((0..).zip(peers).map(|(number, peer)| Connection {
+        let connected = router.orders[0].iter().take(if is_server { peers.len() } else { 1 });
+        router.connections.extend((0..).zip(connected).map(|(number, &address)| Connection {
             number,
-            address: peer.address,
+            address,
             ping_at: Self::UNUSED,
+            used: cx.now(),
         }));
         router
     }
@@ -141,16 +154,19 @@ impl Router {
     /// Makes sure that there is a connection. The first keep-alive of a new one stands for its dial.
     fn connect(&mut self, cx: &mut impl Context<Agent>, address: AddressId) {
         match self.connections.iter_mut().find(|connection| connection.address == address) {
-            Some(old) if old.ping_at == Self::UNUSED => {
-                old.ping_at = cx.now() + cx.random(KEEP_ALIVE_INTERVAL);
+            Some(old) => {
+                old.used = cx.now();
+                if old.ping_at == Self::UNUSED {
+                    old.ping_at = cx.now() + cx.random(KEEP_ALIVE_INTERVAL);
+                }
             }
-            Some(_) => {}
             None => {
                 self.count += 1;
                 self.connections.push(Connection {
                     number: self.count,
                     address,
                     ping_at: cx.now(),
+                    used: cx.now(),
                 });
             }
         }
@@ -271,8 +287,7 @@ impl Agent {
             return;
         }
         let address = connections.remove(index).address;
-        let is_cut = |p: &Pending| matches!(p.waiting, Waiting::Server(_, to) if to == address);
-        while let Some(pending) = self.router.take(is_cut) {
+        while let Some(pending) = self.router.take(|pending| pending.waits_for(address)) {
             self.fail(cx, pending, Error::Connection);
         }
     }
@@ -282,7 +297,10 @@ impl Agent {
         if self.router.rebalance_at <= now {
             self.router.rebalance(cx);
         }
-        for connection in self.router.connections.iter_mut().filter(|c| c.ping_at <= now) {
+        let Router { connections, pending, .. } = &mut self.router;
+        let is_busy = |address| pending.iter().any(|p| p.waits_for(address));
+        connections.retain(|c| c.ping_at > now || now - c.used < MAX_IDLE || is_busy(c.address));
+        for connection in connections.iter_mut().filter(|c| c.ping_at <= now) {
             connection.ping_at = NEVER;
             let token = Token::Ping(connection.number);
             cx.call(connection.address, token, Request::Ping, KEEP_ALIVE_TIMEOUT);

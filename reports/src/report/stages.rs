@@ -66,7 +66,7 @@ impl Breakdown {
                 format!("never ({never} of {all})")
             }
         };
-        // Periods that the end of the run cuts short have no samples, which lowers the mean.
+        // A longer run may have seen the end of these periods.
         let total = match all.pending("dns") {
             0 => total,
             pending => format!("{total} ({} pending)", brief(pending as f64, Unit::Count)),

@@ -352,7 +352,7 @@ impl DnsMeasures {
         };
         let state = if state != State::Met && now > due { State::Missed } else { state };
         self.results.changes.record(state);
-        let is_endless = state == State::Missed && sent.is_none();
+        let is_endless = matches!(state, State::Missed | State::Pending) && sent.is_none();
         if !is_stale {
             let length = if is_endless { Nanos::MAX } else { now - since };
             self.results.longest_missing = self.results.longest_missing.max(Some((length, since)));
@@ -364,7 +364,7 @@ impl DnsMeasures {
             };
             if state == State::Met {
                 recoveries.insert(key, (began, now));
-            } else if recoveries.remove(&key).is_some() && state == State::Missed {
+            } else if recoveries.remove(&key).is_some() && (is_endless || state == State::Missed) {
                 self.push(truth, "dns.recovery_time", who, began, None);
             }
         } else if is_endless || sent.is_some() && since < now {

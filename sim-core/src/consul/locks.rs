@@ -50,11 +50,10 @@ impl Failover {
     }
 }
 
-/// Returns the times within which Consul should free a failed holder's lock, and within which
-/// another contender should have it.
-fn deadlines(truth: &Truth, lock: &Lock) -> (Nanos, Nanos) {
-    let release = SLACK + if lock.ttl == 0 { truth.detection } else { 2 * lock.ttl };
-    (release, release + lock.lock_delay + lock.retry_interval + lock.restart_delay)
+/// Returns the time within which another contender should have a failed holder's lock.
+fn deadline(truth: &Truth, lock: &Lock) -> Nanos {
+    let release = if lock.ttl == 0 { truth.detection } else { 2 * lock.ttl };
+    release + lock.lock_delay + lock.retry_interval + lock.restart_delay + SLACK
 }
 
 /// One contender's state.
@@ -172,7 +171,7 @@ impl LockMeasures {
                 u64::from(gives_up && !tenure.is_freed && is_healthy(scene, lock, slot));
             let since = *tenure.failed_at.get_or_insert(scene.now);
             let is_overdue =
-                own.overlap_since.is_some() || scene.now - since > deadlines(scene.truth, lock).1;
+                own.overlap_since.is_some() || scene.now - since > deadline(scene.truth, lock);
             if since < scene.now && (gives_up || is_overdue) {
                 let time = gives_up.then(|| scene.now - since);
                 self.samples.push(scene.truth.sample(
@@ -215,7 +214,7 @@ impl LockMeasures {
                     own.failover = None;
                     self.failovers.record(if new != failover.holder {
                         State::Met
-                    } else if failover.waited(now) > deadlines(truth, lock).1 {
+                    } else if failover.waited(now) > deadline(truth, lock) {
                         State::Missed
                     } else {
                         State::Excused(Excuse::Superseded)
@@ -251,16 +250,16 @@ impl LockMeasures {
     pub fn finish(&mut self, truth: &Truth, now: Time, outcome: &mut Outcome) {
         for (&(id, _), own) in &self.locks {
             let lock = &truth.definitions.locks[usize::from(id)];
-            let (frees_within, due) = deadlines(truth, lock);
+            let due = deadline(truth, lock);
             let mut never = |metric, slot, since| {
                 self.samples.push(truth.sample(metric, (&lock.name, slot), since, None))
             };
             for &Tenure { slot, is_freed, has_stopped, failed_at, .. } in &own.tenures {
                 let Some(since) = failed_at else { continue };
-                if !is_freed && now - since > frees_within {
+                if !is_freed {
                     never("locks.release_time", slot, since);
                 }
-                if !has_stopped && (own.overlap_since.is_some() || now - since > due) {
+                if !has_stopped {
                     never("locks.stop_time", slot, since);
                 }
             }
@@ -270,7 +269,7 @@ impl LockMeasures {
                     Some(_) => State::Pending,
                     None => State::Excused(Excuse::Stopped),
                 };
-                if state == State::Missed {
+                if matches!(state, State::Missed | State::Pending) {
                     never("locks.failover_time", slot, since);
                 }
                 self.failovers.record(state);

@@ -566,9 +566,9 @@ fn clients_keep_servers_that_were_renamed() {
 #[test]
 fn a_rollout_waits_for_a_snapshot_to_be_restored() {
     let keys = "cleanup_dead_servers: false, write_rate: 20, raft_snapshot_threshold: 100, \
-        raft_trailing_logs: 10, raft_snapshot_interval: 2s, snapshot_time: 20s";
-    let roll = "at: 10s, rolling-restart: {nodes: followers, down: 15s, wait: healthy}";
-    let rolled = runs(&cluster("consul 1.21.0", 3, 1, keys), "2m", &[roll], 4);
+        raft_trailing_logs: 600, raft_snapshot_interval: 2s, snapshot_time: 20s";
+    let roll = "at: 10s, rolling-restart: {nodes: followers, down: 45s, wait: healthy}";
+    let rolled = runs(&cluster("consul 1.21.0", 3, 1, keys), "200s", &[roll], 4);
     assert!(rolled.0.iter().all(|run| count(run, "raft.snapshots") == 2));
     assert_eq!(rolled.sorted("leader.downtime"), [0.0; 4]);
 }

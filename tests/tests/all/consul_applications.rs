@@ -131,11 +131,11 @@ fn server_fault(fault: &str, duration: &str, seeds: u64) -> Runs {
 fn a_dead_follower_keeps_dead_services_in_dns_longer_than_a_dead_leader() {
     let leader = server_fault("crash: leader", "70s", 24).sorted("dns.stale_time");
     assert_median("leader", &leader, 12, 15.4);
-    let follower = server_fault("crash: {nodes: {nodes: followers, pick: 1}}", "140s", 16);
+    let follower = server_fault("crash: {nodes: {nodes: followers, pick: 1}}", "140s", 24);
     let all = follower.sorted("dns.stale_time");
-    // One third of the clients used the dead server.
+    // A third of the clients were late. The standard error of the 15 measured trials is 0.075.
     let late = &all[all.partition_point(|time| *time < 3.0)..];
-    assert_within(late.len() as f64 / all.len() as f64, 0.22, 0.45);
+    assert_within(late.len() as f64 / all.len() as f64, 0.33 - 0.15, 0.33 + 0.15);
     assert_median("follower", late, 40, 62.0);
     assert_within(late[late.len() - 1], 85.0, 105.0);
     assert!(follower.sorted("dns.stale_time.sync").last().is_some_and(|time| *time > 84.0));
@@ -168,9 +168,15 @@ fn queries_fail_and_hang_after_a_server_fault_as_measured() {
     assert_median("failed queries without allow_stale", &failed(&consistent), 12, 26.0);
     assert_median("longest held query", &consistent.sorted("dns.query_time"), 12, 7.1);
 
-    // A client that also holds a lock keeps turning back to the dead leader.
-    let locked = sections(true) + &job("nodes: c-0, ttl: 10s");
-    assert!(failed(&runs(4, &locked, "35s", &[kill], 20))[19] > 4.0);
+    // A client that also watches and renews locks keeps turning back to the dead leader.
+    let keys = "nodes: c-0, monitor_retries: 1000, monitor_retry_time: 200ms";
+    let locked = sections(true) + &format!("locks: {{a: {{{keys}, ttl: 0s}}, b: {{{keys}}}}}\n");
+    assert_median(
+        "failed queries with locks",
+        &failed(&runs(4, &locked, "35s", &[kill], 20)),
+        12,
+        12.0,
+    );
 
     let silent = "at: {from: 1s, to: 31s}, crash: {nodes: {nodes: followers, pick: 1}, kind: host}";
     let times = runs(4, &sections(true), "75s", &[silent], 45).sorted("dns.query_time");
@@ -295,7 +301,7 @@ fn a_patroni_primary_outlives_the_session_that_its_leaving_agent_ends() {
     for run in lock_runs("preset: patroni", "60s", leave, 12).0 {
         assert_within(only(&run, "locks.release_time"), 0.0, 1.5);
         assert_within(only(&run, "locks.failover_time"), 0.0, 1.6);
-        assert_within(only(&run, "locks.stop_time"), 1.6, 20.0);
+        assert_within(only(&run, "locks.stop_time"), only(&run, "locks.failover_time"), 20.0);
         assert_eq!(count(&run, "locks.overlaps"), 1);
     }
 }

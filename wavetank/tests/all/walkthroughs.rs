@@ -53,7 +53,9 @@ fn autopilot_of_1_4_promotes_at_its_ticks_and_keeps_three_voters() {
     assert!((24..=34).contains(&elected[0]));
     assert_eq!(times(&all, "AddNonvoter"), [61, 64]);
     let promoted = times(&all, "AddVoter");
-    assert!(promoted.len() == 2 && promoted.iter().all(|time| (time - elected[0]) % 10 == 0));
+    assert!(
+        promoted.len() == 2 && promoted.iter().all(|time| (time - elected[0]).is_multiple_of(10))
+    );
     assert!(promoted[0] >= 71 && promoted[1] >= 74);
     assert_eq!(times(&all, "RemoveServer").len(), 2);
     assert!(times(&all, "Failed to remove dead servers").iter().any(|time| *time > elected[3]));

@@ -234,9 +234,10 @@ impl Observation {
         recount.expectation("dns", if is_missed { State::Missed } else { state });
         recount.count("dns.missed", is_missed.into());
         let has_ended = matches!(state, State::Met | State::Superseded);
-        let length = (has_ended || !is_missed).then_some(now - since);
+        let is_infinite = is_missed || state == State::Pending;
+        let length = (has_ended || !is_infinite).then_some(now - since);
         if is_stale {
-            if is_missed || has_ended && now > since {
+            if is_infinite || has_ended && now > since {
                 recount.samples.push(who.sample("dns.stale_time", since, length));
             }
             return None;
@@ -244,7 +245,9 @@ impl Observation {
         let settles = time(&who.truth.services[who.service], "check_ns");
         if let Some((began, _)) = self.recovery.filter(|(began, _)| since - began <= settles) {
             self.recovery = (state == State::Met).then_some((began, now));
-            recount.samples.extend(is_missed.then(|| who.sample("dns.recovery_time", began, None)));
+            recount
+                .samples
+                .extend(is_infinite.then(|| who.sample("dns.recovery_time", began, None)));
         }
         Some((length.unwrap_or(u64::MAX), since))
     }

@@ -141,17 +141,17 @@ impl Lock {
     fn end(&self, truth: &Truth, name: &str, recount: &mut Recount) {
         for Holding { slot, session, acts, failed_at } in &self.holdings {
             let Some(since) = *failed_at else { continue };
-            if !self.freed.contains(session) && truth.now - since > release_due(truth, name) {
+            if !self.freed.contains(session) {
                 recount.samples.push(sample("locks.release_time", name, slot, since, None));
             }
-            if *acts && (self.overlaps_now() || truth.now - since > failover_due(truth, name)) {
+            if *acts {
                 recount.samples.push(sample("locks.stop_time", name, slot, since, None));
             }
         }
         let Some(gap) = &self.gap else { return };
         let has_successor = gap.successors.last().is_some_and(|step| step.1);
         let state = if has_successor { State::Pending } else { State::Stopped };
-        if gap.end(truth, name, state, recount) == State::Missed {
+        if gap.end(truth, name, state, recount) != State::Stopped {
             let slot = &self.holdings[gap.failed].slot;
             recount.samples.push(sample("locks.failover_time", name, slot, gap.since, None));
         }

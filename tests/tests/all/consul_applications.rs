@@ -114,28 +114,31 @@ fn a_service_that_died_during_an_outage_returns_to_dns_for_a_moment() {
     assert!(runs.fraction(|run| seconds(run, "dns.stale_time").len() == 2) > 0.7);
 }
 
-/// Runs a server fault at which the service also dies on all clients. Only probes query DNS.
-fn server_fault(fault: &str, duration: &str, seeds: u64) -> Runs {
+/// Runs a timeline whose event `fault` hits a server, and at that moment kills the service on all
+/// clients. Only probes query DNS.
+fn server_fault(timeline: &[&str], duration: &str, seeds: u64) -> Runs {
     let sections = "services: {web: {nodes: {group: app}, check: {interval: 1s}}}\n\
                     dns: {interval: 250ms}\n";
-    // A restarted server triggers a full sync on all clients, as it did before each trial.
-    let timeline = [
-        "at: 1s, restart: {nodes: {nodes: followers, pick: 1}, delay: 9s}",
-        &format!("at: {{from: 30s, to: 40s}}, id: fault, {fault}"),
-        "after: {event: fault, known: none}, fail-service: {service: web}",
-    ];
-    runs(8, sections, duration, &timeline, seeds)
+    let kill = "after: {event: fault, known: none}, fail-service: {service: web}";
+    runs(8, sections, duration, &[timeline, &[kill]].concat(), seeds)
 }
 
 #[test]
 fn a_dead_follower_keeps_dead_services_in_dns_longer_than_a_dead_leader() {
-    let leader = server_fault("crash: leader", "70s", 24).sorted("dns.stale_time");
-    assert_median("leader", &leader, 12, 15.4);
-    let follower = server_fault("crash: {nodes: {nodes: followers, pick: 1}}", "140s", 24);
+    let leader = server_fault(&["at: {from: 1s, to: 11s}, id: fault, crash: leader"], "45s", 24);
+    assert_median("leader", &leader.sorted("dns.stale_time"), 12, 15.4);
+
+    // The third of the clients that use the dead follower are late.
+    let kill = "id: fault, crash: {nodes: {nodes: followers, pick: 1}}";
+    let all = server_fault(&[&format!("at: 1s, {kill}")], "5s", 40).sorted("dns.stale_time");
+    assert_within(all.partition_point(|time| *time < 3.0) as f64 / all.len() as f64, 0.58, 0.75);
+
+    // Before each measured trial, a restarted server had triggered a full sync on all clients.
+    let restart = "at: 1s, restart: {nodes: {nodes: followers, pick: 1}, delay: 9s}";
+    let fault = format!("at: {{from: 30s, to: 40s}}, {kill}");
+    let follower = server_fault(&[restart, &fault], "140s", 24);
     let all = follower.sorted("dns.stale_time");
-    // A third of the clients were late. The standard error of the 15 measured trials is 0.075.
     let late = &all[all.partition_point(|time| *time < 3.0)..];
-    assert_within(late.len() as f64 / all.len() as f64, 0.33 - 0.15, 0.33 + 0.15);
     assert_median("follower", late, 40, 62.0);
     assert_within(late[late.len() - 1], 85.0, 105.0);
     assert!(follower.sorted("dns.stale_time.sync").last().is_some_and(|time| *time > 84.0));
@@ -238,7 +241,7 @@ fn a_new_leader_keeps_sessions_and_restarts_their_timers() {
 fn consul_lock_stops_in_time_after_a_crash_but_not_in_a_partition() {
     let run = |fault| {
         let event = format!("at: {{from: 3s, to: 33s}}, {fault}: app-0");
-        lock_runs("preset: consul-lock", "120s", &event, 40)
+        runs(4, &job("preset: consul-lock"), "120s", &[CONTEND[0], CONTEND[1], &event], 40)
     };
     let (killed, isolated) = (run("crash"), run("partition"));
     assert_median("killed, stops", &killed.sorted("locks.stop_time"), 4, 3.0);

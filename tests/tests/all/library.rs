@@ -105,7 +105,7 @@ const FLIPS: &[VerdictFlip] = &[
     flip("consul-autopilot", "cluster.consul.bootstrap_expect", "6", &["leader.downtime"]),
     flip("consul-web3", "services.web3.check.interval", "1m", &["dns.stale_time"]),
     flip("consul-host-dies", "dns.ttl", "30s", &["dns.stale_time"]),
-    flip("consul-lock-partition", "locks.job.lock_delay", "15s", &["locks.overlaps"]),
+    flip("consul-lock-partition", "locks.job.lock_delay", "60s", &["locks.failover_time"]),
     flip("how-large", "cluster.config.push_pull_interval", "1s", &["bandwidth.node"]),
     flip("queue-runaway", "timeline.churn.every.mean", "50ms", &["queue.depth"]),
     flip("ten-thousand", "cluster.config.tcp_timeout", "1ms", &["convergence"]),

@@ -215,6 +215,11 @@ impl<P: Program> World<P> {
         self.call_count += 1;
         let (id, stage, callee) = (self.call_count, Stage::Request(request), from.0.slot);
         self.calls.insert(id, Call { from, to, callee, token, stage, retransmissions: 0 });
+        // The timeouts of finished calls would otherwise stay queued for up to a day.
+        if id.is_multiple_of(1 << 16) {
+            let is_over = |step| matches!(step, Step::Timeout(id) if !self.calls.contains_key(&id));
+            self.steps.retain(|Reverse((_, step))| !is_over(*step));
+        }
         self.schedule(hosts.now() + timeout, Step::Timeout(id));
         self.transmit(hosts, id);
     }

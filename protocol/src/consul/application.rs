@@ -35,7 +35,7 @@ pub enum LockState {
     Idle,
     /// It is trying to acquire the lock.
     Waiting,
-    /// It believes that it holds the lock with this session.
+    /// It acts as the holder, with this session.
     Holding(Session),
 }
 
@@ -100,7 +100,8 @@ impl Contender {
         if self.renew_at <= now {
             self.renew_at = NEVER;
             // `RenewPeriodic` ends once a whole TTL has passed without a renewal.
-            if now - self.renewed <= lock.ttl.max(lock.renew_timeout.unwrap_or(0)) {
+            let limit = lock.ttl.max(lock.renew_timeout.unwrap_or(0));
+            if now - self.renewed <= limit || !lock.watches {
                 self.ask(cx, Operation::Renew(self.session));
             }
         }
@@ -205,8 +206,10 @@ impl Application {
         queries: Option<bool>,
     ) -> Self {
         let services = definitions.services.iter().filter(|_| queries.is_some());
-        let first =
-            services.map(|s| cx.now() + cx.random(s.dns_ttl.max(definitions.query_interval)));
+        // Only a resolver that has run since before the start has cached answers.
+        let cached = if cx.now() == Time::ZERO { Nanos::MAX } else { 0 };
+        let pauses = services.map(|s| s.dns_ttl.min(cached).max(definitions.query_interval));
+        let first = pauses.map(|pause| cx.now() + cx.random(pause));
         let (is_probe, queries) = (queries == Some(true), first.collect());
         Self { node, definitions, queries, is_probe, contenders: BTreeMap::new() }
     }

@@ -90,7 +90,9 @@ impl Check {
         match self {
             Self::None => 0,
             Self::Interval { interval, timeout, successes, failures } => {
-                (interval + timeout).saturating_mul(successes.max(failures).max(1).into())
+                let probes = successes.max(failures).max(1).into();
+                // The limit of 36 years lets callers add the result to a time.
+                (interval + timeout).saturating_mul(probes).min(1 << 60)
             }
             Self::Ttl { ttl, .. } => ttl,
         }

@@ -100,6 +100,8 @@ impl Registry {
         command: Command,
     ) -> Option<Index> {
         let index = raft.propose(io, command.encode())?;
+        // Another leader may have truncated the log that this process inherited.
+        self.inherited = self.inherited.min(index - 1);
         if let Some(duties) = &mut self.duties {
             duties.proposed.insert(index, io.cx.now());
         }

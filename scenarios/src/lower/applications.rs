@@ -46,7 +46,7 @@ pub(crate) const DNS: &[Key] = keys! {
 };
 
 pub(crate) const LOCK: &[Key] = keys! {
-    "nodes" otherwise "none": FIXED_SELECTOR, "Nodes that contend from the start. The first one becomes the first holder.";
+    "nodes" otherwise "none": FIXED_SELECTOR, "Nodes that contend from the start. The one that comes first in the cluster becomes the first holder.";
     "preset": ValueType::Word(&["consul-lock", "vault", "patroni"]), "Program whose settings are the defaults for the other keys.";
     "ttl" otherwise "`15s`": DURATION, "TTL of the session, which the leader counts twice. `0s` disables it.";
     "lock_delay" otherwise "`15s`; Patroni: `0s`": DURATION, "Time after a session ends in which the lock cannot be acquired. At most `1m`.";
@@ -147,7 +147,7 @@ fn limited(at: &Value<'_>, time: Nanos, least: Nanos, most: Nanos) -> Nanos {
         let limit = if time < least { "minimum" } else { "maximum" };
         at.warn(
             format!("Consul uses {} instead", write_duration(used)),
-            format!("this is its {limit}"),
+            format!("use its {limit} of {}", write_duration(used)),
         );
     }
     used
@@ -192,9 +192,10 @@ fn check(fields: &mut Fields<'_>) -> (Check, Option<Nanos>) {
         let ttl = pause(fields, "ttl", SECOND);
         let heartbeat = pause(fields, "heartbeat", (ttl / 2).max(10 * MILLISECOND));
         if heartbeat >= ttl && fields.has("heartbeat") {
-            fields
-                .at("heartbeat")
-                .error("`heartbeat` must be shorter than `ttl`", "the check would keep expiring");
+            fields.at("heartbeat").error(
+                "`heartbeat` must be shorter than `ttl`",
+                "lower `heartbeat`, or raise `ttl`",
+            );
         }
         Check::Ttl { ttl, heartbeat }
     } else {
@@ -255,11 +256,13 @@ fn lock(
     let usual = if ttl == 0 { SECOND } else { [ttl / 2, ttl / 2, 10 * SECOND][preset] };
     let renew_interval = pause(fields, "renew_interval", usual.max(10 * MILLISECOND));
     let Duration(renew_timeout) = fields.or_value("renew_timeout", Duration(seconds([0, 0, 20])));
-    if renew_timeout > 0
-        && (ttl == 0 || renew_timeout <= renew_interval)
-        && fields.has("renew_timeout")
-    {
-        let help = "it must be longer than `renew_interval`, and `ttl` must not be `0s`";
+    if ttl >= 100 * MILLISECOND && renew_interval > ttl {
+        let help = "lower `renew_interval`, or raise `ttl`";
+        fields.at("renew_interval").error("`renew_interval` is longer than `ttl`", help);
+    }
+    let lacks_ttl = ttl == 0 && fields.has("renew_timeout");
+    if renew_timeout > 0 && (lacks_ttl || renew_timeout <= renew_interval) {
+        let help = "set a `ttl`, and a `renew_timeout` that is longer than `renew_interval`";
         fields.at("renew_timeout").error("no renewal can succeed within `renew_timeout`", help);
     }
     let lock = Lock {

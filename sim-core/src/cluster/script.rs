@@ -197,8 +197,8 @@ pub struct Script {
     /// For each slot whose process is leaving: the occurrence that asked for it, and how long the
     /// process stays up afterward.
     pub(super) departures: FxHashMap<Slot, (Occurrence, Nanos)>,
-    /// The latest occurrence that changed each slot's service or lock contender.
-    pub(super) controllers: FxHashMap<(Slot, (bool, u16)), Occurrence>,
+    /// The active changes of each slot's service or lock contender. The last one applies.
+    pub(super) controllers: FxHashMap<(Slot, (bool, u16)), super::controls::Active>,
     /// The timeline events that found too few nodes to act on.
     pub(super) unfinished: BTreeSet<EntryIndex>,
     /// The timeline events whose rollout is waiting.

@@ -224,7 +224,7 @@ impl DnsMeasures {
         };
         let Some(excuse) = resolver.excuse else { return };
         resolver.answers.fill(None);
-        if resolver.is_probe {
+        if resolver.is_probe && excuse == Excuse::Stopped {
             self.results.abandon_queries(slot, resolver, now, excuse);
         }
         for (key, period) in std::mem::take(&mut resolver.periods) {
@@ -330,15 +330,29 @@ impl DnsMeasures {
         pushed.saturating_sub(downtime).max(noticed)
     }
 
-    /// Splits a stale period into its stages. `sent` is the start of the query that ended it.
-    fn stages(&self, truth: &Truth, key: Key, since: Time, sent: Time, now: Time) -> [Nanos; 4] {
+    /// Splits a stale period into its stages, and returns the index of the last one that it has
+    /// reached. `sent` is the start of the query that ended it.
+    fn stages(
+        &self,
+        truth: &Truth,
+        key: Key,
+        since: Time,
+        sent: Time,
+        now: Time,
+    ) -> ([Nanos; 4], usize) {
         let milestones =
             self.instances[&key].unlisted.unwrap_or_else(|| self.progress(truth, key, now));
         let [noticed, synced, applied] = milestones.map(|at| at.clamp(since, now));
-        let cached = sent
-            .saturating_since(applied)
-            .min(truth.definitions.services[usize::from(key.0)].dns_ttl);
-        [noticed - since, synced - noticed, now - synced - cached, cached]
+        let ttl = truth.definitions.services[usize::from(key.0)].dns_ttl;
+        let cached = sent.saturating_since(applied).min(ttl);
+        let stages = [noticed - since, synced - noticed, now - synced - cached, cached];
+        let reached = match milestones {
+            [NEVER, ..] => 0,
+            // An agent that waits for a leader is in the Raft stage.
+            [_, _, NEVER] => 1 + usize::from(stages[2] >= stages[1]),
+            _ => 2 + usize::from(cached < ttl),
+        };
+        (stages, reached)
     }
 
     /// Records the state and the length of a period. One that is overdue when its resolver stops
@@ -368,11 +382,11 @@ impl DnsMeasures {
                 self.push(truth, "dns.recovery_time", who, began, None);
             }
         } else if is_endless || sent.is_some() && since < now {
-            let stages = self.stages(truth, key, since, sent.unwrap_or(since), now);
-            let endless = stages.into_iter().max().filter(|_| is_endless);
+            let (stages, reached) = self.stages(truth, key, since, sent.unwrap_or(now), now);
             self.push(truth, "dns.stale_time", who, since, (!is_endless).then(|| now - since));
-            for (metric, time) in STAGES.into_iter().zip(stages) {
-                self.push(truth, metric, who, since, Some(time).filter(|_| Some(time) != endless));
+            for (stage, (metric, time)) in STAGES.into_iter().zip(stages).enumerate() {
+                let has_ended = !is_endless || stage != reached;
+                self.push(truth, metric, who, since, has_ended.then_some(time));
             }
             self.results.stages.push((since, stages));
         }
@@ -385,7 +399,8 @@ impl DnsMeasures {
         match *event {
             Event::Queried(id) => {
                 let resolver = self.resolvers.get_mut(&slot);
-                if let Some(resolver) = resolver.filter(|r| !r.is_probe || r.excuse.is_none()) {
+                let counts = |r: &&mut Resolver| !r.is_probe || r.excuse != Some(Excuse::Stopped);
+                if let Some(resolver) = resolver.filter(counts) {
                     resolver.queries.push((id, now));
                     self.results.queries.expected += 1;
                 }

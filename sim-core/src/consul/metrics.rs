@@ -40,7 +40,7 @@ pub const APPLICATION_METRICS: &[Metric] = metrics! {
     Trend "dns.stale_time.raft" Nanoseconds "part of the stale time spent on elections, replication and the query"
     Trend "dns.stale_time.ttl" Nanoseconds "part of the stale time for which the resolver caches the old answer"
     Trend "dns.missing_time" Nanoseconds "longest time in a run for which DNS omits a healthy instance"
-    Trend "dns.recovery_time" Nanoseconds "time from an instance's recovery until it is back in DNS for good"
+    Trend "dns.recovery_time" Nanoseconds "time from an instance's recovery until it stays in DNS"
     Trend "dns.query_time" Nanoseconds "longest DNS query in a run"
     Trend "catalog.removal_time" Nanoseconds "time from an instance's failure until it is deregistered"
     Trend "locks.failover_time" Nanoseconds "time from a holder's failure until the lock has a working holder"

@@ -153,6 +153,31 @@ fn without_a_quorum_dns_keeps_its_old_answers() {
 }
 
 #[test]
+fn queries_fail_while_no_server_is_reachable() {
+    let sections = "services: {web: {nodes: {group: app}}}\n";
+    let run = &runs(2, sections, "60s", &["at: 6s, partition: {nodes: servers}"], 1).0[0];
+    assert_within(count(run, "dns.failed") as f64 / count(run, "dns.queries") as f64, 8.5, 9.5);
+}
+
+#[test]
+fn a_temporary_fault_does_not_revive_a_dead_service() {
+    let hang = "at: 5s, for: 5s, fail-service: {service: web, mode: hang}";
+    let timeline = ["at: 1s, fail-service: {service: web}", hang];
+    let runs = runs(2, &web("interval: 1s"), "20s", &timeline, 1);
+    assert_eq!(runs.sorted("dns.stale_time").len(), 2);
+    assert!(runs.sorted("dns.recovery_time").is_empty());
+}
+
+#[test]
+fn an_unfinished_stale_period_is_infinite_in_the_stage_that_it_has_reached() {
+    let sections = "services: {web: {nodes: {group: app}, check: {interval: 1s}}}\n\
+                    dns: {nodes: c-0, ttl: 1000h}\n";
+    let runs = runs(1, sections, "10s", &["at: 1s, fail-service: {service: web}"], 1);
+    assert_eq!(runs.sorted("dns.stale_time.ttl"), [f64::INFINITY]);
+    assert_within(runs.median("dns.stale_time.raft"), 0.0, 0.1);
+}
+
+#[test]
 fn queries_fail_and_hang_after_a_server_fault_as_measured() {
     let sections = |allow_stale: bool| {
         format!(

@@ -6,11 +6,11 @@ TARGET = $(or $(CARGO_TARGET_DIR),target)
 # Property tests are deterministic. Set another seed to try different cases.
 export PROPTEST_RNG_SEED ?= 1
 # Integration test modules that compare with committed files, and those that `make check` runs.
-GOLDEN_TESTS = bad:: schema:: reference:: histories_are_those_written_down
+GOLDEN_TESTS = bad:: schema:: reference:: histories_are_those_written_down the_documentation_lists_all
 QUICK_TESTS = $(GOLDEN_TESTS) good:: architecture:: transitions::
 
 .PHONY: help demo test check bless documents lint fmt build engine page-test site screenshot dist alone bench fidelity \
-	real-memberlist real-serf real-alertmanager real-consul fuzz recount calibration tuning exactness scale slurm-demo clean
+	real-memberlist real-serf real-alertmanager real-consul fuzz raft remedies recount calibration tuning exactness scale slurm-demo clean
 
 help: ## List the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
@@ -136,6 +136,9 @@ calibration: ## Check confidence intervals against a large-sample truth (3m)
 
 tuning: ## Check the advice of `wavetank tune` on 20 problems (5m)
 	$(CARGO) run --quiet --release -p wavetank-tests --bin tuning
+
+remedies: ## Check the first suggestion of `explain` on 100 fresh seeds (2m)
+	$(CARGO) test --profile vopr --quiet -p wavetank-tests --test all the_first_suggestion -- --ignored --nocapture
 
 raft: ## Check Raft's safety properties in 10,000 random scenarios (3m)
 	RAFT_CASES=10000 $(CARGO) test --profile vopr --quiet -p wavetank-tests --test all raft_is_safe

@@ -11,7 +11,7 @@ use wavetank_sim_core::{
     Slot,
     cluster::Simulation,
     plan::Plan,
-    watch::{EventContext, NoWatch, Watch},
+    watch::{EventContext, NoWatch, Transit, Watch},
 };
 
 use crate::measure::{medians, timed};
@@ -93,7 +93,7 @@ struct Sent {
 impl Watch for Sent {
     const DETAILED: bool = true;
 
-    fn sent(&mut self, _: EventContext<'_>, _: Slot, packet: &Packet<'_>) {
+    fn sent(&mut self, _: EventContext<'_>, _: Slot, packet: &Packet<'_>, _: Transit) {
         self.packets += 1;
         self.messages += packet.messages.len() as u64;
     }

@@ -107,6 +107,8 @@ pub enum Command {
     Plot(commands::plot::Args),
     /// Check properties of a cluster under random fault schedules
     Fuzz(commands::fuzz::Args),
+    /// Find the cause of a problem, and test what would help
+    Explain(commands::explain::Args),
     /// Print every event in a run as JSON Lines
     Trace(commands::trace::Args),
     /// Generate shell completions

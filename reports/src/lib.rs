@@ -7,6 +7,7 @@
 pub mod answers;
 pub mod compare;
 pub mod document;
+pub mod explanation;
 pub mod format;
 pub mod json;
 mod judge;

@@ -214,7 +214,7 @@ impl Edit<'_> {
         self.set_at_path(root, path, &parts, node);
     }
 
-    /// Sets the value at a path, creating missing maps along the way.
+    /// Sets the value at a path, creating missing maps along the way. A null removes a list item.
     fn set_at_path(&mut self, root: &mut Node, path: &str, parts: &[(&str, usize)], value: Node) {
         let mut node = root;
         for (i, &(part, start)) in parts.iter().enumerate() {
@@ -230,6 +230,14 @@ impl Edit<'_> {
                 && let Some(key) = verbs::short_key(verb, &node.kind)
             {
                 *node = node.clone().nested_under(key);
+            }
+            if i + 1 == parts.len()
+                && matches!(value.kind, NodeKind::Null)
+                && let NodeKind::List(items) = &mut node.kind
+                && let Ok(found) = index_of(items, part)
+            {
+                items.remove(found);
+                return;
             }
             node = match &mut node.kind {
                 NodeKind::Map(_) if part.starts_with('[') => {

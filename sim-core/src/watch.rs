@@ -3,7 +3,7 @@
 //! A run without a watcher has no overhead from this mechanism.
 
 use wavetank_protocol::{
-    Config, Time, app,
+    Config, Nanos, Time, app,
     belief::{AddressId, AttributesId, Interner, MemberId},
     config::RejectReason,
     message::Packet,
@@ -16,6 +16,7 @@ use wavetank_protocol::{
 use crate::{
     Slot,
     net::{DropReason, Net},
+    plan::EntryIndex,
 };
 
 /// When and where an event happened.
@@ -29,6 +30,15 @@ pub struct EventContext<'a> {
     pub interner: &'a Interner,
     /// The content of Serf's messages and metadata.
     pub payloads: &'a PayloadTable,
+}
+
+/// What the network does with a UDP packet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Transit {
+    /// The time until the packet arrives, or the reason why it is lost.
+    pub delay: Result<Nanos, DropReason>,
+    /// The timeline event that drops or delays it, or `None` if only its link affects it.
+    pub fault: Option<EntryIndex>,
 }
 
 /// A step on a TCP connection between two slots, reported at the acting slot.
@@ -167,11 +177,18 @@ pub trait Watch {
     const PROGRAMS: bool = Self::DETAILED;
 
     /// Called when a UDP packet is sent to a slot.
-    fn sent(&mut self, _context: EventContext<'_>, _to: Slot, _packet: &Packet<'_>) {}
+    fn sent(&mut self, _context: EventContext<'_>, _to: Slot, _packet: &Packet<'_>, _: Transit) {}
     /// Called when a UDP packet from a slot reaches the process.
     fn delivered(&mut self, _context: EventContext<'_>, _from: Slot, _packet: &Packet<'_>) {}
     /// Called when a UDP packet to a slot is lost. `_why` is `None` if no process was listening.
-    fn lost(&mut self, _context: EventContext<'_>, _to: Slot, _why: Option<DropReason>) {}
+    fn lost(
+        &mut self,
+        _context: EventContext<'_>,
+        _to: Slot,
+        _packet: &Packet<'_>,
+        _why: Option<DropReason>,
+    ) {
+    }
     /// Called when a process's own host refuses to send a UDP packet.
     fn refused(&mut self, _context: EventContext<'_>, _to: AddressId, _packet: &Packet<'_>) {}
     /// Called when a process accepts a TCP connection. `_stream` identifies the connection at this

@@ -19,7 +19,7 @@ use wavetank_sim_core::{
     net::DropReason,
     outcome::Outcome,
     plan::Plan,
-    watch::{EventContext, Watch},
+    watch::{EventContext, Transit, Watch},
 };
 
 /// Maximum number of violations to record.
@@ -182,7 +182,7 @@ pub fn check_transition(
 impl Watch for HistoryChecker {
     const DETAILED: bool = true;
 
-    fn sent(&mut self, context: EventContext<'_>, _to: Slot, packet: &Packet<'_>) {
+    fn sent(&mut self, context: EventContext<'_>, _to: Slot, packet: &Packet<'_>, _: Transit) {
         self.check_time(context.now);
         self.counts.sent += 1;
         // `UDPBufferSize` is 1400, which a packet may exceed by 7 (memberlist 7.5).
@@ -196,7 +196,13 @@ impl Watch for HistoryChecker {
         self.counts.delivered += 1;
     }
 
-    fn lost(&mut self, context: EventContext<'_>, _to: Slot, why: Option<DropReason>) {
+    fn lost(
+        &mut self,
+        context: EventContext<'_>,
+        _to: Slot,
+        _: &Packet<'_>,
+        why: Option<DropReason>,
+    ) {
         self.check_time(context.now);
         match why {
             None => self.counts.unheard += 1,

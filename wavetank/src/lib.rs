@@ -47,6 +47,7 @@
 //! | Search for better settings | `tune::tune` |
 //! | Import a product's configuration | [`products::import`], [`Scenario::with_config`] |
 //! | View one agent's log and member list | [`operator::OperatorView`] |
+//! | Find the cause of a problem | [`explain::problems`], [`explain::explain`] |
 //! | Observe, trace or replay a run | [`Scenario::watch`], [`trace::run`], [`Scenario::replay`] |
 //! | Test properties under random faults | `strategies`, `fuzz` (require the `proptest` feature) |
 //!
@@ -55,6 +56,7 @@
 //! (configuration import and export) and [`reports`] (statistics and rendering).
 
 pub mod compare;
+pub mod explain;
 #[cfg(feature = "proptest")]
 pub mod fuzz;
 pub mod heap;

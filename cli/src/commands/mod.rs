@@ -3,6 +3,7 @@
 pub mod check;
 pub mod compare;
 pub mod completions;
+pub mod explain;
 pub mod export;
 pub mod formulas;
 pub mod fuzz;
@@ -49,6 +50,7 @@ pub fn perform(command: Command, screen: &Screen) -> Result<Exit, Failure> {
         Command::Tune(args) => tune::perform(&args, screen),
         Command::Plot(args) => plot::perform(&args, screen),
         Command::Fuzz(args) => fuzz::perform(&args, screen),
+        Command::Explain(args) => explain::perform(&args, screen),
         Command::Trace(args) => trace::perform(&args, screen),
         Command::Completions(args) => completions::perform(&args, screen),
         Command::Man => man::perform(screen),

@@ -154,7 +154,8 @@ fn every_command_that_a_report_suggests_works() {
         let next = report["in_short"]["next"].as_array().expect("a list");
         assert_eq!(!next.is_empty(), some, "{arguments}: {next:?}");
         let text = shell.run_with(&format!("{arguments} --full"), SMALL).out;
-        let suggests = ["wavetank trace ", "wavetank run "].iter().any(|verb| text.contains(verb));
+        let suggests =
+            ["wavetank explain ", "wavetank run "].iter().any(|verb| text.contains(verb));
         assert_eq!(suggests, some, "{text}");
         for step in next {
             let command = step["command"].as_str().expect("a command");
@@ -232,7 +233,7 @@ fn suggested(text: &str, verb: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_suggested_trace_shows_the_same_run() {
+fn the_suggested_explanation_is_about_the_same_incident() {
     let shell = Shell::new();
     // A cluster with false deaths, from different sources.
     shell.write("serf.json", "{\"profile\": \"local\"}");
@@ -241,10 +242,11 @@ fn the_suggested_trace_shows_the_same_run() {
         let done = shell.run(&format!("run {source} {arguments} --seeds 4 --out out"));
         let report: serde_json::Value =
             serde_json::from_str(&shell.read("out/report.json")).expect("JSON");
-        let words = suggested(&done.out, "trace");
-        let traced = shell.run_words(&words);
-        assert_eq!(traced.code, 0, "{words:?}: {}", traced.err);
-        // The trace contains the incident that it is suggested for, at the same nanosecond.
+        let mut words = suggested(&done.out, "explain");
+        words.extend(["--format=json", "--remedy-seeds=0"].map(str::to_owned));
+        let explained = shell.run_words(&words);
+        assert_eq!(explained.code, 0, "{words:?}: {}", explained.err);
+        let found: serde_json::Value = serde_json::from_str(&explained.out).expect("JSON");
         let value = |option: &str| {
             let at = words.iter().position(|word| word == option).expect(option);
             words[at + 1].clone()
@@ -253,10 +255,8 @@ fn the_suggested_trace_shows_the_same_run() {
         let runs = report["runs"].as_array().expect("runs");
         let run = runs.iter().find(|run| run["seed"] == seed).expect("the run");
         let troubles = run["troubles"].as_array().expect("troubles");
-        let seen = troubles.iter().filter(|t| t["subject"] == about.as_str()).any(|trouble| {
-            let at = format!("{{\"time_ns\":{},\"kind\":\"state\"", trouble["from_ns"]);
-            traced.out.lines().any(|line| line.starts_with(&at) && line.contains("\"dead\""))
-        });
+        let from = &found["explanation"]["problem"]["from_ns"];
+        let seen = troubles.iter().any(|t| t["subject"] == about.as_str() && t["from_ns"] == *from);
         assert!(seen, "{words:?}");
     }
 }

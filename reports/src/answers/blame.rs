@@ -22,7 +22,7 @@ pub struct Blame {
     pub location: Option<RunLocation>,
 }
 
-/// A point in a run, for use with `wavetank trace`.
+/// A point in a run, for use with `wavetank explain`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunLocation {
     /// The seed of the run.

@@ -67,7 +67,7 @@ impl Report {
                 byte for byte on any machine and with any number of threads.";
             let again = format!(
                 "wavetank run scenario.yaml\nwavetank run scenario.yaml --seed {0}     # repeat one run\n\
-                 wavetank trace scenario.yaml --seed {0}   # trace that run",
+                 wavetank explain scenario.yaml --seed {0} # explain its worst problem",
                 run.seed
             );
             let blocks = vec![Block::Text(intro.to_owned()), Block::Code("sh", again)];

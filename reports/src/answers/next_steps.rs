@@ -8,7 +8,7 @@ use crate::{document::Block, report::Report};
 /// A suggested command and its purpose.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// The label shown before the command, such as `Investigate node-79:`.
+    /// The label shown before the command, such as `Explain node-79:`.
     pub why: String,
     /// The command as unquoted arguments.
     pub command: Vec<String>,
@@ -27,25 +27,6 @@ impl Block {
 /// The maximum number of seeds to suggest.
 const MAX_RUNS: u64 = 10_000;
 
-/// How long before a problem a trace starts if the maximum suspicion timeout is unknown.
-const DEFAULT_LEAD_TIME: u64 = 20 * SECOND;
-
-const SECOND: u64 = 1_000_000_000;
-
-/// Prefixes of the application metrics, whose events appear in trace lines of kind `other`.
-const APP_METRIC_PREFIXES: [&str; 10] = [
-    "broadcast.",
-    "catalog.",
-    "direct.",
-    "dns.",
-    "endpoints.missed",
-    "endpoints.t",
-    "locks.",
-    "notifications.",
-    "ring.",
-    "silences.",
-];
-
 /// Returns the suggested next steps for a report.
 ///
 /// `scenario` holds the `wavetank run` arguments that identify the scenario and its overrides.
@@ -63,13 +44,11 @@ pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]
     };
     let mut steps = Vec::new();
     if let Some(place) = worst_location(report, answers) {
-        // Start early enough to include the failed probe and the resulting suspicion.
-        let lead_time = report.scenario.longest_suspicion_ns.unwrap_or(DEFAULT_LEAD_TIME);
         let why = match place.about.as_str() {
-            "" => format!("Investigate seed {}:", place.seed),
-            about => format!("Investigate {about}:"),
+            "" => format!("Explain seed {}:", place.seed),
+            about => format!("Explain {about}:"),
         };
-        steps.push(step(why, "trace", place.options(lead_time)));
+        steps.push(step(why, "explain", place.options()));
     }
     if report.thresholds.is_empty() {
         let mut options = vec!["--require".to_owned(), suggested_threshold(answers)];
@@ -96,36 +75,16 @@ fn suggested_threshold(answers: &[Answer<'_>]) -> String {
 }
 
 impl RunLocation {
-    /// Returns the kinds of trace lines that show the cause without listing every packet.
-    fn kinds(&self) -> &'static str {
-        match self.metric.as_str() {
-            "name_conflicts" => "state,other",
-            // The node may have been paused, slow or down.
-            "false_positives.episodes" => "state,suspicion,process",
-            "left_as_failed" | "stuck_leaving" => "serf,process",
-            metric if metric.starts_with("event.") => "serf,process",
-            metric if metric.starts_with("query.") => "serf,process",
-            metric if APP_METRIC_PREFIXES.iter().any(|start| metric.starts_with(start)) => {
-                "state,other"
-            }
-            _ => "state,suspicion",
-        }
-    }
-
-    /// Returns the `wavetank trace` options that show this location and the preceding `lead_time`.
-    fn options(&self, lead_time: u64) -> Vec<String> {
+    /// Returns the `wavetank explain` options that select this location.
+    fn options(&self) -> Vec<String> {
         let mut words = vec!["--seed".to_owned(), self.seed.to_string()];
-        match self.about.as_str() {
+        // A subject such as `web on node-3` is selected by its node.
+        match self.about.rsplit(" on ").next().unwrap_or_default() {
             "" => {}
             // The name would be parsed as an option.
             dashed if dashed.starts_with('-') => words.push(format!("--about={dashed}")),
             about => words.extend(["--about".to_owned(), about.to_owned()]),
         }
-        let from = self.at_ns.saturating_sub(lead_time) / (10 * SECOND) * 10;
-        if from > 0 {
-            words.extend(["--from".to_owned(), format!("{from}s")]);
-        }
-        words.extend(["--kinds".to_owned(), self.kinds().to_owned()]);
         words
     }
 }

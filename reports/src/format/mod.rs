@@ -82,7 +82,7 @@ pub struct RenderOptions {
     pub full: bool,
     /// Text: the results directory, if there is one.
     pub folder: Option<String>,
-    /// The arguments that identify the scenario in suggested `wavetank run` and `wavetank trace`
+    /// The arguments that identify the scenario in suggested `wavetank run` and `wavetank explain`
     /// commands.
     ///
     /// Empty if no arguments can, as for a scenario read from a pipe. `None` means `scenario.yaml`

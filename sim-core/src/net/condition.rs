@@ -80,7 +80,7 @@ pub(super) const CUT_DIALS: Rules = 16;
 pub(super) struct ActiveCondition {
     pub(super) id: ConditionId,
     /// The timeline event that created the condition.
-    entry: EntryIndex,
+    pub(super) entry: EntryIndex,
     /// Distinguishes simultaneously active occurrences of the same event, so that each has its own
     /// random draws.
     overlap_index: u8,

@@ -106,6 +106,8 @@ pub struct Net {
     slots: u32,
     /// The ID of the next condition.
     next_id: u32,
+    /// The timeline event that dropped or delayed the latest datagram on the slow path.
+    culprit: Option<EntryIndex>,
 }
 
 impl Net {
@@ -118,6 +120,7 @@ impl Net {
             conditions: Vec::new(),
             slots,
             next_id: 0,
+            culprit: None,
         }
     }
 
@@ -187,15 +190,24 @@ impl Net {
         let fragments = bytes.div_ceil(link.mtu).max(1);
         let mut fate = DatagramFate::default();
         link.impairment.apply(from, seq, fragments, &mut fate);
-        let mut cut = false;
+        let (mut cut_by, mut longest_delay) = (None, fate.extra_delay);
+        self.culprit = None;
         for condition in &mut self.conditions {
             let rules = condition.rules(from, to);
-            cut |= rules & CUT_UDP != 0;
+            cut_by = cut_by.or((rules & CUT_UDP != 0).then_some(condition.entry));
             if let Some(fault) = condition.fault.as_mut().filter(|_| rules & FAULTY != 0) {
+                let before = fate;
                 fault.impairment.apply(from, seq, fragments, &mut fate);
+                let delay = fate.extra_delay - before.extra_delay;
+                if !(before.lost || before.corrupt)
+                    && (fate.lost || fate.corrupt || delay > longest_delay)
+                {
+                    (self.culprit, longest_delay) = (Some(condition.entry), delay);
+                }
             }
         }
-        if cut {
+        if cut_by.is_some() {
+            self.culprit = cut_by;
             return Delivery::Lost(DropReason::Cut);
         }
         if fate.lost {
@@ -247,10 +259,30 @@ impl Net {
             let rules = condition.rules(from, to);
             let fault = condition.fault.as_mut().filter(|_| rules & FAULTY != 0);
             if let Some(limiter) = fault.and_then(|fault| fault.rate_limiter(rules)) {
+                self.culprit = Some(condition.entry);
                 sent = limiter.send_datagram(sent, wire_bytes)?;
             }
         }
         Some(sent)
+    }
+
+    /// Returns the timeline event that dropped or delayed the datagram that was just sent, or `None`
+    /// if only its link affected it. Call this after every datagram or after none.
+    pub(crate) const fn take_culprit(&mut self) -> Option<EntryIndex> {
+        self.culprit.take()
+    }
+
+    /// Returns the timeline event that harms a TCP connection between two slots most: one that blocks
+    /// it, or else the path fault with the highest loss and then the longest delay.
+    pub fn stream_fault(&self, dialler: Slot, to: Slot) -> Option<EntryIndex> {
+        let harms = self.conditions.iter().filter_map(|condition| {
+            let rules = condition.rules(dialler, to) | condition.rules(to, dialler);
+            let fault = condition.fault.as_ref().filter(|_| rules & FAULTY != 0);
+            let harm = fault.map(|f| (f.impairment.segment_loss, f.impairment.mean_delay()));
+            let is_blocked = !condition.allows_stream(dialler, to);
+            (is_blocked || harm.is_some()).then_some(((is_blocked, harm), condition.entry))
+        });
+        harms.max().map(|(_, entry)| entry)
     }
 
     /// Returns whether datagrams can get from one slot to another: no partition or block applies,

@@ -517,8 +517,9 @@ impl<W: Watch> Pool<'_, W> {
             Some(_) => counts.packets_lost += 1,
         }
         if W::DETAILED {
-            let from = self.kernel.slot_at(packet::source(self.kernel.arena.get(block)));
-            self.watch.lost(event_context!(self, from), slot, why);
+            let mut buffer = Vec::new();
+            let (from, packet) = packet::decode(self.kernel.arena.get(block), &mut buffer);
+            self.watch.lost(event_context!(self, self.kernel.slot_at(from)), slot, &packet, why);
         }
     }
 
@@ -593,12 +594,12 @@ impl<W: Watch> Pool<'_, W> {
         for entry in log.drain(..) {
             let context_at = |slot| event_context!(self, slot);
             match entry {
-                LogEntry::Sent((from, to), words, why) => {
-                    let context = context_at(from);
-                    let mut buffer = Vec::new();
-                    self.watch.sent(context, to, &packet::decode(&words, &mut buffer).1);
-                    if why.is_some() {
-                        self.watch.lost(context, to, why);
+                LogEntry::Sent((from, to), words, transit) => {
+                    let (context, mut buffer) = (context_at(from), Vec::new());
+                    let (_, packet) = packet::decode(&words, &mut buffer);
+                    self.watch.sent(context, to, &packet, transit);
+                    if let Err(why) = transit.delay {
+                        self.watch.lost(context, to, &packet, Some(why));
                     }
                 }
                 LogEntry::Refused((from, to), words) => {

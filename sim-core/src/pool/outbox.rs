@@ -23,7 +23,7 @@ use crate::{
     host::{Host, HostFaults, Presence, Traffic},
     net::{Delivery, DropReason, Leg, Net},
     queue::{Class, Key, Queue},
-    watch::StreamStep,
+    watch::{StreamStep, Transit},
 };
 
 /// Maximum UDP payload over IPv4, in bytes. The OS refuses to send anything larger.
@@ -135,9 +135,8 @@ pub struct Kernel {
 /// An event that is reported to the watcher after the call that caused it.
 #[derive(Clone, Debug)]
 pub enum LogEntry {
-    /// A sent UDP packet: its source and destination, its words, and the drop reason if it was
-    /// lost.
-    Sent((Slot, Slot), Vec<u64>, Option<DropReason>),
+    /// A sent UDP packet: its source and destination, its words, and what happens to it.
+    Sent((Slot, Slot), Vec<u64>, Transit),
     /// A UDP packet that the host refused to send: its source, destination address and words.
     Refused((Slot, AddressId), Vec<u64>),
     /// A TCP connection step, with the acting slot and its peer.
@@ -238,7 +237,7 @@ impl Kernel {
                     let copy = self.schedule_arrival(slot, to, at, seq, words);
                     self.arena.mark_duplicate(copy);
                 }
-                self.log_sent(slot, target, words, None);
+                self.log_sent(slot, target, words, Ok(at - self.now));
             }
             Delivery::Lost(why) => self.record_loss(slot, target, words, why),
         }
@@ -253,14 +252,18 @@ impl Kernel {
             }
         }
         self.record_effect(slot, EffectKind::Lost, words[1], why as u64);
-        self.log_sent(slot, target, words, Some(why));
+        self.log_sent(slot, target, words, Err(why));
     }
 
-    /// Logs a UDP packet for the watcher, with the drop reason if it was lost.
+    /// Logs a UDP packet for the watcher, with its delay or the reason why it was lost.
     #[inline]
-    fn log_sent(&mut self, from: Slot, to: Slot, words: &[u64], why: Option<DropReason>) {
+    fn log_sent(&mut self, from: Slot, to: Slot, words: &[u64], delay: Result<Nanos, DropReason>) {
         if let Some(log) = &mut self.log {
-            log.push(LogEntry::Sent((from, to), words.to_vec(), why));
+            let fault = self.net.take_culprit().or_else(|| {
+                // The packet has its own TCP connection.
+                self.handshake_delay.and_then(|_| self.net.stream_fault(from, to))
+            });
+            log.push(LogEntry::Sent((from, to), words.to_vec(), Transit { delay, fault }));
         }
     }
 

@@ -205,7 +205,7 @@ mod tests {
     use wavetank_protocol::{message::Packet, swim::Event};
     use wavetank_sim_core::{
         cluster::Simulation,
-        watch::{EventContext, Watch},
+        watch::{EventContext, Transit, Watch},
     };
 
     use super::*;
@@ -228,7 +228,7 @@ mod tests {
             }
         }
 
-        fn sent(&mut self, context: EventContext<'_>, _to: Slot, _packet: &Packet<'_>) {
+        fn sent(&mut self, context: EventContext<'_>, _to: Slot, _packet: &Packet<'_>, _: Transit) {
             self.packets_after += u32::from(self.last == Some((context.now, context.slot)));
         }
     }

@@ -13,7 +13,7 @@ use wavetank_sim_core::{
     net::{Delivery, DropReason, Net},
     outcome::Outcome,
     plan::Plan,
-    watch::{EventContext, NoWatch, StreamStep, Watch},
+    watch::{EventContext, NoWatch, StreamStep, Transit, Watch},
 };
 
 /// Busy scenarios: something of everything.
@@ -200,7 +200,7 @@ fn content(context: EventContext<'_>, packet: &Packet<'_>) -> String {
 impl Watch for SlotHistories {
     const DETAILED: bool = true;
 
-    fn sent(&mut self, context: EventContext<'_>, to: Slot, packet: &Packet<'_>) {
+    fn sent(&mut self, context: EventContext<'_>, to: Slot, packet: &Packet<'_>, _: Transit) {
         self.note(context, format!("sent to {to}: {}", content(context, packet)));
     }
 
@@ -208,7 +208,13 @@ impl Watch for SlotHistories {
         self.note(context, format!("from {from}: {}", content(context, packet)));
     }
 
-    fn lost(&mut self, context: EventContext<'_>, to: Slot, why: Option<DropReason>) {
+    fn lost(
+        &mut self,
+        context: EventContext<'_>,
+        to: Slot,
+        _: &Packet<'_>,
+        why: Option<DropReason>,
+    ) {
         self.note(context, format!("lost to {to}: {why:?}"));
     }
 

@@ -12,6 +12,7 @@ mod consul_applications;
 mod determinism;
 mod engine;
 mod exactness;
+mod explain;
 mod histories;
 mod library;
 mod recount;

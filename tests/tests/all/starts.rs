@@ -11,7 +11,7 @@ use wavetank_protocol::{
 use wavetank_sim_core::{
     Slot,
     cluster::Simulation,
-    watch::{EventContext, Watch},
+    watch::{EventContext, Transit, Watch},
 };
 
 const PROBE: u64 = 1000 * MILLISECOND;
@@ -31,7 +31,7 @@ struct FirstSends {
 impl Watch for FirstSends {
     const DETAILED: bool = true;
 
-    fn sent(&mut self, context: EventContext<'_>, _to: Slot, packet: &Packet<'_>) {
+    fn sent(&mut self, context: EventContext<'_>, _to: Slot, packet: &Packet<'_>, _: Transit) {
         let Some(i) = STARTED.iter().position(|s| *s == context.slot) else { return };
         if context.now.since_start() < BEGIN {
             return;

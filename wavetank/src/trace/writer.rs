@@ -11,17 +11,18 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use wavetank_protocol::{
     Config, Time,
-    belief::{AttributesId, Interner, MemberId, Status},
+    belief::{AddressId, AttributesId, Interner, MemberId, Status},
+    config::RejectReason,
     message::{Message, MessageKind, Packet, Primary, Purpose},
     serf::event::QueueName,
-    swim::{Event, Node, ProbeEnd, Refusal, StreamError, StreamKind, Via},
+    swim::{Event, Node, ProbeEnd, Refusal, Source, StreamError, StreamKind, Via},
 };
 use wavetank_sim_core::{
     Slot,
     net::{DropReason, Net},
     plan::{Action, Plan, Start},
     sanitize::sanitize_json,
-    watch::{AppStep, EventContext, NodeFault, Record, SerfStep, StreamStep, Watch},
+    watch::{AppStep, EventContext, NodeFault, Record, SerfStep, StreamStep, Transit, Watch},
 };
 
 use super::{Filter, LineKind, network::RoundTrips};
@@ -446,9 +447,29 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         }
     }
 
-    fn sent(&mut self, context: EventContext<'_>, to: Slot, packet: &Packet<'_>) {
+    fn sent(&mut self, context: EventContext<'_>, to: Slot, packet: &Packet<'_>, transit: Transit) {
         if self.begin_at_node(context, LineKind::Sent) {
-            self.slot("to", context.interner, to).packet(context.interner, packet).end();
+            self.slot("to", context.interner, to).packet(context.interner, packet);
+            if let Ok(delay) = transit.delay {
+                self.put("delay_ns", delay);
+            }
+            if let Some(entry) = transit.fault {
+                self.put("event", &self.plan.timeline[usize::from(entry)].id);
+            }
+            self.end();
+        }
+    }
+
+    fn refused(&mut self, context: EventContext<'_>, to: AddressId, packet: &Packet<'_>) {
+        if self.begin_at_node(context, LineKind::Other) {
+            self.what("send refused").put("address", to.ip()).put("bytes", packet.len).end();
+        }
+    }
+
+    fn unreadable(&mut self, context: EventContext<'_>, _from: Source, why: RejectReason) {
+        if self.begin_at_node(context, LineKind::Other) {
+            let why = if matches!(why, RejectReason::Label(_)) { "label" } else { "key" };
+            self.what("unreadable").put("why", why).end();
         }
     }
 
@@ -458,7 +479,13 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         }
     }
 
-    fn lost(&mut self, context: EventContext<'_>, to: Slot, why: Option<DropReason>) {
+    fn lost(
+        &mut self,
+        context: EventContext<'_>,
+        to: Slot,
+        packet: &Packet<'_>,
+        why: Option<DropReason>,
+    ) {
         if self.begin_at_node(context, LineKind::Lost) {
             let why = match why {
                 Some(DropReason::Loss) => "loss",
@@ -467,7 +494,10 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
                 Some(DropReason::Cut) => "cut",
                 None => "nobody there",
             };
-            self.slot("to", context.interner, to).put("why", why).end();
+            self.slot("to", context.interner, to)
+                .put("why", why)
+                .packet(context.interner, packet)
+                .end();
         }
     }
 

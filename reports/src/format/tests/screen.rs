@@ -416,16 +416,6 @@ fn the_suggested_threshold_judges_the_same_runs() {
 }
 
 #[test]
-fn a_suggested_trace_shows_what_led_to_the_trouble() {
-    let mut run = run_with(&[("ring.missed", 3)], "ring.t100", None);
-    run.troubles = vec![Incident { metric: "ring.missed".into(), ..held("a-02", 3, 80, None, 9) }];
-    let info = ScenarioInfo { longest_suspicion_ns: Some(45 * SECOND), ..scenario_info() };
-    let options = RenderOptions { width: 140, ..RenderOptions::default() };
-    let text = render(&Report::new(info, vec![run], &[]), Format::Text, &options);
-    assert!(text.contains("--about a-02 --from 30s --kinds state,other\n"), "{text}");
-}
-
-#[test]
 fn a_crash_shortly_before_the_end_is_said_to_have_too_little_time() {
     let none = Tally { expected: 9, ..Tally::default() };
     for (tally, too_late) in [

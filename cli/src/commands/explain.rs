@@ -1,0 +1,229 @@
+//! `wavetank explain`: finds the cause of a problem, and tests what would help.
+
+use std::sync::atomic::Ordering;
+
+use clap::ValueEnum;
+use wavetank::{
+    Scenario,
+    explain::{self, Breakdown, Problem},
+    operator::slot_of,
+    protocol::Nanos,
+    reports::{explanation, units::plural},
+    scenarios::{CheckedScenario, nearest},
+};
+
+use crate::{
+    args,
+    describe::duration,
+    exit::{Exit, Failure},
+    interrupt, progress,
+    resources::Resources,
+    screen::Screen,
+    source::Source,
+};
+
+/// Find the cause of a problem, and test what would help
+#[derive(clap::Args, Debug)]
+#[command(after_help = "\
+Replays the run with the worst problem and prints its cause, the chain of
+events, and up to three changes that were tested on fresh seeds. With --seeds,
+prints how often each cause occurs instead. See docs/explain.md for all causes.
+
+Examples:
+  wavetank explain false-alarms --seed 3
+  wavetank explain my.yaml --list
+  wavetank explain my.yaml --problem 2 --format svg > chain.svg
+  wavetank explain my.yaml --node a-03 --about a-30 --at 25s
+  wavetank explain my.yaml --seeds 50")]
+pub struct Args {
+    #[arg(help = args::SCENARIO, required_unless_present_any = ["preset", "config"])]
+    scenario: Option<String>,
+    #[command(flatten)]
+    source: Source,
+    /// List the problems, worst first, without explaining them
+    #[arg(long, conflicts_with = "node")]
+    list: bool,
+    /// Explain the problem with this number in --list, or only problems of this metric
+    #[arg(long, value_name = "N|METRIC", conflicts_with = "node")]
+    problem: Option<String>,
+    /// Explain only problems about this node
+    #[arg(long, value_name = "NAME")]
+    about: Option<String>,
+    /// Explain this node's view of the node given by --about
+    #[arg(long, value_name = "NAME", requires = "about", conflicts_with = "seeds")]
+    node: Option<String>,
+    /// Simulated time of that view, such as 25s [default: the end of the run]
+    #[arg(long, value_name = "TIME", value_parser = args::time, requires = "node")]
+    at: Option<Nanos>,
+    /// Number of fresh seeds on which each change is tested, or 0 to skip the tests [default: 8 to
+    /// 100, depending on the size of the run]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(..=100_000))]
+    remedy_seeds: Option<u32>,
+    /// Output format
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    format: Format,
+    #[command(flatten)]
+    resources: Resources,
+}
+
+/// The output format for an explanation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Format {
+    /// Human-readable text
+    Text,
+    /// JSON with the wavetank.explain/1 schema
+    Json,
+    /// A sequence diagram of the chain of events
+    Svg,
+}
+
+pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
+    let stop = interrupt::listen();
+    let mut scenario = args.source.scenario(args.scenario.as_deref(), screen)?;
+    let mut checked = scenario.check()?;
+    screen.problems(&checked.warnings);
+    let is_number = args.problem.as_ref().is_some_and(|text| text.parse::<usize>().is_ok());
+    let is_breakdown = args.source.changes.seeds.is_some() && !is_number;
+    if args.format == Format::Svg && (is_breakdown || args.list) {
+        let text = "`--format svg` draws one problem; use `--seed` or `--problem N` to select it";
+        return Err(Failure::Usage(text.to_owned()));
+    }
+    for name in args.node.iter().chain(&args.about) {
+        let node = name.rsplit(" on ").next().unwrap_or(name);
+        let first = node.rsplit_once("-life").map_or(node, |(first, _)| first);
+        let plan = &checked.plan;
+        slot_of(plan, node)
+            .or_else(|why| slot_of(plan, first).or(Err(why)))
+            .map_err(Failure::Usage)?;
+    }
+    if args.node.is_some() {
+        scenario = scenario.seed(checked.plan.seed);
+        checked = scenario.check()?;
+    }
+    let plan = &checked.plan;
+    let (jobs, memory) = args.resources.jobs_and_memory(None, plan, usize::MAX, screen)?;
+    let report = progress::with_bar(screen, jobs, memory, |options| scenario.run_with(options))?;
+    if stop.load(Ordering::Relaxed) {
+        return Ok(Exit::Interrupted);
+    }
+    for failed in report.thresholds.iter().filter(|t| !t.passed && !explain::covers(&t.metric)) {
+        screen
+            .note(&format!("`{}` fails its threshold, but it cannot be explained", failed.metric));
+    }
+    let problems = select(args, &checked, explain::problems(plan, &report), screen)?;
+    let (width, color) = (screen.width, screen.color);
+    let print = |key, json: &dyn Fn(&str) -> String, text: &dyn Fn() -> String| match args.format {
+        Format::Json => screen.print(&json(key)),
+        Format::Text | Format::Svg => screen.print(&text()),
+    };
+    if problems.is_empty() && args.format == Format::Svg {
+        return Err(Failure::Runtime("there is no problem to draw".to_owned()));
+    } else if problems.is_empty() || args.list {
+        let text = || match problems[..] {
+            [] => format!("{}: no problems in {}\n", plan.name, plural(report.runs.len(), "run")),
+            _ => explanation::list(&problems, width, color),
+        };
+        print("problems", &|key| explanation::json(key, &problems), &text)?;
+    } else if is_breakdown {
+        let is_routine = problems[0].is_routine;
+        let problems: Vec<_> =
+            problems.into_iter().filter(|p| p.is_routine == is_routine).collect();
+        let show = progress::fraction_bar(screen);
+        let kinds = explain::breakdown(&checked, &problems, |done| {
+            show("replaying runs", done);
+            !stop.load(Ordering::Relaxed)
+        });
+        drop(show);
+        let all = Breakdown { scenario: plan.name.clone(), runs: report.runs.len(), kinds };
+        print("breakdown", &|key| explanation::json(key, &all), &|| all.text(width, color))?;
+    } else {
+        let run = report.runs.iter().find(|run| run.seed == problems[0].seed);
+        let effects = run.map_or(0, |run| run.effects);
+        explain_first(args, (&scenario, &checked), &problems, (effects, jobs, memory), screen)?;
+    }
+    Ok(if stop.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::Passed })
+}
+
+/// Explains the first problem. The text appears before the slow tests of the remedies.
+fn explain_first(
+    args: &Args,
+    (scenario, checked): (&Scenario, &CheckedScenario),
+    problems: &[Problem],
+    (effects, jobs, memory): (u64, usize, u64),
+    screen: &Screen,
+) -> Result<(), Failure> {
+    let mut found = explain::explain(checked, &problems[0]);
+    match args.format {
+        Format::Svg => return screen.print(&found.svg()),
+        Format::Text => screen.print(&found.text(screen.width, screen.color))?,
+        Format::Json => {}
+    }
+    if args.remedy_seeds != Some(0) && !found.candidates.is_empty() {
+        let remedies = progress::with_bar(screen, jobs, memory, |options| {
+            explain::test_remedies(scenario, &found, args.remedy_seeds, effects, options)
+        })?;
+        found.remedies = Some(remedies).filter(|_| !interrupt::listen().load(Ordering::Relaxed));
+    }
+    if args.format == Format::Json {
+        return screen.print(&explanation::json("explanation", &found));
+    }
+    if let Some(remedies) = &found.remedies {
+        screen.print(&remedies.text(screen.width, screen.color))?;
+    }
+    match problems[1..].iter().filter(|problem| !problem.is_routine).count() {
+        0 => Ok(()),
+        more => screen.print(&format!(
+            "\n{}: see --list, and select one with --problem N\n",
+            plural(more, "more problem")
+        )),
+    }
+}
+
+/// Returns the problems that the options select, worst first.
+fn select(
+    args: &Args,
+    checked: &CheckedScenario,
+    mut problems: Vec<Problem>,
+    screen: &Screen,
+) -> Result<Vec<Problem>, Failure> {
+    let plan = &checked.plan;
+    if let (Some(node), Some(about)) = (&args.node, &args.about) {
+        let at = args.at.unwrap_or(plan.duration);
+        if at > plan.duration {
+            let end = duration(plan.duration);
+            return Err(Failure::Usage(format!("`--at` is after the end of the run ({end})")));
+        }
+        return Ok(vec![explain::view(plan.seed, node, about, at)]);
+    }
+    if let Some(about) = &args.about {
+        let is_about =
+            |p: &Problem| p.subject == *about || p.subject.ends_with(&format!(" on {about}"));
+        if problems.iter().any(is_about) {
+            problems.retain(is_about);
+        } else if !problems.is_empty() {
+            screen.note(&format!("no problem is about {about}, so all problems are considered"));
+        }
+    }
+    let Some(wanted) = &args.problem else { return Ok(problems) };
+    if let Ok(number) = wanted.parse::<usize>() {
+        let problem = number.checked_sub(1).and_then(|index| problems.get(index));
+        return problem.map(|problem| vec![problem.clone()]).ok_or_else(|| {
+            let count = plural(problems.len(), "problem");
+            Failure::Usage(format!("there is no problem {number}; `--list` shows {count}"))
+        });
+    }
+    let is_meant = |metric: &str| {
+        metric.strip_prefix(wanted).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+    };
+    let mut metrics: Vec<&str> = explain::all_kinds().map(|(_, metric)| metric).collect();
+    if !metrics.iter().any(|metric| is_meant(metric)) {
+        metrics.sort_unstable();
+        metrics.dedup();
+        let hint =
+            nearest(wanted, metrics.iter().copied()).map(|near| format!("did you mean `{near}`?"));
+        let hint = hint.unwrap_or_else(|| format!("use a number or one of {}", metrics.join(", ")));
+        return Err(Failure::Usage(format!("cannot explain `{wanted}`; {hint}")));
+    }
+    problems.retain(|problem| is_meant(problem.metric));
+    Ok(problems)
+}

@@ -1,0 +1,163 @@
+//! Explanations of problems: the cause, the chain of events, and the changes that would help.
+//!
+//! The `wavetank` crate finds them. This module holds the results and renders them.
+
+mod diagram;
+mod text;
+
+use serde::Serialize;
+use serde_json::{Map, Value};
+use wavetank_sim_core::sanitize::sanitize_json;
+
+use crate::compare::Verdict;
+
+pub use text::list;
+
+/// The schema identifier of the JSON output.
+pub const SCHEMA: &str = "wavetank.explain/1";
+
+/// Something that went wrong, or took time, in one run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Problem {
+    /// The seed of the run.
+    pub seed: u64,
+    /// The metric that counts or measures the problem.
+    pub metric: &'static str,
+    /// The kind of problem, such as `false positive`.
+    pub kind: &'static str,
+    /// The affected node, or an instance such as `web on node-3`. May be empty.
+    pub subject: String,
+    /// Some of the nodes that observed the problem.
+    pub observers: Vec<String>,
+    /// The timeline occurrence that the problem belongs to, or empty.
+    #[serde(rename = "event")]
+    pub occurrence: String,
+    /// When the problem began.
+    pub from_ns: u64,
+    /// When the problem ended, or `None` if it lasted until the end of the run.
+    pub until_ns: Option<u64>,
+    /// Whether this is an ordinary delay, which is a problem only if a threshold says so.
+    pub is_routine: bool,
+}
+
+/// One event in the chain that led to a problem.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Step {
+    /// The simulated time.
+    pub time_ns: u64,
+    /// The node where it happened. Empty for a timeline event.
+    pub node: String,
+    /// What happened, as a sentence without a subject or a final period.
+    pub text: String,
+    /// The message, if the event is one that `node` sent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message: Option<Message>,
+    /// Keys and values of the event's line in the run's trace.
+    pub trace: Map<String, Value>,
+}
+
+/// A message between two nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Message {
+    /// The recipient.
+    pub to: String,
+    /// Whether the recipient's process got the message.
+    pub arrived: bool,
+}
+
+/// The cause of a problem.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Finding {
+    /// The cause's name in `docs/explain.md`, such as `packet loss`.
+    pub name: &'static str,
+    /// The ID of the responsible timeline event, if there is one.
+    pub event: Option<String>,
+    /// One sentence that names the responsible fault or setting, without a final period.
+    pub sentence: String,
+}
+
+/// A change that was tested against the unchanged scenario.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Remedy {
+    /// The overrides, each as `PATH=VALUE` for `--set` or `--with`.
+    pub settings: Vec<String>,
+    /// The problem's metric and aggregation, as `METRIC:AGG`.
+    pub figure: String,
+    /// The metric without and with the change. `None` is infinite or without data.
+    pub values: [Option<f64>; 2],
+    /// The same in words, such as `38 → 2 (-95%)`.
+    pub effect: String,
+    /// Whether the change is better.
+    pub verdict: Verdict,
+    /// The scorecard's regressions, largest first.
+    pub costs: Vec<String>,
+}
+
+/// The results of testing remedies.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct Remedies {
+    /// The first and last seed. They exclude the seed of the problem.
+    pub seeds: [u64; 2],
+    /// The label of the metric by which the changes are evaluated.
+    pub label: String,
+    /// Up to three changes, the most helpful first.
+    pub changes: Vec<Remedy>,
+}
+
+/// The explanation of one problem.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct Explanation {
+    /// The scenario's name.
+    pub scenario: String,
+    /// The problem.
+    pub problem: Problem,
+    /// The cause.
+    pub cause: Finding,
+    /// The chain of events, in time order.
+    pub chain: Vec<Step>,
+    /// The changes that the cause suggests, each a list of `PATH=VALUE` overrides.
+    pub candidates: Vec<Vec<String>>,
+    /// The results of testing these changes, if they were tested.
+    pub remedies: Option<Remedies>,
+}
+
+/// How often one cause explains one kind of problem.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Share {
+    /// The cause, with the sentence of the worst problem that it explains.
+    pub cause: Finding,
+    /// The fraction of the explained problems, from 0 to 1.
+    pub fraction: f64,
+    /// The worst problem with this cause.
+    pub example: Problem,
+}
+
+/// The causes of all problems of one kind.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Causes {
+    /// The kind of problem.
+    pub kind: &'static str,
+    /// The number of problems that the runs list.
+    pub problems: usize,
+    /// The number of them that were explained. Runs with very many are sampled.
+    pub explained: usize,
+    /// The causes, the most frequent first.
+    pub causes: Vec<Share>,
+}
+
+/// The causes of the problems in many runs.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct Breakdown {
+    /// The scenario's name.
+    pub scenario: String,
+    /// The number of runs.
+    pub runs: usize,
+    /// One entry per kind of problem, the worst kind first.
+    pub kinds: Vec<Causes>,
+}
+
+/// Renders an [`Explanation`], a [`Breakdown`] or a list of problems as JSON, under `key`.
+pub fn json(key: &str, value: &impl Serialize) -> String {
+    let document = serde_json::json!({ "schema": SCHEMA, key: value });
+    sanitize_json(&format!("{document:#}\n")).into_owned()
+}

@@ -1,0 +1,150 @@
+//! Renders explanations for the terminal.
+
+use wavetank_sim_core::outcome::Unit;
+
+use super::{Breakdown, Explanation, Problem, Remedies};
+use crate::{
+    compare::Verdict,
+    document::{Cell, Table},
+    terminal::{
+        TextPage, Tone, clip,
+        lines::{columns, pad, without_controls},
+        style, wrap,
+    },
+    units::{brief, plural},
+};
+
+/// The widest node name in a chain.
+const NAME_WIDTH: usize = 20;
+/// The maximum number of problems in a list.
+const LISTED: usize = 20;
+
+fn time(ns: u64) -> String {
+    brief(ns as f64, Unit::Nanoseconds)
+}
+
+impl Problem {
+    /// Returns when the problem happened, such as `at 12s for 3.5s`.
+    pub fn period(&self) -> String {
+        match self.until_ns.map(|until| until.saturating_sub(self.from_ns)) {
+            Some(0) => format!("at {}", time(self.from_ns)),
+            Some(length) => format!("at {} for {}", time(self.from_ns), time(length)),
+            None => format!("from {} until the end", time(self.from_ns)),
+        }
+    }
+
+    /// Describes the problem, such as `false positive (node-3) at 12s for 3.5s`.
+    pub fn describe(&self) -> String {
+        match self.subject.as_str() {
+            "" => format!("{} {}", self.kind, self.period()),
+            subject => format!("{} ({subject}) {}", self.kind, self.period()),
+        }
+    }
+}
+
+/// Renders the first problems as a numbered table.
+pub fn list(problems: &[Problem], width: usize, color: bool) -> String {
+    let row = |(problem, number): (&Problem, usize)| {
+        let Problem { seed, kind, subject, .. } = problem;
+        let cells = [number.to_string(), seed.to_string(), (*kind).to_owned(), subject.clone()];
+        cells.into_iter().chain([problem.period()]).map(Cell::from).collect()
+    };
+    let rows = problems.iter().zip(1..=LISTED).map(row);
+    let mut page = TextPage::new(width, color);
+    page.out = Table::new(&["#", "seed", "problem", "about", "time"], rows).text(page.width, color);
+    if problems.len() > LISTED {
+        let more = problems.len() - LISTED;
+        page.paragraph(2, style::FAINT, &format!("{more} more. `--format json` lists all."));
+    }
+    page.out
+}
+
+impl Explanation {
+    /// Renders the problem, its cause and the chain of events.
+    pub fn text(&self, width: usize, color: bool) -> String {
+        let mut page = TextPage::new(width, color);
+        let Self { scenario, problem, cause, chain, .. } = self;
+        let title = format!("{scenario}, seed {}: {}", problem.seed, problem.describe());
+        page.paragraph(0, style::NONE, &title);
+        page.line("");
+        page.paragraph(0, style::BOLD, &format!("Cause: {}. {}.", cause.name, cause.sentence));
+        if !chain.is_empty() {
+            page.heading("Events");
+        }
+        let name = |node: &str| clip(&without_controls(node), NAME_WIDTH.min(page.width / 4));
+        let names: Vec<String> = chain.iter().map(|step| name(&step.node)).collect();
+        let name_width = names.iter().map(|name| columns(name)).max().unwrap_or(0);
+        let seconds = |ns: u64| format!("{}.{:03}s", ns / 1_000_000_000, ns / 1_000_000 % 1000);
+        let time_width = chain.last().map_or(0, |step| seconds(step.time_ns).len());
+        for (step, name) in chain.iter().zip(names) {
+            let mut lead =
+                format!("  {:>time_width$}  {}  ", seconds(step.time_ns), pad(&name, name_width));
+            let indent = columns(&lead);
+            for line in wrap(&without_controls(&step.text), page.width.saturating_sub(indent)) {
+                page.line(&(std::mem::replace(&mut lead, " ".repeat(indent)) + &line));
+            }
+        }
+        page.out
+    }
+}
+
+impl Remedies {
+    /// Renders each change with its effect and its cost.
+    pub fn text(&self, width: usize, color: bool) -> String {
+        let mut page = TextPage::new(width, color);
+        page.line("");
+        if self.changes.is_empty() {
+            page.paragraph(0, style::NONE, "No setting addresses this cause.");
+            return page.out;
+        }
+        let seeds = plural(self.seeds[1].wrapping_sub(self.seeds[0]) + 1, "fresh seed");
+        page.paragraph(0, style::BOLD, &format!("What would help ({}, {seeds})", self.label));
+        for change in &self.changes {
+            let (tone, remark) = match change.verdict {
+                Verdict::Better => (Tone::Good, ""),
+                Verdict::Worse => (Tone::Bad, ", worse"),
+                Verdict::None => (Tone::Plain, ", not significant"),
+                Verdict::Equal => (Tone::Plain, ", no effect"),
+            };
+            let (mark, settings) = (tone.mark().0, change.settings.join(" "));
+            page.paragraph(
+                2,
+                style::NONE,
+                &format!("{mark} {settings}: {}{remark}", change.effect),
+            );
+            if let (Some(largest), Tone::Good) = (change.costs.first(), tone) {
+                let more = Some(change.costs.len() - 1).filter(|more| *more > 0);
+                let more = more.map(|more| format!(" and {more} more")).unwrap_or_default();
+                page.paragraph(4, style::FAINT, &format!("Cost: {largest}{more}"));
+            }
+        }
+        page.out
+    }
+}
+
+impl Breakdown {
+    /// Renders the causes of each kind of problem.
+    pub fn text(&self, width: usize, color: bool) -> String {
+        let mut page = TextPage::new(width, color);
+        page.paragraph(
+            0,
+            style::NONE,
+            &format!("{}: {}", self.scenario, plural(self.runs, "seed")),
+        );
+        for kind in &self.kinds {
+            let sample = Some(kind.explained).filter(|explained| *explained < kind.problems);
+            let sample = sample.map(|n| format!(", from a sample of {n}")).unwrap_or_default();
+            page.heading(&format!("Causes of {}{sample}", plural(kind.problems, kind.kind)));
+            let rows = kind.causes.iter().map(|share| {
+                let Problem { seed, subject, .. } = &share.example;
+                let event = share.cause.event.as_ref().map(|event| format!(" ({event})"));
+                let cause = format!("{}{}", share.cause.name, event.unwrap_or_default());
+                let example = format!("seed {seed} {subject}").trim_end().to_owned();
+                [brief(share.fraction, Unit::Share), cause, example].map(Cell::from).into()
+            });
+            let table = Table::new(&["fraction", "cause", "example"], rows);
+            page.out += &table.text(page.width, color);
+        }
+        page.out
+    }
+}

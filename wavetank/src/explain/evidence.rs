@@ -1,0 +1,367 @@
+//! The evidence that all products share: faults of nodes and of the network.
+//!
+//! Only faults on the nodes and packets of a problem count, so an unrelated fault is never blamed.
+
+use std::ops::RangeInclusive;
+
+use serde_json::{Map, Value};
+use wavetank_protocol::{Nanos, config::RejectReason};
+use wavetank_reports::units::brief;
+use wavetank_sim_core::{
+    Slot,
+    net::DropReason,
+    outcome::Unit,
+    plan::{Action, Direction, Entry, PathFault, Transport},
+};
+
+use super::{
+    Cause, Finding, Message, Step, causes,
+    recording::{Datagram, Fate, Line, Recording},
+};
+
+causes! {
+    UNCLEAR "unclear" "The evidence does not single out a cause." []
+    FROZEN "frozen node" "A `pause` froze a node, as a long garbage collection or a starved VM does." ["timeline.{event}=null"]
+    SLOW "slow node" "A `slow` fault made a node handle messages too late." ["timeline.{event}=null"]
+    STOPPED "stopped node" "A node crashed, left or was restarting." []
+    PARTITION "partition" "A partition or firewall blocked all traffic between two nodes." ["timeline.{event}=null"]
+    ONE_WAY "one-way block" "Traffic was blocked in one direction." ["timeline.{event}=null"]
+    CLOSED_UDP "closed UDP port" "UDP was blocked while TCP worked." ["disable_tcp_pings=false", "timeline.{event}=null"]
+    CLOSED_TCP "closed TCP port" "TCP was blocked while UDP worked." ["timeline.{event}=null"]
+    PATH_LOSS "lossy path" "A `loss` or `corrupt` fault dropped packets." ["disable_tcp_pings=false", "timeline.{event}=null"]
+    LOSS "packet loss" "The network's own loss, in `network`, dropped packets." ["disable_tcp_pings=false"]
+    LATENCY "high latency" "Packets arrived too late." ["probe_interval*2 probe_timeout*2", "timeline.{event}=null"]
+    BANDWIDTH "bandwidth limit" "A rate limit delayed or dropped packets." ["gossip_interval*2", "timeline.{event}=null"]
+    WRONG_KEY "wrong key" "A node could not decrypt the packets of another." ["gossip_verify_incoming=false gossip_verify_outgoing=false", "timeline.{event}=null"]
+    WRONG_LABEL "wrong label" "A node discarded packets with another cluster label." ["timeline.{event}=null"]
+    OLD_ADDRESS "old address" "Packets went to an address that the node no longer had." ["timeline.{event}.restart.address=same", "timeline.{event}.rolling-restart.address=same", "dead_node_reclaim_time=1s"]
+    REUSED_NAME "reused name" "Two processes, or two addresses, claimed the same node name." ["timeline.{event}.restart.name=new", "timeline.{event}.rolling-restart.name=new", "timeline.{event}.join.name_of=null", "dead_node_reclaim_time=1s"]
+    REUSED_ADDRESS "reused address" "Another process received the traffic for a node's address." ["timeline.{event}=null"]
+}
+
+/// Formats a duration for a sentence.
+pub(super) fn time(ns: Nanos) -> String {
+    brief(ns as f64, Unit::Nanoseconds)
+}
+
+/// A cause with the evidence for it.
+#[derive(Clone, Debug)]
+pub(super) struct Blame {
+    pub cause: &'static Cause,
+    /// The ID of the responsible timeline event.
+    pub event: Option<String>,
+    /// A sentence that names the responsible fault or setting, without a final period.
+    pub sentence: String,
+    /// The events that show the cause.
+    pub steps: Vec<Step>,
+}
+
+impl Blame {
+    pub fn new(cause: &'static Cause, sentence: impl Into<String>) -> Self {
+        Self { cause, event: None, sentence: sentence.into(), steps: Vec::new() }
+    }
+
+    /// Returns the result for a problem without evidence.
+    pub fn unknown() -> Self {
+        Self::new(UNCLEAR, "No recorded fault or setting explains this problem")
+    }
+
+    /// Makes the event of a `script` line responsible, and adds the line to the chain.
+    pub fn by(mut self, script: Option<&Line>) -> Self {
+        self.event = script.map(|line| line.event().to_owned());
+        self.steps.extend(script.map(script_step));
+        self
+    }
+
+    /// Adds an event to the chain.
+    pub fn with(mut self, step: Step) -> Self {
+        self.steps.push(step);
+        self
+    }
+
+    pub fn finding(&self) -> Finding {
+        Finding {
+            name: self.cause.name,
+            event: self.event.clone(),
+            sentence: self.sentence.clone(),
+        }
+    }
+}
+
+/// Describes a `script` line.
+pub(super) fn script_step(line: &Line) -> Step {
+    let nodes: Vec<&str> = line.list("nodes").collect();
+    let nodes = match nodes[..] {
+        [] => String::new(),
+        [_] | [_, _] => format!(" of {}", nodes.join(" and ")),
+        _ => format!(" of {} nodes", nodes.len()),
+    };
+    let length = Some(line.number("for_ns")).filter(|length| *length > 0);
+    let length = length.map(|length| format!(" for {}", time(length))).unwrap_or_default();
+    line.step(match line.text("what") {
+        "end" => format!("Event `{}` ends", line.event()),
+        "goes on" => format!("Event `{}`: next step{nodes}", line.event()),
+        action => format!("Event `{}`: {action}{nodes}{length}", line.event()),
+    })
+}
+
+/// Returns the name of a timeline event for a sentence, or `otherwise` if there is none.
+pub(super) fn source(script: Option<&Line>, otherwise: &str) -> String {
+    script.map_or_else(|| otherwise.to_owned(), |line| format!("`{}`", line.event()))
+}
+
+/// The weight of the evidence for each cause.
+#[derive(Debug, Default)]
+pub(super) struct Votes(Vec<(Blame, f64)>);
+
+impl Votes {
+    /// Adds evidence. A cause keeps the sentence and events of its first vote.
+    pub fn add(&mut self, blame: Option<Blame>, weight: f64) {
+        let Some(blame) = blame.filter(|_| weight > 0.0) else { return };
+        let is_same =
+            |(old, _): &&mut (Blame, f64)| (old.cause, &old.event) == (blame.cause, &blame.event);
+        match self.0.iter_mut().find(is_same) {
+            Some((_, total)) => *total += weight,
+            None => self.0.push((blame, weight)),
+        }
+    }
+
+    /// Returns the cause with more than half of the weight, or `None` without any evidence. If no
+    /// cause has that much, the result names the two best candidates.
+    pub fn winner(mut self) -> Option<Blame> {
+        self.0.sort_by(|a, b| b.1.total_cmp(&a.1));
+        let total: f64 = self.0.iter().map(|vote| vote.1).sum();
+        let mut ranked = self.0.into_iter();
+        let (first, weight) = ranked.next()?;
+        let Some((second, _)) = ranked.next().filter(|_| 2.0 * weight <= total) else {
+            return Some(first);
+        };
+        let [a, b] = [&first, &second].map(|blame| match &blame.event {
+            Some(event) => format!("{} (`{event}`)", blame.cause.name),
+            None => blame.cause.name.to_owned(),
+        });
+        let sentence = format!("The evidence points to both {a} and {b}");
+        Some(Blame { steps: [first.steps, second.steps].concat(), ..Blame::new(UNCLEAR, sentence) })
+    }
+}
+
+impl Recording<'_> {
+    /// Returns the line at which the latest occurrence of a timeline event began.
+    pub fn script(&self, id: &str, until: Nanos) -> Option<&Line> {
+        self.lines("script", 0..=until)
+            .rfind(|line| line.event() == id && line.text("what") != "end")
+    }
+
+    /// Returns the latest line of a timeline event that acted on a slot and has one of these actions.
+    pub fn script_on(
+        &self,
+        slot: Slot,
+        until: Nanos,
+        is_meant: fn(&Action) -> bool,
+    ) -> Option<&Line> {
+        let name = self.plan.cluster.name(slot);
+        self.lines("script", 0..=until).rfind(|line| {
+            line.text("what") != "end"
+                && line.list("nodes").any(|node| node == name)
+                && self.entry(line.event()).is_some_and(|entry| is_meant(&entry.action))
+        })
+    }
+
+    /// Returns the line at which a slot's process stopped, if it is not running at a time.
+    pub fn stopped(&self, slot: Slot, time: Nanos) -> Option<&Line> {
+        let started = self.at("started", slot, 0..=time).next_back().map_or(0, |line| line.time);
+        let stopped = self.at("stopped", slot, 0..=time).next_back();
+        stopped.filter(|line| {
+            line.time > started || self.at("started", slot, line.time..=time).count() == 0
+        })
+    }
+
+    /// Blames the event that stopped a process.
+    pub fn stop(&self, stopped: &Line) -> Blame {
+        let stops = |action: &Action| {
+            action.starts_processes()
+                || matches!(action, Action::Crash { .. } | Action::Leave { .. })
+        };
+        let script = stopped.slot.and_then(|slot| self.script_on(slot, stopped.time, stops));
+        let sentence = format!("{} stopped {}", source(script, "A shutdown"), stopped.node());
+        Blame::new(STOPPED, sentence).by(script).with(stopped.step("Stops"))
+    }
+
+    /// Returns the fault that kept a node from working for at least half of a period.
+    pub fn node_fault(&self, slot: Slot, period: RangeInclusive<Nanos>) -> Option<Blame> {
+        let (&from, &until) = (period.start(), period.end());
+        // Returns the first span that touches the period, if all of them together cover half of it.
+        let covers = |begins: &str, ends: &str, fault: &str| {
+            let own = |what, from| {
+                self.at(what, slot, from..=self.end).filter(|l| l.text("fault") == fault)
+            };
+            let spans = own(begins, 0).filter(|line| line.time <= until).map(|line| {
+                let end = own(ends, line.time).next().map_or(self.plan.duration, |end| end.time);
+                (line, end.min(until).saturating_sub(line.time.max(from)), end)
+            });
+            let spans: Vec<_> = spans.filter(|span| span.2 > from).collect();
+            let covered: Nanos = spans.iter().map(|span| span.1).sum();
+            spans.first().map(|span| span.0).filter(|_| 2 * covered >= until.saturating_sub(from))
+        };
+        if let Some(line) = covers("stopped", "started", "") {
+            return Some(self.stop(line));
+        }
+        let (line, cause, verb) = match covers("suffers", "recovers", "pause") {
+            Some(line) => (line, FROZEN, "froze"),
+            None => (covers("suffers", "recovers", "slow")?, SLOW, "slowed down"),
+        };
+        let script = self.script_on(
+            slot,
+            line.time,
+            match line.text("fault") {
+                "pause" => |action| matches!(action, Action::Pause { .. }),
+                _ => |action| matches!(action, Action::Slow { .. }),
+            },
+        );
+        let length = script.and_then(|line| self.entry(line.event())?.duration);
+        let length = length.map(|length| format!(" for {}", time(length))).unwrap_or_default();
+        let sentence = format!("{} {verb} {}{length}", source(script, "A fault"), line.node());
+        Some(Blame::new(cause, sentence).by(script))
+    }
+
+    /// Blames a timeline event for what it did to the traffic between two nodes.
+    fn network_fault(&self, entry: &Entry, from: Slot, to: Slot, at: Nanos) -> Blame {
+        let (cause, deed) = match &entry.action {
+            Action::Block { transport: Some(Transport::Tcp), .. } => {
+                (CLOSED_TCP, "blocked TCP connections")
+            }
+            Action::Block { direction: Direction::To | Direction::From, .. }
+            | Action::Partition { direction: Direction::To | Direction::From, .. } => {
+                (ONE_WAY, "blocked one direction, which includes the packets")
+            }
+            Action::Block { transport: Some(Transport::Udp), .. }
+            | Action::Partition { streams_open: true, .. } => (CLOSED_UDP, "blocked UDP packets"),
+            Action::Fault { fault: PathFault::Loss(_) | PathFault::Corrupt(_), .. } => {
+                (PATH_LOSS, "dropped packets")
+            }
+            Action::Fault { fault: PathFault::Bandwidth(_), .. } => {
+                (BANDWIDTH, "throttled the packets")
+            }
+            Action::Fault { .. } => (LATENCY, "delayed the packets"),
+            _ => (PARTITION, "blocked all traffic"),
+        };
+        let (from, to) = (self.name(from, at), self.name(to, at));
+        let sentence = format!("`{}` {deed} from {from} to {to}", entry.id);
+        Blame::new(cause, sentence).by(self.script(&entry.id, at))
+    }
+
+    /// Returns the network fault that harms a TCP connection at a time.
+    pub fn stream_fault(&self, from: Slot, to: Slot, at: Nanos) -> Option<Blame> {
+        let entry = self.network(at)?.stream_fault(from, to)?;
+        Some(self.network_fault(&self.plan.timeline[usize::from(entry)], from, to, at))
+    }
+
+    /// Returns why a packet was lost or took longer than `limit`, with the packet as an event.
+    /// `content` names it, as in `a ping`.
+    pub fn packet_fault(&self, packet: &Datagram, limit: Nanos, content: &str) -> Option<Blame> {
+        if matches!(packet.fate, Fate::Arrived(delay) if delay <= limit) {
+            return None;
+        }
+        let Datagram { from, to, time: at, .. } = *packet;
+        let (sender, receiver) = (self.name(from, at), self.name(to, at));
+        let path = format!("from {sender} to {receiver}");
+        let later = at + self.config(from, at).probe_timeout;
+        let blame = match (packet.fate, packet.fault) {
+            (Fate::Arrived(_) | Fate::Lost(_), Some(entry)) => {
+                self.network_fault(&self.plan.timeline[usize::from(entry)], from, to, at)
+            }
+            (Fate::Arrived(delay), None) => {
+                Blame::new(LATENCY, format!("`network` delayed packets {path} by {}", time(delay)))
+            }
+            (Fate::Lost(DropReason::QueueFull), None) => {
+                Blame::new(BANDWIDTH, format!("The rate limit in `network` dropped packets {path}"))
+            }
+            (Fate::Lost(_), None) => {
+                Blame::new(LOSS, format!("The loss in `network` dropped packets {path}"))
+            }
+            (Fate::Overflowed, _) => self.node_fault(to, at..=at)?,
+            (Fate::Unheard, _) => match self.stopped(to, at).or_else(|| self.stopped(to, later)) {
+                Some(stopped) => self.stop(stopped),
+                None => {
+                    let script = self.script_on(to, at, Action::starts_processes);
+                    let sentence = format!(
+                        "{sender} still used the address that {receiver} had before {}",
+                        source(script, "its restart")
+                    );
+                    Blame::new(OLD_ADDRESS, sentence).by(script)
+                }
+            },
+            (Fate::Unreadable(why), _) => {
+                let is_label = matches!(why, RejectReason::Label(_));
+                let (cause, key) =
+                    if is_label { (WRONG_LABEL, "label") } else { (WRONG_KEY, "key") };
+                let changes = |action: &Action| {
+                    matches!(
+                        action,
+                        Action::SetConfig { .. }
+                            | Action::Serf {
+                                what: wavetank_sim_core::plan::SerfAction::RotateKey { .. },
+                                ..
+                            }
+                    )
+                };
+                let scripts = [from, to].map(|slot| self.script_on(slot, at, changes));
+                let script = scripts.into_iter().flatten().max_by_key(|line| line.time);
+                let origin = source(script, "The cluster's `config`");
+                let sentence =
+                    format!("{origin} left {sender} and {receiver} with different {key}s");
+                Blame::new(cause, sentence).by(script)
+            }
+        };
+        Some(blame.with(self.packet_step(packet, content)))
+    }
+
+    /// Returns a packet as an event in a chain.
+    pub fn packet_step(&self, packet: &Datagram, content: &str) -> Step {
+        let (node, to) = (self.name(packet.from, packet.time), self.name(packet.to, packet.time));
+        let by = packet.fault.map(|entry| &self.plan.timeline[usize::from(entry)].id);
+        let by = by.map(|id| format!(" by `{id}`")).unwrap_or_default();
+        let fate = match packet.fate {
+            Fate::Arrived(delay) => format!("arrives after {}", time(delay)),
+            Fate::Lost(DropReason::Cut) => format!("blocked{by}"),
+            Fate::Lost(_) if by.is_empty() => "lost".to_owned(),
+            Fate::Lost(_) => format!("dropped{by}"),
+            Fate::Unheard => "no process at that address".to_owned(),
+            Fate::Overflowed => "dropped from a full socket buffer".to_owned(),
+            Fate::Unreadable(RejectReason::Label(_)) => "discarded for its label".to_owned(),
+            Fate::Unreadable(_) => "cannot be decrypted".to_owned(),
+        };
+        let keys = [("kind", "sent"), ("node", &node), ("to", &to)];
+        let mut trace: Map<_, _> =
+            keys.into_iter().map(|(key, text)| (key.to_owned(), text.into())).collect();
+        trace.insert("time_ns".to_owned(), Value::from(packet.time));
+        let text = format!("Sends {content} to {to}: {fate}");
+        let message = Some(Message { to, arrived: matches!(packet.fate, Fate::Arrived(_)) });
+        Step { time_ns: packet.time, node, text, message, trace }
+    }
+
+    /// Returns why other nodes confused a member with another process in a period, if they did.
+    pub fn identity_fault(&self, name: &str, period: RangeInclusive<Nanos>) -> Option<Blame> {
+        let conflict = self.about("conflict", name, period.clone()).next();
+        let line = conflict.or_else(|| self.about("ping for another name", name, period).next())?;
+        let claims = |started: &&Line| match conflict {
+            Some(_) => started.node() == name,
+            None => started.slot == line.slot,
+        };
+        let started = self.lines("started", 0..=line.time).rfind(claims)?;
+        let script = self.script_on(started.slot?, started.time, Action::starts_processes);
+        let origin = source(script, "The scenario");
+        let blame = if conflict.is_some() {
+            let address = line.text("address");
+            Blame::new(REUSED_NAME, format!("{origin} started a process named {name} while other nodes had this name at another address"))
+                .with(line.step(format!("Rejects {name} at {address} as a conflict")))
+        } else {
+            Blame::new(
+                REUSED_ADDRESS,
+                format!("{origin} started {} at the address of {name}", line.node()),
+            )
+            .with(line.step(format!("Ignores a ping that is meant for {name}")))
+        };
+        Some(blame.by(script))
+    }
+}

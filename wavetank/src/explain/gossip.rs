@@ -1,0 +1,582 @@
+//! Explains wrong member states: false positives, partitions that do not heal, and undetected crashes.
+
+use wavetank_protocol::{
+    Nanos,
+    message::{MessageKind, Primary},
+};
+use wavetank_reports::report::Run;
+use wavetank_sim_core::{
+    expectation::Deadline,
+    plan::{Action, SerfAction, Start},
+};
+
+use super::{
+    Kind, Problem, Step, causes,
+    evidence::{self, Blame, Votes, script_step, source, time},
+    recording::{Datagram, Fate, Gossip, Line, Recording},
+    spread::{self, Journey},
+};
+
+causes! {
+    SHORT_SUSPICION "short suspicion timeout" "A suspicion expired before gossip could carry the refutation." ["suspicion_mult*2", "gossip_interval/2"]
+    OLD_LEAVE "old leave message" "A `force-leave`, or the leave of an earlier process, applied to a running node." ["timeline.{event}=null"]
+    DRIFT "clock drift" "A node's timers ran too fast." ["timeline.{event}=null"]
+    NO_RECONNECT "no reconnect" "memberlist never contacts a member again after it has removed the dead record." ["gossip_to_the_dead_time*10", "rejoin_all_interval=30s", "suspicion_mult*3"]
+    REAPED "reconnect timeout" "Serf gave up on the failed members before the partition ended." ["reconnect_timeout=24h"]
+    RECONNECT_INTERVAL "reconnect interval" "The sides waited for the next attempt to reconnect." ["reconnect_interval/5", "rejoin_all_interval/3", "push_pull_interval/3"]
+    SUSPICION "suspicion timeout" "A stopped node stays alive or suspect until probes and the suspicion timeout have run." ["suspicion_mult/2", "probe_interval/2 probe_timeout/2"]
+    FOREIGN "foreign cluster" "Two clusters without different labels or keys came into contact." ["timeline.{event}=null"]
+    CORRECT "none" "The node's view is correct." []
+}
+
+/// The maximum number of failed probes that count as evidence.
+const PROBES: usize = 10;
+
+const FALSE_POSITIVE: Kind = Kind {
+    metric: "false_positives.episodes",
+    name: "false positive",
+    thresholds: &["false_positives", "convergence", "member.flap", "resurrections"],
+    figure: "count",
+    remedies: &["suspicion_mult*2", "indirect_checks*2"],
+    find: Kind::incidents,
+    routine: |_| None,
+    explain: |run, problem, steps| {
+        declared_dead(run, problem, steps).unwrap_or_else(Blame::unknown)
+    },
+};
+
+const SPLIT: Kind = Kind {
+    metric: "heal",
+    name: "unhealed partition",
+    thresholds: &["heal", "convergence", "reconnect."],
+    figure: "avg",
+    remedies: &[],
+    find: |kind, run| splits(kind, run, true),
+    routine: |_| None,
+    explain: |run, problem, steps| split(run, problem, steps).unwrap_or_else(Blame::unknown),
+};
+
+/// The question why a node has its view of another.
+pub(super) const VIEW: Kind = Kind {
+    name: "member state",
+    explain: |run, problem, steps| view(run, problem, steps).unwrap_or_else(Blame::unknown),
+    ..FALSE_POSITIVE
+};
+
+pub(super) const KINDS: &[Kind] = &[
+    Kind {
+        metric: "foreign_members",
+        name: "foreign member",
+        thresholds: &["foreign_members"],
+        remedies: &[],
+        explain: |run, problem, steps| foreign(run, problem, steps).unwrap_or_else(Blame::unknown),
+        ..FALSE_POSITIVE
+    },
+    SPLIT,
+    Kind {
+        metric: "name_conflicts",
+        name: "name conflict",
+        thresholds: &["name_conflicts", "convergence"],
+        remedies: &[],
+        explain: |run, problem, _| {
+            run.identity_fault(&problem.subject, problem.from_ns..=run.end)
+                .unwrap_or_else(Blame::unknown)
+        },
+        ..FALSE_POSITIVE
+    },
+    FALSE_POSITIVE,
+    Kind {
+        metric: "partition_deaths",
+        name: "partition death",
+        thresholds: &["partition_deaths"],
+        ..FALSE_POSITIVE
+    },
+    Kind {
+        metric: "stale_deaths.records",
+        name: "post-partition false positive",
+        thresholds: &["stale_deaths"],
+        ..FALSE_POSITIVE
+    },
+    Kind {
+        metric: "left_as_failed",
+        name: "failed leave",
+        thresholds: &["left_as_failed"],
+        remedies: &["leave_propagate_delay*3", "retransmit_mult*2"],
+        explain: |run, problem, steps| {
+            failed_leave(run, problem, steps).unwrap_or_else(Blame::unknown)
+        },
+        ..FALSE_POSITIVE
+    },
+    Kind {
+        name: "slow partition recovery",
+        find: |kind, run| splits(kind, run, false),
+        routine: |_| Some(Nanos::MAX),
+        ..SPLIT
+    },
+    Kind {
+        metric: "detection.all",
+        name: "slow failure detection",
+        thresholds: &["detection."],
+        figure: "avg",
+        remedies: &[],
+        find: Kind::delays,
+        routine: |plan| {
+            let due = |config| Deadline::detection(config, plan.cluster.slots()).due;
+            plan.cluster.configs.iter().map(due).max()
+        },
+        explain: detection,
+    },
+];
+
+/// Lists the partitions that never healed, or those that did. Each gets the pair of nodes that stayed
+/// apart the longest.
+fn splits(kind: &Kind, run: &Run, never: bool) -> Vec<Problem> {
+    let deaths = ["partition_deaths", "stale_deaths.records", "false_positives.episodes"];
+    let mut heals = kind.periods(run);
+    heals.retain(|heal| heal.until_ns.is_none() == never);
+    heals.retain_mut(|heal| {
+        let open = run.troubles.iter().filter(|death| {
+            deaths.contains(&death.metric.as_str())
+                && death.from <= heal.until_ns.unwrap_or(Nanos::MAX)
+                && death.until.is_none_or(|until| until >= heal.from_ns)
+        });
+        let Some(death) = open.min_by_key(|death| (death.until.map(std::cmp::Reverse), death.from))
+        else {
+            return false;
+        };
+        (heal.subject, heal.observers) = (death.subject.clone(), death.observers.clone());
+        true
+    });
+    heals
+}
+
+fn is_dead(line: &&Line) -> bool {
+    matches!(line.text("new"), "dead" | "left")
+}
+
+/// Returns why the probe failed that made a node suspect a member (an `accuses` line).
+fn failed_probe(run: &Recording<'_>, suspicion: &Line) -> Option<Blame> {
+    let (name, prober) = (suspicion.text("about"), suspicion.slot?);
+    let (start, end) =
+        (suspicion.time.saturating_sub(suspicion.number("after_ns")), suspicion.time);
+    let begun = run.at("begun", prober, 0..=end).rfind(|line| line.is_about(name));
+    let start = begun.map_or(start, |line| line.time);
+    let seq = begun.map(|line| line.number("seq") as u32);
+    let ping = run.packets(start..=end).find(|packet| {
+        packet.from == prober
+            && matches!(packet.primary, Primary::Ping { seq: own, .. } if Some(own) == seq)
+    });
+    let target = ping.map(|ping| ping.to).or_else(|| run.slot(name))?;
+    let ack = run.packets(start..=run.end).take_while(|p| p.time <= end + 10 * (end - start)).find(
+        |packet| {
+            (packet.from, packet.to) == (target, prober)
+                && matches!(packet.primary, Primary::Ack { seq: own, .. } if Some(own) == seq)
+        },
+    );
+    let packets =
+        [(ping, "a ping"), (ack, "the ack")].into_iter().filter_map(|(p, what)| Some((p?, what)));
+    let on_path =
+        |limit| packets.clone().find_map(|(packet, what)| run.packet_fault(packet, limit, what));
+    let clock = || {
+        let script = run.script_on(prober, end, |action| {
+            matches!(action, Action::Clock { drift: Some(_), .. })
+        })?;
+        let sentence =
+            format!("`{}` changed the speed of the timers on {}", script.event(), suspicion.node());
+        Some(Blame::new(DRIFT, sentence).by(Some(script)))
+    };
+    let refused = || {
+        let line = [target, prober]
+            .into_iter()
+            .find_map(|slot| run.at("send refused", slot, start..=end).next())?;
+        let script =
+            run.script_on(line.slot?, end, |action| matches!(action, Action::Block { .. }));
+        let sentence = format!(
+            "{} made the host of {} refuse to send",
+            source(script, "A packet's size"),
+            line.node()
+        );
+        Some(
+            Blame::new(evidence::CLOSED_UDP, sentence)
+                .by(script)
+                .with(line.step("Cannot send a packet")),
+        )
+    };
+    let mut blame = (run
+        .identity_fault(name, start..=end)
+        .filter(|blame| blame.cause == evidence::REUSED_ADDRESS))
+    .or_else(|| run.node_fault(target, start..=end))
+    .or_else(|| run.node_fault(prober, start..=end))
+    .or_else(|| on_path(Nanos::MAX))
+    .or_else(|| on_path((end - start) / 4))
+    .or_else(refused)
+    .or_else(clock)?;
+    blame.steps.extend(packets.map(|(packet, what)| run.packet_step(packet, what)));
+    let is_request = |p: &&Datagram| {
+        p.from == prober
+            && matches!(p.primary, Primary::IndirectPing { seq: own, .. } if Some(own) == seq)
+    };
+    let relays: Vec<_> = run.packets(start..=end).filter(is_request).map(|p| p.to).collect();
+    let indirect =
+        run.packets(start..=end).filter(|p| !matches!(p.fate, Fate::Arrived(_))).find_map(|p| {
+            let content = match p.primary {
+                Primary::IndirectPing { .. } if is_request(&p) => "a request for an indirect probe",
+                Primary::Ping { .. } if p.to == target && relays.contains(&p.from) => {
+                    "an indirect ping"
+                }
+                Primary::Ack { .. } if p.from == target && relays.contains(&p.to) => {
+                    "an indirect ack"
+                }
+                Primary::Ack { seq: own, .. }
+                    if p.to == prober && Some(own) == seq && p.from != target =>
+                {
+                    "a relayed ack"
+                }
+                _ => return None,
+            };
+            Some(run.packet_step(p, content))
+        });
+    blame.steps.extend(indirect);
+    Some(blame)
+}
+
+/// Adds the first failed probes of a member at an incarnation to the chain, and returns their cause.
+fn failed_probes(run: &Recording<'_>, state: &Line, steps: &mut Vec<Step>) -> Option<Blame> {
+    let name = state.text("about");
+    let failed = run.about("accuses", name, 0..=state.time);
+    let failed = failed.filter(|line| line.number("incarnation") == state.number("incarnation"));
+    let mut votes = Votes::default();
+    for (index, line) in failed.take(PROBES).enumerate() {
+        match index {
+            0 => {
+                steps.push(line.step(format!("Suspects {name}: direct and indirect probes failed")))
+            }
+            1 | 2 => steps.push(line.step("Confirms the suspicion after its own failed probe")),
+            _ => {}
+        }
+        // The first probe breaks a tie, because the others only confirm it.
+        votes.add(failed_probe(run, line), if index == 0 { 1.5 } else { 1.0 });
+    }
+    votes.winner()
+}
+
+/// Returns the expired suspicion behind a `state` line that says `dead`.
+fn expiry<'a>(run: &'a Recording<'_>, dead: &'a Line, steps: &mut Vec<Step>) -> Option<&'a Line> {
+    let name = dead.text("about");
+    let is_declarer = |line: &&Line| {
+        line.node() == dead.text(if dead.text("via") == "own" { "node" } else { "by" })
+    };
+    let all = || run.about("expired", name, 0..=dead.time);
+    let expired = all().rfind(is_declarer).or_else(|| all().next_back())?;
+    let (confirmations, expected) = (expired.number("confirmations"), expired.number("expected"));
+    steps.push(expired.step(format!(
+        "Declares {name} dead after {} ({confirmations} of {expected} confirmations)",
+        time(expired.time.saturating_sub(expired.number("since_ns"))),
+    )));
+    if dead.slot != expired.slot {
+        steps.push(dead.step(format!("Marks {name} dead, as {} said", dead.text("by"))));
+    }
+    Some(expired)
+}
+
+fn declared_dead(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
+    let dead = run.about("state", &problem.subject, problem.from_ns..=run.end).find(is_dead)?;
+    false_positive(run, dead, steps)
+}
+
+/// Explains a `state` line that says that a running member is dead. Failed probes are normal, so the
+/// cause is what stopped the refutation, unless that was only chance.
+fn false_positive(run: &Recording<'_>, dead: &Line, steps: &mut Vec<Step>) -> Option<Blame> {
+    let (name, incarnation) = (dead.text("about"), dead.number("incarnation") as u32);
+    let (slot, subject) = (run.slot(name)?, run.subject(name)?);
+    if dead.text("new") == "left" {
+        steps.push(dead.step(format!("Marks {name} as left")));
+        let script = run.script_on(slot, dead.time, |action| {
+            matches!(
+                action,
+                Action::Leave { .. }
+                    | Action::RollingRestart { .. }
+                    | Action::Serf { what: SerfAction::ForceLeave { .. }, .. }
+            )
+        });
+        let sentence = format!(
+            "The leave from {} reached {} while {name} was running",
+            source(script, "an earlier process"),
+            dead.node()
+        );
+        return Some(
+            run.identity_fault(name, 0..=dead.time)
+                .unwrap_or_else(|| Blame::new(OLD_LEAVE, sentence).by(script)),
+        );
+    }
+    let probes = failed_probes(run, dead, steps);
+    let expired = expiry(run, dead, steps)?;
+    let (declarer, end) = (expired.slot?, expired.time);
+    let is_suspect = |line: &&Line| {
+        line.text("new") == "suspect" && line.number("incarnation") == u64::from(incarnation)
+    };
+    let since =
+        run.about("state", name, 0..=end).rfind(|l| is_suspect(l) && l.slot == expired.slot)?.time;
+    let is_newer =
+        |line: &&Line| line.node() == name && line.number("incarnation") > u64::from(incarnation);
+    let refuted = run.lines("refuted", 0..=run.end).find(is_newer);
+    steps.extend(refuted.map(|line| {
+        let late = if line.time > end { ", too late" } else { "" };
+        line.step(format!("Refutes with incarnation {}{late}", line.number("incarnation")))
+    }));
+    if let Some(blame) = run.identity_fault(name, since..=end) {
+        return Some(blame);
+    }
+
+    // The suspicion travels to the member, and the refutation travels back. The longer leg counts.
+    let turn = refuted.map_or(end, |line| line.time.clamp(since, end));
+    let is_suspicion =
+        |gossip: &Gossip| *gossip == Gossip::Member(MessageKind::Suspect, subject, incarnation);
+    let is_refutation = |gossip: &Gossip| matches!(*gossip, Gossip::Member(MessageKind::Alive, about, newer) if about == subject && newer > incarnation);
+    let config = run.config(declarer, since);
+    let mult = (config.retransmit_mult, "retransmit_mult");
+    let journey = if turn - since > end - turn {
+        Journey {
+            noun: "the suspicion",
+            origin: declarer,
+            receiver: slot,
+            period: since..=turn,
+            is_copy: Some(&is_suspicion),
+            mult,
+        }
+    } else {
+        let sent = refuted.map_or(turn, |line| line.time);
+        Journey {
+            noun: "the refutation",
+            origin: slot,
+            receiver: declarer,
+            period: sent..=end,
+            is_copy: Some(&is_refutation),
+            mult,
+        }
+    };
+    let is_chance = |blame: &Blame| {
+        blame.event.is_none()
+            && [evidence::LOSS, evidence::UNCLEAR, spread::RETRANSMIT_LIMIT].contains(&blame.cause)
+    };
+    let is_cut_off = |blame: &Blame| {
+        [evidence::PARTITION, evidence::FROZEN, evidence::STOPPED].contains(&blame.cause)
+    };
+    let is_short =
+        2 * u64::from(run.plan.cluster.slots().ilog2()) * config.gossip_interval > end - since;
+    let (mut cause, other) = match (journey.obstacle(run, true), probes) {
+        (Some(leg), Some(probes))
+            if is_cut_off(&probes) || is_chance(&leg) && !is_chance(&probes) =>
+        {
+            (probes, None)
+        }
+        (None, Some(probes)) if !is_short || !is_chance(&probes) => (probes, None),
+        (Some(leg), probes) => (leg, probes),
+        (None, probes) => {
+            let (mult, length) = (config.suspicion_mult, time(end - since));
+            let sentence =
+                format!("With `suspicion_mult: {mult}`, {name} had only {length} to refute");
+            (is_short.then(|| Blame::new(SHORT_SUSPICION, sentence))?, probes)
+        }
+    };
+    cause.steps.dedup_by(|a, b| a.trace == b.trace);
+    cause.steps.truncate(5);
+    steps.extend(other.into_iter().flat_map(|blame| blame.steps));
+    Some(cause)
+}
+
+/// Explains why a node kept a member dead after a partition.
+fn split(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
+    let (name, healed) = (problem.subject.as_str(), problem.from_ns);
+    let until = problem.until_ns.unwrap_or(run.end);
+    let observers = problem.observers.iter().take(3).filter_map(|name| run.slot(name));
+    let states =
+        |slot| run.about("state", name, 0..=until).filter(move |line| line.slot == Some(slot));
+    let returned = |slot: &_| states(*slot).next_back().filter(|line| line.text("new") == "alive");
+    let observer =
+        observers.max_by_key(|slot| returned(slot).map_or(Nanos::MAX, |line| line.time))?;
+    let dead = states(observer).rfind(is_dead)?;
+    let start = run.script(problem.occurrence.split('#').next()?, healed);
+    steps.extend(start.map(script_step));
+    steps.push(dead.step(format!("Marks {name} dead")));
+    steps.extend(run.lines("script", healed..=healed).map(script_step).take(1));
+    steps.extend(returned(&observer).map(|line| line.step(format!("Marks {name} alive again"))));
+    let (slot, config) = (run.slot(name)?, run.config(observer, healed));
+    let last = until.saturating_sub(1).max(healed);
+    let obstacle =
+        run.identity_fault(name, healed..=until).or_else(|| run.node_fault(slot, healed..=until));
+    if let Some(blame) = obstacle.or_else(|| run.stream_fault(observer, slot, last)) {
+        return Some(blame);
+    }
+    let partition = source(start, "the partition");
+    if let Some(serf) = &config.serf {
+        let Some(reaped) = run.about("member-reap", name, dead.time..=until).next() else {
+            let attempts = run.at("reconnecting", observer, healed..=until).take(1);
+            steps
+                .extend(attempts.map(|line| {
+                    line.step(format!("Tries to reconnect to {}", line.text("about")))
+                }));
+            let sentence = format!(
+                "Serf tries at most one failed member per `reconnect_interval` of {}",
+                time(serf.reconnect_interval)
+            );
+            return Some(Blame::new(RECONNECT_INTERVAL, sentence));
+        };
+        let sentence = format!(
+            "Serf forgot {name} after the `reconnect_timeout` of {}, which {partition} outlasted",
+            time(serf.reconnect_timeout)
+        );
+        return Some(Blame::new(REAPED, sentence).with(reaped.step(format!("Reaps {name}"))));
+    }
+    let removed = states(observer).rfind(|line| line.text("new") == "unknown");
+    steps.extend(removed.map(|line| line.step(format!("Removes the record of {name}"))));
+    let limit = time(config.gossip_to_the_dead_time);
+    Some(match (problem.until_ns, config.app) {
+        (None, _) => Blame::new(
+            NO_RECONNECT,
+            format!(
+                "memberlist contacts dead members only for the `gossip_to_the_dead_time` of {limit}, and {partition} lasted too long for that"
+            ),
+        ),
+        (Some(_), Some(_)) => Blame::new(
+            RECONNECT_INTERVAL,
+            "The sides stayed apart until the application's next periodic rejoin",
+        ),
+        (Some(_), None) => Blame::new(
+            RECONNECT_INTERVAL,
+            format!(
+                "Dead records are corrected only by gossip to the dead, or by a sync per `push_pull_interval` of {}",
+                time(config.push_pull_interval)
+            ),
+        ),
+    })
+}
+
+/// Explains why a node did not yet know that a member had stopped.
+pub(super) fn detection(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Blame {
+    let mut explain = || {
+        let (name, until) = (problem.subject.as_str(), problem.until_ns.unwrap_or(run.end));
+        let stopped =
+            run.lines("stopped", 0..=problem.from_ns).rfind(|line| line.node() == name)?;
+        steps.extend(run.stop(stopped).steps);
+        let deaths = || run.about("state", name, stopped.time..=until).filter(is_dead);
+        let observer = problem.observers.first().and_then(|name| run.slot(name));
+        let observer = observer.or_else(|| deaths().next_back()?.slot)?;
+        let config = run.config(observer, until);
+        let (mult, interval) = (config.suspicion_mult, time(config.probe_interval));
+        let sentence = format!(
+            "Nodes probe once per `probe_interval` of {interval}, and then wait for a timeout that `suspicion_mult: {mult}` sets"
+        );
+        let suspicion = Blame::new(SUSPICION, sentence);
+        let suspect =
+            run.about("state", name, stopped.time..=until).find(|l| l.text("new") == "suspect");
+        if let Some(state) = deaths().next().or(suspect) {
+            failed_probes(run, state, steps);
+        }
+        let Some(first) = deaths().next() else { return Some(suspicion) };
+        let origin = expiry(run, first, steps)?.slot?;
+        let learned = deaths().find(|line| line.slot == Some(observer));
+        steps.extend(learned.map(|line| line.step(format!("Marks {name} dead"))));
+        let end = learned.map_or(until, |line| line.time);
+        if end - first.time <= first.time - stopped.time {
+            return Some(run.node_fault(observer, stopped.time..=end).unwrap_or(suspicion));
+        }
+        let subject = run.subject(name)?;
+        let is_copy = |gossip: &Gossip| matches!(*gossip, Gossip::Member(MessageKind::Dead, about, _) if about == subject);
+        let mult = (config.retransmit_mult, "retransmit_mult");
+        let journey = Journey {
+            noun: "the dead message",
+            origin,
+            receiver: observer,
+            period: first.time..=end,
+            is_copy: Some(&is_copy),
+            mult,
+        };
+        Some(journey.obstacle(run, true).unwrap_or_else(|| journey.retransmit_limit(run)))
+    };
+    explain().unwrap_or_else(Blame::unknown)
+}
+
+/// Explains why a node recorded a graceful leave as a failure.
+fn failed_leave(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
+    let (name, receiver) = (problem.subject.as_str(), run.slot(problem.observers.first()?)?);
+    let leaves = run.lines("leaves", 0..=problem.from_ns).rfind(|line| line.node() == name)?;
+    let (origin, config) = (leaves.slot?, run.config(leaves.slot?, leaves.time));
+    let stopped = run.at("stopped", origin, leaves.time..=run.end).next();
+    steps.push(leaves.step("Begins to leave"));
+    steps.extend(stopped.map(|line| line.step("Stops")));
+    let dead = run
+        .about("state", name, leaves.time..=run.end)
+        .find(|l| is_dead(l) && l.slot == Some(receiver));
+    steps.extend(dead.map(|line| line.step(format!("Marks {name} as failed"))));
+    let period = leaves.time
+        ..=stopped.map_or(problem.from_ns, |line| line.time.saturating_sub(1)).max(leaves.time);
+    let mult = (config.retransmit_mult, "retransmit_mult");
+    let journey = Journey { noun: "the leave", origin, receiver, period, is_copy: None, mult };
+    Some(journey.obstacle(run, true).unwrap_or_else(|| spread::pace(config)))
+}
+
+/// Explains why a node of another cluster is in a member list.
+fn foreign(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
+    let name = problem.subject.as_str();
+    let added = run.about("state", name, problem.from_ns..=run.end).next()?;
+    steps.push(added.step(format!("Adds {name} to its member list")));
+    let joins =
+        |line: &&Line| run.entry(line.event()).is_some_and(|entry| entry.action.starts_processes());
+    let reuses = |line: &&Line| {
+        matches!(
+            run.entry(line.event()).map(|entry| &entry.action),
+            Some(Action::Join { address_of: Some(_), .. })
+        )
+    };
+    let scripts = || run.lines("script", 0..=added.time);
+    let (script, deed) = match scripts().rfind(reuses) {
+        Some(line) => (Some(line), "reused an address of the other cluster"),
+        None => (scripts().rfind(joins), "connected the clusters"),
+    };
+    let sentence = format!("{} {deed}, and no `label` keeps them apart", source(script, "A join"));
+    Some(Blame::new(FOREIGN, sentence).by(script))
+}
+
+/// Explains a node's view of a member at a time.
+fn view(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
+    let (name, node, at) = (problem.subject.as_str(), problem.observers.first()?, problem.from_ns);
+    let (slot, observer) = (run.slot(name)?, run.slot(node)?);
+    if let Some(stopped) = run.stopped(observer, at) {
+        return Some(run.stop(stopped));
+    }
+    let born = run.at("started", observer, 0..=at).next_back().map(|line| line.time);
+    let states =
+        || run.about("state", name, born.unwrap_or(0)..=at).filter(|l| l.slot == Some(observer));
+    let started = run.lines("started", 0..=at).rfind(|line| line.node() == name);
+    let is_converged = matches!(run.plan.cluster.start, Start::Converged { .. })
+        && born == Some(0)
+        && run.at("started", slot, 0..=0).next().is_some();
+    let latest = states().next_back();
+    let state =
+        latest.map_or(if is_converged { "alive" } else { "unknown" }, |line| line.text("new"));
+    let dead = states().rfind(is_dead).filter(|_| matches!(state, "dead" | "left" | "unknown"));
+    let changed = latest.map(|line| line.step(format!("Marks {name} {state}")));
+    let mut blame = match (run.stopped(slot, at), state, dead) {
+        (Some(_), "alive" | "suspect", _) => detection(run, problem, steps),
+        (Some(stopped), ..) => {
+            detection(run, problem, steps);
+            run.stop(stopped)
+        }
+        (None, "alive", _) => Blame::new(CORRECT, format!("{name} is running")),
+        (None, "suspect", _) => failed_probes(run, latest?, steps)?,
+        (None, _, Some(dead)) if started.is_some_and(|line| line.time <= dead.time) => {
+            false_positive(run, dead, steps)?
+        }
+        (None, ..) if started.is_none() => Blame::new(CORRECT, format!("{name} has not started")),
+        (None, ..) => {
+            let script = run.script_on(slot, at, Action::starts_processes);
+            let occurrence = script.map(|line| line.text("event").to_owned()).unwrap_or_default();
+            let from_ns = started?.time.max(born.unwrap_or(0));
+            spread::explain(run, &Problem { occurrence, from_ns, ..problem.clone() }, steps)
+        }
+    };
+    steps.extend(changed);
+    blame.sentence = format!("{node} lists {name} as {state}. {}", blame.sentence);
+    Some(blame)
+}

@@ -1,0 +1,286 @@
+//! Finds the cause of a problem by replaying its run. See `docs/explain.md`.
+//!
+//! [`problems`] lists the problems in a report, worst first. [`explain`] replays one run and records
+//! the trace lines and packets around the problem. The module of the problem's product then picks the
+//! chain of events from this recording and names a cause. [`test_remedies`] compares the changes that
+//! the cause suggests with the unchanged scenario, over many seeds.
+//!
+//! ```
+//! use wavetank::{Scenario, explain};
+//! let scenario = Scenario::parse("version: 1
+//! name: frozen
+//! duration: 40s
+//! cluster: {preset: memberlist-lan, nodes: 8}
+//! timeline: [{at: 2s, for: 20s, id: gc, pause: node-3}]
+//! ").unwrap();
+//! let checked = scenario.check().unwrap();
+//! let problems = explain::problems(&checked.plan, &scenario.run().unwrap());
+//! let explanation = explain::explain(&checked, &problems[0]);
+//! assert_eq!(explanation.cause.name, "frozen node");
+//! assert_eq!(explanation.cause.event.as_deref(), Some("gc"));
+//! ```
+
+mod evidence;
+mod gossip;
+mod recording;
+mod remedies;
+mod spread;
+
+use std::cmp::Reverse;
+
+use wavetank_protocol::Nanos;
+use wavetank_reports::{Report, report::Run};
+use wavetank_scenarios::CheckedScenario;
+use wavetank_sim_core::plan::Plan;
+
+use evidence::Blame;
+use recording::Recording;
+
+pub use remedies::test_remedies;
+pub use wavetank_reports::explanation::{
+    Breakdown, Causes, Explanation, Finding, Message, Problem, Remedies, Remedy, Share, Step,
+};
+
+/// The problems and causes of each product. Earlier problems rank as worse.
+const PRODUCTS: [(&[Kind], &[&Cause]); 2] =
+    [(gossip::KINDS, gossip::CAUSES), (spread::KINDS, spread::CAUSES)];
+
+/// The maximum number of events in a chain, which fits one screen.
+const MAX_STEPS: usize = 12;
+/// The maximum number of problems of one kind that [`breakdown`] explains in one run.
+const MAX_PER_RUN: usize = 40;
+
+/// A cause from the documented list.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Cause {
+    /// The name, such as `packet loss`.
+    pub name: &'static str,
+    /// What the cause means, for the documentation.
+    pub meaning: &'static str,
+    /// The changes that it suggests. Each is a list of overrides, separated by spaces: `PATH=VALUE`,
+    /// `PATH*FACTOR` or `PATH/DIVISOR`. `{event}` stands for the responsible timeline event, and
+    /// `{name}` for the service or lock of the problem's subject.
+    pub remedies: &'static [&'static str],
+}
+
+/// Defines each cause as a constant, and lists them in `CAUSES`.
+macro_rules! causes {
+    ($($id:ident $name:literal $meaning:literal $remedies:tt)*) => {
+        $(pub(super) const $id: &$crate::explain::Cause =
+            &$crate::explain::Cause { name: $name, meaning: $meaning, remedies: &$remedies };)*
+        pub(super) const CAUSES: &[&$crate::explain::Cause] = &[$($id),*];
+    };
+}
+use causes;
+
+/// A kind of problem.
+#[derive(Clone, Copy)]
+struct Kind {
+    /// The metric that counts or measures it.
+    metric: &'static str,
+    /// The singular name.
+    name: &'static str,
+    /// Prefixes of the metrics whose failed thresholds make this kind rank first.
+    thresholds: &'static [&'static str],
+    /// The aggregation of `metric` by which remedies are evaluated, or another `METRIC:AGG`.
+    figure: &'static str,
+    /// Changes that may help with any cause, in the syntax of [`Cause::remedies`].
+    remedies: &'static [&'static str],
+    /// Lists the problems in a run, worst first.
+    find: fn(&Kind, &Run) -> Vec<Problem>,
+    /// Returns the length up to which a problem is only a routine delay, if it can be one.
+    routine: fn(&Plan) -> Option<Nanos>,
+    /// Adds the chain of events to `steps` and returns the cause.
+    explain: fn(&Recording<'_>, &Problem, &mut Vec<Step>) -> Blame,
+}
+
+impl Kind {
+    fn all() -> impl Iterator<Item = &'static Self> {
+        PRODUCTS.iter().flat_map(|product| product.0)
+    }
+
+    fn of(problem: &Problem) -> &'static Self {
+        Self::all().find(|kind| kind.name == problem.kind).unwrap_or(&gossip::VIEW)
+    }
+
+    /// Returns a problem of this kind without any details.
+    fn problem(&self, seed: u64) -> Problem {
+        Problem { seed, metric: self.metric, kind: self.name, ..Problem::default() }
+    }
+
+    /// Lists the incidents of the metric.
+    fn incidents(&self, run: &Run) -> Vec<Problem> {
+        let own = run.troubles.iter().filter(|own| own.metric == self.metric && own.count > 0);
+        let mut own: Vec<_> = own.collect();
+        own.sort_by_key(|own| (own.until.is_some(), Reverse((own.held, own.count))));
+        let problem = |own: &wavetank_sim_core::outcome::Incident| Problem {
+            subject: own.subject.clone(),
+            observers: own.observers.clone(),
+            occurrence: own.occurrence.clone(),
+            from_ns: own.from,
+            until_ns: own.until,
+            ..self.problem(run.seed)
+        };
+        own.into_iter().map(problem).collect()
+    }
+
+    /// Lists the samples of the metric that are not zero.
+    fn periods(&self, run: &Run) -> Vec<Problem> {
+        let values = run.metrics.get(self.metric).into_iter().flat_map(|metric| metric.samples());
+        let origins = run.origins.get(self.metric).into_iter().flatten();
+        let samples = values.zip(origins).filter(|(value, _)| *value != Some(0));
+        let mut all: Vec<Problem> = samples
+            .map(|(value, origin)| Problem {
+                subject: origin.subject.clone(),
+                observers: [origin.observer.clone()]
+                    .into_iter()
+                    .filter(|o| !o.is_empty())
+                    .collect(),
+                occurrence: origin.occurrence.clone(),
+                from_ns: origin.time_ns,
+                until_ns: value.map(|value| origin.time_ns + value),
+                ..self.problem(run.seed)
+            })
+            .collect();
+        all.sort_by_key(|problem| Reverse(length(problem)));
+        all
+    }
+
+    /// Lists the finite samples of the metric. Incidents cover the infinite ones.
+    fn delays(&self, run: &Run) -> Vec<Problem> {
+        self.periods(run).into_iter().filter(|problem| problem.until_ns.is_some()).collect()
+    }
+}
+
+fn length(problem: &Problem) -> Nanos {
+    problem.until_ns.map_or(Nanos::MAX, |until| until.saturating_sub(problem.from_ns))
+}
+
+/// Returns all causes, grouped by product.
+pub fn all_causes() -> impl Iterator<Item = &'static Cause> {
+    evidence::CAUSES.iter().chain(PRODUCTS.iter().flat_map(|product| product.1)).copied()
+}
+
+/// Returns the name and the metric of each kind of problem.
+pub fn all_kinds() -> impl Iterator<Item = (&'static str, &'static str)> {
+    Kind::all().map(|kind| (kind.name, kind.metric))
+}
+
+/// Returns whether any kind of problem accounts for a failed threshold on this metric.
+pub fn covers(metric: &str) -> bool {
+    Kind::all().flat_map(|kind| kind.thresholds).any(|prefix| metric.starts_with(prefix))
+}
+
+/// Lists the problems in a report, worst first: those behind a failed threshold, then other problems,
+/// and then routine delays. A delay that is behind a failed threshold is not routine.
+pub fn problems(plan: &Plan, report: &Report) -> Vec<Problem> {
+    let failed: Vec<&str> =
+        report.thresholds.iter().filter(|t| !t.passed).map(|t| t.metric.as_str()).collect();
+    let mut all = Vec::new();
+    for (index, kind) in Kind::all().enumerate() {
+        let has_failed = |prefix: &&str| failed.iter().any(|metric| metric.starts_with(prefix));
+        let has_failed = kind.thresholds.iter().any(has_failed);
+        let routine = (kind.routine)(plan);
+        for run in &report.runs {
+            for (rank, mut problem) in (kind.find)(kind, run).into_iter().enumerate() {
+                problem.is_routine = routine.is_some_and(|limit| length(&problem) <= limit);
+                let key = (!has_failed, problem.is_routine, index, rank, Reverse(length(&problem)));
+                problem.is_routine &= !has_failed;
+                all.push((key, problem));
+            }
+        }
+    }
+    all.sort_by_key(|(key, _)| *key);
+    all.into_iter().map(|(_, problem)| problem).collect()
+}
+
+/// Returns the question why `node` has its view of `about` at a time, for [`explain`].
+pub fn view(seed: u64, node: &str, about: &str, at_ns: Nanos) -> Problem {
+    Problem {
+        subject: about.to_owned(),
+        observers: vec![node.to_owned()],
+        from_ns: at_ns,
+        until_ns: Some(at_ns),
+        ..gossip::VIEW.problem(seed)
+    }
+}
+
+/// Replays the run of a problem, and returns its cause and chain of events.
+pub fn explain(scenario: &CheckedScenario, problem: &Problem) -> Explanation {
+    let recording = Recording::new(&scenario.plan, &[problem]);
+    let (kind, mut chain) = (Kind::of(problem), Vec::new());
+    let blame = (kind.explain)(&recording, problem, &mut chain);
+    let candidates = remedies::candidates(scenario, kind, problem, &blame);
+    // The cause's own events come first, so that a long chain loses other ones.
+    chain.splice(0..0, blame.steps.iter().cloned());
+    let mut unique: Vec<Step> = Vec::new();
+    for step in chain {
+        if unique.len() < MAX_STEPS && unique.iter().all(|other| other.trace != step.trace) {
+            unique.push(step);
+        }
+    }
+    unique.sort_by_key(|step| (step.time_ns, !step.node.is_empty()));
+    Explanation {
+        scenario: scenario.plan.name.clone(),
+        problem: problem.clone(),
+        cause: blame.finding(),
+        chain: unique,
+        candidates,
+        remedies: None,
+    }
+}
+
+/// Finds the causes of many problems, which must be in the order of [`problems`]. Each run is replayed
+/// once. `proceed` is called with the fraction of the runs that are done, and can stop the work.
+pub fn breakdown(
+    scenario: &CheckedScenario,
+    problems: &[Problem],
+    proceed: impl Fn(f64) -> bool,
+) -> Vec<Causes> {
+    let mut kinds: Vec<Causes> = Vec::new();
+    let mut runs: Vec<(u64, Vec<&Problem>)> = Vec::new();
+    for problem in problems {
+        match kinds.iter_mut().find(|causes| causes.kind == problem.kind) {
+            Some(causes) => causes.problems += 1,
+            None => {
+                kinds.push(Causes { kind: problem.kind, problems: 1, explained: 0, causes: vec![] })
+            }
+        }
+        match runs.iter_mut().find(|run| run.0 == problem.seed) {
+            Some(run) => run.1.push(problem),
+            None => runs.push((problem.seed, vec![problem])),
+        }
+    }
+    for (done, (_, run)) in runs.iter().enumerate() {
+        if !proceed(done as f64 / runs.len() as f64) {
+            break;
+        }
+        // Each sampled problem stands for itself and the skipped ones after it.
+        let mut sample = Vec::new();
+        for (index, causes) in kinds.iter().enumerate() {
+            let own: Vec<&Problem> =
+                run.iter().copied().filter(|p| p.kind == causes.kind).collect();
+            let chunks = own.chunks(own.len().div_ceil(MAX_PER_RUN).max(1));
+            sample.extend(chunks.map(|chunk| (index, chunk[0], chunk.len() as f64)));
+        }
+        let sampled: Vec<&Problem> = sample.iter().map(|item| item.1).collect();
+        let recording = Recording::new(&scenario.plan, &sampled);
+        for (index, problem, fraction) in sample {
+            let cause = (Kind::of(problem).explain)(&recording, problem, &mut Vec::new()).finding();
+            let Causes { explained, causes, .. } = &mut kinds[index];
+            *explained += 1;
+            let is_same =
+                |s: &&mut Share| (s.cause.name, &s.cause.event) == (cause.name, &cause.event);
+            match causes.iter_mut().find(is_same) {
+                Some(share) => share.fraction += fraction,
+                None => causes.push(Share { cause, fraction, example: problem.clone() }),
+            }
+        }
+    }
+    for Causes { causes, .. } in &mut kinds {
+        let total: f64 = causes.iter().map(|share| share.fraction).sum();
+        causes.iter_mut().for_each(|share| share.fraction /= total);
+        causes.sort_by(|a, b| b.fraction.total_cmp(&a.fraction));
+    }
+    kinds
+}

@@ -1,0 +1,494 @@
+//! Replays a run and records what explanations need: a selection of its trace lines, its packets
+//! around the problems, and the network after each change.
+//!
+//! Chains are built from these lines and packets only, so every event in them is in the trace.
+
+use std::{cell::Cell, collections::BTreeMap, ops::RangeInclusive};
+
+use serde_json::{Map, Value};
+use wavetank_protocol::{
+    Config, Nanos, Time, app,
+    belief::{AddressId, AttributesId, MemberId},
+    config::RejectReason,
+    message::{MessageKind, Packet, Primary},
+    serf::{self, payloads::SerfMessage},
+    swim::{Event, Source},
+    time::{MILLISECOND, MINUTE},
+};
+use wavetank_sim_core::{
+    Slot,
+    cluster::Simulation,
+    expectation::Deadline,
+    net::{DropReason, Net},
+    plan::{Entry, EntryIndex, Plan},
+    watch::{AppStep, EventContext, NodeFault, Record, SerfStep, StreamStep, Transit, Watch},
+};
+
+use super::{Problem, Step};
+use crate::trace::{Filter, TraceWriter};
+
+/// The number of packets after which only those of the problems' own nodes are kept.
+const MAX_PACKETS: usize = 2_000_000;
+/// The cluster size up to which the events of all nodes are kept.
+const SMALL_CLUSTER: u32 = 32;
+/// The number of each problem's observers whose events are kept in a larger cluster.
+const OBSERVERS: usize = 3;
+/// The minimum time between two lines about a node's dropped or rejected messages.
+const DROP_SPACING: Nanos = 250 * MILLISECOND;
+
+/// A line of the trace (`docs/trace.md`).
+#[derive(Debug)]
+pub(super) struct Line {
+    pub time: Nanos,
+    /// The slot where it happened, if the line has a node.
+    pub slot: Option<Slot>,
+    fields: Map<String, Value>,
+}
+
+impl Line {
+    /// Returns a key's text, or an empty string.
+    pub fn text(&self, key: &str) -> &str {
+        self.fields.get(key).and_then(Value::as_str).unwrap_or_default()
+    }
+
+    /// Returns a key's number, or 0.
+    pub fn number(&self, key: &str) -> u64 {
+        self.fields.get(key).and_then(Value::as_u64).unwrap_or(0)
+    }
+
+    /// Returns the texts in a key's list.
+    pub fn list(&self, key: &str) -> impl Iterator<Item = &str> {
+        self.fields
+            .get(key)
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str)
+    }
+
+    /// Returns the line's `what`, or its `kind` if it has none.
+    pub fn what(&self) -> &str {
+        self.text(if self.fields.contains_key("what") { "what" } else { "kind" })
+    }
+
+    pub fn node(&self) -> &str {
+        self.text("node")
+    }
+
+    pub fn is_about(&self, name: &str) -> bool {
+        self.text("about") == name
+    }
+
+    /// Returns the ID of the line's timeline event, without the number of the occurrence.
+    pub fn event(&self) -> &str {
+        self.text("event").split('#').next().unwrap_or_default()
+    }
+
+    /// Returns the line as an event in a chain.
+    pub fn step(&self, text: impl Into<String>) -> Step {
+        let (node, trace) = (self.node().to_owned(), self.fields.clone());
+        Step { time_ns: self.time, node, text: text.into(), message: None, trace }
+    }
+}
+
+/// A gossip message in a packet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Gossip {
+    /// A message about a subject ([`Recording::subject`]), with its incarnation.
+    Member(MessageKind, usize, u32),
+    /// A Serf user event or query, with its Lamport time.
+    Event(u64),
+    Query(u64),
+}
+
+/// What happened to a packet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fate {
+    /// It arrived after this delay.
+    Arrived(Nanos),
+    /// The network lost it.
+    Lost(DropReason),
+    /// It arrived, but no process had its address.
+    Unheard,
+    /// It arrived, but the socket buffer of a slow process was full.
+    Overflowed,
+    /// It arrived, but had the wrong key or label.
+    Unreadable(RejectReason),
+}
+
+/// A UDP packet.
+#[derive(Debug)]
+pub(super) struct Datagram {
+    /// When it was sent.
+    pub time: Nanos,
+    pub from: Slot,
+    pub to: Slot,
+    pub primary: Primary,
+    /// The number of all its gossip messages, and those that concern the problems.
+    pub count: u32,
+    pub gossip: Box<[Gossip]>,
+    pub fate: Fate,
+    /// The timeline event that dropped or delayed it.
+    pub fault: Option<EntryIndex>,
+}
+
+/// The recorded part of a run.
+#[derive(Debug)]
+pub(super) struct Recording<'p> {
+    pub plan: &'p Plan,
+    /// The time at which the replay stopped.
+    pub end: Nanos,
+    subjects: Vec<String>,
+    slots: BTreeMap<String, Slot>,
+    /// The lines in time order, by [`Line::what`]. Timeline events are under `script`.
+    lines: BTreeMap<String, Vec<Line>>,
+    packets: Vec<Datagram>,
+    networks: Vec<(Nanos, Net)>,
+    configs: Vec<(Nanos, Slot, Config)>,
+}
+
+/// Returns the node in a subject such as `node-3` or `web on node-3`.
+pub(super) fn node_of(subject: &str) -> &str {
+    subject.rsplit(" on ").next().unwrap_or(subject)
+}
+
+impl<'p> Recording<'p> {
+    /// Replays the run of some problems with the same seed, until shortly after the last one.
+    pub fn new(plan: &'p Plan, problems: &[&Problem]) -> Self {
+        let (cluster, seed) = (&plan.cluster, problems.first().map_or(0, |problem| problem.seed));
+        let due = |config| Deadline::detection(config, cluster.slots()).due;
+        let margin = cluster.configs.iter().map(due).fold(MINUTE, Nanos::max);
+        let from = problems.iter().map(|p| p.from_ns).min().unwrap_or(0).saturating_sub(margin);
+        let until = |problem: &&Problem| problem.until_ns.unwrap_or(plan.duration);
+        let end = problems.iter().map(until).max().unwrap_or(0).saturating_add(1);
+        let mut subjects: Vec<_> =
+            problems.iter().map(|p| node_of(&p.subject).to_owned()).collect();
+        subjects.sort_unstable();
+        subjects.dedup();
+        let (lines, packets, networks, configs) = Default::default();
+        let slots = cluster.all_slots().map(|slot| (cluster.name(slot), slot)).collect();
+        let end = end.min(plan.duration);
+        let recording = Self { plan, end, subjects, slots, lines, packets, networks, configs };
+        let mut is_watched = vec![cluster.slots() <= SMALL_CLUSTER; cluster.slots() as usize];
+        let observers =
+            problems.iter().flat_map(|problem| problem.observers.iter().take(OBSERVERS));
+        for slot in recording.subjects.iter().chain(observers).filter_map(|n| recording.slot(n)) {
+            is_watched[slot.index()] = true;
+        }
+        let no_error = Cell::new(None);
+        let recorder = Recorder {
+            writer: TraceWriter::new(Vec::new(), plan, seed, Filter::default(), &no_error),
+            recording,
+            from: Time(from),
+            next_drop: vec![Time::ZERO; is_watched.len()],
+            is_watched,
+            members: Vec::new(),
+            spreading: Vec::new(),
+            delivered: None,
+        };
+        let mut simulation = Simulation::new(plan, seed, recorder);
+        simulation.advance(Time(end));
+        let Recorder { writer, mut recording, .. } = simulation.finish().1;
+        for text in writer.into_inner().split(|byte| *byte == b'\n') {
+            let Ok(fields) = serde_json::from_slice(text) else { continue };
+            let mut line = Line { time: 0, slot: None, fields };
+            line.time = line.number("time_ns");
+            line.slot = recording.slot(line.text("slot")).or_else(|| recording.slot(line.node()));
+            // Finishing early adds lines that the whole run does not have.
+            if line.time < end || end == plan.duration {
+                let what = if line.text("kind") == "script" { "script" } else { line.what() };
+                recording.lines.entry(what.to_owned()).or_default().push(line);
+            }
+        }
+        recording
+    }
+
+    /// Returns the slot of a node, which may have restarted under a new name.
+    pub fn slot(&self, name: &str) -> Option<Slot> {
+        let first = name.rsplit_once("-life").map_or(name, |(first, _)| first);
+        self.slots.get(name).or_else(|| self.slots.get(first)).copied()
+    }
+
+    /// Returns the name of a slot's process at a time.
+    pub fn name(&self, slot: Slot, time: Nanos) -> String {
+        let started = self.at("started", slot, 0..=time).next_back();
+        started.map_or_else(|| self.plan.cluster.name(slot), |line| line.node().to_owned())
+    }
+
+    /// Returns the number by which [`Gossip::Member`] refers to a problem's subject.
+    pub fn subject(&self, name: &str) -> Option<usize> {
+        self.subjects.binary_search_by(|other| other.as_str().cmp(name)).ok()
+    }
+
+    /// Returns the lines with this [`Line::what`] in a period, in time order.
+    pub fn lines(&self, what: &str, period: RangeInclusive<Nanos>) -> std::slice::Iter<'_, Line> {
+        within(self.lines.get(what).map_or(&[], Vec::as_slice), period, |line| line.time).iter()
+    }
+
+    /// Returns the lines of one slot.
+    pub fn at<'a>(
+        &'a self,
+        what: &str,
+        slot: Slot,
+        period: RangeInclusive<Nanos>,
+    ) -> impl DoubleEndedIterator<Item = &'a Line> + use<'a> {
+        self.lines(what, period).filter(move |line| line.slot == Some(slot))
+    }
+
+    /// Returns the lines about one member.
+    pub fn about<'a>(
+        &'a self,
+        what: &str,
+        name: &'a str,
+        period: RangeInclusive<Nanos>,
+    ) -> impl DoubleEndedIterator<Item = &'a Line> + use<'a> {
+        self.lines(what, period).filter(move |line| line.is_about(name))
+    }
+
+    /// Returns the packets that were sent in a period, in time order.
+    pub fn packets(&self, period: RangeInclusive<Nanos>) -> std::slice::Iter<'_, Datagram> {
+        within(&self.packets, period, |packet| packet.time).iter()
+    }
+
+    /// Returns the network at a time.
+    pub fn network(&self, time: Nanos) -> Option<&Net> {
+        within(&self.networks, 0..=time, |change| change.0).last().map(|change| &change.1)
+    }
+
+    /// Returns a slot's settings at a time.
+    pub fn config(&self, slot: Slot, time: Nanos) -> &Config {
+        let own = self.configs.iter().rfind(|change| change.0 <= time && change.1 == slot);
+        own.map_or_else(|| self.plan.cluster.config(slot), |change| &change.2)
+    }
+
+    /// Returns the timeline event with an ID.
+    pub fn entry(&self, id: &str) -> Option<&'p Entry> {
+        self.plan.timeline.iter().find(|entry| entry.id == id)
+    }
+}
+
+/// Returns the items in a period, from a list in time order.
+fn within<T>(all: &[T], period: RangeInclusive<Nanos>, time: impl Fn(&T) -> Nanos) -> &[T] {
+    let all = &all[all.partition_point(|item| time(item) < *period.start())..];
+    &all[..all.partition_point(|item| time(item) <= *period.end())]
+}
+
+/// The watcher that passes the relevant events on to a trace writer.
+struct Recorder<'p, 'e> {
+    writer: TraceWriter<'e, Vec<u8>>,
+    recording: Recording<'p>,
+    /// The time from which packets and frequent events are kept.
+    from: Time,
+    /// By slot: whether it belongs to a problem.
+    is_watched: Vec<bool>,
+    /// By slot: the earliest time of its next line about a dropped message.
+    next_drop: Vec<Time>,
+    /// By member: its index among the subjects.
+    members: Vec<Option<usize>>,
+    /// The keys of the application messages that a subject has sent.
+    spreading: Vec<u32>,
+    /// The sender of the latest delivered packet.
+    delivered: Option<Slot>,
+}
+
+impl Recorder<'_, '_> {
+    fn subject(&mut self, context: EventContext<'_>, member: MemberId) -> Option<usize> {
+        for new in self.members.len()..=member.index() {
+            self.members.push(self.recording.subject(context.interner.name(MemberId(new as u32))));
+        }
+        self.members[member.index()]
+    }
+
+    fn watches(&self, context: EventContext<'_>) -> bool {
+        context.now >= self.from && self.is_watched[context.slot.index()]
+    }
+
+    /// Returns whether to keep a line about a dropped message. A flood of them is thinned out.
+    fn keeps_drop(&mut self, context: EventContext<'_>) -> bool {
+        let next = &mut self.next_drop[context.slot.index()];
+        let keeps = context.now >= self.from.max(*next);
+        *next = if keeps { context.now + DROP_SPACING } else { *next };
+        keeps
+    }
+
+    /// Changes the fate of the packet that arrives now.
+    fn arrives(&mut self, now: Time, from: Slot, to: Slot, fate: Fate) {
+        let recent = self.recording.packets.iter_mut().rev();
+        let arrives = |p: &&mut Datagram| {
+            (p.from, p.to) == (from, to) && p.fate == Fate::Arrived(now.0 - p.time)
+        };
+        // Packets that took longer are late in any case.
+        if let Some(packet) = recent.take_while(|p| now.0 - p.time <= MINUTE / 30).find(arrives) {
+            packet.fate = fate;
+        }
+    }
+}
+
+impl Watch for Recorder<'_, '_> {
+    const DETAILED: bool = true;
+
+    fn sent(&mut self, context: EventContext<'_>, to: Slot, packet: &Packet<'_>, transit: Transit) {
+        let is_watched = self.watches(context) || self.is_watched[to.index()];
+        if context.now < self.from || self.recording.packets.len() >= MAX_PACKETS && !is_watched {
+            return;
+        }
+        let gossip = packet.messages.iter().filter_map(|message| {
+            if message.kind() != MessageKind::User {
+                let belief = context.interner.belief(message.belief());
+                let subject = self.subject(context, belief.member)?;
+                return Some(Gossip::Member(message.kind(), subject, belief.incarnation));
+            }
+            match context.payloads.message(message.user_message_id()) {
+                SerfMessage::Event { ltime, .. } => Some(Gossip::Event(ltime)),
+                SerfMessage::Query { ltime, .. } => Some(Gossip::Query(ltime)),
+                _ => None,
+            }
+        });
+        let gossip = gossip.collect();
+        self.recording.packets.push(Datagram {
+            time: context.now.0,
+            from: context.slot,
+            to,
+            primary: packet.primary,
+            count: packet.messages.len() as u32,
+            gossip,
+            fate: transit.delay.map_or_else(Fate::Lost, Fate::Arrived),
+            fault: transit.fault,
+        });
+    }
+
+    fn delivered(&mut self, _: EventContext<'_>, from: Slot, _: &Packet<'_>) {
+        self.delivered = Some(from);
+    }
+
+    fn lost(&mut self, at: EventContext<'_>, to: Slot, _: &Packet<'_>, why: Option<DropReason>) {
+        match why {
+            None => self.arrives(at.now, at.slot, to, Fate::Unheard),
+            Some(DropReason::QueueFull) => self.arrives(at.now, at.slot, to, Fate::Overflowed),
+            Some(_) => {}
+        }
+    }
+
+    fn unreadable(&mut self, context: EventContext<'_>, from: Source, why: RejectReason) {
+        if let (Source::Packet(_), Some(sender)) = (from, self.delivered) {
+            self.arrives(context.now, sender, context.slot, Fate::Unreadable(why));
+        }
+        if self.watches(context) && self.keeps_drop(context) {
+            self.writer.unreadable(context, from, why);
+        }
+    }
+
+    fn refused(&mut self, context: EventContext<'_>, to: AddressId, packet: &Packet<'_>) {
+        if self.keeps_drop(context) {
+            self.writer.refused(context, to, packet);
+        }
+    }
+
+    fn event(&mut self, context: EventContext<'_>, event: &Event) {
+        let keeps = match *event {
+            Event::BeliefChanged { member, .. }
+            | Event::Reaped { member, .. }
+            | Event::SuspicionExpired { member, .. }
+            | Event::Accused { member, .. }
+            | Event::Conflict { member, .. }
+            | Event::Misaddressed { target: member, .. } => self.subject(context, member).is_some(),
+            Event::Probing { target, .. } => {
+                context.now >= self.from && self.subject(context, target).is_some()
+            }
+            Event::HandoffDropped { .. } => self.keeps_drop(context),
+            Event::Refuted { .. }
+            | Event::Joined { .. }
+            | Event::MergeRefused { .. }
+            | Event::LeaveReturned { .. } => self.is_watched[context.slot.index()],
+            Event::PushPullFailed { .. } | Event::Merged { .. } => self.watches(context),
+            _ => false,
+        };
+        if keeps {
+            self.writer.event(context, event);
+        }
+    }
+
+    fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
+        use serf::Event::{Member, Query, User};
+        let keeps = match step {
+            SerfStep::Event(Member { member, .. }) => {
+                self.is_watched[context.slot.index()] && self.subject(context, *member).is_some()
+            }
+            SerfStep::Event(User { .. } | Query { .. }) => context.now >= self.from,
+            SerfStep::Event(_) | SerfStep::Queue(..) => self.watches(context),
+            SerfStep::Clocks(_) | SerfStep::Coordinate(_) => false,
+        };
+        if keeps {
+            self.writer.serf(context, step);
+        }
+    }
+
+    fn app(&mut self, context: EventContext<'_>, step: AppStep<'_>) {
+        let keeps = match step {
+            AppStep::Spreads { entry, .. } => {
+                if self.is_watched[context.slot.index()] && !self.spreading.contains(&entry.key) {
+                    self.spreading.push(entry.key);
+                }
+                true
+            }
+            AppStep::Event(app::Event::Learned { entry, .. }) => {
+                let is_sent = context.now >= self.from && self.spreading.contains(&entry.key);
+                is_sent || self.watches(context)
+            }
+            AppStep::Event(app::Event::MessageDropped | app::Event::PacketDropped) => {
+                self.keeps_drop(context)
+            }
+            AppStep::Queue(_) => self.watches(context),
+            _ => true,
+        };
+        if keeps {
+            self.writer.app(context, step);
+        }
+    }
+
+    fn queue(&mut self, context: EventContext<'_>, depth: u32) {
+        if self.watches(context) {
+            self.writer.queue(context, depth);
+        }
+    }
+
+    fn stream(&mut self, context: EventContext<'_>, to: Slot, step: StreamStep) {
+        if self.watches(context) {
+            self.writer.stream(context, to, step);
+        }
+    }
+
+    fn program(&mut self, context: EventContext<'_>, record: &Record) {
+        self.writer.program(context, record);
+    }
+
+    fn process(&mut self, context: EventContext<'_>, name: MemberId, what: &'static str) {
+        self.writer.process(context, name, what);
+    }
+
+    fn process_info(&mut self, context: EventContext<'_>, _: AttributesId, config: &Config) {
+        if config != self.recording.config(context.slot, context.now.0) {
+            self.recording.configs.push((context.now.0, context.slot, config.clone()));
+        }
+    }
+
+    fn leave_called(&mut self, context: EventContext<'_>) {
+        self.writer.leave_called(context);
+    }
+
+    fn node_fault(&mut self, context: EventContext<'_>, fault: NodeFault, begins: bool) {
+        self.writer.node_fault(context, fault, begins);
+    }
+
+    fn script(&mut self, now: Time, entry: &str, verb: &'static str, slots: &[Slot]) {
+        self.writer.script(now, entry, verb, slots);
+    }
+
+    fn script_continued(&mut self, now: Time, occurrence: (&str, u32), slots: &[Slot]) {
+        self.writer.script_continued(now, occurrence, slots);
+    }
+
+    fn network(&mut self, now: Time, net: &Net) {
+        self.recording.networks.push((now.0, net.clone()));
+    }
+}

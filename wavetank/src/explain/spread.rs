@@ -1,0 +1,347 @@
+//! Explains why a gossiped message reached a node late or never.
+//!
+//! A node gets about *R* copies of each message, where *R* is the retransmit limit, so it misses the
+//! message with probability e^-*R*. Each cause is weighted by the number of copies that it took away:
+//! those that were lost, those that a backlog held up, and those that a low `retransmit_mult` saved.
+
+use std::ops::RangeInclusive;
+
+use wavetank_protocol::{Config, Nanos, app, formulas::retransmit_limit, message::MessageKind};
+use wavetank_sim_core::{
+    Slot,
+    expectation::Deadline,
+    plan::{Action, Plan},
+};
+
+use super::{
+    Kind, Problem, Step, causes,
+    evidence::{Blame, Votes, script_step, source, time},
+    gossip,
+    recording::{Datagram, Fate, Gossip, Line, Recording},
+};
+
+causes! {
+    FULL_QUEUE "full queue" "A node dropped messages because a queue had reached its limit." ["handoff_queue_depth*8", "max_queue_depth*8", "handling_queue*8", "max_broadcasts*8", "timeline.{event}=null"]
+    BACKLOG "gossip queue backlog" "More broadcasts were queued than fit into a round of gossip." ["gossip_interval/2", "gossip_nodes*2", "timeline.{event}=null"]
+    RETRANSMIT_LIMIT "retransmit limit" "All nodes stopped repeating the message before one of them picked the last node." ["retransmit_mult*3", "broadcast_mult*3"]
+    NOT_RELAYED "no relaying" "Only the sender gossips the application's messages." ["pass_on=true"]
+    PACE "gossip interval" "The message spread as fast as the settings allow." ["gossip_interval/2", "gossip_nodes*2"]
+}
+
+pub(super) const fn missed(
+    metric: &'static str,
+    name: &'static str,
+    thresholds: &'static [&'static str],
+) -> Kind {
+    let remedies = &["retransmit_mult*2", "broadcast_mult*2", "push_pull_interval/3"];
+    Kind {
+        metric,
+        name,
+        thresholds,
+        figure: "count",
+        remedies,
+        find: Kind::incidents,
+        routine: |_| None,
+        explain,
+    }
+}
+
+pub(super) const fn slow(
+    metric: &'static str,
+    name: &'static str,
+    thresholds: &'static [&'static str],
+) -> Kind {
+    Kind {
+        figure: "avg",
+        find: Kind::delays,
+        routine: |plan| Some(due(plan)),
+        ..missed(metric, name, thresholds)
+    }
+}
+
+/// Returns the time after which gossip is overdue.
+pub(super) fn due(plan: &Plan) -> Nanos {
+    let due = |config: &Config| {
+        Deadline::gossip(config, config.retransmit_mult, plan.cluster.slots()).due
+    };
+    plan.cluster.configs.iter().map(due).max().unwrap_or(0)
+}
+
+pub(super) const KINDS: &[Kind] = &[
+    missed("missed", "missed update", &["missed", "dissemination."]),
+    missed("event.missed", "missed event", &["event."]),
+    missed("query.missed", "missed query", &["query."]),
+    missed("broadcast.missed", "missed broadcast", &["broadcast."]),
+    slow("dissemination.t100", "slow update", &["dissemination."]),
+    slow("event.t100", "slow event", &["event."]),
+    slow("query.t100", "slow query", &["query."]),
+    slow("broadcast.t100", "slow broadcast", &["broadcast."]),
+];
+
+/// A message on its way to one node.
+pub(super) struct Journey<'a> {
+    /// What the message is, as in `the refutation`.
+    pub noun: &'a str,
+    pub origin: Slot,
+    pub receiver: Slot,
+    /// The time in which it should have arrived.
+    pub period: RangeInclusive<Nanos>,
+    /// Recognizes the message in a packet, if it can be recognized.
+    pub is_copy: Option<&'a dyn Fn(&Gossip) -> bool>,
+    /// The retransmit multiplier of its queue, and the name of that setting.
+    pub mult: (u32, &'static str),
+}
+
+impl Journey<'_> {
+    fn carries(&self, packet: &Datagram) -> bool {
+        self.is_copy.is_some_and(|is_copy| packet.gossip.iter().any(is_copy))
+    }
+
+    /// Blames the limit on retransmissions.
+    pub fn retransmit_limit(&self, run: &Recording<'_>) -> Blame {
+        let ((mult, setting), receiver) = (self.mult, run.name(self.receiver, *self.period.end()));
+        let limit = retransmit_limit(mult, run.plan.cluster.slots());
+        let (noun, times) = (self.noun, if limit == 1 { "time" } else { "times" });
+        Blame::new(
+            RETRANSMIT_LIMIT,
+            format!(
+                "With `{setting}: {mult}`, each node sent {noun} only {limit} {times}, and no copy reached {receiver}"
+            ),
+        )
+    }
+
+    /// Returns what kept the message from the receiver, or `None` if nothing did. A retransmit limit
+    /// below memberlist's default counts only if the message `is_overdue`.
+    pub fn obstacle(&self, run: &Recording<'_>, is_overdue: bool) -> Option<Blame> {
+        let Self { noun, origin, receiver, ref period, .. } = *self;
+        let (since, nodes) = (*period.start(), run.plan.cluster.slots());
+        let limit = run.config(origin, since).probe_timeout / 2;
+        let copies: Vec<&Datagram> =
+            run.packets(period.clone()).filter(|p| self.carries(p)).collect();
+        let has_left = copies.iter().any(|copy| matches!(copy.fate, Fate::Arrived(_)));
+        let at_origin = || run.node_fault(origin, period.clone()).filter(|_| !has_left);
+        let at_nodes = self.drops(run).or_else(|| run.node_fault(receiver, period.clone()));
+        if let Some(blame) = at_nodes.or_else(at_origin) {
+            return Some(blame);
+        }
+
+        // If the origin's packets get nowhere, they are the problem. Otherwise, the receiver's are.
+        let is_bad = |p: &Datagram| !matches!(p.fate, Fate::Arrived(delay) if delay <= limit);
+        let own: Vec<&Datagram> =
+            run.packets(period.clone()).filter(|p| p.from == origin).collect();
+        let is_isolated = !has_left && !own.is_empty() && own.iter().all(|p| is_bad(p));
+        let is_on_path =
+            |p: &&Datagram| if is_isolated { p.from == origin } else { p.to == receiver };
+        let addressed: Vec<&Datagram> = copies.iter().copied().filter(is_on_path).collect();
+        let expected = f64::from(retransmit_limit(self.mult.0, nodes));
+        let mut votes = Votes::default();
+        let (sample, weight, content) = if addressed.is_empty() {
+            // Other traffic on the path shows how many copies it would lose.
+            let other: Vec<&Datagram> = run.packets(period.clone()).filter(is_on_path).collect();
+            let is_broken = 2 * other.iter().filter(|p| is_bad(p)).count() >= other.len();
+            let counts = is_broken || self.is_copy.is_none() && is_overdue;
+            let weight = if counts { expected / other.len() as f64 } else { 0.0 };
+            (other, weight, "a packet")
+        } else {
+            let is_broken = 2 * addressed.iter().filter(|p| is_bad(p)).count() > addressed.len();
+            (addressed.clone(), f64::from(u8::from(is_overdue || is_broken)), noun)
+        };
+        for packet in sample.iter().filter(|_| weight > 0.0) {
+            votes.add(run.packet_fault(packet, limit, content), weight);
+        }
+        if !is_isolated {
+            let lost = sample.iter().filter(|p| is_bad(p)).count() as f64 * weight;
+            votes.add(self.backlog(run), expected - lost.max(addressed.len() as f64));
+            let usual = f64::from(retransmit_limit(Config::lan().retransmit_mult, nodes));
+            votes.add(is_overdue.then(|| self.retransmit_limit(run)), usual - expected);
+        }
+        let mut blame = votes.winner()?;
+        let failed = addressed.iter().filter(|copy| is_bad(copy));
+        blame.steps.extend(failed.take(3).map(|copy| run.packet_step(copy, noun)));
+        Some(blame)
+    }
+
+    /// Blames a queue that dropped messages on the receiver or the origin.
+    fn drops(&self, run: &Recording<'_>) -> Option<Blame> {
+        let queues = [
+            ("handoff dropped", self.receiver, "handoff_queue_depth"),
+            ("message dropped", self.receiver, "handling_queue"),
+            ("queue pruned", self.origin, "max_queue_depth"),
+            ("broadcasts pruned", self.origin, "max_broadcasts"),
+        ];
+        let first = |(what, slot, setting)| {
+            Some((run.at(what, slot, self.period.clone()).next()?, setting))
+        };
+        let (line, setting) = queues.into_iter().find_map(first)?;
+        let slow = run.node_fault(line.slot?, line.time..=line.time);
+        let script = slow.and_then(|blame| run.script(&blame.event?, line.time));
+        let why = script.map(|line| format!(" during `{}`", line.event())).unwrap_or_default();
+        let sentence = format!(
+            "{} dropped messages{why}, because its queue had reached `{setting}`",
+            line.node()
+        );
+        Some(
+            Blame::new(FULL_QUEUE, sentence)
+                .by(script)
+                .with(line.step("Drops messages from a full queue")),
+        )
+    }
+
+    /// Blames a queue that held more broadcasts than a round of gossip can carry.
+    pub fn backlog(&self, run: &Recording<'_>) -> Option<Blame> {
+        let (&since, &until) = (self.period.start(), self.period.end());
+        let lines = [self.origin, self.receiver].map(|slot| {
+            let before = run.at("queue", slot, 0..=since).next_back();
+            before.into_iter().chain(run.at("queue", slot, since..=until))
+        });
+        let line = lines.into_iter().flatten().max_by_key(|line| line.number("depth"))?;
+        let fullest = run.packets(self.period.clone()).map(|packet| packet.count).max()?;
+        let (config, depth) = (run.config(line.slot?, line.time), line.number("depth"));
+        let round = u64::from(fullest * config.gossip_nodes);
+        if round == 0 || depth <= round {
+            return None;
+        }
+        // The load comes from the timeline event that has recently touched the most nodes.
+        let recent = line.time.saturating_sub(10 * (until - since))..=line.time;
+        let load = |id: &str| {
+            let own = run.lines("script", recent.clone()).filter(|line| line.event() == id);
+            own.map(|line| line.list("nodes").count() as u64).sum::<u64>()
+        };
+        let sources = run.plan.timeline.iter().filter(|entry| !entry.action.is_condition());
+        let busiest =
+            sources.max_by_key(|entry| load(&entry.id)).filter(|e| 2 * load(&e.id) >= depth);
+        let script = busiest.and_then(|entry| run.script(&entry.id, line.time));
+        let sentence = format!(
+            "{} queued {depth} broadcasts on {}, which sends at most {round} per `gossip_interval`",
+            source(script, "The cluster's activity"),
+            line.node(),
+        );
+        Some(
+            Blame::new(BACKLOG, sentence)
+                .by(script)
+                .with(line.step(format!("Has {depth} broadcasts queued"))),
+        )
+    }
+}
+
+/// Explains a missed or slow update, Serf message or application message.
+pub(super) fn explain(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Blame {
+    trace(run, problem, steps).unwrap_or_else(Blame::unknown)
+}
+
+fn trace(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
+    let (name, until) = (problem.subject.as_str(), problem.until_ns.unwrap_or(run.end));
+    let started = run.lines("started", 0..=problem.from_ns).rfind(|line| line.node() == name);
+    let origin = started.and_then(|line| line.slot).or_else(|| run.slot(name))?;
+    let mut scripts = run.lines("script", 0..=problem.from_ns);
+    let script = scripts
+        .rfind(|line| line.text("event") == problem.occurrence && line.text("what") != "end");
+    let action = script.and_then(|line| run.entry(line.event())).map(|entry| &entry.action);
+    if matches!(action, Some(Action::Crash { .. })) {
+        return Some(gossip::detection(run, problem, steps));
+    }
+    let since = script.map_or(problem.from_ns, |line| line.time);
+    let config = run.config(origin, since);
+    steps.extend(script.map(script_step));
+
+    let own = |what| run.at(what, origin, since..=until).find(|line| line.text("via") == "own");
+    let all = |what, key, from: &Line| -> Vec<&Line> {
+        let is_same = |line: &&Line| line.number(key) == from.number(key);
+        let is_as_new = |line: &&Line| line.number("version") >= from.number("version");
+        run.lines(what, since..=until).filter(is_same).filter(is_as_new).collect()
+    };
+    let (subject, mut mult) = (run.subject(name)?, (config.retransmit_mult, "retransmit_mult"));
+    let is_update = |gossip: &Gossip| matches!(*gossip, Gossip::Member(kind, about, _) if about == subject && kind != MessageKind::Suspect);
+    let spreads =
+        run.at("spreads", origin, since..=until).find(|l| l.text("event") == problem.occurrence);
+    let (noun, arrivals, copy) = match (problem.metric.split('.').next()?, spreads) {
+        (_, Some(line)) => {
+            let app = config.app?;
+            let setting = match app.kind {
+                app::Kind::UserProgram => "broadcast_mult",
+                app::Kind::Alertmanager => "gossip_nodes",
+                app::Kind::Ring | app::Kind::NetworkDb => "retransmit_mult",
+            };
+            mult = (app.retransmit_mult(config), setting);
+            ("the message", all("learned", "number", line), None)
+        }
+        ("event", _) => {
+            let line = own("user event")?;
+            (
+                "the event",
+                all("user event", "ltime", line),
+                Some(Gossip::Event(line.number("ltime"))),
+            )
+        }
+        ("query", _) => {
+            let line = own("query")?;
+            ("the query", all("query", "ltime", line), Some(Gossip::Query(line.number("ltime"))))
+        }
+        _ => {
+            let changes = run.about("state", name, since..=until);
+            let is_leaving = matches!(action, Some(Action::Leave { .. }));
+            let is_change = |line: &&Line| {
+                (line.text("new") == "alive") != is_leaving && line.text("new") != "suspect"
+            };
+            ("the update", changes.filter(is_change).collect(), None)
+        }
+    };
+    let mut firsts: Vec<&Line> = Vec::new();
+    let mut has_arrived = vec![false; run.plan.cluster.slots() as usize];
+    for line in arrivals.into_iter().filter(|line| line.slot != Some(origin)) {
+        firsts.extend(
+            (!std::mem::replace(&mut has_arrived[line.slot?.index()], true)).then_some(line),
+        );
+    }
+    let observers = || problem.observers.iter().filter_map(|name| run.slot(name));
+    let arrival_at = |slot| firsts.iter().find(|line| line.slot == Some(slot));
+    let receiver =
+        observers().take(3).max_by_key(|slot| arrival_at(*slot).map_or(Nanos::MAX, |l| l.time));
+    let receiver = receiver.or_else(|| firsts.last()?.slot)?;
+    let arrival = arrival_at(receiver);
+
+    let due = since + Deadline::gossip(config, mult.0, run.plan.cluster.slots()).due;
+    let is_overdue = arrival.is_none_or(|line| line.time > due || line.text("via") == "push/pull");
+    let in_time = &firsts[..firsts.partition_point(|line| line.time <= due)];
+    if let Some(last) = in_time.iter().rfind(|line| line.slot != Some(receiver)) {
+        let count = in_time.partition_point(|line| line.time <= last.time);
+        steps.push(last.step(format!("Receives {noun} (reached so far: {count})")));
+    }
+    steps.extend(arrival.map(|line| {
+        let route = if line.text("via") == "push/pull" { "a push/pull sync" } else { "gossip" };
+        line.step(format!("Receives {noun} by {route}, after {}", time(line.time - since)))
+    }));
+
+    let is_serf_copy = |gossip: &Gossip| Some(*gossip) == copy;
+    let is_copy: Option<&dyn Fn(&Gossip) -> bool> = match (copy, spreads) {
+        (Some(_), _) => Some(&is_serf_copy),
+        (None, None) => Some(&is_update),
+        (None, Some(_)) => None,
+    };
+    let period =
+        since..=arrival.map_or(until, |line| line.time.saturating_sub(1)).min(due).max(since);
+    let journey = Journey { noun, origin, receiver, period, is_copy, mult };
+    let is_update = copy.is_none() && spreads.is_none();
+    if let Some(blame) = run.identity_fault(name, since..=due).filter(|_| is_update) {
+        return Some(blame);
+    }
+    let is_direct = spreads.is_some()
+        && config.app.is_some_and(|app| app.kind == app::Kind::UserProgram && !app.pass_on);
+    let obstacle = journey.obstacle(run, is_overdue && !is_direct);
+    Some(obstacle.unwrap_or_else(|| match (is_overdue, is_direct) {
+        (true, true) => {
+            Blame::new(NOT_RELAYED, format!("With `pass_on: false`, only {name} sent the message"))
+        }
+        (true, false) => journey.retransmit_limit(run),
+        (false, _) => pace(config),
+    }))
+}
+
+/// Blames the settings for an ordinary delay.
+pub(super) fn pace(config: &Config) -> Blame {
+    let (nodes, interval) = (config.gossip_nodes, time(config.gossip_interval));
+    Blame::new(
+        PACE,
+        format!("Each node gossips to only {nodes} nodes per `gossip_interval` of {interval}"),
+    )
+}

@@ -122,6 +122,7 @@ pub fn when(entry: &Entry, plan: &Plan) -> String {
 fn restart_options(options: RestartOptions) -> String {
     let parts = [
         (options.new_name, "a new name"),
+        (options.new_instance, "a new ring instance"),
         (options.new_address, "a new address"),
         (options.keep_incarnation, "the same incarnation"),
         (options.from_snapshot, "a snapshot"),

@@ -489,6 +489,7 @@ pub fn export(
                 after 10 heartbeat timeouts"
             }
             "cautious_forget" => "only Loki's `autoforget_unhealthy` behaves this way",
+            "in_ring" => "this depends on the component; use `-target`",
             "bridge" => "this is a per-node setting; use `zone_aware_routing.role`",
             "ha_pairs" | "ha_update_timeout" => "this is a distributor setting; see `ha_tracker`",
             _ => "dskit does not expose this setting",

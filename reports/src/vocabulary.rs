@@ -6,7 +6,7 @@ use crate::report::{Figure, MEDIAN};
 
 /// The topic, metric name, display name and default aggregations of each metric, most important
 /// first. A summary sentence mentions each topic once. Unlisted metrics are shown by their name.
-const VOCABULARY: [(&str, &str, &str, &str); 102] = [
+const VOCABULARY: [(&str, &str, &str, &str); 103] = [
     ("Raft safety", "raft.violations", "Raft safety violations", "count"),
     ("two holders", "locks.overlaps", "two-holder periods", "count"),
     ("two holders", "locks.overlap_time", "lock overlap time", "med"),
@@ -86,6 +86,7 @@ const VOCABULARY: [(&str, &str, &str, &str); 102] = [
     ("direct messages", "direct.t100", "direct message delivery", "med"),
     ("unhealthy instances", "ring.unhealthy", "falsely unhealthy instances", "rate"),
     ("stale ring instances", "ring.gone", "stale ring instances", "count"),
+    ("write quorum failures", "ring.quorum_lost", "write quorum failures", "count"),
     ("missed ring updates", "ring.missed", "missed ring updates", "rate"),
     ("ring updates", "ring.t100", "ring update to all nodes", "med"),
     ("ring updates", "ring.t50", "ring update to 50%", ""),

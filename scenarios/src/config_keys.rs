@@ -316,6 +316,9 @@ config_keys! {
         heartbeat_timeout [1, NO_MAX] "Time without a heartbeat after which an instance is unhealthy.";
         left_ingesters_timeout "How long the tombstone of a removed instance is kept. 0 means forever.";
         unregister "Removes an instance from the ring when it leaves (`unregister_on_shutdown`).";
+        in_ring "Registers an instance in the ring at startup. Disable it for distributors and queriers, which only gossip and read the ring.";
+        replication_factor [1, 1000] "Number of instances that receive each write. A write needs a majority of them.";
+        zone_awareness_enabled "Places the replicas of a write in different zones, according to the `zone` label.";
         auto_forget "Time without a heartbeat after which an instance is removed from the ring. 0 means never.";
         cautious_forget "Skips `auto_forget` while the node's own instance or all other instances are overdue, as Loki's ingesters do.";
         max_concurrent_writes [0, 10_000] "Gossip packets that a node sends concurrently, each on its own TCP connection. 0 is treated as 1.";

@@ -18,7 +18,7 @@ use KeyMeaning::{Custom, Setting};
 /// heartbeat is older than `heartbeat_timeout`.
 pub const KEYS: &[Key] = &[
     ("num_tokens", Setting("tokens")),
-    ("heartbeat_period heartbeat_timeout", SAME_NAME),
+    ("heartbeat_period heartbeat_timeout replication_factor zone_awareness_enabled", SAME_NAME),
     ("unregister_on_shutdown", Setting("unregister")),
     ("autoforget_unhealthy", Custom),
 ];
@@ -29,6 +29,14 @@ pub const FLAGS: &[Key] = &[
     ("ingester.ring.heartbeat-period ingester.heartbeat-period", Setting("heartbeat_period")),
     ("ingester.ring.heartbeat-timeout ring.heartbeat-timeout", Setting("heartbeat_timeout")),
     ("ingester.ring.unregister-on-shutdown ingester.unregister-on-shutdown", Setting("unregister")),
+    (
+        "ingester.ring.replication-factor distributor.replication-factor",
+        Setting("replication_factor"),
+    ),
+    (
+        "ingester.ring.zone-awareness-enabled distributor.zone-awareness-enabled",
+        Setting("zone_awareness_enabled"),
+    ),
     ("ingester.autoforget-unhealthy", Custom),
 ];
 
@@ -109,6 +117,7 @@ impl Program {
                 TOKENS,
                 ("heartbeat_period", Duration(5 * SECOND)),
                 ("heartbeat_timeout", Duration(5 * MINUTE)),
+                ("replication_factor", Number(1)),
                 ("retransmit_mult", Number(2)),
                 ("gossip_interval", Duration(SECOND)),
                 ("gossip_nodes", Number(2)),
@@ -149,7 +158,10 @@ impl Ring {
             let common = ["ring", "instance_addr", "instance_interface_names"];
             self.has_common_block |= ends_with(path, "common") && common.contains(&key);
             self.has_blocks_storage |= key == "blocks_storage";
-            let in_common_ring = ends_with(path, "common.ring") && key.starts_with("heartbeat_");
+            let is_common = key.starts_with("heartbeat_")
+                || ["replication_factor", "zone_awareness_enabled"].contains(&key);
+            let in_common_ring = ends_with(path, "common.ring") && is_common
+                || ends_with(path, "common") && key == "replication_factor";
             let is_ring_setting = match keys::each_key(KEYS).find(|(name, _)| *name == entry.key) {
                 Some((_, Custom)) => ends_with(path, "ingester"),
                 Some(_) => in_common_ring || places.iter().any(|place| ends_with(path, place)),
@@ -163,7 +175,8 @@ impl Ring {
             walk(root, "", 0, &mut visit);
         }
         // The ingester's own ring overrides the common ring.
-        found.sort_by_key(|(path, _)| !ends_with(path, "common.ring"));
+        found
+            .sort_by_key(|(path, _)| !ends_with(path, "common.ring") && !ends_with(path, "common"));
         for (path, entry) in &found {
             self.read(entry, &format!("{path}."), KEYS, builder);
         }

@@ -17,6 +17,21 @@ fn default() -> Config {
 }
 
 #[test]
+fn replication_settings_are_imported() {
+    for (text, expected) in [
+        ("ingester: {ring: {replication_factor: 5, zone_awareness_enabled: true}}", (5, true)),
+        ("common: {replication_factor: 1, ring: {zone_awareness_enabled: true}}", (1, true)),
+        (
+            "ingester: {lifecycler: {ring: {replication_factor: 2}}}\ncommon: {replication_factor: 1}",
+            (2, false),
+        ),
+    ] {
+        let app = read(DSKIT, &format!("memberlist: {{}}\n{text}")).config.app.expect("a ring");
+        assert_eq!((app.replication_factor, app.zone_awareness_enabled), expected, "{text}");
+    }
+}
+
+#[test]
 fn files_set_what_they_say() {
     kit::assert_files_set(
         DSKIT,
@@ -58,6 +73,7 @@ fn files_set_what_they_say() {
                     ("gossip_to_the_dead_time", "15s"),
                     ("dead_node_reclaim_time", "30s"),
                     ("left_ingesters_timeout", "30s"),
+                    ("replication_factor", "3"),
                     ("min_join_backoff", "1s"),
                     ("max_join_backoff", "1m0s"),
                     ("max_join_retries", "10"),
@@ -70,6 +86,7 @@ fn files_set_what_they_say() {
                     ("push_pull_interval", "1m0s"),
                     ("gossip_interval", "500ms"),
                     ("gossip_nodes", "4"),
+                    ("replication_factor", "3"),
                     ("rejoin_all_interval", "1m30s"),
                 ],
             ),

@@ -76,6 +76,12 @@ pub struct Config {
     /// Whether an instance unregisters from the ring when its process leaves
     /// (`unregister_on_shutdown`).
     pub unregister: bool,
+    /// Whether a process registers an instance in the ring. Otherwise it only reads the ring.
+    pub in_ring: bool,
+    /// Number of instances that receive each write (`replication_factor`).
+    pub replication_factor: u32,
+    /// Whether the replicas of a write are in different zones (`zone_awareness_enabled`).
+    pub zone_awareness_enabled: bool,
     /// Interval between bulk syncs of a node's endpoints.
     pub bulk_sync_interval: Nanos,
     /// How long a container keeps serving after it is removed from DNS.
@@ -156,6 +162,9 @@ impl Config {
             heartbeat_timeout: MINUTE,
             left_ingesters_timeout: 5 * MINUTE,
             unregister: true,
+            in_ring: true,
+            replication_factor: 3,
+            zone_awareness_enabled: false,
             bulk_sync_interval: 30 * SECOND,
             stop_delay: 2 * SECOND,
             managers: 3,

@@ -34,6 +34,27 @@ pub enum Event {
     Pruned(u32),
     /// A queued broadcast was silently replaced by another of the same length (memberlist B1).
     Replaced,
+    /// The peer has waited for its turn and decided to send a notification.
+    Notifying {
+        /// The alert group's key.
+        group: u32,
+        /// `true` if the alerts are firing, `false` if they are resolved.
+        firing: bool,
+        /// The number of peers ahead of this one when it began to wait.
+        position: u32,
+        /// How long the peer waited for them.
+        wait: Nanos,
+        /// The group's entry in the peer's notification log. Its value is 1 for firing alerts.
+        logged: Option<Entry>,
+    },
+    /// The first log entry arrived that shows that another peer sent the same notification as this
+    /// peer's latest one for the group.
+    LateLogEntry {
+        /// The other peer's entry.
+        entry: Entry,
+        /// How the entry arrived.
+        via: ReceivedVia,
+    },
     /// The receiver accepted a notification.
     Notified {
         /// The alert group's key.
@@ -53,6 +74,17 @@ pub enum Event {
         /// How long the instance was considered unhealthy.
         duration: Nanos,
     },
+    /// The node's ring has too few healthy instances for some writes. Reported by the time the ring
+    /// next changes, the process stops or the run ends.
+    QuorumLost {
+        /// When the quorum was lost.
+        since: Time,
+        /// The ID of an unhealthy instance that breaks the quorum, or `None` if the ring is too
+        /// small.
+        instance: Option<MemberId>,
+    },
+    /// The node's ring has a write quorum again, or the process was paused, is leaving or stopped.
+    QuorumLossEnded,
     /// An endpoint was added to or removed from the node's DNS.
     DnsChanged {
         /// The endpoint's key.

@@ -20,6 +20,7 @@ mod delegate;
 pub mod entries;
 pub mod event;
 pub mod networkdb;
+pub mod quorum;
 pub mod ring;
 mod streams;
 mod ticker;
@@ -47,7 +48,8 @@ pub use delegate::AppDelegate;
 pub use entries::{Entries, Entry, Messages, States};
 pub use event::{Event, ReceivedVia};
 use networkdb::NetworkDb;
-use ring::Ring;
+use quorum::Check;
+use ring::{Instance, Ring};
 use streams::Streams;
 use ticker::Ticker;
 use zones::Zones;
@@ -65,9 +67,8 @@ pub struct Shared {
     instances: Vec<Option<u32>>,
     /// NetworkDB: the names of all networks except `ingress`. Entry `i` is network `i + 1`.
     networks: Vec<String>,
-    /// dskit: the start time of each instance's process, by instance key. `NEVER` if the process is
-    /// leaving or has stopped.
-    running_since: BTreeMap<u32, Time>,
+    /// dskit: all ring instances, by key.
+    registered: BTreeMap<u32, Instance>,
     /// dskit: the key of the HA tracker entry for each Prometheus HA pair.
     ha_keys: Vec<u32>,
     /// dskit: the zones of all members.
@@ -107,11 +108,12 @@ impl Shared {
         }
         let key = self.add_key(0);
         self.instances[member.index()] = Some(key);
+        self.registered.insert(key, Instance::new(member));
         key
     }
 
     /// Transfers the ring instance of `old` to `new`. An instance belongs to the host, so a process
-    /// keeps it when it restarts under a new member name.
+    /// normally keeps it when it restarts under a new member name.
     pub fn rename_instance(&mut self, old: MemberId, new: MemberId) {
         if let Some(key) = self.instances.get_mut(old.index()).and_then(Option::take) {
             self.instances.resize(self.instances.len().max(new.index() + 1), None);
@@ -302,9 +304,9 @@ impl App {
             }
             Kind::Ring => {
                 let zone = env.out.zone();
+                let address = env.world.interner.attributes(identity.attributes).address;
                 let shared = shared(&mut env.world.delegates);
-                let key = shared.instance_key(identity.me);
-                shared.set_running_since(key, now);
+                let key = config.in_ring.then(|| shared.register(identity.me, address, now));
                 if config.zone_aware {
                     shared.zones.set_member(identity.me, zone, config.bridge);
                 }
@@ -406,7 +408,9 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     }
 
     fn set_frozen(&mut self, frozen: bool, input: Input<'_>) {
+        self.check_quorum(Check::Elapsed);
         self.app.frozen = frozen;
+        self.check_quorum(Check::Changed);
         self.app.timers_dirty = true;
         self.with_swim(|node, env| node.handle(env, input));
     }
@@ -518,6 +522,9 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             return self.handle_networkdb_message(message_id);
         }
         let entries = shared(&mut self.env.world.delegates).messages.entries(message_id);
+        if self.config.kind == Kind::Alertmanager {
+            self.app.alertmanager.report_late_entries(entries, ReceivedVia::Message, self.env.out);
+        }
         // Most received entries are already known, especially heartbeats.
         if entries.iter().all(|entry| !self.app.is_newer(entry)) {
             return;

@@ -14,8 +14,11 @@
 use smallvec::SmallVec;
 
 use super::{
-    App, AppNode, AppOutbox, Config, Entries, Entry, OWN_QUEUE, REBROADCAST_QUEUE, event::Event,
-    shared, tick_after, transport::Writers,
+    App, AppNode, AppOutbox, Config, Entries, Entry, OWN_QUEUE, REBROADCAST_QUEUE,
+    event::Event,
+    quorum::{Check, Quorum},
+    shared, tick_after,
+    transport::Writers,
 };
 use crate::{
     belief::{AddressId, MemberId},
@@ -106,11 +109,36 @@ pub const fn write_time(version: u64) -> Time {
     Time(((version >> 1) - 1) * SECOND)
 }
 
+/// The parts of a ring instance that its entries do not carry.
+#[derive(Debug)]
+pub struct Instance {
+    /// The member that first registered the instance. Its name is the instance ID.
+    pub id: MemberId,
+    /// A number for the instance's availability zone, if it has one.
+    pub zone: Option<u32>,
+    /// When the instance's process started, or [`NEVER`] if it is leaving or has stopped.
+    pub running_since: Time,
+    /// Each address of the instance, after the first version that contains it.
+    addresses: Vec<(u64, AddressId)>,
+}
+
+impl Instance {
+    pub(super) const fn new(id: MemberId) -> Self {
+        Self { id, zone: None, running_since: Time::ZERO, addresses: Vec::new() }
+    }
+
+    /// Returns the address in one version of the instance's entry.
+    pub fn address(&self, version: u64) -> Option<AddressId> {
+        self.addresses.iter().rfind(|(first, _)| *first <= version).map(|(_, address)| *address)
+    }
+}
+
 /// A node's ring state, excluding its store.
 #[derive(Debug, Default)]
 pub struct Ring {
-    /// The key of the node's own instance.
-    key: u32,
+    /// The key of the node's own instance, or `None` if the node only reads the ring.
+    key: Option<u32>,
+    pub(super) quorum: Quorum,
     state: InstanceState,
     /// Time of the next heartbeat, or `NEVER` while a new process waits to receive the ring.
     heartbeat_at: Time,
@@ -139,7 +167,7 @@ pub struct Ring {
 
 impl Ring {
     pub(super) fn new(
-        key: u32,
+        key: Option<u32>,
         config: &Config,
         now: Time,
         converged: bool,
@@ -148,6 +176,7 @@ impl Ring {
         let phase = if converged { rng.below_u64(config.heartbeat_period.max(1)) } else { 0 };
         Self {
             key,
+            quorum: Quorum::new(config, now, converged),
             state: InstanceState::Active,
             heartbeat_at: now + phase,
             rejoin_at: if config.rejoin_all_interval == 0 {
@@ -179,6 +208,11 @@ impl Ring {
 }
 
 impl App {
+    /// Returns the key of the node's own instance, if it has one.
+    pub const fn own_instance(&self) -> Option<u32> {
+        self.ring.key
+    }
+
     /// Returns the keys of the instances in the node's ring, excluding tombstones.
     pub fn instances(&self) -> impl Iterator<Item = u32> + '_ {
         let is_there =
@@ -196,9 +230,33 @@ impl App {
 }
 
 impl super::Shared {
-    /// Records when an instance's process started. Pass [`NEVER`] when it begins to leave or stops.
-    pub fn set_running_since(&mut self, instance: u32, since: Time) {
-        self.running_since.insert(instance, since);
+    /// Returns the instance with this key.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the key does not come from [`Self::instance_key`].
+    pub fn instance(&self, key: u32) -> &Instance {
+        &self.registered[&key]
+    }
+
+    /// Like [`Self::instance`], but mutable.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the key does not come from [`Self::instance_key`].
+    pub fn instance_mut(&mut self, key: u32) -> &mut Instance {
+        self.registered.get_mut(&key).expect("the key of an instance")
+    }
+
+    /// Records that a member's process starts now, and returns the key of its instance.
+    pub(super) fn register(&mut self, member: MemberId, address: AddressId, now: Time) -> u32 {
+        let key = self.instance_key(member);
+        let instance = self.instance_mut(key);
+        instance.running_since = now;
+        if instance.addresses.is_empty() {
+            instance.addresses.push((0, address));
+        }
+        key
     }
 
     /// Returns how long a running instance has been unhealthy according to the entry `held`, or
@@ -214,7 +272,7 @@ impl super::Shared {
         wall_time: Time,
     ) -> Option<Nanos> {
         let overdue = wall_time.checked_since(write_time(held.version) + heartbeat_timeout)?;
-        let since = self.running_since.get(&held.key).copied().unwrap_or(Time::ZERO);
+        let since = self.registered.get(&held.key).map_or(Time::ZERO, |one| one.running_since);
         let running = now.checked_since(since)?.checked_sub(heartbeat_timeout)?;
         let is_there = held.value < InstanceState::Left as u32;
         Some(overdue.min(running)).filter(|&span| is_there && span > 0)
@@ -227,6 +285,27 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         self.env.out.wall_time(self.env.now)
     }
 
+    /// Checks the write quorum, and reports a change to observers.
+    #[inline]
+    pub(super) fn check_quorum(&mut self, check: Check) {
+        let times = (self.env.now, self.wall_time());
+        let shared = shared(&mut self.env.world.delegates);
+        if let Some(event) = self.app.check_quorum(check, shared, self.config, times) {
+            self.env.out.emit_app(event);
+        }
+    }
+
+    /// Stores an instance that this node writes, if it is newer. Returns whether it was stored.
+    fn store_own(&mut self, entry: Entry) -> bool {
+        self.check_quorum(Check::Elapsed);
+        let (change, wall_time) = ((self.app.entry(entry.key), entry), self.wall_time());
+        let is_new = self.app.store_if_newer(entry);
+        if is_new && self.app.ring.quorum.note_change(change, self.config, wall_time) {
+            self.check_quorum(Check::Changed);
+        }
+        is_new
+    }
+
     /// Sets the state of the node's instance and writes it to the ring.
     pub fn change_instance(&mut self, state: InstanceState) {
         self.app.ring.state = state;
@@ -237,13 +316,18 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// Writes the node's instance to the ring. If it was already written in the same second, the
     /// write has no effect and is retried a second later.
     fn write_instance(&mut self) {
-        let Ring { key, state, .. } = self.app.ring;
+        let Ring { key: Some(key), state, .. } = self.app.ring else { return };
         let entry = instance(key, self.config.tokens, state, self.wall_time());
-        let is_new = self.app.store_if_newer(entry);
+        let is_new = self.store_own(entry);
         self.app.ring.retry_at = if is_new { NEVER } else { self.env.now + RETRY_DELAY };
         self.app.timers_dirty = true;
         if !is_new {
             return;
+        }
+        let address = self.env.world.interner.attributes(self.swim.identity().attributes).address;
+        let instance = shared(&mut self.env.world.delegates).instance_mut(key);
+        if instance.address(entry.version) != Some(address) {
+            instance.addresses.push((entry.version, address));
         }
         self.queue_own(entry);
     }
@@ -263,7 +347,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     fn write_tombstone(&mut self, key: u32) {
         let (held, wall_time) = (self.app.entry(key), self.wall_time());
         let gone = instance(key, 0, InstanceState::Left, wall_time);
-        if self.app.store_if_newer(gone) {
+        if self.store_own(gone) {
             self.end_unhealthy(held, wall_time);
             self.queue_own(gone);
         }
@@ -287,6 +371,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// With `cautious_forget`, a node removes nothing if its own instance or all other instances are
     /// that old (Loki's `pkg/ingester/ingester.go: setupAutoForget`).
     fn heartbeat(&mut self) {
+        let Some(own) = self.app.ring.key else { return };
         let (now, most) = (self.wall_time(), self.config.auto_forget);
         if most == 0 {
             return self.write_instance();
@@ -296,7 +381,6 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         };
         let old: Vec<u32> = self.app.instances().filter(is_old).collect();
         self.write_instance();
-        let own = self.app.ring.key;
         let may_be_isolated = old.contains(&own) || old.len() + 1 == self.app.instances().count();
         if self.config.cautious_forget && may_be_isolated {
             return;
@@ -436,12 +520,15 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// rebroadcasts the new entries in a single message.
     pub(super) fn merge_instances(&mut self, entries: &[Entry], message_id: Option<u32>) {
         let wall_time = self.wall_time();
-        let mut changed = Entries::new();
+        self.check_quorum(Check::Elapsed);
+        let (mut changed, mut affects_quorum) = (Entries::new(), false);
         for &entry in entries {
             let held = self.app.entry(entry.key);
             if !self.app.store_if_newer(entry) {
                 continue;
             }
+            affects_quorum |=
+                self.app.ring.quorum.note_change((held, entry), self.config, wall_time);
             // A heartbeat that has already expired on arrival does not make the instance healthy.
             let is_late = write_time(entry.version) + self.config.heartbeat_timeout < wall_time;
             if !is_late || entry.value == InstanceState::Left as u32 {
@@ -456,6 +543,9 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             // messages.
             self.emit_learned(entry, super::ReceivedVia::Message);
             changed.push(entry);
+        }
+        if affects_quorum {
+            self.check_quorum(Check::Changed);
         }
         if changed.is_empty() {
             return;

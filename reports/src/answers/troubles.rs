@@ -43,6 +43,13 @@ const POST_PARTITION: Problem = Problem {
     meaning: "false positives after a partition or restart",
 };
 
+const QUORUM: Problem = Problem {
+    metric: "ring.quorum_lost",
+    subject: "Write quorum lost",
+    noun: "write quorum failure",
+    meaning: "too few healthy ring instances for some writes",
+};
+
 /// Problems whose individual cases are not recorded.
 const WITHOUT_CASES: [Problem; 7] = [
     Problem {
@@ -195,6 +202,7 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     let mut answers = vec![
         false_positives(report),
         false_positive_rate(report),
+        QUORUM.answer(report),
         PARTITION_DEATHS.answer(report),
         POST_PARTITION.answer(report),
         flapping(report),
@@ -236,6 +244,7 @@ fn with_cases<'a>(answer: Answer<'a>, report: &'a Report, noun: &'static str) ->
         "left_as_failed",
         "stuck_leaving",
         "ring.gone",
+        QUORUM.metric,
     ]
     .contains(&answer.metric);
     let listed: u64 = cases.iter().map(|c| if once { 1 } else { c.incident.count }).sum();

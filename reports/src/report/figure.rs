@@ -36,7 +36,7 @@ const MORE_IS_BETTER: [&str; 8] = [
 ];
 
 /// Counters that depend on the timeline and do not grow with the cluster size.
-const INDEPENDENT_OF_NODE_COUNT: [&str; 10] = [
+const INDEPENDENT_OF_NODE_COUNT: [&str; 11] = [
     "direct.missed",
     "dns.missed",
     "keys.failed",
@@ -46,6 +46,7 @@ const INDEPENDENT_OF_NODE_COUNT: [&str; 10] = [
     "locks.overlaps",
     "notifications.silenced",
     "ring.gone",
+    "ring.quorum_lost",
     "stuck_leaving",
 ];
 

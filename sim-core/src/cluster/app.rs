@@ -10,6 +10,7 @@ use wavetank_protocol::{
         networkdb::Location,
         ring::{self, InstanceState},
     },
+    belief::MemberId,
     rng::Rng,
     time::{MINUTE, next_tick},
 };
@@ -70,9 +71,12 @@ impl<W: Watch> Simulation<'_, W> {
         };
         slots.retain(|&slot| match what {
             // Skip instances that are not in the ring or were already forgotten.
-            AppAction::Forget => self.find_admin_slot(slot, &admin_slots).is_some(),
+            AppAction::Forget => !self.instances_to_forget(slot, &admin_slots).is_empty(),
             // An instance that is leaving the ring makes no further changes to its entry.
-            AppAction::RingChange => self.app(slot).is_some() && self.is_active(slot),
+            AppAction::RingChange => {
+                self.app(slot).is_some_and(|app| app.own_instance().is_some())
+                    && self.is_active(slot)
+            }
             _ => self.app(slot).is_some(),
         });
         self.record_action(occurrence, what.verb(), &slots);
@@ -123,15 +127,13 @@ impl<W: Watch> Simulation<'_, W> {
                 self.schedule_end(occurrence, TemporaryFault::Receiver);
             }
             AppAction::Forget => {
-                for slot in slots {
-                    let Some((admin_slot, key)) = self.find_admin_slot(slot, &admin_slots) else {
-                        continue;
-                    };
+                let instances = |slot| self.instances_to_forget(slot, &admin_slots);
+                let instances: Vec<_> = slots.into_iter().flat_map(instances).collect();
+                for (admin_slot, member, key) in instances {
                     let now = local_time(&self.lan.kernel, admin_slot);
                     let wall_time = self.lan.kernel.wall_time(admin_slot, now);
                     self.lan.world.delegates.app.watch(key);
                     let entry = ring::instance(key, 0, InstanceState::Left, wall_time);
-                    let member = self.lan.kernel.hosts[slot.index()].member();
                     if let Some(held) = self.app(admin_slot).and_then(|app| app.entry(key)) {
                         let [heartbeat, tombstone] =
                             [held.version, entry.version].map(ring::write_time);
@@ -162,7 +164,7 @@ impl<W: Watch> Simulation<'_, W> {
                     let version = held.map_or(1, |held| held.version + 1);
                     let entry = Entry { key, version, value: 0, len: 0 };
                     self.begin_entry(occurrence, slot, None, EntryKind::Instance, entry);
-                    self.lan.with_app(slot, |node| node.change_instance(InstanceState::Leaving));
+                    self.lan.with_app(slot, |node| node.change_instance(InstanceState::Active));
                 }
             }
         }
@@ -184,17 +186,28 @@ impl<W: Watch> Simulation<'_, W> {
         slots
     }
 
-    /// Returns the first of `admin_slots` whose ring contains the instance on `slot`, along with
-    /// the instance's key.
-    fn find_admin_slot(&self, slot: Slot, admin_slots: &[Slot]) -> Option<(Slot, u32)> {
-        let member = self.lan.kernel.hosts[slot.index()].member();
-        let mut instances = self.lan.world.delegates.app.instances();
-        let (_, key) = instances.find(|(other, _)| *other == member)?;
-        let has_instance = |admin: &&Slot| {
-            let held = self.app(**admin).and_then(|app| app.entry(key));
-            held.is_some_and(|held| held.value < InstanceState::Left as u32)
+    /// Returns the instances that `forget` removes for a slot: the first of `admin_slots` whose ring
+    /// contains each one, its last member and its key.
+    ///
+    /// If earlier processes left instances behind, the instance of a running process stays.
+    fn instances_to_forget(&self, slot: Slot, admin_slots: &[Slot]) -> Vec<(Slot, MemberId, u32)> {
+        let current = self.lan.kernel.hosts[slot.index()].member();
+        let is_own = |member: MemberId| self.lan.slot_of[member.index()] == slot;
+        let listed = |(member, key): (MemberId, u32)| {
+            let has_instance = |admin: &&Slot| {
+                let held = self.app(**admin).and_then(|app| app.entry(key));
+                held.is_some_and(|held| held.value < InstanceState::Left as u32)
+            };
+            admin_slots.iter().find(has_instance).map(|&admin_slot| (admin_slot, member, key))
         };
-        admin_slots.iter().find(has_instance).map(|&admin_slot| (admin_slot, key))
+        // A process that borrows another slot's name has only that name's instance.
+        let instances = self.lan.world.delegates.app.instances();
+        let instances = instances.filter(|&(m, _)| m == current || is_own(m) && is_own(current));
+        let mut instances: Vec<_> = instances.filter_map(listed).collect();
+        if instances.len() > 1 && self.is_running(slot) {
+            instances.retain(|&(_, member, _)| member != current);
+        }
+        instances
     }
 
     /// Starts or stops a container on each of the given slots, or makes the slots join or leave a

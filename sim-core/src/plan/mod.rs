@@ -219,6 +219,11 @@ pub struct Group {
 }
 
 impl Group {
+    /// Returns the group's `zone` label.
+    pub fn zone(&self) -> Option<&str> {
+        self.labels.iter().find(|(key, _)| key == "zone").map(|(_, zone)| zone.as_str())
+    }
+
     /// Returns the group's `datacenter` label, or `dc1` if it has none.
     pub fn datacenter(&self) -> &str {
         self.labels.iter().find(|(key, _)| key == "datacenter").map_or("dc1", |(_, name)| name)

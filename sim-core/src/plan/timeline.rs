@@ -167,6 +167,8 @@ pub enum CrashKind {
 pub struct RestartOptions {
     /// Whether the process gets a new name.
     pub new_name: bool,
+    /// Whether the process registers a new instance in the dskit ring. Requires `new_name`.
+    pub new_instance: bool,
     /// Whether the process gets a new address.
     pub new_address: bool,
     /// Whether the process keeps its incarnation instead of starting from 1.

@@ -3,6 +3,7 @@
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{
     Config, NEVER, Nanos, Time,
+    app::quorum::Check,
     belief::{AddressId, Attributes, AttributesId, MemberId},
     rng::{CounterRng, Rng},
     serf::tags::ROLE_ONLY_PROTOCOL,
@@ -161,7 +162,12 @@ impl<W: Watch> Pool<'_, W> {
         let kept = self.history.incarnations.get(&slot).filter(|_| options.keep_incarnation);
         let incarnation = kept.copied().unwrap_or(1);
         if options.new_name {
+            let before = self.kernel.hosts[slot.index()].member();
             self.rename(slot);
+            if !options.new_instance {
+                let member = self.kernel.hosts[slot.index()].member();
+                self.world.delegates.app.rename_instance(before, member);
+            }
         }
         if !options.from_snapshot {
             self.forget_snapshot(slot);
@@ -219,7 +225,6 @@ impl<W: Watch> Pool<'_, W> {
         let name = format!("{}-life{generation}", self.plan.cluster.name(slot));
         let member = self.world.interner.add_member(&name);
         self.set_member(slot, member);
-        self.world.delegates.app.rename_instance(before, member);
         self.slot_of.push(slot);
         let identities = &mut self.kernel.identities;
         identities.extend(identities.get(before.index()).copied());
@@ -264,10 +269,12 @@ impl<W: Watch> Pool<'_, W> {
     pub(crate) fn configure(&mut self, slot: Slot, config: u16, live: bool) {
         // This must come first, because an idle node's cached state depends on the old settings.
         self.exit_idle(slot);
+        self.check_quorum(slot, Check::Elapsed);
         let old = std::mem::replace(&mut self.kernel.hosts[slot.index()].hot.config, config);
         if !live || old == config {
             return;
         }
+        self.check_quorum(slot, Check::Changed);
         let old = self.configs[old as usize].clone();
         self.call_application(slot, ApplicationCall::Reconfigured(&old));
     }
@@ -541,17 +548,20 @@ impl<W: Watch> Pool<'_, W> {
     /// durations on the monotonic clock, but ring instances that the node considered unhealthy may
     /// become healthy.
     pub(crate) fn jump_wall_clock(&mut self, slot: Slot, by: i64) {
+        self.check_quorum(slot, Check::Elapsed);
         let mut unhealthy = self.unhealthy_instances(slot);
         let faults = self.kernel.host_faults[slot.index()].get_or_insert_default();
         faults.wall_clock_offset = faults.wall_clock_offset.saturating_add(by);
         let still_unhealthy = self.unhealthy_instances(slot);
         unhealthy.retain(|instance, _| !still_unhealthy.contains_key(instance));
         self.report_unhealthy(slot, unhealthy);
+        self.check_quorum(slot, Check::Changed);
     }
 
     /// Sets the drift rate of a slot's clock, in parts per billion.
     pub(crate) fn set_clock_drift(&mut self, slot: Slot, drift: i64) {
         self.exit_idle(slot);
+        self.check_quorum(slot, Check::Elapsed);
         let i = slot.index();
         let now = self.kernel.now;
         let local: Time = super::local_time(&self.kernel, slot);

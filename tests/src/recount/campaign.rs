@@ -27,12 +27,15 @@ use super::{
     random_scenarios::random_scenario, recount,
 };
 
+/// The only uncovered metric that occurs in random scenarios without servers.
+pub(super) const RING_QUORUM: &str = "ring.quorum_lost";
+
 /// Returns the metrics that the recount does not cover: those of servers and joins, the stages of
-/// `dns.stale_time`, and the two that need the routine queries, which traces omit.
+/// `dns.stale_time`, and those that need routine DNS queries or ring heartbeats, which traces omit.
 pub fn uncovered() -> Vec<&'static str> {
     let tables = [consul::METRICS, consul::AgentCounts::METRICS, JoinCounts::METRICS];
     let names = tables.into_iter().flatten().map(|metric| metric.name);
-    names.chain(consul::STAGES).chain(["dns.queries", "dns.query_time"]).collect()
+    names.chain(consul::STAGES).chain(["dns.queries", "dns.query_time", RING_QUORUM]).collect()
 }
 
 /// Returns the metrics that the recount covers.

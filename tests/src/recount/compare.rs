@@ -30,6 +30,9 @@ pub fn differences(recount: &Recount, outcome: &Outcome) -> BTreeMap<&'static st
         expectations(recount, &outcome, &mut all);
         return all;
     }
+    let outcome = &mut outcome.clone();
+    outcome.counters.retain(|counter| counter.metric != super::campaign::RING_QUORUM);
+    outcome.troubles.retain(|incident| incident.metric != super::campaign::RING_QUORUM);
     if recount.exposure != outcome.exposure {
         let text =
             format!("{} in the trace, {} in the outcome", recount.exposure, outcome.exposure);

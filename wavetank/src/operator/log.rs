@@ -22,10 +22,10 @@ use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{
     Slot,
     plan::{Action, Candidates, Plan, Selector, SerfAction, Start},
-    watch::{EventContext, Record, SerfStep, Severity, Watch},
+    watch::{AppStep, EventContext, Record, SerfStep, Severity, Watch},
 };
 
-use super::memberlist::MemberlistLog;
+use super::{memberlist::MemberlistLog, notifications::Notifications};
 
 /// The level of a log line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -110,6 +110,8 @@ pub(super) struct Log<'p> {
     /// The ID of the last ack that could not be relayed.
     pub(super) last_failed_relay: Option<u32>,
     pub(super) lines: Vec<Line>,
+    /// The notifications of all Alertmanager peers.
+    pub(super) notifications: Notifications,
 }
 
 impl<'p> Log<'p> {
@@ -136,6 +138,7 @@ impl<'p> Log<'p> {
             has_leave_returned: false,
             last_failed_relay: None,
             lines,
+            notifications: Notifications::default(),
         }
     }
 
@@ -396,6 +399,13 @@ impl Watch for Log<'_> {
         if context.slot == self.slot {
             self.write(context.now, level, text.clone());
         }
+    }
+
+    fn app(&mut self, context: EventContext<'_>, step: AppStep<'_>) {
+        let AppStep::Event(event) = step else { return };
+        let Self { names, plan, notifications, .. } = self;
+        let peer = names.entry(context.slot).or_insert_with(|| plan.cluster.name(context.slot));
+        notifications.on_event(context, peer, event);
     }
 
     fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {

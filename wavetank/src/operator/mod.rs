@@ -8,6 +8,7 @@ mod catalog;
 mod failures;
 mod log;
 mod memberlist;
+mod notifications;
 mod tables;
 
 use std::fmt;
@@ -34,6 +35,8 @@ pub struct OperatorView {
     pub info: Vec<String>,
     /// The ring status page; empty without a dskit ring.
     pub ring: Vec<String>,
+    /// The notifications that all Alertmanager peers have sent, and why.
+    pub notifications: Vec<String>,
     /// The Raft configuration, if the node is a Consul or Nomad server.
     pub raft_peers: Vec<String>,
     /// Consul's answers about services and locks, each after a blank line and its command.
@@ -66,13 +69,14 @@ impl OperatorView {
         };
         let is_agent = scenario.preset.is_serf_agent();
         let info = tables::info(&sim, slot, is_agent);
-        let ring = tables::ring(&sim, slot);
+        let ring = tables::ring(&sim, plan, slot);
         // Both products serve Raft on the port below their gossip port.
         let raft_peers = tables::raft_peers(&sim, slot, port - 1);
         let product = plan.cluster.servers.as_ref().map(|servers| servers.config.product.name());
         let catalog = if is_running { catalog::answers(&sim, plan, slot) } else { Vec::new() };
         let (_, log) = sim.finish();
         Self {
+            notifications: log.notifications.lines(),
             log: log.lines,
             is_running,
             members,
@@ -94,9 +98,21 @@ impl fmt::Display for OperatorView {
         if !self.log.is_empty() {
             writeln!(f)?;
         }
-        if !self.is_running {
-            return writeln!(f, "the agent is not running at this time");
+        if self.is_running {
+            self.write_commands(f)?;
+        } else {
+            writeln!(f, "the agent is not running at this time")?;
         }
+        if !self.notifications.is_empty() {
+            writeln!(f, "\n# Notifications from all peers\n{}", self.notifications.join("\n"))?;
+        }
+        Ok(())
+    }
+}
+
+impl OperatorView {
+    /// Writes the commands that an operator runs on the node, with their output.
+    fn write_commands(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let program = if self.is_agent { "serf " } else { "" };
         match self.product {
             Some("nomad") => writeln!(f, "$ nomad server members")?,

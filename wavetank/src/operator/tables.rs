@@ -4,13 +4,15 @@ use crate::trace::{date, status_name};
 use wavetank_protocol::{
     app::{
         Entry,
-        ring::{InstanceState, write_time},
+        quorum::required_replicas,
+        ring::{Instance, InstanceState, write_time},
     },
     belief::{AddressId, AttributesId, Interner, MemberId},
     serf::{self, event::QueueName, payloads::PayloadTable},
+    time::SECOND,
 };
 use wavetank_reports::document::{Cell, Table};
-use wavetank_sim_core::{Slot, cluster::Simulation, watch::Watch};
+use wavetank_sim_core::{Slot, cluster::Simulation, plan::Plan, watch::Watch};
 
 /// Returns the lines of `serf members`: name, address, status and tags.
 pub(super) fn serf_members<W: Watch>(
@@ -52,14 +54,18 @@ pub(super) fn members<W: Watch>(sim: &Simulation<'_, W>, slot: Slot, port: u16) 
     table(rows.collect())
 }
 
+/// The default gRPC port, at which ring instances receive writes.
+const GRPC_PORT: u16 = 9095;
+
 /// Returns the lines of dskit's ring status page, or none if the node has no ring. As on that page,
-/// an instance's health depends on the node's own clock (`ring/http.go`).
-pub(super) fn ring<W: Watch>(sim: &Simulation<'_, W>, slot: Slot) -> Vec<String> {
-    let (instances, now) = (sim.ring(slot), sim.wall_clock(slot));
-    let Some(config) = sim.config(slot).app.filter(|_| !instances.is_empty()) else {
+/// an instance's health depends on the node's own clock (`ring/ring_http.go`). A last line gives the
+/// error of writes that lack a quorum.
+pub(super) fn ring<W: Watch>(sim: &Simulation<'_, W>, plan: &Plan, slot: Slot) -> Vec<String> {
+    let Some((config, live)) = sim.config(slot).app.zip(sim.live_replicas(slot)) else {
         return Vec::new();
     };
-    let row = |(member, entry): (MemberId, Entry)| {
+    let now = sim.wall_clock(slot);
+    let row = |(instance, entry): (&Instance, Entry)| {
         let heartbeat = write_time(entry.version);
         let state = if heartbeat + config.heartbeat_timeout < now {
             "UNHEALTHY"
@@ -68,13 +74,29 @@ pub(super) fn ring<W: Watch>(sim: &Simulation<'_, W>, slot: Slot) -> Vec<String>
         } else {
             "ACTIVE"
         };
-        let note = if heartbeat > now { " (in the future)" } else { "" };
-        [sim.interner().name(member).to_owned(), state.to_owned(), date(heartbeat) + note]
+        let age = now.checked_since(heartbeat);
+        let age = age.map_or("in the future".to_owned(), |age| format!("{}s ago", age / SECOND));
+        let zone = instance.zone.and_then(|group| plan.cluster.groups[group as usize].zone());
+        [
+            sim.interner().name(instance.id).to_owned(),
+            zone.unwrap_or("-").to_owned(),
+            state.to_owned(),
+            instance.address(entry.version).map(|ip| ip.text(GRPC_PORT)).unwrap_or_default(),
+            format!("{} ({age})", date(heartbeat)),
+        ]
     };
-    let mut rows: Vec<_> = instances.into_iter().map(row).collect();
+    let mut rows: Vec<_> = sim.ring(slot).into_iter().map(row).collect();
     rows.sort_unstable();
-    rows.insert(0, ["Instance ID", "State", "Last Heartbeat"].map(str::to_owned));
-    columns(rows)
+    let head = ["Instance ID", "Zone", "State", "Address", "Last Heartbeat"];
+    rows.insert(0, head.map(str::to_owned));
+    let mut lines = columns(rows);
+    let required = required_replicas(&config);
+    if live < required {
+        lines.push(format!(
+            "# Writes fail: at least {required} live replicas required, could only find {live}"
+        ));
+    }
+    lines
 }
 
 /// Returns a member's name, address, status and tags.

@@ -20,6 +20,14 @@ pub(super) const fn app_name(kind: Kind) -> &'static str {
     }
 }
 
+/// Returns the trace's name for the way an update arrived.
+const fn via_name(via: ReceivedVia) -> &'static str {
+    match via {
+        ReceivedVia::Message => "packet",
+        ReceivedVia::PushPull => "push/pull",
+    }
+}
+
 impl<O: Write> TraceWriter<'_, O> {
     /// Writes the keys of an application's step.
     pub(super) fn app_step(&mut self, interner: &Interner, step: AppStep<'_>) -> &mut Self {
@@ -64,13 +72,37 @@ impl<O: Write> TraceWriter<'_, O> {
     /// Writes the keys of an application's event.
     fn app_event(&mut self, interner: &Interner, event: &Event) -> &mut Self {
         match *event {
-            Event::Learned { entry, via } => {
-                let via = if via == ReceivedVia::PushPull { "push/pull" } else { "packet" };
-                self.what("learned")
-                    .put("number", entry.key)
-                    .put("version", entry.version)
-                    .put("via", via)
+            Event::Learned { entry, via } => self
+                .what("learned")
+                .put("number", entry.key)
+                .put("version", entry.version)
+                .put("via", via_name(via)),
+            Event::Notifying { group, firing, position, wait, logged } => {
+                self.what("notifying")
+                    .put("number", group)
+                    .put("firing", firing)
+                    .put("position", position)
+                    .put("wait_ns", wait);
+                match logged {
+                    Some(entry) => {
+                        self.put("logged_ns", entry.version).put("logged_firing", entry.value != 0)
+                    }
+                    None => self,
+                }
             }
+            Event::LateLogEntry { entry, via } => self
+                .what("late log entry")
+                .put("number", entry.key)
+                .put("logged_ns", entry.version)
+                .put("via", via_name(via)),
+            Event::QuorumLost { since, instance } => {
+                self.what("quorum lost").put("since_ns", since.since_start());
+                match instance {
+                    Some(id) => self.member("about", interner, id),
+                    None => self,
+                }
+            }
+            Event::QuorumLossEnded => self.what("quorum loss ended"),
             Event::MessageDropped => self.what("message dropped"),
             Event::SendFailed => self.what("message unsent"),
             Event::Pruned(dropped) => self.what("broadcasts pruned").put("dropped", dropped),

@@ -7,6 +7,7 @@ mod operator;
 #[cfg(feature = "proptest")]
 mod own_settings;
 mod product_rules;
+mod product_views;
 mod runs;
 mod serf_metrics;
 #[cfg(feature = "proptest")]

@@ -9,7 +9,11 @@ use wavetank_protocol::{Compat, time::SECOND};
 use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{Slot, cluster::Simulation, outcome::Outcome, watch::NoWatch};
 
-fn scenario(cluster: &str, duration: &str, timeline: &[&str]) -> Result<CheckedScenario, String> {
+pub fn scenario(
+    cluster: &str,
+    duration: &str,
+    timeline: &[&str],
+) -> Result<CheckedScenario, String> {
     let timeline = timeline.join(", ");
     let text = format!(
         "version: 1\nname: t\nduration: {duration}\ncluster: {cluster}\ntimeline: [{timeline}]\n"
@@ -17,12 +21,12 @@ fn scenario(cluster: &str, duration: &str, timeline: &[&str]) -> Result<CheckedS
     Scenario::raw("t", &text).check().map_err(|problems| problems.to_string())
 }
 
-fn run(cluster: &str, duration: &str, timeline: &[&str]) -> Outcome {
+pub fn run(cluster: &str, duration: &str, timeline: &[&str]) -> Outcome {
     let checked = scenario(cluster, duration, timeline).expect("a valid scenario");
     Simulation::run(&checked.plan, 1, NoWatch).0
 }
 
-fn count(outcome: &Outcome, metric: &str) -> u64 {
+pub fn count(outcome: &Outcome, metric: &str) -> u64 {
     outcome.counters.iter().find(|counter| counter.metric == metric).expect("a counter").count
 }
 
@@ -141,9 +145,14 @@ fn an_instance_with_a_heartbeat_in_the_future_is_named_with_its_timestamp() {
     let (outcome, lines) = trace::run(&checked.plan, 1, filter);
     let ring = outcome.troubles.iter().filter(|incident| incident.metric.starts_with("ring."));
     let ring: Vec<_> = ring.map(|i| (&*i.metric, &*i.subject, i.from / SECOND, i.count)).collect();
-    assert_eq!(ring, [("ring.missed", "node-3", 60, 2), ("ring.gone", "node-3", 40, 3)]);
+    // By the clock of node-3, all other instances are unhealthy.
+    let quorum = ("ring.quorum_lost", "node-2", 10, 1);
+    assert_eq!(ring, [("ring.missed", "node-3", 60, 2), ("ring.gone", "node-3", 40, 3), quorum]);
     assert_eq!(lines.matches("\"heartbeat\":\"2000/01/02 00:00:").count(), 4, "{lines}");
     let view = OperatorView::new(&checked, 1, Slot(0), 180 * SECOND, Level::Info);
     let ghost = view.ring.last().expect("a ring");
-    assert!(ghost.starts_with("node-3       ACTIVE  2000/01/02 00:00:"), "{view}");
+    assert!(
+        ghost.starts_with("node-3       -     ACTIVE  10.0.0.4:9095  2000/01/02 00:00:"),
+        "{view}"
+    );
 }

@@ -16,7 +16,7 @@ use crate::{
     time::{HOUR, MILLISECOND, MINUTE, NEVER, Nanos, Time},
     view::View,
 };
-use notify::Group;
+use notify::{Decision, Group};
 pub use notify::{GroupSize, Receiver};
 use peers::{Peers, Settling};
 
@@ -89,6 +89,9 @@ pub struct Alertmanager {
     groups: BTreeMap<u32, Group>,
     /// When the next step of each group is due.
     due: BTreeSet<(Time, u32)>,
+    /// The peer's latest decision to notify for each group, until another peer's entry shows that
+    /// both sent the notification. Only observers need this.
+    decisions: BTreeMap<u32, Decision>,
 }
 
 impl Alertmanager {
@@ -125,6 +128,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// Merges another peer's silences and notification log. A part that is no longer than
     /// `stream_above` is rebroadcast in full, once for each new entry in it.
     pub(super) fn merge_parts(&mut self, entries: &[Entry]) {
+        self.app.alertmanager.report_late_entries(entries, ReceivedVia::PushPull, self.env.out);
         for channel in [SILENCES, NOTIFICATIONS] {
             let shared = shared(&mut self.env.world.delegates);
             let is_of = |entry: &&Entry| shared.keys[entry.key as usize].channel == channel;

@@ -12,9 +12,9 @@
 //! the `muted?` step; one that arrives while the peer waits for its turn has no effect. Failed
 //! notifications are retried, and new log entries are gossiped.
 
-use super::{AppNode, AppOutbox, Entry, MIN_TIMEOUT, notification_len};
+use super::{Alertmanager, AppNode, AppOutbox, Entry, MIN_TIMEOUT, notification_len};
 use crate::{
-    app::{event::Event, shared},
+    app::{Event, ReceivedVia, shared},
     rng::{Probability, Rng},
     time::{MILLISECOND, NEVER, Nanos, SECOND, Time},
     view::View,
@@ -76,14 +76,49 @@ struct Flush {
 enum Step {
     /// The peer is waiting to settle.
     Settle,
-    /// The peer is waiting for the peers ahead of it.
-    Wait,
+    /// The peer is waiting for the `position` peers ahead of it, for a total of `wait`.
+    Wait { position: u32, wait: Nanos },
     /// The peer sent the notification at `sent` and is waiting for the response. If the receiver
     /// fails, the peer retries after about `backoff`.
     Send { sent: Time, fails: bool, backoff: Nanos },
     /// The receiver failed, and the peer is waiting to retry. If the retry also fails, the next
     /// backoff is `backoff`.
     Backoff { backoff: Nanos },
+}
+
+/// A peer's decision to notify, which identifies other peers' log entries for the same notification.
+#[derive(Clone, Copy, Debug)]
+pub struct Decision {
+    firing: bool,
+    /// The version of the group's entry that the peer had, or 0.
+    logged: u64,
+    /// The version of the entry that the peer wrote afterward, or 0.
+    own: u64,
+    /// The time from which an entry belongs to a repeat.
+    repeat_at: Time,
+}
+
+impl Alertmanager {
+    /// Reports the received entries that would have prevented a notification by arriving earlier.
+    /// The peer may already have a newer entry of its own.
+    pub(in crate::app) fn report_late_entries(
+        &mut self,
+        entries: &[Entry],
+        via: ReceivedVia,
+        out: &mut impl AppOutbox,
+    ) {
+        for &entry in entries {
+            let is_same_notification = |decision: &Decision| {
+                entry.value == u32::from(decision.firing)
+                    && entry.version != decision.own
+                    && (decision.logged + 1..decision.repeat_at.0).contains(&entry.version)
+            };
+            if self.decisions.get(&entry.key).is_some_and(is_same_notification) {
+                self.decisions.remove(&entry.key);
+                out.emit_app(Event::LateLogEntry { entry, via });
+            }
+        }
+    }
 }
 
 impl Group {
@@ -173,11 +208,17 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
         match flush.step {
             Step::Settle if self.is_muted(key) => return !Self::is_resolved(group, flush),
-            Step::Settle => (flush.step, flush.until) = (Step::Wait, now + self.cluster_wait()),
-            Step::Wait if !self.needs_notification(key, flush) => {
+            Step::Settle => {
+                let (position, wait) = (self.position(), self.cluster_wait());
+                (flush.step, flush.until) = (Step::Wait { position, wait }, now + wait);
+            }
+            Step::Wait { .. } if !self.needs_notification(key, flush) => {
                 return !Self::is_resolved(group, flush);
             }
-            Step::Wait => self.send_notification(&mut flush, INITIAL_BACKOFF),
+            Step::Wait { position, wait } => {
+                self.report_decision(key, flush.firing, position, wait);
+                self.send_notification(&mut flush, INITIAL_BACKOFF);
+            }
             Step::Backoff { backoff } => self.send_notification(&mut flush, backoff),
             Step::Send { sent, fails: true, backoff } => {
                 let mut rng = self.app.rng(self.env.world.rng_keys);
@@ -195,6 +236,9 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                     let GroupSize { alerts, one_alert_len } = group.size;
                     let len = notification_len(alerts, one_alert_len, &mut rng);
                     self.app.store_rng(&rng);
+                    if let Some(decision) = self.app.alertmanager.decisions.get_mut(&key) {
+                        decision.own = now.since_start();
+                    }
                     self.store_and_broadcast(Entry {
                         key,
                         version: now.since_start(),
@@ -207,6 +251,16 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         }
         group.flush = Some(flush);
         true
+    }
+
+    /// Tells observers that the peer is about to notify, and what it knows.
+    fn report_decision(&mut self, group: u32, firing: bool, position: u32, wait: Nanos) {
+        let logged = self.app.entry(group);
+        self.env.out.emit_app(Event::Notifying { group, firing, position, wait, logged });
+        let logged = logged.map_or(0, |entry| entry.version);
+        let repeat_at = self.env.now + self.config.repeat_interval;
+        let decision = Decision { firing, logged, own: 0, repeat_at };
+        self.app.alertmanager.decisions.insert(group, decision);
     }
 
     /// Returns whether a group's alerts were resolved when the flush began and still are.

@@ -109,7 +109,7 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "forget",
-        help: "dskit: removes instances from the ring, like the Forget button on the ring page.",
+        help: "dskit: removes instances from the ring, like the Forget button on the ring page. If a running node has leftover instances, removes only those.",
         duration_error_help: "a running instance returns to the ring with its next heartbeat",
         layer: Layer::Ring,
         parameters: &[WHO],

@@ -31,6 +31,7 @@ const RESTART: &[Key] = keys! {
     "state": ValueType::Word(&["lost", "snapshot"]), "Serf: `snapshot` restores the Lamport clocks and rejoins previously known members. Requires `snapshot: true`, set initially or by an earlier `set-config`. In a cluster with servers, the default is `snapshot` unless `data` is `wiped`.";
     "data": ValueType::Word(&["kept", "wiped", "recovered"]), "Servers: what happens to the Raft state. `recovered` keeps it and adds a `peers.json` that lists the servers of this event.";
     "node_id" otherwise "`new` if `data` is `wiped`": ValueType::Word(&["same", "new"]), "With servers: whether the node keeps its ID. Consul agents refuse a known ID under a new name.";
+    "instance_id": ValueType::Word(&["same", "new"]), "dskit: whether the node keeps its ring instance. `new` requires `name: new`, and leaves the old instance in the ring unless it unregisters.";
 };
 
 pub(super) static VERBS: &[Verb] = &[
@@ -324,11 +325,13 @@ impl VerbReader<'_> {
             let help = format!("add `name: new`, or `name: same` if you set `{unless}");
             self.fields.whole.warn(message, help);
         }
+        let new_instance = self.new_instance(new_name);
         if new_address && !new_name && !leaves {
             self.warn_of_voting_servers();
         }
         RestartOptions {
             new_name,
+            new_instance,
             new_address,
             keep_incarnation,
             from_snapshot,
@@ -336,6 +339,21 @@ impl VerbReader<'_> {
             wipe_data,
             recover,
         }
+    }
+
+    /// Reads whether a restarted process registers a new instance in the dskit ring.
+    fn new_instance(&mut self, new_name: bool) -> bool {
+        if !self.fields.has("instance_id") {
+            return false;
+        }
+        let is_new = self.word("instance_id", [false, true]);
+        let at = self.fields.at("instance_id");
+        if self.fields.whole.cx.missing_layer(Layer::Ring).is_some() {
+            at.error("this key requires dskit", "use `preset: dskit`");
+        } else if is_new && !new_name {
+            at.error("a new instance ID requires a new node name", "add `name: new`");
+        }
+        is_new
     }
 
     /// Warns if every node in a Consul LAN pool resolves name conflicts by vote, which shuts down

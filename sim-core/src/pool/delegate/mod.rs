@@ -11,6 +11,7 @@ pub(crate) mod serf;
 
 use wavetank_protocol::{
     Config, NEVER, Nanos, Time,
+    app::quorum::Check,
     app::{App, Kind},
     belief::{AddressId, Attributes, AttributesId},
     message::AckPayload,
@@ -201,6 +202,7 @@ impl<W: Watch> Pool<'_, W> {
         if let Some(place) = self.delegates.get_mut(slot.index()) {
             *place = delegate;
             self.report_coordinate(slot);
+            self.set_instance_zone(slot);
         }
     }
 
@@ -263,6 +265,7 @@ impl<W: Watch> Pool<'_, W> {
         self.kernel.delegates.apply_pending();
         self.record_coordinates();
         self.report_wrong_instances();
+        Slot::all(self.delegates.len()).for_each(|slot| self.check_quorum(slot, Check::Elapsed));
     }
 
     /// Frees the delegate state of a push/pull sync whose connection has closed.

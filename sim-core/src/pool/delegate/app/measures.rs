@@ -9,7 +9,7 @@ use wavetank_protocol::{
     belief::MemberId,
 };
 
-use super::{endpoints::Endpoints, metrics::AppCounts};
+use super::{endpoints::Endpoints, metrics::AppCounts, quorum::QuorumLosses};
 use crate::{
     Slot,
     expectation::{Deadline, Excuse, State, Tally},
@@ -125,6 +125,7 @@ pub struct AppMeasures {
     /// Instances whose process is gone but that are still in some node's ring at the end of the
     /// run, each with those nodes in slot order.
     stale_instances: BTreeMap<MemberId, Vec<Slot>>,
+    quorum_losses: QuorumLosses,
     /// When each member's last process stopped.
     stopped_at: BTreeMap<MemberId, Time>,
     /// Expected notifications, by alert group and state (`true` for firing, `false` for resolved).
@@ -187,6 +188,7 @@ impl AppMeasures {
             queues: SlotLevels::new(has_app.len(), plan.duration),
             has_app,
             stale_instances: BTreeMap::new(),
+            quorum_losses: QuorumLosses::new(plan),
             stopped_at: BTreeMap::new(),
             notifications: BTreeMap::new(),
             samples: Vec::new(),
@@ -337,6 +339,9 @@ impl Measures for AppMeasures {
     fn finish(&mut self, end: &RunEnd<'_>, outcome: &mut Outcome) {
         let totals = self.spreads.finish(end, outcome);
         self.list_stale_instances(end, outcome);
+        let mut quorum_losses = self.quorum_losses.finish(end);
+        self.counts.ring_quorum_lost = quorum_losses.len() as u64;
+        outcome.troubles.append(&mut quorum_losses);
         self.count_notifications();
         let notifications = self.tally_notifications(end.cluster.now);
         outcome.add_expectations("notifications", notifications);
@@ -402,6 +407,11 @@ impl MetricsCollector {
             Event::StaleInstance { member, .. } => {
                 app.stale_instances.entry(member).or_default().push(slot);
             }
+            Event::QuorumLost { since, instance } => {
+                let subject = instance.unwrap_or_else(|| cluster.hosts[slot.index()].member());
+                app.quorum_losses.begin(slot, since, subject);
+            }
+            Event::QuorumLossEnded => app.quorum_losses.end(slot, cluster.now),
             Event::PacketDropped => counts.ring_dropped += 1,
             Event::Notified { group, firing, sent, repeat_interval } => {
                 let peer = cluster.interner.name(cluster.hosts[slot.index()].member()).to_owned();
@@ -412,7 +422,9 @@ impl MetricsCollector {
                     repeat_interval,
                 });
             }
-            Event::NotificationTimedOut { .. } => {}
+            Event::Notifying { .. }
+            | Event::LateLogEntry { .. }
+            | Event::NotificationTimedOut { .. } => {}
             Event::BulkSyncSent { bytes } => counts.bulk_sync_bytes += u64::from(bytes),
             Event::DnsChanged { .. }
             | Event::ContainerGone { .. }

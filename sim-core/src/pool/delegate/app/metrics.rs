@@ -77,6 +77,8 @@ counters! {
         "times that a node considered a running ring instance unhealthy"
     ring_gone: "ring.gone" Count
         "stopped instances still in at least one node's ring at the end of the run"
+    ring_quorum_lost: "ring.quorum_lost" Count
+        "periods in which a node's ring had too few healthy instances for some writes"
     ring_dropped: "ring.dropped" Count
         "gossip packets dropped because all of a node's writers were busy"
     endpoints_missed: "endpoints.missed" Count

@@ -1,11 +1,12 @@
 //! Drives nodes that run a non-Serf application on top of memberlist (a custom program,
 //! Alertmanager, the dskit ring or Docker's NetworkDB) and handles their events.
 //!
-//! `metrics` lists the metrics, and `measures` and `endpoints` compute them.
+//! `metrics` lists the metrics, and `measures`, `endpoints` and `quorum` compute them.
 
 mod endpoints;
 pub mod measures;
 mod metrics;
+mod quorum;
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,8 @@ use wavetank_protocol::{
     NEVER, Nanos, Time,
     app::{
         App, AppNode, AppOutbox, Entry, Kind,
-        ring::{self, InstanceState},
+        quorum::Check,
+        ring::{self, Instance, InstanceState},
     },
     belief::{AddressId, MemberId},
     message::{Message, MessageKind, Packet},
@@ -120,12 +122,42 @@ impl<W: Watch> Pool<'_, W> {
     }
 
     /// Returns the instances in the dskit ring of the node on a slot, excluding tombstones.
-    pub fn ring(&self, slot: Slot) -> Vec<(MemberId, Entry)> {
-        let listed = |(member, key)| {
-            let held = self.app(slot)?.entry(key)?;
-            (held.value != InstanceState::Left as u32).then_some((member, held))
+    pub fn ring(&self, slot: Slot) -> Vec<(&Instance, Entry)> {
+        let (shared, app) = (&self.world.delegates.app, self.app(slot));
+        let listed = |(_, key)| {
+            let held = app?.entry(key)?;
+            (held.value != InstanceState::Left as u32).then(|| (shared.instance(key), held))
         };
-        self.world.delegates.app.instances().filter_map(listed).collect()
+        shared.instances().filter_map(listed).collect()
+    }
+
+    /// Returns the minimum number of healthy replicas that a write finds in the dskit ring of the
+    /// node on a slot, or `None` if the node has no ring.
+    pub fn live_replicas(&self, slot: Slot) -> Option<usize> {
+        let config = self.config(slot).app.filter(|app| app.kind == Kind::Ring)?;
+        let shared = &self.world.delegates.app;
+        Some(self.app(slot)?.live_replicas(shared, &config, self.wall_clock(slot)))
+    }
+
+    /// Records the zone of a new process's ring instance, if it has one. A zone's number is the
+    /// index of the first group in it.
+    pub(crate) fn set_instance_zone(&mut self, slot: Slot) {
+        let Some(key) = self.app(slot).and_then(App::own_instance) else { return };
+        let cluster = &self.plan.cluster;
+        let zone = cluster.locate(slot).0.zone();
+        let first = cluster.groups.iter().position(|group| zone.is_some() && group.zone() == zone);
+        self.world.delegates.app.instance_mut(key).zone = first.map(|index| index as u32);
+    }
+
+    /// Checks the write quorum in the dskit ring of the node on a slot, if it has one.
+    pub(crate) fn check_quorum(&mut self, slot: Slot, check: Check) {
+        let Some(config) = self.config(slot).app else { return };
+        let times = (crate::pool::local_time(&self.kernel, slot), self.wall_clock(slot));
+        let Some(Delegate::App(app)) = self.delegates.get_mut(slot.index()) else { return };
+        if let Some(event) = app.check_quorum(check, &self.world.delegates.app, &config, times) {
+            self.kernel.delegates.app.push(event);
+            self.handle_app_events(slot);
+        }
     }
 
     /// Returns the current time on a slot's wall clock (see [`ring::WALL_START`]).
@@ -199,11 +231,12 @@ impl<W: Watch> Pool<'_, W> {
     fn handle_app_events(&mut self, slot: Slot) {
         let mut events = std::mem::take(&mut self.kernel.delegates.app);
         for mut event in events.drain(..) {
-            // The event's timestamp is on the peer's local clock.
-            if let Event::Notified { sent, .. } = &mut event
+            // The event's timestamp is on the node's local clock.
+            if let Event::Notified { sent: time, .. } | Event::QuorumLost { since: time, .. } =
+                &mut event
                 && let Some(clock) = self.kernel.clock(slot)
             {
-                *sent = clock.to_true_time(*sent);
+                *time = clock.to_true_time(*time);
             }
             if let Some((a, b)) = digest_words(&event) {
                 self.kernel.record_effect(slot, EffectKind::App, a, b);
@@ -286,10 +319,12 @@ impl<W: Watch> Pool<'_, W> {
         }
     }
 
-    /// Returns the slot that runs a member's process, or `None` if the process is not running.
+    /// Returns the slot that runs a member's process, or `None` if the process is not running or
+    /// has no ring instance.
     fn running_slot(&self, member: MemberId) -> Option<Slot> {
         let slot = self.slot_of[member.index()];
-        let runs = self.is_running(slot) && self.kernel.hosts[slot.index()].member() == member;
+        let has_instance = self.app(slot).and_then(App::own_instance).is_some();
+        let runs = has_instance && self.kernel.hosts[slot.index()].member() == member;
         runs.then_some(slot)
     }
 
@@ -311,7 +346,7 @@ impl<W: Watch> Pool<'_, W> {
     }
 
     /// Called before the process on a slot leaves or stops. Reports the instances that it
-    /// considered unhealthy, and the nodes that considered it unhealthy.
+    /// considered unhealthy, the end of its quorum loss, and the nodes that considered it unhealthy.
     pub(crate) fn end_unhealthy(&mut self, slot: Slot) {
         let is_ring = self.config(slot).app.is_some_and(|app| app.kind == Kind::Ring);
         if !is_ring || !self.is_active(slot) {
@@ -319,8 +354,9 @@ impl<W: Watch> Pool<'_, W> {
         }
         let held = self.unhealthy_instances(slot);
         self.report_unhealthy(slot, held);
-        let member = self.kernel.hosts[slot.index()].member();
-        let key = self.world.delegates.app.instance_key(member);
+        self.check_quorum(slot, Check::Elapsed);
+        self.check_quorum(slot, Check::Stopping);
+        let Some(key) = self.app(slot).and_then(App::own_instance) else { return };
         for observer in Slot::all(self.delegates.len()) {
             let held = self.app(observer).and_then(|app| app.entry(key));
             let event = held.and_then(|held| self.unhealthy_instance(observer, slot, held));
@@ -328,7 +364,7 @@ impl<W: Watch> Pool<'_, W> {
                 self.report_unhealthy(observer, BTreeMap::from([(key, event)]));
             }
         }
-        self.world.delegates.app.set_running_since(key, NEVER);
+        self.world.delegates.app.instance_mut(key).running_since = NEVER;
     }
 
     /// Returns an event if the node on `slot` considers the instance on `other` unhealthy. Leaving
@@ -372,15 +408,15 @@ impl<W: Watch> Pool<'_, W> {
                 }
             }
         }
+        Slot::all(self.delegates.len()).for_each(|slot| self.check_quorum(slot, Check::Changed));
     }
 
     /// Adds the instances on all the given slots to each slot's ring.
     fn converge_ring(&mut self, slots: &[Slot]) {
         let mut instances = Vec::new();
         for &slot in slots {
-            if let Some(app) = self.config(slot).app.filter(|app| app.kind == Kind::Ring) {
-                let member = self.kernel.hosts[slot.index()].member();
-                let key = self.world.delegates.app.instance_key(member);
+            let key = self.app(slot).and_then(App::own_instance);
+            if let Some((app, key)) = self.config(slot).app.zip(key) {
                 instances.push(ring::instance(
                     key,
                     app.tokens,
@@ -398,7 +434,7 @@ impl<W: Watch> Pool<'_, W> {
 }
 
 /// Encodes an event as two digest words, with its kind in the top byte of the first. Returns `None`
-/// for events that are only counted.
+/// for events that are only counted or shown.
 fn digest_words(event: &Event) -> Option<(u64, u64)> {
     match *event {
         Event::Learned { entry, via } => Some((1 << 56 | u64::from(entry.key), via as u64)),
@@ -416,6 +452,10 @@ fn digest_words(event: &Event) -> Option<(u64, u64)> {
         }
         Event::StaleInstance { instance, .. } => Some((8 << 56 | u64::from(instance), 0)),
         Event::PacketDropped
+        | Event::Notifying { .. }
+        | Event::LateLogEntry { .. }
+        | Event::QuorumLost { .. }
+        | Event::QuorumLossEnded
         | Event::MessageDropped
         | Event::SendFailed
         | Event::Pruned(_)

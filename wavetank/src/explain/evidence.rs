@@ -11,7 +11,7 @@ use wavetank_sim_core::{
     Slot,
     net::DropReason,
     outcome::Unit,
-    plan::{Action, Direction, Entry, PathFault, Transport},
+    plan::{Action, Direction, Entry, PathFault, SerfAction, Transport},
 };
 
 use super::{
@@ -299,10 +299,7 @@ impl Recording<'_> {
                     matches!(
                         action,
                         Action::SetConfig { .. }
-                            | Action::Serf {
-                                what: wavetank_sim_core::plan::SerfAction::RotateKey { .. },
-                                ..
-                            }
+                            | Action::Serf { what: SerfAction::RotateKey { .. }, .. }
                     )
                 };
                 let scripts = [from, to].map(|slot| self.script_on(slot, at, changes));

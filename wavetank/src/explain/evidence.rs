@@ -32,7 +32,7 @@ causes! {
     LOSS "packet loss" "The network's own loss, in `network`, dropped packets." ["disable_tcp_pings=false"]
     LATENCY "high latency" "Packets arrived too late." ["probe_interval*2 probe_timeout*2", "timeline.{event}=null"]
     BANDWIDTH "bandwidth limit" "A rate limit delayed or dropped packets." ["gossip_interval*2", "timeline.{event}=null"]
-    WRONG_KEY "wrong key" "A node could not decrypt the packets of another." ["gossip_verify_incoming=false gossip_verify_outgoing=false", "timeline.{event}=null"]
+    WRONG_KEY "wrong key" "A node could not decrypt the packets of another." ["timeline.{event}=null"]
     WRONG_LABEL "wrong label" "A node discarded packets with another cluster label." ["timeline.{event}=null"]
     OLD_ADDRESS "old address" "Packets went to an address that the node no longer had." ["timeline.{event}.restart.address=same", "timeline.{event}.rolling-restart.address=same", "dead_node_reclaim_time=1s"]
     REUSED_NAME "reused name" "Two processes, or two addresses, claimed the same node name." ["timeline.{event}.restart.name=new", "timeline.{event}.rolling-restart.name=new", "timeline.{event}.join.name_of=null", "dead_node_reclaim_time=1s"]
@@ -291,26 +291,29 @@ impl Recording<'_> {
                     Blame::new(OLD_ADDRESS, sentence).by(script)
                 }
             },
-            (Fate::Unreadable(why), _) => {
-                let is_label = matches!(why, RejectReason::Label(_));
-                let (cause, key) =
-                    if is_label { (WRONG_LABEL, "label") } else { (WRONG_KEY, "key") };
-                let changes = |action: &Action| {
-                    matches!(
-                        action,
-                        Action::SetConfig { .. }
-                            | Action::Serf { what: SerfAction::RotateKey { .. }, .. }
-                    )
-                };
-                let scripts = [from, to].map(|slot| self.script_on(slot, at, changes));
-                let script = scripts.into_iter().flatten().max_by_key(|line| line.time);
-                let origin = source(script, "The cluster's `config`");
-                let sentence =
-                    format!("{origin} left {sender} and {receiver} with different {key}s");
-                Blame::new(cause, sentence).by(script)
-            }
+            (Fate::Unreadable(why), _) => self.mismatch(from, to, at, why),
         };
         Some(blame.with(self.packet_step(packet, content)))
+    }
+
+    /// Blames the settings for which one node rejects the messages of another.
+    pub fn mismatch(&self, from: Slot, to: Slot, at: Nanos, why: RejectReason) -> Blame {
+        let is_label = matches!(why, RejectReason::Label(_));
+        let (cause, key) = if is_label { (WRONG_LABEL, "label") } else { (WRONG_KEY, "key") };
+        let changes = |action: &Action| {
+            matches!(
+                action,
+                Action::SetConfig { .. } | Action::Serf { what: SerfAction::RotateKey { .. }, .. }
+            )
+        };
+        let scripts = [from, to].map(|slot| self.script_on(slot, at, changes));
+        let script = scripts.into_iter().flatten().max_by_key(|line| line.time);
+        let origin = source(
+            script,
+            if is_label { "The `label` setting" } else { "The `encryption` setting" },
+        );
+        let (from, to) = (self.name(from, at), self.name(to, at));
+        Blame::new(cause, format!("{origin} left {from} and {to} with different {key}s")).by(script)
     }
 
     /// Returns a packet as an event in a chain.

@@ -20,8 +20,9 @@ use super::{
 causes! {
     SHORT_SUSPICION "short suspicion timeout" "A suspicion expired before gossip could carry the refutation." ["suspicion_mult*2", "gossip_interval/2"]
     OLD_LEAVE "old leave message" "A `force-leave`, or the leave of an earlier process, applied to a running node." ["timeline.{event}=null"]
+    LEAVE_RACE "overtaken leave intent" "memberlist's leave message reached a node before Serf's leave intent." ["retransmit_mult*2"]
     DRIFT "clock drift" "A node's timers ran too fast." ["timeline.{event}=null"]
-    NO_RECONNECT "no reconnect" "memberlist never contacts a member again after it has removed the dead record." ["gossip_to_the_dead_time*10", "rejoin_all_interval=30s", "suspicion_mult*3"]
+    NO_RECONNECT "no reconnect" "memberlist has no reconnect loop, so two sides that have declared each other dead stay apart." ["rejoin_all_interval=30s", "cluster.preset=serf-{profile}", "suspicion_mult*4"]
     REAPED "reconnect timeout" "Serf gave up on the failed members before the partition ended." ["reconnect_timeout=24h"]
     RECONNECT_INTERVAL "reconnect interval" "The sides waited for the next attempt to reconnect." ["reconnect_interval/5", "rejoin_all_interval/3", "push_pull_interval/3"]
     SUSPICION "suspicion timeout" "A stopped node stays alive or suspect until probes and the suspicion timeout have run." ["suspicion_mult/2", "probe_interval/2 probe_timeout/2"]
@@ -37,7 +38,7 @@ const FALSE_POSITIVE: Kind = Kind {
     name: "false positive",
     thresholds: &["false_positives", "convergence", "member.flap", "resurrections"],
     figure: "count",
-    remedies: &["suspicion_mult*2", "indirect_checks*2"],
+    remedies: &["suspicion_mult*2", "suspicion_mult*4", "indirect_checks*2"],
     find: Kind::incidents,
     routine: |_| None,
     explain: |run, problem, steps| {
@@ -430,12 +431,11 @@ fn split(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
     }
     let removed = states(observer).rfind(|line| line.text("new") == "unknown");
     steps.extend(removed.map(|line| line.step(format!("Removes the record of {name}"))));
-    let limit = time(config.gossip_to_the_dead_time);
     Some(match (problem.until_ns, config.app) {
         (None, _) => Blame::new(
             NO_RECONNECT,
             format!(
-                "memberlist contacts dead members only for the `gossip_to_the_dead_time` of {limit}, and {partition} lasted too long for that"
+                "Both sides declared each other dead during {partition}, and memberlist never probes or syncs with dead members"
             ),
         ),
         (Some(_), Some(_)) => Blame::new(
@@ -513,7 +513,17 @@ fn failed_leave(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -
         ..=stopped.map_or(problem.from_ns, |line| line.time.saturating_sub(1)).max(leaves.time);
     let mult = (config.retransmit_mult, "retransmit_mult");
     let journey = Journey { noun: "the leave", origin, receiver, period, is_copy: None, mult };
-    Some(journey.obstacle(run, true).unwrap_or_else(|| spread::pace(config)))
+    if let Some(line) = dead.filter(|line| line.text("new") == "left") {
+        let sentence = format!(
+            "{name} left memberlist after it had used up the transmissions that `retransmit_mult: {}` allows, before its leave intent had reached {}",
+            config.retransmit_mult,
+            line.node()
+        );
+        return Some(
+            journey.obstacle(run, false).unwrap_or_else(|| Blame::new(LEAVE_RACE, sentence)),
+        );
+    }
+    Some(journey.obstacle(run, true).unwrap_or_else(|| journey.retransmit_limit(run)))
 }
 
 /// Explains why a node of another cluster is in a member list.

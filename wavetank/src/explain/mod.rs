@@ -22,6 +22,7 @@
 
 mod evidence;
 mod gossip;
+mod joins;
 mod recording;
 mod remedies;
 mod spread;
@@ -42,8 +43,11 @@ pub use wavetank_reports::explanation::{
 };
 
 /// The problems and causes of each product. Earlier problems rank as worse.
-const PRODUCTS: [(&[Kind], &[&Cause]); 2] =
-    [(gossip::KINDS, gossip::CAUSES), (spread::KINDS, spread::CAUSES)];
+const PRODUCTS: &[(&[Kind], &[&Cause])] = &[
+    (gossip::KINDS, gossip::CAUSES),
+    (spread::KINDS, spread::CAUSES),
+    (joins::KINDS, joins::CAUSES),
+];
 
 /// The maximum number of events in a chain, which fits one screen.
 const MAX_STEPS: usize = 12;
@@ -58,8 +62,8 @@ pub struct Cause {
     /// What the cause means, for the documentation.
     pub meaning: &'static str,
     /// The changes that it suggests. Each is a list of overrides, separated by spaces: `PATH=VALUE`,
-    /// `PATH*FACTOR` or `PATH/DIVISOR`. `{event}` stands for the responsible timeline event, and
-    /// `{name}` for the service or lock of the problem's subject.
+    /// `PATH*FACTOR` or `PATH/DIVISOR`. `{event}` stands for the responsible timeline event,
+    /// `{name}` for the subject's service or lock, and `{profile}` for `lan` in `memberlist-lan`.
     pub remedies: &'static [&'static str],
 }
 

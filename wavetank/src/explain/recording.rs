@@ -12,7 +12,7 @@ use wavetank_protocol::{
     config::RejectReason,
     message::{MessageKind, Packet, Primary},
     serf::{self, payloads::SerfMessage},
-    swim::{Event, Source},
+    swim::{Event, Source, StreamKind},
     time::{MILLISECOND, MINUTE},
 };
 use wavetank_sim_core::{
@@ -396,10 +396,10 @@ impl Watch for Recorder<'_, '_> {
                 context.now >= self.from && self.subject(context, target).is_some()
             }
             Event::HandoffDropped { .. } => self.keeps_drop(context),
-            Event::Refuted { .. }
-            | Event::Joined { .. }
-            | Event::MergeRefused { .. }
-            | Event::LeaveReturned { .. } => self.is_watched[context.slot.index()],
+            Event::Joined { .. } | Event::MergeRefused { .. } => true,
+            Event::Refuted { .. } | Event::LeaveReturned { .. } => {
+                self.is_watched[context.slot.index()]
+            }
             Event::PushPullFailed { .. } | Event::Merged { .. } => self.watches(context),
             _ => false,
         };
@@ -409,11 +409,12 @@ impl Watch for Recorder<'_, '_> {
     }
 
     fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
-        use serf::Event::{Member, Query, User};
+        use serf::Event::{Joined, Member, Query, User};
         let keeps = match step {
             SerfStep::Event(Member { member, .. }) => {
                 self.is_watched[context.slot.index()] && self.subject(context, *member).is_some()
             }
+            SerfStep::Event(Joined { .. }) => true,
             SerfStep::Event(User { .. } | Query { .. }) => context.now >= self.from,
             SerfStep::Event(_) | SerfStep::Queue(..) => self.watches(context),
             SerfStep::Clocks(_) | SerfStep::Coordinate(_) => false,
@@ -453,7 +454,7 @@ impl Watch for Recorder<'_, '_> {
     }
 
     fn stream(&mut self, context: EventContext<'_>, to: Slot, step: StreamStep) {
-        if self.watches(context) {
+        if self.watches(context) || step.what == "dial" && step.kind == StreamKind::State {
             self.writer.stream(context, to, step);
         }
     }

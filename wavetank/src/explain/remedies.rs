@@ -29,9 +29,15 @@ pub(super) fn candidates(
 ) -> Vec<Vec<String>> {
     let settings = scenario.settings();
     let name = problem.subject.split(" on ").next().unwrap_or_default();
+    let preset = settings.iter().find(|(key, _)| key == "cluster.preset");
+    let profile = preset.and_then(|(_, preset)| preset.strip_prefix("memberlist-"));
     let resolve = |template: &str| {
         let event = blame.event.as_deref().or((!template.contains("{event}")).then_some(""))?;
-        let template = template.replace("{event}", event).replace("{name}", name);
+        let profile = profile.or((!template.contains("{profile}")).then_some(""))?;
+        let template = template
+            .replace("{event}", event)
+            .replace("{name}", name)
+            .replace("{profile}", profile);
         let (path, value) = template.split_at(template.find(['=', '*', '/'])?);
         let (operator, value) = value.split_at(1);
         let is_meant = |key: &str| {
@@ -60,11 +66,7 @@ pub(super) fn candidates(
     let mut all: Vec<Vec<String>> = Vec::new();
     for remedy in blame.cause.remedies.iter().chain(general) {
         let overrides = remedy.split(' ').map(resolve).collect::<Option<Vec<_>>>();
-        let path = |setting: &String| setting.split('=').next().map(str::to_owned);
-        let is_new = |new: &Vec<String>| {
-            all.iter().all(|old| !old.iter().map(path).eq(new.iter().map(path)))
-        };
-        all.extend(overrides.filter(is_new));
+        all.extend(overrides.filter(|new| !all.contains(new)));
     }
     all
 }
@@ -155,6 +157,16 @@ pub fn test_remedies(
         ranked.push(((rank.unwrap_or(3), is_small, removes_fault), change.factor(), remedy));
     }
     ranked.sort_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
-    remedies.changes = ranked.into_iter().take(SHOWN).map(|(.., remedy)| remedy).collect();
+    let paths = |remedy: &Remedy| -> Vec<String> {
+        remedy.settings.iter().filter_map(|s| Some(s.split_once('=')?.0.to_owned())).collect()
+    };
+    for (.., remedy) in ranked {
+        let shown = &mut remedies.changes;
+        let is_noise = remedy.verdict == Verdict::Equal && !shown.is_empty();
+        if shown.len() < SHOWN && !is_noise && shown.iter().all(|old| paths(old) != paths(&remedy))
+        {
+            shown.push(remedy);
+        }
+    }
     Ok(remedies)
 }

@@ -15,8 +15,8 @@ use wavetank_sim_core::{
 
 use super::{
     Kind, Problem, Step, causes,
-    evidence::{Blame, Votes, script_step, source, time},
-    gossip,
+    evidence::{Blame, UNCLEAR, Votes, script_step, source, time},
+    gossip, joins,
     recording::{Datagram, Fate, Gossip, Line, Recording},
 };
 
@@ -322,15 +322,27 @@ fn trace(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
         since..=arrival.map_or(until, |line| line.time.saturating_sub(1)).min(due).max(since);
     let journey = Journey { noun, origin, receiver, period, is_copy, mult };
     let is_update = copy.is_none() && spreads.is_none();
-    if let Some(blame) = run.identity_fault(name, since..=due).filter(|_| is_update) {
+    let join = || joins::failed_join(run, run.at("joined", origin, since..=until).next()?);
+    if let Some(blame) = run.identity_fault(name, since..=due).or_else(join).filter(|_| is_update) {
         return Some(blame);
     }
     let is_direct = spreads.is_some()
         && config.app.is_some_and(|app| app.kind == app::Kind::UserProgram && !app.pass_on);
     let obstacle = journey.obstacle(run, is_overdue && !is_direct);
+    let (nodes, running) = (run.plan.cluster.slots(), firsts.len().max(problem.observers.len()));
     Some(obstacle.unwrap_or_else(|| match (is_overdue, is_direct) {
         (true, true) => {
             Blame::new(NOT_RELAYED, format!("With `pass_on: false`, only {name} sent the message"))
+        }
+        // With so many copies per node, chance cannot leave out most nodes.
+        (true, false)
+            if retransmit_limit(mult.0, nodes) >= 4 && 3 * in_time.len() < 2 * running =>
+        {
+            let sentence = format!(
+                "Gossip reached only {} of {running} nodes in time, although nothing blocked it",
+                in_time.len()
+            );
+            Blame::new(UNCLEAR, sentence)
         }
         (true, false) => journey.retransmit_limit(run),
         (false, _) => pace(config),
@@ -338,7 +350,7 @@ fn trace(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
 }
 
 /// Blames the settings for an ordinary delay.
-pub(super) fn pace(config: &Config) -> Blame {
+fn pace(config: &Config) -> Blame {
     let (nodes, interval) = (config.gossip_nodes, time(config.gossip_interval));
     Blame::new(
         PACE,

@@ -23,6 +23,11 @@ fn time(ns: u64) -> String {
     brief(ns as f64, Unit::Nanoseconds)
 }
 
+/// Formats the time of an event in a chain, such as `12.500s`.
+pub(super) fn timestamp(ns: u64) -> String {
+    format!("{}.{:03}s", ns / 1_000_000_000, ns / 1_000_000 % 1000)
+}
+
 impl Problem {
     /// Returns when the problem happened, such as `at 12s for 3.5s`.
     pub fn period(&self) -> String {
@@ -74,11 +79,10 @@ impl Explanation {
         let name = |node: &str| clip(&without_controls(node), NAME_WIDTH.min(page.width / 4));
         let names: Vec<String> = chain.iter().map(|step| name(&step.node)).collect();
         let name_width = names.iter().map(|name| columns(name)).max().unwrap_or(0);
-        let seconds = |ns: u64| format!("{}.{:03}s", ns / 1_000_000_000, ns / 1_000_000 % 1000);
-        let time_width = chain.last().map_or(0, |step| seconds(step.time_ns).len());
+        let time_width = chain.last().map_or(0, |step| timestamp(step.time_ns).len());
         for (step, name) in chain.iter().zip(names) {
             let mut lead =
-                format!("  {:>time_width$}  {}  ", seconds(step.time_ns), pad(&name, name_width));
+                format!("  {:>time_width$}  {}  ", timestamp(step.time_ns), pad(&name, name_width));
             let indent = columns(&lead);
             for line in wrap(&without_controls(&step.text), page.width.saturating_sub(indent)) {
                 page.line(&(std::mem::replace(&mut lead, " ".repeat(indent)) + &line));

@@ -21,7 +21,7 @@ use wavetank_sim_core::sanitize::{sanitize_line, sanitize_plain};
 
 use super::{
     png::encode,
-    sheet::{Anchor, FONT_HEIGHT, Font, Mark, PAPER, Rgb, SEED_COLOR, SVG_SCALE, Sheet, WIDTH},
+    sheet::{Anchor, FONT_HEIGHT, Font, Mark, PAPER, Rgb, SEED_COLOR, SVG_SCALE, Sheet},
     signature,
 };
 
@@ -88,7 +88,7 @@ pub(super) fn png(sheet: &Sheet, name: &str, scale: u32) -> Vec<u8> {
 }
 
 fn size(sheet: &Sheet, scale: f64) -> (u32, u32) {
-    ((WIDTH * scale).ceil() as u32, (sheet.height * scale).ceil() as u32)
+    ((sheet.width * scale).ceil() as u32, (sheet.height * scale).ceil() as u32)
 }
 
 /// Averages blocks of two by two pixels.

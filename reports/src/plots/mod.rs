@@ -26,7 +26,7 @@ mod lanes;
 mod levels;
 mod lines;
 mod locks;
-mod marker;
+pub(crate) mod marker;
 mod png;
 mod roles;
 pub(crate) mod scale;

@@ -7,7 +7,7 @@
 pub(crate) use super::draw::text_width;
 use super::{marker::Marker, ticks::Axis};
 
-/// Width of every sheet, in units.
+/// Width of a new sheet, in units.
 pub(crate) const WIDTH: f64 = 400.0;
 /// Coordinates of the SVG per unit: backends round to whole coordinates, and this makes the
 /// rounding small.
@@ -141,6 +141,8 @@ impl Swatch {
 /// A plot under construction.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Sheet {
+    /// The width. Only diagrams change it; panels always fit [`WIDTH`].
+    pub width: f64,
     pub height: f64,
     /// Where the title ends, from the top.
     pub title_end: f64,
@@ -206,6 +208,7 @@ impl Sheet {
     /// An empty sheet; its height grows with what is put on it.
     pub fn new() -> Self {
         Self {
+            width: WIDTH,
             height: EDGE,
             title_end: 0.0,
             marks: Vec::new(),
@@ -217,11 +220,11 @@ impl Sheet {
 
     /// Puts title, subtitle and legend at the top; what follows goes below `height`.
     pub fn header(&mut self, title: &str, subtitle: &str, legend: &[(Swatch, String)]) {
-        for line in wrap(title, Font::TITLE, WIDTH - 2.0 * EDGE) {
+        for line in wrap(title, Font::TITLE, self.width - 2.0 * EDGE) {
             self.row(&line, Font::TITLE, INK);
         }
         self.title_end = self.height;
-        for line in wrap(subtitle, Font::TEXT, WIDTH - 2.0 * EDGE) {
+        for line in wrap(subtitle, Font::TEXT, self.width - 2.0 * EDGE) {
             self.row(&line, Font::TEXT, SECONDARY);
         }
         self.height += 3.0;
@@ -245,7 +248,7 @@ impl Sheet {
         let row = TEXT * 1.5;
         for (swatch, words) in legend {
             let width = SWATCH_WIDTH + 5.0 + text_width(words, Font::TEXT);
-            if x > EDGE && x + width > WIDTH - EDGE {
+            if x > EDGE && x + width > self.width - EDGE {
                 x = EDGE;
                 self.height += row;
             }

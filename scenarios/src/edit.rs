@@ -120,11 +120,17 @@ fn item_dash(text: &str, item: &Node) -> Option<(usize, usize)> {
     Some((start + column, column))
 }
 
-/// Replaces or adds the value at `path`. Returns `None` if that cannot be done in place.
+/// Replaces or adds the value at `path`, or removes a timeline event that is set to `null`. Returns
+/// `None` if that cannot be done in place.
 fn set(text: &str, path: &str, value: &str) -> Option<String> {
     let root = tree(text)?;
     let path = go_names::canonical_path(path);
     let parts = path_parts(&path).ok()?;
+    if let ([("timeline", _), (event, _)], "null") = (&parts[..], value)
+        && let NodeKind::List(items) = &root.get("timeline")?.kind
+    {
+        return remove_entry(text, index_of(items, event).ok()?).ok();
+    }
     let mut node = &root;
     for (i, (part, _)) in parts.iter().enumerate() {
         let next = match &node.kind {
@@ -281,5 +287,8 @@ mod tests {
         assert_eq!(remove_entry(&two, 1).as_ref(), Ok(&one));
         assert_eq!(remove_entry(&one, 0).as_deref(), Ok(bare));
         assert!(add_entry(&one, "{at: 2s, crash: nobody}").is_err());
+        let without = |text, path| change(text, &changes(&[(path, "null")], None));
+        assert_eq!(without(&two, "timeline.crash-2").as_ref(), Ok(&one));
+        assert_eq!(without(&one, "timeline.crash-1").as_deref(), Ok(bare));
     }
 }

@@ -8,6 +8,7 @@ import { make } from "./dom.js";
 import { engine, read } from "./engine.js";
 import { unpackBase91 } from "./packed.js";
 import { Player } from "./player.js";
+import { Problems } from "./problems.js";
 import { Runs } from "./runs.js";
 import { ScenarioText } from "./scenario.js";
 import { scorecard } from "./scorecard.js";
@@ -51,6 +52,16 @@ class Page {
     this.acts = new Acts(tools, find("entries"), about.verbs, { edit: (change, words) => this.change(change, words, true), now: () => this.player.now });
     this.controls = new Controls(find("controls"), about, (change, words, settled) => this.change(change, words, settled));
     this.runs = new Runs(find("runs"), (seed) => this.choose(seed));
+    this.problems = new Problems(find("problems"), {
+      explain: async ({ number }) => read(await pool.ask({ ask: "explain", scenario: this.latest.text, number }, this.latest.runs)),
+      goto: ({ seed }, seconds) => {
+        this.player.pause();
+        this.at = seconds;
+        this.choose(seed);
+        find("player").scrollIntoView({ block: "center" });
+      },
+      apply: (scenario, words) => this.change(scenario, words, true) && find("scorecard").scrollIntoView({ block: "center" }),
+    });
     find("seed").onchange = () => this.choose(+find("seed").value);
     this.scenario = new ScenarioText(find("scenario"), (text) => this.change(text, "edited", true));
     this.story = find("story");
@@ -94,6 +105,7 @@ class Page {
     this.moving = false;
     this.changed = false;
     this.player.pause();
+    this.problems.reset(true);
     document.body.classList.add("stale");
     try {
       return this.setScenario(text, "", true);
@@ -146,6 +158,7 @@ class Page {
     }
     Object.assign(this, { text, facts, words });
     this.complain("");
+    this.problems.reset(true);
     this.controls.show(facts);
     this.scenario.show(text, this.original, facts.name);
     const warnings = facts.warnings.map((warning) => make("span", { class: "warning" }, warning));
@@ -238,7 +251,10 @@ class Page {
     if (report.stages) find("stages").replaceChildren(...stageBars(report.stages, report.stage_names));
     this.curves.show(report.dissemination, name);
     find("runs-title").textContent = `${runs.length} runs: ${headline.figure.help}`;
-    find("answers").replaceChildren(...report.answers.flatMap(({ subject, sentences }) => [make("dt", {}, subject), make("dd", {}, sentences.join(" "))]));
+    this.problems.show(report.problems, text !== this.text);
+    find("why").replaceChildren(this.problems.link(headline.figure.metric));
+    find("answers").replaceChildren(...report.answers.flatMap(({ subject, metric, sentences }) =>
+      [make("dt", {}, subject), make("dd", {}, `${sentences.join(" ")} `, this.problems.link(metric))]));
     this.showRun(settled ? headline.figure.worst : this.shown);
     find("digest").textContent = report.digest;
     document.documentElement.dataset.digest = report.digest;
@@ -254,6 +270,7 @@ class Page {
     find("finding").className = tone;
     find("after").textContent = after;
     find("sure").textContent = sure;
+    find("why").replaceChildren();
     find("help").replaceChildren();
     document.title = `${before}${finding}${after} · Wavetank`;
     document.body.classList.remove("stale");

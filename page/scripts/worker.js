@@ -1,4 +1,4 @@
-// The web worker script. It receives the compiled simulator, then runs one seed per message.
+// The web worker script. It receives the compiled simulator, then answers one question per message.
 
 import { engine } from "./engine.js";
 
@@ -9,12 +9,12 @@ onmessage = async ({ data }) => {
     ask = engine(module);
     return;
   }
-  const { scenario, seed } = data;
+  const { question, lines } = data;
   try {
-    postMessage((await ask)({ ask: "run", scenario, seed }));
+    postMessage((await ask)(question, lines));
   } catch (error) {
     // The engine ran out of memory or failed, so the next run gets a new one.
     ask = engine(module);
-    postMessage(JSON.stringify({ error: `seed ${seed} failed: ${error.message}` }));
+    postMessage(JSON.stringify({ error: `${question.ask === "run" ? `seed ${question.seed}` : "the simulator"} failed: ${error.message}` }));
   }
 };

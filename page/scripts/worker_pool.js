@@ -9,6 +9,7 @@ export class WorkerPool {
   constructor(script) {
     this.address = URL.createObjectURL(new Blob([script], { type: "text/javascript" }));
     this.queue = [];
+    this.urgent = [];
     this.workers = Array.from({ length: WORKERS }, () => this.startWorker({ job: null }));
   }
 
@@ -31,9 +32,17 @@ export class WorkerPool {
   run(scenario, seeds, each) {
     this.cancel();
     return new Promise((resolve) => {
-      const task = { scenario, each, left: seeds.length, resolve };
+      const task = { each, left: seeds.length, resolve };
       this.task = task;
-      this.queue = seeds.map((seed) => ({ seed, task }));
+      this.queue = seeds.map((seed) => ({ question: { ask: "run", scenario, seed }, task }));
+      this.workers.forEach((member) => this.next(member));
+    });
+  }
+
+  /** Sends a question to the next free worker, and resolves to the answer. Runs in progress continue. */
+  ask(question, lines) {
+    return new Promise((resolve) => {
+      this.urgent.push({ question, lines, resolve });
       this.workers.forEach((member) => this.next(member));
     });
   }
@@ -58,18 +67,19 @@ export class WorkerPool {
   }
 
   next(member) {
-    if (member.job || !this.queue.length) return;
-    const { seed, task } = (member.job = this.queue.shift());
+    if (member.job || !(this.urgent.length || this.queue.length)) return;
+    const { question, lines } = (member.job = this.urgent.shift() ?? this.queue.shift());
     this.limitRun(member, RUN_LIMIT);
-    member.worker.postMessage({ scenario: task.scenario, seed });
+    member.worker.postMessage({ question, lines });
   }
 
   done(member, answer) {
     clearTimeout(member.limit);
-    const { seed, task } = member.job;
+    const { question, task, resolve } = member.job;
     member.job = null;
-    if (task === this.task) {
-      task.each(seed, answer);
+    if (resolve) resolve(answer);
+    else if (task === this.task) {
+      task.each(question.seed, answer);
       if (--task.left === 0) {
         this.task = null;
         task.resolve(true);

@@ -53,7 +53,7 @@ pub fn play(engine: &[u8], stories: &[Story]) -> String {
         join(&[include_str!("../scripts/engine.js"), include_str!("../scripts/worker.js")]);
     let parts = scripts! {
         "engine" "worker_pool" "runs" "curves" "scorecard" "updates" "address" "trials" "controls"
-        "acts" "scenario" "stages" "play"
+        "acts" "scenario" "stages" "problems" "play"
     };
     let script = join(&[PLAYER, parts].concat());
     let style = [BASE_STYLE, PLAYER_STYLE, STYLE].concat();

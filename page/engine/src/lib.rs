@@ -7,11 +7,12 @@
 mod controls;
 #[cfg(target_arch = "wasm32")]
 mod memory;
+mod problems;
 mod settings;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use wavetank::{Scenario, ScenarioReport, estimate_memory, replay};
+use wavetank::{Scenario, ScenarioReport, estimate_memory, explain, replay};
 use wavetank_protocol::{Nanos, Time, time::MILLISECOND};
 use wavetank_reports::{
     Report,
@@ -24,7 +25,7 @@ use wavetank_reports::{
     stages::{STAGES, Stages},
     units::brief,
 };
-use wavetank_scenarios::{Overrides, edit, full_path};
+use wavetank_scenarios::{CheckedScenario, Overrides, edit, full_path};
 use wavetank_sim_core::{
     cluster::Simulation,
     outcome::{Outcome, Unit},
@@ -66,6 +67,8 @@ enum Question {
         #[serde(default)]
         before: Option<Before>,
     },
+    /// Explains a problem of the runs that follow the request. `number` is from their report.
+    Explain { scenario: String, number: usize },
 }
 
 /// The results from before a change, which a report is compared with.
@@ -115,11 +118,17 @@ fn reply(question: Question, runs: &str) -> Result<String, String> {
         Question::Report { scenario, name, before, .. } => {
             report(&scenario, runs, &name, before.as_ref())?.to_string()
         }
+        Question::Explain { scenario, number } => {
+            let (report, checked) = pooled(&scenario, runs)?;
+            let all = explain::problems(&checked.plan, &report);
+            let problem = all.get(number.wrapping_sub(1)).ok_or("the runs have no such problem")?;
+            problems::explanation(&scenario, &checked, problem).to_string()
+        }
     })
 }
 
 /// Parses and validates a scenario. Fails if it is invalid or too large for the playground.
-fn checked(text: &str) -> Result<(Scenario, wavetank_scenarios::CheckedScenario), String> {
+fn checked(text: &str) -> Result<(Scenario, CheckedScenario), String> {
     let scenario = Scenario::raw("scenario", text);
     let colors = false;
     let checked = scenario.check().map_err(|problems| problems.render(colors))?;
@@ -204,15 +213,15 @@ fn simulate(plan: &Plan, seed: u64) -> Result<(Outcome, replay::Recorder), Strin
 }
 
 /// Pools runs, given one per line, into a report.
-fn pooled(text: &str, runs: &str) -> Result<(ScenarioReport, PlanFacts), String> {
+fn pooled(text: &str, runs: &str) -> Result<(ScenarioReport, CheckedScenario), String> {
     let (scenario, checked) = checked(text)?;
     let runs = runs.lines().map(serde_json::from_str::<RunWithCurves>);
     let runs = runs.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
-    Ok((scenario.report_of(&checked, runs), PlanFacts::from_plan(&checked.plan)))
+    Ok((scenario.report_of(&checked, runs), checked))
 }
 
 fn report(text: &str, runs: &str, name: &str, before: Option<&Before>) -> Result<Value, String> {
-    let (report, plan_facts) = pooled(text, runs)?;
+    let (report, checked) = pooled(text, runs)?;
     let earlier = before.map(|before| pooled(&before.scenario, &before.runs)).transpose()?;
     let earlier = before.zip(earlier.as_ref()).map(|(before, (r, _))| (before.name.as_str(), &**r));
     let columns: Vec<(&str, &Report)> = earlier.into_iter().chain([(name, &*report)]).collect();
@@ -221,10 +230,16 @@ fn report(text: &str, runs: &str, name: &str, before: Option<&Before>) -> Result
     let answers = answers::all(&report);
     let answers = answers.iter().map(|answer| {
         let sentences = answer.sentences.iter().map(|s| answers::sentence(s));
-        json!({ "subject": answer.subject, "tone": answer.tone, "sentences": sentences.collect::<Vec<_>>() })
+        json!({
+            "subject": answer.subject,
+            "metric": answer.metric,
+            "tone": answer.tone,
+            "sentences": sentences.collect::<Vec<_>>(),
+        })
     });
     Ok(json!({
-        "headline": headline::choose(&report, &plan_facts),
+        "headline": headline::choose(&report, &PlanFacts::from_plan(&checked.plan)),
+        "problems": problems::list(&explain::problems(&checked.plan, &report)),
         "scorecard": scorecard::table(&figures, &columns),
         "notes": notes.collect::<Vec<_>>(),
         "dissemination": Curves::new(columns.iter().map(|&(name, r)| (name.to_owned(), r))),
@@ -239,6 +254,32 @@ fn report(text: &str, runs: &str, name: &str, before: Option<&Before>) -> Result
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_listed_problem_is_explained_with_changes_that_keep_comments() {
+        let bare = "version: 1\nname: a\nseeds: 4\nduration: 30s\n\
+                    cluster: {preset: memberlist-lan, nodes: 8} # !\n";
+        let text = format!("{bare}timeline:\n  - {{at: 2s, for: 20s, id: gc, pause: node-3}}\n");
+        let line = |seed| run(&text, seed).expect("a run").lines().next().map(str::to_owned);
+        let runs = (1..=4).filter_map(line).collect::<Vec<_>>().join("\n");
+        let ask = |question: Value| -> Value {
+            serde_json::from_str(&answer(&format!("{question}\n{runs}"))).expect("JSON")
+        };
+        let report = ask(json!({ "ask": "report", "scenario": text }));
+        let worst = report["problems"]["worst"].as_array().expect("a list");
+        let own = worst.iter().filter(|problem| problem["metric"] == "false_positives.episodes");
+        assert_eq!(own.map(|problem| &problem["number"]).collect::<Vec<_>>(), [1, 2, 3]);
+
+        let explain = |number| ask(json!({ "ask": "explain", "scenario": text, "number": number }));
+        let found = explain(1);
+        assert_eq!(found["cause"], "frozen node");
+        assert_eq!(found["chain"][0]["time_ns"], 2_000_000_000);
+        let changes = found["changes"].as_array().expect("a list");
+        assert!(changes.contains(&json!({ "settings": ["timeline.gc=null"], "scenario": bare })));
+        let mut texts = changes.iter().filter_map(|change| change["scenario"].as_str());
+        assert!(changes.len() > 1 && texts.all(|new| new != text && new.contains("# !")));
+        assert!(explain(0)["error"].is_string() && explain(999)["error"].is_string());
+    }
 
     #[test]
     fn services_and_locks_have_sliders_a_story_and_stages() {

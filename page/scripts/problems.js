@@ -3,6 +3,9 @@
 import { make } from "./dom.js";
 import { quantity } from "./units.js";
 
+/** Returns the parts of a text, with the names in backticks as code. */
+const withCode = (text) => text.split("`").map((part, index) => (index % 2 ? make("code", {}, part) : part));
+
 export class Problems {
   /** `explain(problem)` resolves to a problem's explanation. `goto(problem, seconds)` shows a time of the problem's run in
    *  the replay, and `apply(scenario, words)` runs a changed scenario. */
@@ -62,13 +65,13 @@ export class Problems {
     const step = ({ time_ns, node, text }) => make("li", {},
       make("button", { class: "link", title: "Show this time in the replay", onclick: () => this.actions.goto(problem, time_ns / 1e9) },
         `${(Math.floor(time_ns / 1e6) / 1000).toFixed(3)}s`),
-      make("span", {}, node && make("b", {}, `${node} `), text));
+      make("span", {}, node && make("b", {}, `${node} `), ...withCode(text)));
     const change = ({ settings, scenario }) => {
       const words = settings.join(" ");
       return make("li", {}, make("code", {}, words),
         make("button", { "aria-label": `Apply and rerun with ${words}`, onclick: () => this.actions.apply(scenario, words) }, "Apply and rerun"));
     };
-    const parts = [make("p", { class: "cause" }, make("strong", {}, `Cause: ${cause}.`), ` ${sentence}.`)];
+    const parts = [make("p", { class: "cause" }, make("strong", {}, `Cause: ${cause}.`), ...withCode(` ${sentence}.`))];
     if (chain.length) parts.push(make("h4", {}, "Events"), make("ol", { class: "chain" }, ...chain.map(step)));
     if (changes.length) {
       parts.push(make("h4", {}, "Changes to try (untested)"), make("ol", { class: "changes" }, ...changes.map(change)),

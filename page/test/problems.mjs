@@ -21,6 +21,7 @@ export default async function problems(open) {
   wavetank("play", "paused.yaml", "--no-open", "--out", "paused.html");
   const address = pathToFileURL(path.join(folder, "paused.html")).href;
   const explain = (...words) => JSON.parse(wavetank("explain", "paused.yaml", "--format", "json", "--remedy-seeds", "0", ...words));
+  const plain = (text) => text.replaceAll("`", "");
   const { explanation } = explain(), listed = explain("--list").problems;
 
   for (const [width, scheme] of [[390, "dark"], [1400, "light"]]) {
@@ -37,8 +38,8 @@ export default async function problems(open) {
     await page.key("Enter", "\r");
     await explained();
     const [cause] = await texts(".cause"), chain = await texts(".chain li");
-    check(`${what}: the cause is the binary's`, cause === `Cause: frozen node. ${explanation.cause.sentence}.`, cause);
-    check(`${what}: the events are the binary's`, chain.length === explanation.chain.length && explanation.chain.every(({ text }, index) => chain[index].endsWith(text)));
+    check(`${what}: the cause is the binary's`, cause === `Cause: frozen node. ${plain(explanation.cause.sentence)}.`, cause);
+    check(`${what}: the events are the binary's`, chain.length === explanation.chain.length && explanation.chain.every(({ text }, index) => chain[index].endsWith(plain(text))));
     check(`${what}: the explanation has the focus`, await page.evaluate("document.activeElement.id === 'explanation'"));
     check(`${what}: the changes are labeled as untested`, (await texts("#explanation h4")).includes("Changes to try (untested)"));
     await checkLook(page, what, width);

@@ -134,7 +134,7 @@ export default async function play(open) {
   check("each alert shows which nodes sent notifications", /2 notifications, sent by east-\d and west-\d/.test(await messages()));
 
   // Consul servers.
-  const servers = () => page.evaluate("document.querySelector('.roles canvas').ariaLabel");
+  const servers = () => page.evaluate("document.querySelector('.roles:not([hidden]) canvas').ariaLabel");
   const seek = async (seconds) => {
     await page.evaluate(`{ const slider = document.querySelector(".timeline input"); slider.value = ${seconds}; slider.dispatchEvent(new Event("input")); }`);
     return (await texts(".state"))[0];

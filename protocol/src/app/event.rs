@@ -71,6 +71,8 @@ pub enum Event {
     Unhealthy {
         /// The instance's key.
         instance: u32,
+        /// The member that registered the instance.
+        member: MemberId,
         /// How long the instance was considered unhealthy.
         duration: Nanos,
     },

@@ -361,7 +361,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let timeout = self.config.heartbeat_timeout;
         let shared = shared(&mut self.env.world.delegates);
         if let Some(duration) = shared.unhealthy_for(held, timeout, self.env.now, wall_time) {
-            self.env.out.emit_app(Event::Unhealthy { instance: held.key, duration });
+            let Some(member) = shared.registered.get(&held.key).map(|one| one.id) else { return };
+            self.env.out.emit_app(Event::Unhealthy { instance: held.key, member, duration });
         }
     }
 

@@ -33,6 +33,16 @@ pub fn differences(recount: &Recount, outcome: &Outcome) -> BTreeMap<&'static st
     let outcome = &mut outcome.clone();
     outcome.counters.retain(|counter| counter.metric != super::campaign::RING_QUORUM);
     outcome.troubles.retain(|incident| incident.metric != super::campaign::RING_QUORUM);
+    // These incidents must add up to their counters, which are recounted below.
+    for metric in ["ring.unhealthy", "notifications.missed", "notifications.silenced"] {
+        let listed = outcome.troubles.extract_if(.., |incident| incident.metric == metric);
+        let listed: u64 = listed.map(|incident| incident.count).sum();
+        let counter = outcome.counters.iter().find(|counter| counter.metric == metric);
+        let count = counter.map_or(0, |counter| counter.count);
+        if listed != count && outcome.unlisted.troubles == 0 {
+            all.insert(metric, format!("{listed} in the incidents, {count} in the counter"));
+        }
+    }
     if recount.exposure != outcome.exposure {
         let text =
             format!("{} in the trace, {} in the outcome", recount.exposure, outcome.exposure);

@@ -20,11 +20,15 @@
 //! assert_eq!(explanation.cause.event.as_deref(), Some("gc"));
 //! ```
 
+mod alertmanager;
+mod docker;
 mod evidence;
 mod gossip;
 mod recording;
 mod remedies;
+mod ring;
 mod spread;
+mod store;
 
 use std::cmp::Reverse;
 
@@ -42,8 +46,13 @@ pub use wavetank_reports::explanation::{
 };
 
 /// The problems and causes of each product. Earlier problems rank as worse.
-const PRODUCTS: [(&[Kind], &[&Cause]); 2] =
-    [(gossip::KINDS, gossip::CAUSES), (spread::KINDS, spread::CAUSES)];
+const PRODUCTS: [(&[Kind], &[&Cause]); 5] = [
+    (alertmanager::KINDS, alertmanager::CAUSES),
+    (ring::KINDS, ring::CAUSES),
+    (docker::KINDS, docker::CAUSES),
+    (gossip::KINDS, gossip::CAUSES),
+    (spread::KINDS, spread::CAUSES),
+];
 
 /// The maximum number of events in a chain, which fits one screen.
 const MAX_STEPS: usize = 12;

@@ -56,6 +56,11 @@ impl Line {
         self.fields.get(key).and_then(Value::as_u64).unwrap_or(0)
     }
 
+    /// Returns whether a key is true.
+    pub fn flag(&self, key: &str) -> bool {
+        self.fields.get(key) == Some(&Value::Bool(true))
+    }
+
     /// Returns the texts in a key's list.
     pub fn list(&self, key: &str) -> impl Iterator<Item = &str> {
         self.fields
@@ -88,6 +93,11 @@ impl Line {
     pub fn step(&self, text: impl Into<String>) -> Step {
         let (node, trace) = (self.node().to_owned(), self.fields.clone());
         Step { time_ns: self.time, node, text: text.into(), message: None, trace }
+    }
+
+    /// Like [`Self::step`], for a line that concerns all nodes.
+    pub fn timeline_step(&self, text: impl Into<String>) -> Step {
+        Step { node: String::new(), ..self.step(text) }
     }
 }
 
@@ -163,6 +173,10 @@ impl<'p> Recording<'p> {
         let end = problems.iter().map(until).max().unwrap_or(0).saturating_add(1);
         let mut subjects: Vec<_> =
             problems.iter().map(|p| node_of(&p.subject).to_owned()).collect();
+        // A notification involves all peers, and the receiver and the log entries respond after it.
+        let is_notification = problems.iter().any(|p| p.metric.starts_with("notifications."));
+        let end = if is_notification { plan.duration } else { end };
+        subjects.extend(cluster.all_slots().filter(|_| is_notification).map(|s| cluster.name(s)));
         subjects.sort_unstable();
         subjects.dedup();
         let (lines, packets, networks, configs) = Default::default();

@@ -116,9 +116,10 @@ impl<O: Write> TraceWriter<'_, O> {
             Event::NotificationTimedOut { group } => {
                 self.what("notification given up").put("number", group)
             }
-            Event::Unhealthy { instance, duration } => self
+            Event::Unhealthy { instance, member, duration } => self
                 .what("instance held unhealthy")
                 .put("number", instance)
+                .member("about", interner, member)
                 .put("after_ns", duration),
             Event::StaleInstance { instance, member, heartbeat } => self
                 .what("instance of a gone process")

@@ -1,7 +1,7 @@
 //! Metrics for non-Serf applications: message dissemination, queue depths, and late, duplicate or
 //! missed Alertmanager notifications.
 
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use wavetank_protocol::{
     Nanos, Time,
@@ -15,11 +15,12 @@ use crate::{
     expectation::{Deadline, Excuse, State, Tally},
     observe::{
         ClusterRef, MAX_LISTED_NAMES, Occurrence,
-        coverage::Coverage,
+        coverage::{Coverage, MAX_EXACT_NODES},
         levels::{SlotLevels, gauge},
         measures::{Measures, RunEnd},
         reachability::Reachability,
         recipients::Ending,
+        results::max_incidents,
         spread::{SpreadKey, SpreadKind, Spreads},
     },
     outcome::{Counter, Incident, Outcome, Sample},
@@ -126,6 +127,10 @@ pub struct AppMeasures {
     /// run, each with those nodes in slot order.
     stale_instances: BTreeMap<MemberId, Vec<Slot>>,
     quorum_losses: QuorumLosses,
+    /// The periods in which any node considered a running instance unhealthy, in time order.
+    unhealthy: BTreeMap<MemberId, Vec<Incident>>,
+    /// Notifications that were missed, or sent despite a silence.
+    wrong_notifications: [Vec<Incident>; 2],
     /// When each member's last process stopped.
     stopped_at: BTreeMap<MemberId, Time>,
     /// Expected notifications, by alert group and state (`true` for firing, `false` for resolved).
@@ -152,6 +157,21 @@ struct ExpectedNotification {
     last_sent: Option<Time>,
     /// Whether a duplicate of the last notification was sent.
     sent_twice: bool,
+}
+
+impl ExpectedNotification {
+    /// Returns an incident that lasts until the notification was `sent`, or else until `end`.
+    fn incident(&self, metric: &str, sent: Option<Time>, end: Time) -> Incident {
+        Incident {
+            metric: metric.to_owned(),
+            occurrence: self.occurrence.clone(),
+            from: self.since.since_start(),
+            until: sent.map(Time::since_start),
+            held: sent.unwrap_or(end).saturating_since(self.since),
+            count: 1,
+            ..Incident::default()
+        }
+    }
 }
 
 /// A notification accepted by a receiver.
@@ -189,6 +209,8 @@ impl AppMeasures {
             has_app,
             stale_instances: BTreeMap::new(),
             quorum_losses: QuorumLosses::new(plan),
+            unhealthy: BTreeMap::new(),
+            wrong_notifications: Default::default(),
             stopped_at: BTreeMap::new(),
             notifications: BTreeMap::new(),
             samples: Vec::new(),
@@ -218,6 +240,56 @@ impl AppMeasures {
         let mut incidents: Vec<_> = self.stale_instances.iter().map(incident).collect();
         incidents.sort_by_key(|incident| incident.from);
         outcome.troubles.append(&mut incidents);
+    }
+
+    /// Records that the node on a slot has considered an instance unhealthy for `duration`, until
+    /// now. Overlapping periods on different nodes form one incident.
+    fn add_unhealthy(
+        &mut self,
+        member: MemberId,
+        slot: Slot,
+        duration: Nanos,
+        cluster: &ClusterRef<'_>,
+    ) {
+        let now = cluster.now.since_start();
+        let mut new = Incident {
+            metric: "ring.unhealthy".to_owned(),
+            subject: cluster.member_name(member),
+            from: now.saturating_sub(duration),
+            until: Some(now),
+            held: duration,
+            count: 1,
+            observers: vec![cluster.member_name(cluster.hosts[slot.index()].member())],
+            ..Incident::default()
+        };
+        let incidents = self.unhealthy.entry(member).or_default();
+        while let Some(mut old) = incidents.pop_if(|old| old.until >= Some(new.from)) {
+            // The node whose period began first stays first.
+            if old.from < new.from {
+                std::mem::swap(&mut old, &mut new);
+            }
+            old.observers.retain(|name| !new.observers.contains(name));
+            new.observers.append(&mut old.observers);
+            new.observers.truncate(MAX_LISTED_NAMES);
+            new.until = Some(now);
+            new.held = new.held.saturating_add(old.held);
+            new.count += old.count;
+        }
+        incidents.push(new);
+    }
+
+    /// Adds the worst incidents of unhealthy instances and wrong notifications, in time order.
+    fn list_worst_incidents(&mut self, outcome: &mut Outcome) {
+        let unhealthy = std::mem::take(&mut self.unhealthy).into_values().flatten().collect();
+        let [missed, silenced] = std::mem::take(&mut self.wrong_notifications);
+        let max = max_incidents(self.has_app.len() > MAX_EXACT_NODES as usize);
+        for mut incidents in [unhealthy, missed, silenced] {
+            incidents.sort_by_key(|incident| Reverse(incident.held));
+            outcome.unlisted.troubles += incidents.len().saturating_sub(max) as u64;
+            incidents.truncate(max);
+            incidents.sort_by_key(|incident| incident.from);
+            outcome.troubles.append(&mut incidents);
+        }
     }
 
     /// Counts and measures the accepted notifications in the order they were sent. Receivers may
@@ -251,6 +323,11 @@ impl AppMeasures {
             };
             tally.expected += 1;
             tally.record(state);
+            if matches!(state, State::Missed) {
+                let incident =
+                    notification.incident("notifications.missed", notification.first_sent, end);
+                self.wrong_notifications[0].push(incident);
+            }
             if firing && notification.first_sent.is_none() && notification.deadline.is_some() {
                 self.samples.push(Sample {
                     metric: "notifications.time",
@@ -278,6 +355,9 @@ impl AppMeasures {
         let Some(notification) = self.notifications.get_mut(&delivered.key) else { return };
         if notification.silenced {
             self.counts.notifications_silenced += 1;
+            let incident = notification.incident("notifications.silenced", Some(sent), sent);
+            self.wrong_notifications[1]
+                .push(Incident { subject: delivered.peer.clone(), ..incident });
             return;
         }
         let mut sample = |metric, time: Time| {
@@ -346,6 +426,7 @@ impl Measures for AppMeasures {
         let notifications = self.tally_notifications(end.cluster.now);
         outcome.add_expectations("notifications", notifications);
         outcome.samples.append(&mut self.samples);
+        self.list_worst_incidents(outcome);
         let [endpoints_stale, endpoints_lost] = self.endpoints.finish(end, outcome);
         self.counts = AppCounts {
             broadcast_missed: totals("broadcasts").tally.missed,
@@ -403,7 +484,10 @@ impl MetricsCollector {
             Event::SendFailed => counts.messages_unsent += 1,
             Event::Pruned(dropped) => counts.messages_pruned += u64::from(dropped),
             Event::Replaced => self.counts.queue_replaced += 1,
-            Event::Unhealthy { .. } => counts.ring_unhealthy += 1,
+            Event::Unhealthy { member, duration, .. } => {
+                counts.ring_unhealthy += 1;
+                app.add_unhealthy(member, slot, duration, cluster);
+            }
             Event::StaleInstance { member, .. } => {
                 app.stale_instances.entry(member).or_default().push(slot);
             }

@@ -377,7 +377,8 @@ impl<W: Watch> Pool<'_, W> {
         let wall_time = self.kernel.wall_time(slot, now);
         let timeout = self.config(slot).app?.heartbeat_timeout;
         let duration = self.world.delegates.app.unhealthy_for(held, timeout, now, wall_time)?;
-        Some(Event::Unhealthy { instance: held.key, duration })
+        let member = self.world.delegates.app.instance(held.key).id;
+        Some(Event::Unhealthy { instance: held.key, member, duration })
     }
 
     /// Initializes the applications in a converged cluster: each node has the full dskit ring, or
@@ -442,7 +443,9 @@ fn digest_words(event: &Event) -> Option<(u64, u64)> {
             Some((2 << 56 | u64::from(group) << 1 | u64::from(firing), sent.0))
         }
         Event::NotificationTimedOut { group } => Some((3 << 56 | u64::from(group), 0)),
-        Event::Unhealthy { instance, duration } => Some((4 << 56 | u64::from(instance), duration)),
+        Event::Unhealthy { instance, duration, .. } => {
+            Some((4 << 56 | u64::from(instance), duration))
+        }
         Event::DnsChanged { endpoint, in_dns } => {
             Some((5 << 56 | u64::from(endpoint), u64::from(in_dns)))
         }

@@ -1,0 +1,11 @@
+version: 1
+name: alert-closed-udp
+description: closed UDP port
+seeds: 2
+duration: 2m
+cluster: {preset: alertmanager, nodes: 3}
+timeline:
+  - {at: 0s, id: planted, block: {nodes: all, protocol: udp}}
+  - {at: 5s, id: alerts, alert: {groups: 10, over: 20s}}
+  - {at: 1s, id: distraction, delay: {nodes: node-1, latency: 20ms}}
+thresholds: {notifications.duplicates: count == 0}

@@ -32,6 +32,7 @@ causes! {
     FAILING_RECEIVER "failing receiver" "The receiver rejected notifications, so peers retried or gave up." ["peer_timeout*4", "timeline.{event}=null"]
     PEER_TIMEOUT "short peer timeout" "`peer_timeout` was too short for a notification and the gossip of its log entry." ["peer_timeout=15s", "gossip_interval/2"]
     SKEW "skewed alerts" "Peers received an alert at different times, so their turns coincided." ["timeline.{event}.alert.paired=false", "peer_timeout*4"]
+    OVERLAP "overlapping flushes" "A peer's wait was longer than `group_interval`, so its flushes drifted into the turn of another peer." ["peer_timeout/4", "group_interval*4"]
     RESTART "restarted peer" "A restarted peer lacked earlier log entries, silences or alerts, or flushed out of step." ["settle_timeout=1m", "peer_timeout*4", "timeline.{event}=null"]
 }
 
@@ -147,8 +148,9 @@ fn decision<'a>(run: &'a Recording<'_>, sent: &Line) -> Option<&'a Line> {
 
 fn decision_step(line: &Line) -> Step {
     let (position, wait) = (line.number("position"), time(line.number("wait_ns")));
+    let entry = if line.number("logged_ns") > 0 { "only an old" } else { "no" };
     line.step(format!(
-        "Finds no log entry after waiting {wait} at position {position}, and notifies"
+        "Finds {entry} log entry after waiting {wait} at position {position}, and notifies"
     ))
 }
 
@@ -192,7 +194,7 @@ fn receiver(run: &Recording<'_>, decision: &Line, has_failed: bool) -> Option<Bl
         Blame::new(
             FAILING_RECEIVER,
             format!(
-                "`{event}` made the receiver reject the notification of {peer}, and a peer logs a notification only after it succeeds"
+                "`{event}` made the receiver reject the notification of {peer}, which kept retrying and logged nothing"
             ),
         )
     } else {
@@ -234,7 +236,8 @@ fn obstacle(run: &Recording<'_>, journey: &Journey<'_>, bytes: u32) -> Option<Bl
                 script.event(),
                 run.name(origin, since)
             );
-            blame = Blame { cause: STORM, sentence, ..blame }.by(Some(script));
+            blame =
+                Blame { cause: STORM, event: Some(script.event().to_owned()), sentence, ..blame };
         }
         return Some(blame);
     }
@@ -386,6 +389,15 @@ fn duplicate(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> O
     let since = fired.time.saturating_sub(app.settle_timeout);
     let restarted = |slot| restart(run, slot, since..=behind.time, &consequence);
     let frozen = |slot| run.node_fault(slot, fired.time..=fired.time + app.peer_timeout);
+    let overlap = || {
+        let wait = ahead.number("wait_ns").max(behind.number("wait_ns"));
+        let sentence = format!(
+            "A wait of {} exceeds the `group_interval` of {}, so the peers flushed {offset} out of step",
+            time(wait),
+            time(app.group_interval)
+        );
+        (wait > app.group_interval).then(|| Blame::new(OVERLAP, sentence))
+    };
     let paired = || {
         let sentence = format!(
             "In `{}`, each peer gets alerts from its own Prometheus, so the peers flushed {offset} apart, which canceled the `peer_timeout` of {}",
@@ -399,6 +411,7 @@ fn duplicate(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> O
         .into_iter()
         .find_map(|slot| restarted(slot).or_else(|| frozen(slot)))
         .or_else(paired)
+        .or_else(overlap)
 }
 
 /// Explains why a peer sent a notification for a silenced alert.

@@ -26,7 +26,7 @@ causes! {
     FAILED_JOIN "failed join" "A new process reached no member when it joined." ["rejoin_all_interval=30s", "max_join_retries=0", "timeline.{event}=null"]
     NO_FORGET "no auto-forget" "An instance stopped without unregistering, and nothing removes it." ["auto_forget=2m"]
     NO_UNREGISTER "no unregister" "With `unregister: false`, an instance stays in the ring after a graceful shutdown." ["unregister=true", "auto_forget=2m"]
-    NEW_ID "new instance ID" "A restart registered a new instance and left the old one behind." ["auto_forget=2m", "timeline.{event}.restart.name=same", "timeline.{event}.rolling-restart.name=same"]
+    NEW_ID "new instance ID" "A restart registered a new instance and left the old one behind." ["auto_forget=2m", "timeline.{event}.restart.instance_id=same", "timeline.{event}.rolling-restart.instance_id=same"]
     FUTURE "future heartbeat" "An instance's last heartbeat is later than the clock of the node that should remove it." ["timeline.{event}=null"]
     FORGET_DELAY "auto-forget delay" "The run ended before `auto_forget` had passed." ["auto_forget/4"]
     CAUTIOUS "cautious forget" "A node forgets nothing while all other instances are overdue." ["cautious_forget=false"]
@@ -260,10 +260,24 @@ fn unhealthy(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> O
     old_heartbeat(run, name, line.slot?, begins(line)..=line.time, steps)
 }
 
-/// Returns the line at which the process with a name stopped, if none has this name at a time.
+/// Returns whether a `started` line belongs to a restart with `instance_id: new`.
+fn is_new_instance(run: &Recording<'_>, started: &Line) -> bool {
+    let script =
+        started.slot.and_then(|slot| run.script_on(slot, started.time, Action::starts_processes));
+    script.and_then(|line| run.entry(line.event())).is_some_and(|entry| {
+        matches!(&entry.action, Action::Restart { options, .. } | Action::RollingRestart { options, .. } if options.new_instance)
+    })
+}
+
+/// Returns the line at which the last process of an instance stopped, if it has none at a time. An
+/// instance can outlive the name of its first process.
 fn stopped<'a>(run: &'a Recording<'_>, name: &str, at: Nanos) -> Option<&'a Line> {
-    let last = |what, from| run.lines(what, from..=at).rfind(|line| line.node() == name);
-    last("stopped", 0).filter(|line| last("started", line.time).is_none())
+    let last = run.lines("stopped", 0..=at).rfind(|line| line.node() == name)?;
+    match run.at("started", last.slot?, last.time..=at).next() {
+        Some(next) if next.node() == name => None,
+        Some(next) if !is_new_instance(run, next) => stopped(run, next.node(), at),
+        _ => Some(last),
+    }
 }
 
 /// Returns the line at which a stopped process began its graceful leave.
@@ -276,7 +290,7 @@ fn leave<'a>(run: &'a Recording<'_>, stopped: &Line) -> Option<&'a Line> {
 fn left_behind(run: &Recording<'_>, stopped: &Line, until: Nanos) -> Option<Blame> {
     let (name, slot, stop) = (stopped.node(), stopped.slot?, run.stop(stopped));
     let successor = run.at("started", slot, stopped.time..=until).next();
-    if let Some(line) = successor.filter(|line| line.node() != name) {
+    if let Some(line) = successor.filter(|line| is_new_instance(run, line)) {
         let script = run.script_on(slot, line.time, Action::starts_processes);
         let sentence = format!(
             "{} registered {} as a new instance, and {name} never unregistered",
@@ -407,7 +421,7 @@ fn quorum(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Opti
     let (observer, app) = (lost.slot?, run.config(lost.slot?, since).app?);
     let ended = run.at("quorum loss ended", observer, lost.time..=run.end).next();
     steps.push(lost.step(format!("Has had no write quorum since {}", time(since))));
-    steps.extend(ended.map(|line| line.step("Stops rejecting writes")));
+    steps.extend(ended.map(|line| line.step("Has a write quorum again, or stops")));
     let down = run
         .lines("stopped", 0..=since)
         .rev()

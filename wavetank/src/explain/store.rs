@@ -218,7 +218,15 @@ pub(super) fn gossip_obstacle(run: &Recording<'_>, journey: &Journey<'_>) -> Bla
     };
     let obstacle = block(run, [origin, receiver], period.clone()).filter(|_| is_silent);
     match obstacle.or_else(|| journey.obstacle(run, true)) {
-        Some(blame) if blame.cause != spread::RETRANSMIT_LIMIT => blame,
+        Some(blame) if blame.cause != spread::RETRANSMIT_LIMIT => {
+            // A packet between the two nodes themselves shows a fault best.
+            let direct =
+                run.packets(period.clone()).filter(|p| (p.from, p.to) == (origin, receiver));
+            let mut faults = direct.filter_map(|p| run.packet_fault(p, Nanos::MAX, "a packet"));
+            faults
+                .find(|own| (own.cause, &own.event) == (blame.cause, &blame.event))
+                .unwrap_or(blame)
+        }
         _ => apart().unwrap_or_else(|| journey.retransmit_limit(run)),
     }
 }

@@ -2,7 +2,7 @@ version: 1
 name: ring-no-unregister
 description: no unregister
 seeds: 2
-duration: 2m
+duration: 3m
 cluster: {preset: dskit, nodes: 5, config: {tokens: 16, unregister: false}}
 timeline:
   - {at: 10s, id: planted, leave: node-3}

@@ -26,14 +26,15 @@ use super::{
 };
 
 causes! {
-    STORM "alert storm" "Notification log entries were created faster than gossip could send them." ["gossip_interval/4", "peer_timeout*4", "push_pull_interval/6"]
-    OVERSIZE "oversize messages" "Messages that are too large for gossip filled Alertmanager's TCP queue." ["push_pull_interval/6", "peer_timeout*4"]
-    SLOW_RECEIVER "slow receiver" "The receiver responded so late that the next peer sent the notification too." ["peer_timeout*2", "peer_timeout*4", "timeline.{event}=null"]
-    FAILING_RECEIVER "failing receiver" "The receiver rejected notifications, so peers retried or gave up." ["peer_timeout*4", "timeline.{event}=null"]
-    PEER_TIMEOUT "short peer timeout" "`peer_timeout` was too short for a notification and the gossip of its log entry." ["peer_timeout=15s", "gossip_interval/2"]
-    SKEW "skewed alerts" "Peers received an alert at different times, so their turns coincided." ["timeline.{event}.alert.paired=false", "peer_timeout*4"]
+    STORM "alert storm" "Notification log entries were created faster than gossip could send them." ["gossip_interval/4"]
+    OVERSIZE "oversize messages" "Messages that are too large for gossip filled Alertmanager's TCP queue." ["push_pull_interval/6"]
+    FEW_COPIES "few gossip nodes" "`gossip_nodes` is also Alertmanager's retransmit multiplier, and no copy of a message reached a peer." ["gossip_nodes*3"]
+    SLOW_RECEIVER "slow receiver" "The receiver responded so late that the next peer sent the notification too." ["peer_timeout*2",  "timeline.{event}=null"]
+    FAILING_RECEIVER "failing receiver" "The receiver rejected notifications, so peers retried or gave up." ["timeline.{event}=null"]
+    PEER_TIMEOUT "short peer timeout" "`peer_timeout` was too short for a notification and the gossip of its log entry." ["peer_timeout=15s"]
+    SKEW "skewed alerts" "Peers received an alert at different times, so their turns coincided." ["timeline.{event}.alert.paired=false"]
     OVERLAP "overlapping flushes" "A peer's wait was longer than `group_interval`, so its flushes drifted into the turn of another peer." ["peer_timeout/4", "group_interval*4"]
-    RESTART "restarted peer" "A restarted peer lacked earlier log entries, silences or alerts, or flushed out of step." ["settle_timeout=1m", "peer_timeout*4", "timeline.{event}=null"]
+    RESTART "restarted peer" "A restarted peer lacked earlier log entries, silences or alerts, or flushed out of step." ["settle_timeout=1m", "timeline.{event}=null"]
 }
 
 const SILENCE: Replication = Replication {
@@ -47,7 +48,7 @@ const DUPLICATE: Kind = Kind {
     name: "duplicate notification",
     thresholds: &["notifications.duplicates"],
     figure: "count",
-    remedies: &["push_pull_interval/6", "gossip_nodes*2"],
+    remedies: &["peer_timeout*4", "push_pull_interval/6"],
     find: duplicates,
     routine: |_| None,
     explain: |run, problem, steps| duplicate(run, problem, steps).unwrap_or_else(Blame::unknown),
@@ -57,6 +58,7 @@ const MISSED_SILENCE: Kind = Kind {
     metric: "silences.missed",
     name: "missed silence",
     thresholds: &["silences."],
+    remedies: &["push_pull_interval/6"],
     find: Kind::incidents,
     explain: |run, problem, steps| {
         SILENCE.explain(run, problem, steps).unwrap_or_else(Blame::unknown)
@@ -69,7 +71,7 @@ pub(super) const KINDS: &[Kind] = &[
         metric: "notifications.missed",
         name: "lost notification",
         thresholds: &["notifications.missed", "notifications.time"],
-        remedies: &["group_interval/5"],
+        remedies: &[],
         find: Kind::incidents,
         explain: |run, problem, steps| lost(run, problem, steps).unwrap_or_else(Blame::unknown),
         ..DUPLICATE
@@ -78,7 +80,7 @@ pub(super) const KINDS: &[Kind] = &[
         metric: "notifications.silenced",
         name: "ignored silence",
         thresholds: &["notifications.silenced"],
-        remedies: &["push_pull_interval/6", "group_wait*2"],
+        remedies: &["push_pull_interval/12", "group_wait*4"],
         find: Kind::incidents,
         explain: |run, problem, steps| ignored(run, problem, steps).unwrap_or_else(Blame::unknown),
         ..DUPLICATE
@@ -226,6 +228,9 @@ fn obstacle(run: &Recording<'_>, journey: &Journey<'_>, bytes: u32) -> Option<Bl
     let limit = run.config(origin, since).app?.stream_above;
     if bytes <= limit {
         let mut blame = store::gossip_obstacle(run, journey);
+        if blame.cause == spread::RETRANSMIT_LIMIT {
+            blame.cause = FEW_COPIES;
+        }
         let depth = run.at("queue", origin, 0..=until).next_back().map_or(0, |l| l.number("depth"));
         let is_queued = [spread::BACKLOG, spread::FULL_QUEUE].contains(&blame.cause);
         if let Some((script, groups)) = storm(run, until, depth as usize / 2).filter(|_| is_queued)

@@ -29,7 +29,9 @@ const ENDPOINT: Replication = Replication {
                 && line.time > 0
                 && [Some(journey.origin), Some(journey.receiver)].contains(&line.slot)
         });
-        let Some(line) = joins.next_back().filter(|_| blame.cause == spread::RETRANSMIT_LIMIT)
+        let Some(line) = joins
+            .next_back()
+            .filter(|_| [spread::RETRANSMIT_LIMIT, spread::BACKLOG].contains(&blame.cause))
         else {
             return Some(blame);
         };
@@ -46,7 +48,7 @@ const LOST: Kind = Kind {
     name: "lost endpoint",
     thresholds: &["endpoints.lost"],
     figure: "count",
-    remedies: &["keep_failed=true", "suspicion_mult*4"],
+    remedies: &["suspicion_mult*4"],
     find: Kind::incidents,
     routine: |_| None,
     explain: |run, problem, steps| lost(run, problem, steps).unwrap_or_else(Blame::unknown),

@@ -71,6 +71,8 @@ pub(super) const KINDS: &[Kind] = &[
         metric: "ring.quorum_lost",
         name: "lost write quorum",
         thresholds: &["ring.quorum_lost"],
+        // A longer `heartbeat_timeout` would only hide stopped instances.
+        remedies: &[],
         explain: |run, problem, steps| quorum(run, problem, steps).unwrap_or_else(Blame::unknown),
         ..UNHEALTHY
     },

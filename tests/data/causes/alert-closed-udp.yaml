@@ -2,7 +2,7 @@ version: 1
 name: alert-closed-udp
 description: closed UDP port
 seeds: 2
-duration: 2m
+duration: 3m
 cluster: {preset: alertmanager, nodes: 3}
 timeline:
   - {at: 0s, id: planted, block: {nodes: all, protocol: udp}}

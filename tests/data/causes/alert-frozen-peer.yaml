@@ -2,7 +2,7 @@ version: 1
 name: alert-frozen-peer
 description: frozen node
 seeds: 2
-duration: 2m
+duration: 3m
 cluster: {preset: alertmanager, nodes: 3}
 timeline:
   - {at: 34s, for: 30s, id: planted, pause: node-0}

@@ -2,7 +2,7 @@ version: 1
 name: alert-oversize
 description: oversize messages
 seeds: 3
-duration: 90s
+duration: 3m
 cluster: {preset: alertmanager, nodes: 3}
 timeline:
   - {at: 5s, id: planted, alert: {groups: 400, alerts: 100}}

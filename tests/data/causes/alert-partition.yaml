@@ -2,7 +2,7 @@ version: 1
 name: alert-partition
 description: partition
 seeds: 2
-duration: 2m
+duration: 3m
 cluster: {preset: alertmanager, nodes: 3}
 timeline:
   - {at: 2s, id: planted, partition: {nodes: node-0}}

@@ -2,7 +2,7 @@ version: 1
 name: alert-skew
 description: skewed alerts
 seeds: 8
-duration: 80s
+duration: 2m
 cluster: {preset: alertmanager, nodes: 3, config: {peer_timeout: 2s}}
 timeline:
   - {at: 0s, receiver: {takes: 500ms}}

@@ -2,7 +2,7 @@ version: 1
 name: alert-slow-receiver
 description: slow receiver
 seeds: 2
-duration: 2m
+duration: 3m
 cluster: {preset: alertmanager, nodes: 3}
 timeline:
   - {at: 0s, id: planted, receiver: {takes: 20s}}

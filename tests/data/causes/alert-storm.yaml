@@ -2,7 +2,7 @@ version: 1
 name: alert-storm
 description: alert storm
 seeds: 2
-duration: 70s
+duration: 3m
 cluster: {preset: alertmanager, nodes: 3}
 timeline:
   - {at: 5s, id: planted, alert: {groups: 400, entry_bytes: 600}}

@@ -11,7 +11,7 @@ use wavetank_protocol::{
     rng::Probability,
     time::{MINUTE, SECOND},
 };
-use wavetank_reports::report::Run;
+use wavetank_reports::report::{Run, RunMetric};
 use wavetank_sim_core::{
     Slot,
     plan::{Action, Alerts, AppAction},
@@ -100,7 +100,7 @@ pub(super) const KINDS: &[Kind] = &[
 /// Lists the duplicates, each from the first to the second delivery. These may be simultaneous.
 fn duplicates(kind: &Kind, run: &Run) -> Vec<Problem> {
     let metric = "notifications.duplicates.after";
-    let gaps = run.metrics.get(metric).into_iter().flat_map(|metric| metric.samples());
+    let gaps = run.metrics.get(metric).into_iter().flat_map(RunMetric::samples);
     let mut all: Vec<Problem> = gaps
         .zip(run.origins.get(metric).into_iter().flatten())
         .map(|(gap, origin)| Problem {

@@ -20,12 +20,16 @@
 //! assert_eq!(explanation.cause.event.as_deref(), Some("gc"));
 //! ```
 
+mod alertmanager;
+mod docker;
 mod evidence;
 mod gossip;
 mod joins;
 mod recording;
 mod remedies;
+mod ring;
 mod spread;
+mod store;
 
 use std::cmp::Reverse;
 
@@ -44,6 +48,9 @@ pub use wavetank_reports::explanation::{
 
 /// The problems and causes of each product. Earlier problems rank as worse.
 const PRODUCTS: &[(&[Kind], &[&Cause])] = &[
+    (alertmanager::KINDS, alertmanager::CAUSES),
+    (ring::KINDS, ring::CAUSES),
+    (docker::KINDS, docker::CAUSES),
     (gossip::KINDS, gossip::CAUSES),
     (spread::KINDS, spread::CAUSES),
     (joins::KINDS, joins::CAUSES),

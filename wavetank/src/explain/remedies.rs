@@ -3,11 +3,12 @@
 //! One rerun proves nothing: any change moves some packet, and with it all later random draws.
 
 use wavetank_reports::{
-    Figure,
+    Figure, Report,
     compare::{CompareOptions, Comparison, FigureComparison, Verdict},
     scorecard,
 };
 use wavetank_scenarios::{CheckedScenario, full_path, parse_duration, write_duration};
+use wavetank_sim_core::outcome::MetricKind;
 
 use super::{Explanation, Kind, Problem, Remedies, Remedy, evidence::Blame};
 use crate::{Error, Options, Scenario, compare};
@@ -71,6 +72,11 @@ pub(super) fn candidates(
     all
 }
 
+/// Returns the number of expectations that were not yet due when their runs ended.
+fn pending(report: &Report) -> u64 {
+    report.runs.iter().flat_map(|run| run.expectations.values()).map(|tally| tally.pending).sum()
+}
+
 /// Compares each change that an explanation suggests with the unchanged scenario, on the seeds that
 /// follow the problem's. Changes that are invalid in the scenario are skipped.
 ///
@@ -123,12 +129,20 @@ pub fn test_remedies(
                 .figures
         };
         let change = scorecard::Change::new(figure, [&reports[0], report]);
+        let is_trend = figure.metric.kind == MetricKind::Trend;
         let (verdict, missing) = match (compare(vec![figure]).first(), change.values) {
             (Some(row), _) => (row.verdict, row.missing),
             // Nothing is left to measure, such as a period without a leader.
-            (None, [Some(_), None]) => (Verdict::Better, None),
+            (None, [Some(_), None]) if is_trend => (Verdict::Better, None),
             (None, _) => (Verdict::None, None),
         };
+        // A change that only moves deadlines past the end of the run has not helped.
+        let [pending_before, pending_after] = [&reports[0], report].map(pending);
+        let postponed = pending_after.saturating_sub(pending_before);
+        let is_postponed = figure.metric.name.ends_with("missed")
+            && change.events.is_some_and(|[before, after]| after + 2 * postponed >= before);
+        let verdict =
+            if verdict == Verdict::Better && is_postponed { Verdict::None } else { verdict };
         let [before, after] =
             [0, 1].map(|side| match (missing.map(|all| all[side]), change.values[side]) {
                 (Some([never, all]), _) if never > 0 => format!("never in {never} of {all}"),

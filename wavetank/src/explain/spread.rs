@@ -301,7 +301,7 @@ fn trace(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
     let arrival = arrival_at(receiver);
 
     let due = since + Deadline::gossip(config, mult.0, run.plan.cluster.slots()).due;
-    let is_overdue = arrival.is_none_or(|line| line.time > due || line.text("via") == "push/pull");
+    let is_overdue = arrival.is_none_or(|line| line.time > due);
     let in_time = &firsts[..firsts.partition_point(|line| line.time <= due)];
     if let Some(last) = in_time.iter().rfind(|line| line.slot != Some(receiver)) {
         let count = in_time.partition_point(|line| line.time <= last.time);

@@ -64,7 +64,7 @@ pub struct Precondition {
     pub metrics: &'static [&'static str],
 }
 
-/// The preconditions of counters that are not based on expectations.
+/// The preconditions of counters whose zeros are data even without any expectation.
 pub const PRECONDITIONS: &[Precondition] = &[
     Precondition {
         name: "leave",
@@ -104,7 +104,7 @@ pub const PRECONDITIONS: &[Precondition] = &[
     Precondition {
         name: "lock",
         unmet: "no lock was acquired; add `locks` with `nodes`, or a `contend`",
-        metrics: &["locks.lost", "locks.overlaps"],
+        metrics: &["locks.lost", "locks.overlaps", "locks.missed"],
     },
 ];
 

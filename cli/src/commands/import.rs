@@ -74,7 +74,7 @@ enum Format {
 }
 
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
-    let imported = product::read(&args.files, args.flags.as_deref(), &args.product_choice)?;
+    let mut imported = product::read(&args.files, args.flags.as_deref(), &args.product_choice)?;
     let nodes = args.nodes.unwrap_or(imported.nodes.max(imported.server_count().unwrap_or(0)));
     let scenario = imported.scenario(nodes, args.loss.as_deref(), args.latency.as_deref());
     // Report an invalid scenario now rather than when the file is run.
@@ -83,6 +83,10 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         .check()?;
     screen.problems(&checked.warnings);
     product::warn_of_other_size(&imported, [&checked.plan.cluster], screen);
+    if args.nodes.is_some() {
+        (imported.nodes, imported.nodes_assumed) = (nodes, false);
+        imported.nodes_source = "`--nodes`".into();
+    }
     if let Some(out) = &args.out {
         folder::write_new(out, scenario.as_bytes())?;
     }

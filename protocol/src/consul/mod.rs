@@ -327,6 +327,10 @@ pub enum Event {
     Queried(ServiceId),
     /// The DNS query that was sent at this time has ended.
     Resolved(ServiceId, Time, Result<Listing, Error>),
+    /// The agent now forwards operations to another server. The flag is set for those that only measure.
+    Routed(AddressId, bool),
+    /// A failed keep-alive ends the calls to the server at this address.
+    KeepAliveFailed(AddressId),
 }
 
 /// The identity and duties of an agent's process.

@@ -4,7 +4,9 @@
 //! A call to a silent server has no answer and no error. It hangs until the keep-alive of its
 //! connection fails.
 
-use super::{Agent, Done, Error, Operation, Peer, Request, Response, Token, endpoints::Step};
+use super::{
+    Agent, Done, Error, Event, Operation, Peer, Request, Response, Token, endpoints::Step,
+};
 use crate::{
     NEVER, Nanos, Time,
     belief::AddressId,
@@ -73,6 +75,8 @@ struct Connection {
 pub(super) struct Router {
     /// The live servers, in the agent's order and in the order for probes. A client uses the first.
     orders: [Vec<AddressId>; 2],
+    /// The server that each of the orders was last used for.
+    latest: [Option<AddressId>; 2],
     rebalance_at: Time,
     connections: Vec<Connection>,
     pending: Vec<Pending>,
@@ -86,6 +90,7 @@ impl Router {
     pub fn new(cx: &mut impl Context<Agent>, peers: &[Peer], is_server: bool) -> Self {
         let mut router = Self {
             orders: [peers.iter().map(|peer| peer.address).collect(), Vec::new()],
+            latest: [None; 2],
             rebalance_at: NEVER,
             connections: Vec::new(),
             pending: Vec::new(),
@@ -202,6 +207,10 @@ impl Agent {
                 Ok(Step::Done(done)) => return self.end(cx, pending, Ok(done)),
                 Ok(Step::Wait(waiting, limit)) => (waiting, cx.now() + limit),
                 Ok(Step::Forward(address)) => {
+                    let latest = &mut self.router.latest[usize::from(pending.is_probe)];
+                    if latest.replace(address) != Some(address) {
+                        cx.emit(Event::Routed(address, pending.is_probe));
+                    }
                     self.router.connect(cx, address);
                     self.router.count += 1;
                     let (attempt, request) =
@@ -287,6 +296,9 @@ impl Agent {
             return;
         }
         let address = connections.remove(index).address;
+        if self.router.pending.iter().any(|pending| pending.waits_for(address)) {
+            cx.emit(Event::KeepAliveFailed(address));
+        }
         while let Some(pending) = self.router.take(|pending| pending.waits_for(address)) {
             self.fail(cx, pending, Error::Connection);
         }

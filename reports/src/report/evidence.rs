@@ -135,6 +135,12 @@ impl MetricView<'_> {
             }
             (Some(only), None) | (None, Some(only)) => Some(format!("everything was {only}")),
             (None, None) => {
+                let name = self.metric().name;
+                if PRECONDITIONS.iter().any(|needed| needed.metrics.contains(&name)) {
+                    return None;
+                } else if name == "locks.failover_time" {
+                    return Some("no holder failed or released its lock".to_owned());
+                }
                 let sources = join(self.families().map(|f| f.source.to_owned()), ", ")?;
                 Some(format!("the timeline has no {sources} with a recipient"))
             }

@@ -80,14 +80,20 @@ impl<W: Watch> Simulation<'_, W> {
         }
         let mut events = std::mem::take(&mut programs.events);
         for (slot, event) in events.drain(..) {
-            let (kind, value) = Programs::digest_words(&event);
-            self.lan.kernel.record_effect(slot, EffectKind::Program, kind, value);
+            if let Some((kind, value)) = Programs::digest_words(&event) {
+                self.lan.kernel.record_effect(slot, EffectKind::Program, kind, value);
+            }
             if W::PROGRAMS {
                 let record = programs.record(&self.lan.kernel, &self.lan.world.interner, &event);
                 self.lan.watch.program(event_context!(self.lan, slot), &record);
             }
         }
         programs.events = events;
+        if W::DETAILED {
+            for (slot, record) in programs.raft_views(&self.lan.kernel, &self.lan.world.interner) {
+                self.lan.watch.program(event_context!(self.lan, slot), &record);
+            }
+        }
     }
 
     /// Performs the programs' next step, or else their commands.

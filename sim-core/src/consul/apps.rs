@@ -21,7 +21,7 @@ use super::{dns::DnsMeasures, locks::LockMeasures, spread_evenly};
 use crate::{
     Slot,
     expectation::{Deadline, Excuse},
-    outcome::{Outcome, Sample},
+    outcome::{Incident, Outcome, Sample},
     plan::{Applications, CrashKind, Plan, Servers, SlotSet},
     runtime::{Hosts, Runtime},
 };
@@ -108,6 +108,12 @@ impl Truth {
         let subject = format!("{} on {}", of.0, self.node(of.1).label);
         Sample { subject, ..run_sample(metric, since, value) }
     }
+}
+
+/// Returns an incident that begins and ends at one time.
+pub(super) fn incident(metric: &str, subject: String, Time(from): Time) -> Incident {
+    let (metric, until) = (metric.to_owned(), Some(from));
+    Incident { metric, subject, from, until, count: 1, ..Default::default() }
 }
 
 /// Returns a sample that describes a whole run.

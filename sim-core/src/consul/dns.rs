@@ -13,13 +13,13 @@ use wavetank_protocol::{
 
 use super::{
     DnsCounts, STAGES,
-    apps::{AgentState, Fact, SLACK, Scene, Truth, run_sample},
+    apps::{AgentState, Fact, SLACK, Scene, Truth, incident, run_sample},
 };
 use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
     observe::samples::NamedSamples,
-    outcome::{Counter, Curve, Outcome, Sample},
+    outcome::{Counter, Curve, Incident, Outcome, Sample},
 };
 
 /// A query that takes longer than this is hanging.
@@ -97,6 +97,8 @@ struct Results {
     /// The length and start of the longest missing period and the longest query.
     longest_missing: Option<(Nanos, Time)>,
     longest_query: Option<(Nanos, Time)>,
+    /// The first query of each resolver and service that returned an error.
+    errors: BTreeMap<(Slot, ServiceId), Incident>,
     /// The slow and abandoned queries that the trace has yet to get.
     facts: Vec<(Slot, Fact)>,
 }
@@ -477,6 +479,13 @@ impl DnsMeasures {
             if result.is_ok() && scene.now - sent > HANGING {
                 self.results.facts.push((slot, Fact::Slow(id, sent)));
             }
+            if result.is_err() {
+                self.results.errors.entry((slot, id)).or_insert_with(|| {
+                    let service = &scene.truth.definitions.services[usize::from(id)].name;
+                    let subject = format!("{service} on {}", scene.truth.node(slot).label);
+                    Incident { from: sent.0, ..incident("dns.failed", subject, scene.now) }
+                });
+            }
             self.results.query_ended(
                 sent,
                 scene.now - sent,
@@ -553,6 +562,7 @@ impl Results {
             }
         }
         self.samples.finish(outcome);
+        outcome.troubles.extend(self.errors.into_values());
         (self.counts.answered, self.counts.failed) = (self.queries.met, self.queries.missed);
         self.counts.missed = self.changes.missed;
         outcome.counters.extend(self.counts.list().map(Counter::from));

@@ -10,13 +10,13 @@ use wavetank_protocol::{
 
 use super::{
     LockCounts,
-    apps::{AgentState, SLACK, Scene, Truth, run_sample},
+    apps::{AgentState, SLACK, Scene, Truth, incident, run_sample},
     measures::{MAX_POINTS, step},
 };
 use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
-    outcome::{Counter, Curve, Outcome, Sample},
+    outcome::{Counter, Curve, Incident, Outcome, Sample},
 };
 
 /// One acquisition of a lock. It is over once both Consul and the holder have ended it.
@@ -90,6 +90,8 @@ pub(super) struct LockMeasures {
     /// The number of locks with two holders over time.
     overlapping: Vec<(Nanos, f64)>,
     samples: Vec<Sample>,
+    /// The losses by healthy holders, and the overlaps that have ended.
+    incidents: Vec<Incident>,
 }
 
 /// Returns whether a contender is healthy: its agent runs, it can call a majority of the servers, and
@@ -98,6 +100,18 @@ fn is_healthy(Scene { truth, runtime, .. }: Scene<'_>, lock: &Lock, slot: Slot) 
     let (node, (reached, servers)) = (truth.node(slot), truth.servers_in_reach(runtime, slot));
     let is_up = |id| node.services.get(id).is_some_and(|state| state.health() != Health::Critical);
     node.agent != AgentState::Down && 2 * reached > servers && lock.checks.iter().all(is_up)
+}
+
+/// Returns the incident of a holder that loses its lock now, if the holder is healthy.
+fn loss(scene: Scene<'_>, lock: &Lock, slot: Slot) -> Option<Incident> {
+    let subject = format!("{} on {}", lock.name, scene.truth.node(slot).label);
+    is_healthy(scene, lock, slot).then(|| incident("locks.lost", subject, scene.now))
+}
+
+/// Returns the incident of a period with two holders.
+fn overlap(lock: &Lock, since: Time, until: Option<Time>, now: Time) -> Incident {
+    let (until, held) = (until.map(|until| until.0), now - since);
+    Incident { until, held, ..incident("locks.overlaps", lock.name.clone(), since) }
 }
 
 impl LockMeasures {
@@ -140,7 +154,7 @@ impl LockMeasures {
                 let lock = &scene.truth.definitions.locks[usize::from(session.lock)];
                 let is_first =
                     !std::mem::replace(&mut tenure.is_freed, true) && !tenure.has_stopped;
-                self.counts.lost += u64::from(is_first && is_healthy(scene, lock, tenure.slot));
+                self.incidents.extend(loss(scene, lock, tenure.slot).filter(|_| is_first));
                 if let Some(since) = tenure.failed_at {
                     let (of, time) = ((lock.name.as_str(), tenure.slot), Some(scene.now - since));
                     self.samples.push(scene.truth.sample("locks.release_time", of, since, time));
@@ -167,8 +181,7 @@ impl LockMeasures {
         let Some(own) = self.locks.get_mut(&key) else { return };
         for tenure in own.tenures.iter_mut().filter(|t| t.slot == slot && !t.has_stopped) {
             tenure.has_stopped = true;
-            self.counts.lost +=
-                u64::from(gives_up && !tenure.is_freed && is_healthy(scene, lock, slot));
+            self.incidents.extend(loss(scene, lock, slot).filter(|_| gives_up && !tenure.is_freed));
             let since = *tenure.failed_at.get_or_insert(scene.now);
             let is_overdue =
                 own.overlap_since.is_some() || scene.now - since > deadline(scene.truth, lock);
@@ -237,7 +250,10 @@ impl LockMeasures {
                     (failover.waited(now), has_successor.then_some(now));
             }
             if own.tenures.iter().filter(|tenure| !tenure.has_stopped).count() < 2 {
-                self.overlap += own.overlap_since.take().map_or(0, |since| now - since);
+                if let Some(since) = own.overlap_since.take() {
+                    self.overlap += now - since;
+                    self.incidents.push(overlap(lock, since, Some(now), now));
+                }
             } else if own.overlap_since.is_none() {
                 own.overlap_since = Some(now);
                 self.counts.overlaps += 1;
@@ -251,6 +267,7 @@ impl LockMeasures {
         for (&(id, _), own) in &self.locks {
             let lock = &truth.definitions.locks[usize::from(id)];
             let due = deadline(truth, lock);
+            self.incidents.extend(own.overlap_since.map(|since| overlap(lock, since, None, now)));
             let mut never = |metric, slot, since| {
                 self.samples.push(truth.sample(metric, (&lock.name, slot), since, None))
             };
@@ -297,6 +314,9 @@ impl LockMeasures {
             ));
         }
         self.counts.missed = self.failovers.missed;
+        self.counts.lost =
+            self.incidents.iter().filter(|i| i.metric == "locks.lost").count() as u64;
+        outcome.troubles.append(&mut self.incidents);
         outcome.samples.append(&mut self.samples);
         outcome.counters.extend(self.counts.list().map(Counter::from));
         outcome.add_expectations("failovers", self.failovers);

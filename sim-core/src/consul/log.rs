@@ -32,10 +32,63 @@ macro_rules! record {
     }};
 }
 
+/// What a server knows about its cluster, as last written to the trace.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct RaftView {
+    /// The start of its process.
+    started: Time,
+    /// Its leader, and whether that is alive in gossip.
+    leader: Option<(ServerId, bool)>,
+    /// The voters, and whether it dials each at an address that the voter no longer has.
+    voters: Vec<(ServerId, bool)>,
+}
+
 impl Agents {
-    /// Returns an event's kind and value for the digest.
-    pub fn digest_words(event: &Event) -> (u64, u64) {
-        match *event {
+    /// Returns a record for each server whose leader or voters have changed since the last call.
+    pub fn raft_views(&mut self, hosts: &dyn Hosts, names: &Interner) -> Vec<(Slot, Record)> {
+        let mut records = Vec::new();
+        let name = |id| names.name(hosts.host(Self::slot_of(id)).member());
+        for (&slot, directory) in &self.directories {
+            let Some(agent) = self.runtime.program(slot) else { continue };
+            let Some(raft) = agent.raft() else { continue };
+            let peer = |id| agent.peers().iter().find(|peer| peer.id == id);
+            let is_alive = |id| {
+                id == raft.id()
+                    || peer(id).is_some_and(|p| matches!(p.status, Status::Alive | Status::Leaving))
+            };
+            let is_outdated = |voter: raft::Server| {
+                let known = peer(voter.id).filter(|_| self.config.dials_by_id);
+                let address = known.map_or(voter.address, |peer| peer.address);
+                voter.id != raft.id() && address != hosts.host(Self::slot_of(voter.id)).address
+            };
+            let view = RaftView {
+                started: directory.started,
+                leader: raft.leader().map(|(id, _)| (id, is_alive(id))),
+                voters: raft.configuration().voters().map(|v| (v.id, is_outdated(v))).collect(),
+            };
+            if self.reported_views.get(&slot) == Some(&view) {
+                continue;
+            }
+            let list = |only_outdated: bool| {
+                let voters = view.voters.iter().filter(|voter| voter.1 || !only_outdated);
+                voters.map(|voter| name(voter.0)).collect::<Vec<_>>().join(" ")
+            };
+            let record = record!(
+                "raft view",
+                leader = view.leader.map_or("", |leader| name(leader.0)),
+                status = view.leader.map_or("", |leader| if leader.1 { "alive" } else { "failed" }),
+                voters = list(false),
+                outdated = list(true)
+            );
+            records.push((slot, record));
+            self.reported_views.insert(slot, view);
+        }
+        records
+    }
+
+    /// Returns an event's kind and value for the digest, or `None` if it is only for traces.
+    pub fn digest_words(event: &Event) -> Option<(u64, u64)> {
+        Some(match *event {
             Event::Raft(raft::Event::Entered(role, term)) => (role as u64, term),
             Event::Raft(raft::Event::LeaseExpired(since)) => (3, since.0),
             Event::Raft(raft::Event::NewerTerm(id)) => (4, id.0),
@@ -74,14 +127,24 @@ impl Agents {
             Event::LockLost(id, _) => (35, id.into()),
             Event::Queried(id) => (36, id.into()),
             Event::Resolved(_, sent, _) => (37, sent.0),
-        }
+            Event::Routed(..) | Event::KeepAliveFailed(_) => return None,
+        })
     }
 
     /// Returns an event's record.
     pub fn record(&self, hosts: &dyn Hosts, names: &Interner, event: &Event) -> Record {
         let server_name = |id: ServerId| names.name(hosts.host(Self::slot_of(id)).member());
+        let owner = |address| names.name(hosts.host(hosts.resolve(address).0).member());
         match *event {
             Event::Raft(event) => raft_record(event, server_name),
+            Event::Routed(to, is_probe) => {
+                record!(
+                    "rpc route",
+                    about = owner(to),
+                    role = if is_probe { "probe" } else { "agent" }
+                )
+            }
+            Event::KeepAliveFailed(to) => record!("keep-alive failed", about = owner(to)),
             Event::Bootstrapped => record!("bootstrapped";
                 Info "server: Found expected number of peers, attempting bootstrap"),
             Event::BootstrapDisabled => record!("bootstrap disabled";

@@ -12,7 +12,7 @@ use wavetank_protocol::{
 
 use super::{
     AgentCounts, Agents,
-    apps::{Apps, run_sample},
+    apps::{Apps, incident, run_sample},
     wan,
 };
 use crate::{
@@ -26,6 +26,9 @@ use crate::{
 
 /// The maximum number of points in a curve.
 pub(super) const MAX_POINTS: usize = 2000;
+
+/// The maximum number of `clients.down` incidents in a run.
+const MAX_DOWN: usize = 100;
 
 /// A client that writes once per [`WRITE_INTERVAL`].
 #[derive(Debug, Default)]
@@ -147,6 +150,8 @@ pub(super) struct AgentMeasures {
     stopped_clients: BTreeMap<MemberId, Option<Time>>,
     /// The running Nomad clients that are marked down.
     down_clients: BTreeSet<MemberId>,
+    /// The first [`MAX_DOWN`] times that a running client was marked down.
+    marked_down: Vec<(MemberId, Time)>,
     /// The WAN pool's outcome and the applications, once the run has ended.
     pub wan: Option<Outcome>,
     pub apps: Option<Apps>,
@@ -251,7 +256,13 @@ impl AgentMeasures {
                     let sample = |since| ("clients.detection", since, Some(now - since));
                     self.samples.extend(stopped.take().map(sample));
                 }
-                None => self.counts.clients_down += u64::from(self.down_clients.insert(name)),
+                None if self.down_clients.insert(name) => {
+                    self.counts.clients_down += 1;
+                    if self.marked_down.len() < MAX_DOWN {
+                        self.marked_down.push((name, now));
+                    }
+                }
+                None => {}
             },
             (Event::ClientReady(name), _) => _ = self.down_clients.remove(name),
             _ => {}
@@ -419,6 +430,10 @@ impl Measures for AgentMeasures {
             self.samples.iter().map(|&(metric, time, value)| run_sample(metric, time, value)),
         );
         self.apps.iter_mut().for_each(|apps| apps.finish(now, outcome));
+        outcome.troubles.extend(self.marked_down.iter().map(|&(name, time)| {
+            incident("clients.down", end.cluster.interner.name(name).to_owned(), time)
+        }));
+        outcome.unlisted.troubles += self.counts.clients_down - self.marked_down.len() as u64;
 
         (self.counts.writes, self.counts.writes_failed) = (self.writes.met, self.writes.missed);
         self.wan.iter().for_each(|wan| wan::add_metrics(wan, outcome));

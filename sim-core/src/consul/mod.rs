@@ -86,6 +86,8 @@ pub struct Agents {
     apps: Option<Apps>,
     /// For traces: the number of servers that each node can call, and the nodes that it cannot reach.
     reported_reach: BTreeMap<Slot, (usize, String)>,
+    /// For traces: each server's leader and voters.
+    reported_views: BTreeMap<Slot, log::RaftView>,
     /// The events that the metrics have seen, but the digest and the watcher have not.
     pub events: Vec<(Slot, Event)>,
 }
@@ -131,6 +133,7 @@ impl Agents {
             definitions: Arc::clone(&settings.applications.definitions),
             apps: Apps::new(plan, settings),
             reported_reach: BTreeMap::new(),
+            reported_views: BTreeMap::new(),
             datacenters,
             ids: cluster.all_slots().map(|slot| ServerId(slot.into())).collect(),
             homes,

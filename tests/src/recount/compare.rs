@@ -33,6 +33,8 @@ pub fn differences(recount: &Recount, outcome: &Outcome) -> BTreeMap<&'static st
     let outcome = &mut outcome.clone();
     outcome.counters.retain(|counter| counter.metric != super::campaign::RING_QUORUM);
     outcome.troubles.retain(|incident| incident.metric != super::campaign::RING_QUORUM);
+    // The recount does not cover Nomad's clients.
+    outcome.troubles.retain(|incident| incident.metric != "clients.down");
     if recount.exposure != outcome.exposure {
         let text =
             format!("{} in the trace, {} in the outcome", recount.exposure, outcome.exposure);

@@ -39,6 +39,18 @@ pub struct Incidents {
 }
 
 impl Incidents {
+    /// Adds an incident that has no observers.
+    pub fn add(
+        &mut self,
+        metric: &'static str,
+        subject: String,
+        (from, until): (u64, Option<u64>),
+        held: u64,
+    ) {
+        let (event, observers) = Default::default();
+        self.ended.push(Incident { metric, event, subject, from, until, held, observers });
+    }
+
     /// Adds an affected observer. Returns whether this starts a new incident.
     pub fn add_observer(
         &mut self,

@@ -286,7 +286,11 @@ fn declared_dead(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) 
 
 /// Explains a `state` line that says that a running member is dead. Failed probes are normal, so the
 /// cause is what stopped the refutation, unless that was only chance.
-fn false_positive(run: &Recording<'_>, dead: &Line, steps: &mut Vec<Step>) -> Option<Blame> {
+pub(super) fn false_positive(
+    run: &Recording<'_>,
+    dead: &Line,
+    steps: &mut Vec<Step>,
+) -> Option<Blame> {
     let (name, incarnation) = (dead.text("about"), dead.number("incarnation") as u32);
     let (slot, subject) = (run.slot(name)?, run.subject(name)?);
     if dead.text("new") == "left" {

@@ -20,6 +20,7 @@
 //! assert_eq!(explanation.cause.event.as_deref(), Some("gc"));
 //! ```
 
+mod consul;
 mod evidence;
 mod gossip;
 mod recording;
@@ -42,8 +43,11 @@ pub use wavetank_reports::explanation::{
 };
 
 /// The problems and causes of each product. Earlier problems rank as worse.
-const PRODUCTS: [(&[Kind], &[&Cause]); 2] =
-    [(gossip::KINDS, gossip::CAUSES), (spread::KINDS, spread::CAUSES)];
+const PRODUCTS: [(&[Kind], &[&Cause]); 3] = [
+    (consul::KINDS, consul::CAUSES),
+    (gossip::KINDS, gossip::CAUSES),
+    (spread::KINDS, spread::CAUSES),
+];
 
 /// The maximum number of events in a chain, which fits one screen.
 const MAX_STEPS: usize = 12;

@@ -136,6 +136,7 @@ pub(super) struct Datagram {
 #[derive(Debug)]
 pub(super) struct Recording<'p> {
     pub plan: &'p Plan,
+    pub seed: u64,
     /// The time at which the replay stopped.
     pub end: Nanos,
     subjects: Vec<String>,
@@ -168,7 +169,8 @@ impl<'p> Recording<'p> {
         let (lines, packets, networks, configs) = Default::default();
         let slots = cluster.all_slots().map(|slot| (cluster.name(slot), slot)).collect();
         let end = end.min(plan.duration);
-        let recording = Self { plan, end, subjects, slots, lines, packets, networks, configs };
+        let recording =
+            Self { plan, seed, end, subjects, slots, lines, packets, networks, configs };
         let mut is_watched = vec![cluster.slots() <= SMALL_CLUSTER; cluster.slots() as usize];
         let observers =
             problems.iter().flat_map(|problem| problem.observers.iter().take(OBSERVERS));

@@ -7,7 +7,7 @@ use wavetank_reports::{
     compare::{CompareOptions, Comparison, FigureComparison, Verdict},
     scorecard,
 };
-use wavetank_scenarios::{CheckedScenario, parse_duration, write_duration};
+use wavetank_scenarios::{CheckedScenario, full_path, parse_duration, write_duration};
 
 use super::{Explanation, Kind, Problem, Remedies, Remedy, evidence::Blame};
 use crate::{Error, Options, Scenario, compare};
@@ -90,8 +90,9 @@ pub fn test_remedies(
     let mut tested = Vec::new();
     for overrides in &explanation.candidates {
         let pairs = overrides.iter().filter_map(|setting| setting.split_once('='));
-        let changed =
-            pairs.fold(scenario.clone(), |all, (path, value)| all.set(path, value)).check();
+        let changed = pairs
+            .fold(scenario.clone(), |all, (path, value)| all.set(&full_path(path), value))
+            .check();
         let is_new = |new: &CheckedScenario| sides.iter().all(|old| old.hash != new.hash);
         if let Some(changed) = changed.ok().filter(is_new).filter(|_| tested.len() < TESTED) {
             sides.push(changed);

@@ -1,6 +1,7 @@
 //! The settings that tuning may change. Ranges expand to round values that an operator would write.
 
 use wavetank_products::Product;
+use wavetank_protocol::time::{MINUTE, SECOND};
 use wavetank_scenarios::{
     CheckedScenario, full_path, nearest, parse_duration, server_setting, server_setting_maximum,
     write_duration,
@@ -242,6 +243,34 @@ pub fn knobs_of(product: Product, scenario: &CheckedScenario) -> Result<Vec<Knob
     };
     let knobs = names.iter().map(|name| Knob::parse(name)?.with_default_range(scenario));
     Ok(knobs.filter_map(Result::ok).collect())
+}
+
+/// Returns the settings of Consul's checks, DNS cache and locks that affect any of these metrics and
+/// are enabled in the scenario, with their default ranges.
+pub fn application_knobs(metrics: &[&str], scenario: &CheckedScenario) -> Vec<Knob> {
+    let has = |prefix| metrics.iter().any(|metric| metric.starts_with(prefix));
+    let (has_dns, has_locks) = (has("dns.") || has("catalog."), has("locks."));
+    let (settings, mut knobs) = (scenario.settings(), Vec::new());
+    let dns_ttl = current_value(&settings, "dns.ttl");
+    for (path, value) in settings {
+        let (is_meant, minimum, maximum) = match path.split('.').collect::<Vec<_>>()[..] {
+            ["dns", "ttl"] | ["services", _, "check", "timeout"] => (has_dns, 0, u64::MAX),
+            ["services", _, "dns_ttl"] => (has_dns && dns_ttl != Some(value), 0, u64::MAX),
+            ["services", _, "check", "interval" | "ttl"] => (has_dns, SECOND, u64::MAX),
+            ["locks", _, "ttl"] => (has_locks, 10 * SECOND, u64::MAX),
+            ["locks", _, "lock_delay"] => (has_locks, 0, MINUTE),
+            ["locks", _, "retry_interval" | "renew_timeout"] => (has_locks, 0, u64::MAX),
+            _ => continue,
+        };
+        let knob = Knob { path, values: Vec::new() }.with_default_range(scenario);
+        if let (true, Ok(mut knob)) = (is_meant, knob) {
+            // Consul rejects or clamps other values.
+            knob.values
+                .retain(|v| parse_duration(v).is_ok_and(|v| (minimum..=maximum).contains(&v)));
+            knobs.extend(Some(knob).filter(|knob| !knob.values.is_empty()));
+        }
+    }
+    knobs
 }
 
 /// Returns the value of a knob's key among a scenario's settings.

@@ -21,7 +21,7 @@ use wavetank_reports::{Figure, Report, scorecard::Change};
 use wavetank_scenarios::CheckedScenario;
 
 pub use evaluation::{Evaluation, EventRate, ThresholdResult};
-pub use knob::knobs_of;
+pub use knob::{application_knobs, knobs_of};
 
 pub use crate::study::Knob;
 use crate::{

@@ -15,7 +15,8 @@ use wavetank::{
     scenarios::{CheckedScenario, server_setting},
     sim_core::plan::Plan,
     tune::{
-        EndReason, Knob, MAX_EVENT_RATE, MAX_PROOF_RUNS, MIN_SEEDS, TuneRequest, knobs_of, tune,
+        EndReason, Knob, MAX_EVENT_RATE, MAX_PROOF_RUNS, MIN_SEEDS, TuneRequest, application_knobs,
+        knobs_of, tune,
     },
 };
 
@@ -328,12 +329,18 @@ fn knobs(
     let ranged = |knob: &Knob| knob.clone().with_default_range(checked).map_err(Failure::Usage);
     let mut knobs = args.vary.iter().map(ranged).collect::<Result<Vec<Knob>, Failure>>()?;
     if knobs.is_empty() {
-        knobs = knobs_of(target.product, checked).map_err(|why| {
-            Failure::Usage(format!("{why}; choose a setting with --vary, or use another --product"))
-        })?;
+        let goals: Vec<&str> = args.goal.iter().map(|goal| goal.metric.name).collect();
+        knobs = application_knobs(&goals, checked);
+        if knobs.is_empty() {
+            knobs = knobs_of(target.product, checked).map_err(|why| {
+                Failure::Usage(format!(
+                    "{why}; choose a setting with --vary, or use another --product"
+                ))
+            })?;
+        }
         // The wait between peers is not a gossip setting, so it is searched only if it matters.
-        let goals = args.goal.iter().map(|goal| goal.metric.name);
-        let mut metrics = goals.chain(checked.thresholds.iter().map(|limit| limit.metric.name));
+        let mut metrics =
+            goals.into_iter().chain(checked.thresholds.iter().map(|limit| limit.metric.name));
         if !metrics.any(|metric| metric.starts_with("notifications.")) {
             knobs.retain(|knob| !knob.path.ends_with(".peer_timeout"));
         }

@@ -77,6 +77,7 @@ pub(super) const VERBS: &[Verb] = &[
         parameters: &[LOCK, super::WHO],
         read: |v| {
             let (id, who) = (v.lock(), v.who());
+            v.require_checks(id?, who.as_ref()?)?;
             let (begin, undo) = (Control::Contend(id?, 0), Control::Withdraw(id?, true));
             Some(Action::Control {
                 who: who?,
@@ -143,6 +144,22 @@ impl<'t> VerbReader<'t> {
     fn lock(&mut self) -> Option<LockId> {
         let locks = self.applications().into_iter().flat_map(|all| &all.definitions.locks);
         self.defined("lock", &locks.map(|lock| lock.name.as_str()).collect::<Vec<_>>())
+    }
+
+    /// Rejects contenders that lack a service in the lock's `checks`.
+    fn require_checks(&mut self, id: LockId, who: &Selector) -> Option<()> {
+        let Applications { definitions, instances, .. } = self.applications()?;
+        let Candidates::Set(nodes) = &who.candidates else { return Some(()) };
+        let mut checks =
+            definitions.locks[usize::from(id)].checks.iter().map(|id| usize::from(*id));
+        let Some(lacking) = checks.find(|id| !nodes.minus(&instances[*id]).is_empty()) else {
+            return Some(());
+        };
+        let name = &definitions.services[lacking].name;
+        self.fields.at("nodes").reject(
+            format!("not all of these nodes run `{name}`, which is in the lock's `checks`"),
+            format!("a session can only use checks on its own node; see `services.{name}.nodes`"),
+        )
     }
 
     /// Reads `service`, and `nodes` as a selector among its instances.

@@ -113,6 +113,14 @@ impl Dns {
             }
             "dns slow" | "dns failed" | "dns unanswered" => {
                 recount.count("dns.hanging", hangs().into());
+                let subject = format!("{service} on {}", line.slot());
+                let mut known = recount.incidents.ended.iter();
+                if line.what() == "dns failed"
+                    && !known.any(|old| old.metric == "dns.failed" && old.subject == subject)
+                {
+                    let period = (line.number("sent_ns"), Some(line.time));
+                    recount.incidents.add("dns.failed", subject, period, 0);
+                }
                 let state = match (line.what(), line.text("reason")) {
                     ("dns slow", _) => return,
                     ("dns failed", _) => State::Missed,

@@ -98,7 +98,9 @@ impl Lock {
         let (now, overlaps) = (truth.now, self.overlaps_now());
         for holding in self.holdings.iter_mut().filter(|h| h.acts && h.slot == slot) {
             let is_lost = noticed && !self.freed.contains(&holding.session);
-            recount.count("locks.lost", (is_lost && is_healthy(truth, name, slot)).into());
+            if is_lost {
+                count_loss(truth, name, slot, recount);
+            }
             let since = holding.failed_at.unwrap_or(now);
             (holding.acts, holding.failed_at) = (false, Some(since));
             if now > since && (noticed || overlaps || now - since > failover_due(truth, name)) {
@@ -192,8 +194,9 @@ impl Locks {
                     let session = (line.text("about").to_owned(), line.number("session"));
                     for holding in lock.holdings.iter().filter(|h| h.session == session) {
                         let Holding { slot, acts, failed_at, .. } = holding;
-                        recount
-                            .count("locks.lost", (*acts && is_healthy(truth, name, slot)).into());
+                        if *acts {
+                            count_loss(truth, name, slot, recount);
+                        }
                         recount.samples.extend(failed_at.map(|since| {
                             sample("locks.release_time", name, slot, since, Some(line.time - since))
                         }));
@@ -210,6 +213,10 @@ impl Locks {
     pub fn end(&self, truth: &Truth, recount: &mut Recount) {
         for ((name, _), lock) in &self.0 {
             lock.end(truth, name, recount);
+            for &(from, until) in &lock.overlaps {
+                let held = until.unwrap_or(truth.now) - from;
+                recount.incidents.add("locks.overlaps", name.clone(), (from, until), held);
+            }
         }
         let overlaps = || self.0.values().flat_map(|lock| &lock.overlaps);
         let acquired = self.0.values().map(|lock| lock.holdings.len() as u64).sum();
@@ -221,5 +228,14 @@ impl Locks {
         recount.count("locks.overlaps", overlaps().count() as u64);
         recount.count("locks.lost", 0);
         recount.count("locks.missed", 0);
+    }
+}
+
+/// Counts the loss of a lock if its holder is healthy.
+fn count_loss(truth: &Truth, name: &str, slot: &str, recount: &mut Recount) {
+    if is_healthy(truth, name, slot) {
+        recount.count("locks.lost", 1);
+        let period = (truth.now, Some(truth.now));
+        recount.incidents.add("locks.lost", format!("{name} on {slot}"), period, 0);
     }
 }

@@ -1,0 +1,253 @@
+//! Explains the problems of Consul and Nomad: elections, writes, DNS answers, locks and heartbeats.
+//!
+//! A delay is split into stages, and the longest one counts. Within a stage, the cause is what stood
+//! in the way for most of the time.
+
+mod dns;
+mod locks;
+mod requests;
+mod servers;
+
+use wavetank_protocol::{Nanos, consul::WRITE_INTERVAL, time::SECOND};
+use wavetank_sim_core::{Slot, expectation::Deadline, plan::Plan};
+
+use super::{
+    Kind, Problem, Step, causes,
+    evidence::{Blame, Votes},
+    gossip,
+    recording::{Line, Recording, node_of},
+};
+use servers::Servers;
+
+causes! {
+    CRASHED_LEADER "stopped leader" "The leader stopped, and the followers waited for their election timeouts." ["raft_multiplier/5", "timeline.{event}=null"]
+    FROZEN_LEADER "frozen leader" "The leader froze, and the followers waited for their election timeouts." ["raft_multiplier/5", "timeline.{event}=null"]
+    ISOLATED_LEADER "isolated leader" "The leader could not reach a quorum in time, and stepped down." ["raft_multiplier/5", "raft_multiplier*2", "timeline.{event}=null"]
+    NO_TRANSFER "leave without transfer" "The leader left without handing over to another server." ["cluster.consul.version=1.20.0", "raft_multiplier/5"]
+    HIGHER_TERM "higher term" "A server raised its term while it was isolated, and deposed the leader when it returned." ["cluster.consul.version=1.20.0", "cluster.nomad.version=1.9.0", "raft_multiplier/5", "timeline.{event}=null"]
+    LOST_QUORUM "lost quorum" "No server could reach a majority of the voters." ["timeline.{event}=null"]
+    NON_VOTER "server without a vote" "The quorum was lost while a running server was a non-voter or had been removed." ["cleanup_dead_servers=false", "server_stabilization_time/5", "timeline.{event}.rolling-restart.wait=healthy", "timeline.{event}=null"]
+    NEW_ADDRESSES "new server addresses" "Raft dialed the addresses that the servers had before a restart." ["timeline.{event}.restart.address=same", "timeline.{event}.rolling-restart.address=same"]
+    WIPED "wiped data" "Servers restarted without their Raft state." ["timeline.{event}=null"]
+    BOOTSTRAP "bootstrap" "A new cluster waited for `bootstrap_expect` servers and its first election." ["bootstrap_expect/2", "raft_multiplier/5"]
+    DISK "stuck disk" "A frozen or slow disk held up Raft's writes." ["timeline.{event}=null"]
+    GOSSIP_FAILED_LEADER "leader failed in gossip" "Followers do not forward requests to a leader that gossip has marked as failed." ["timeline.{event}=null"]
+    BLOCKED_RPC "blocked RPC port" "A firewall blocked the servers' RPC port while gossip worked." ["timeline.{event}=null"]
+    HANGING_RPC "hanging RPC" "A call to a silent server hung until the server returned or a keep-alive failed." ["timeline.{event}.crash.kind=process", "timeline.{event}=null"]
+    ISOLATED_CLIENT "isolated client" "A client could not reach any server." ["timeline.{event}=null"]
+    CHECK_INTERVAL "check interval" "A change of a service waited for its next check." ["services.{name}.check.interval/5", "services.{name}.check.ttl/2"]
+    CHECK_TIMEOUT "check timeout" "A check waited for a hung service." ["services.{name}.check.timeout/5", "services.{name}.check.interval/5"]
+    NO_CHECK "no health check" "A service without a check stays in DNS while its agent runs." ["services.{name}.check.interval=10s"]
+    GOSSIP_DETECTION "gossip detection" "The catalog waited for gossip to notice that a node had failed or returned." ["probe_interval/2 probe_timeout/2", "suspicion_mult/2"]
+    FAILED_PUSH "failed push" "An agent does not retry a failed catalog update until its next full sync." ["timeline.{event}=null"]
+    STALE_SERVER "stale server" "The server that answered queries no longer received the leader's log." ["dns.allow_stale=false", "timeline.{event}=null"]
+    DNS_TTL "DNS TTL" "A resolver cached the old answer." ["services.{name}.dns_ttl/5", "dns.ttl/5", "dns.interval/5"]
+    UNAWARE_HOLDER "unaware holder" "Consul freed a lock, and its holder did not find out before a rival acquired it." ["locks.{name}.renew_timeout=15s", "locks.{name}.lock_delay=1m", "timeline.{event}=null"]
+    SESSION_TTL "session TTL" "A lock stayed with a failed holder until twice its session's TTL had passed." ["locks.{name}.ttl=10s", "locks.{name}.serf_health=true"]
+    LOCK_DELAY "lock-delay" "A freed lock could not be acquired during its `lock_delay`." ["locks.{name}.lock_delay/5"]
+    LOCK_RETRY "lock retry" "A free lock waited for a contender's next attempt." ["locks.{name}.retry_interval/5", "locks.{name}.restart_delay/5"]
+}
+
+/// The number of evenly spaced moments at which a period is examined.
+const MOMENTS: u64 = 25;
+
+/// Adapts a function that needs the servers and may find no evidence to [`Kind::explain`].
+macro_rules! with_servers {
+    ($explain:path) => {
+        |run, problem, steps| {
+            let blame = Servers::new(run).and_then(|all| $explain(&all, problem, steps));
+            blame.unwrap_or_else(Blame::unknown)
+        }
+    };
+}
+
+const OVERLAP: Kind = Kind {
+    metric: "locks.overlaps",
+    name: "doubly held lock",
+    thresholds: &["locks.overlap", "locks.stop_time"],
+    figure: "count",
+    remedies: &[],
+    find: Kind::incidents,
+    routine: |_| None,
+    explain: with_servers!(locks::overlap),
+};
+
+const STALE: Kind = Kind {
+    metric: "dns.stale_time",
+    name: "stale DNS answer",
+    thresholds: &["dns.stale_time", "dns.missed"],
+    figure: "avg",
+    remedies: &[],
+    find: Kind::periods,
+    routine: |plan| {
+        let all = &plan.cluster.servers.as_ref()?.applications.definitions;
+        let delays = all.services.iter().map(|service| {
+            let noticed = service.check.longest_delay().max(detection(plan));
+            noticed + service.dns_ttl.max(all.query_interval) + SECOND
+        });
+        delays.max()
+    },
+    explain: with_servers!(dns::stale),
+};
+
+pub(super) const KINDS: &[Kind] = &[
+    OVERLAP,
+    Kind {
+        metric: "locks.lost",
+        name: "lost lock",
+        thresholds: &["locks.lost"],
+        remedies: &[
+            "locks.{name}.monitor_retries*4",
+            "locks.{name}.serf_health=false",
+            "locks.{name}.ttl*2",
+        ],
+        explain: with_servers!(locks::lost),
+        ..OVERLAP
+    },
+    Kind {
+        metric: "clients.down",
+        name: "false node failure",
+        thresholds: &["clients.down"],
+        remedies: &["heartbeat_grace*6"],
+        explain: with_servers!(requests::client_down),
+        ..OVERLAP
+    },
+    STALE,
+    Kind {
+        metric: "dns.missing_time",
+        name: "missing DNS instance",
+        thresholds: &["dns.missing_time", "dns.recovery_time", "dns.missed"],
+        explain: with_servers!(dns::missing),
+        ..STALE
+    },
+    Kind {
+        metric: "locks.failover_time",
+        name: "slow lock failover",
+        thresholds: &["locks.failover_time", "locks.release_time", "locks.missed"],
+        routine: |plan| {
+            let locks = plan.cluster.servers.as_ref()?.applications.definitions.locks.iter();
+            let delays = locks.map(|lock| {
+                let release = (2 * lock.ttl).max(detection(plan));
+                release + lock.lock_delay + lock.retry_interval + lock.restart_delay
+            });
+            delays.max()
+        },
+        explain: with_servers!(locks::failover),
+        ..STALE
+    },
+    Kind {
+        metric: "writes.outage",
+        name: "write outage",
+        thresholds: &["writes."],
+        routine: |_| Some(WRITE_INTERVAL),
+        explain: with_servers!(requests::write_outage),
+        ..STALE
+    },
+    Kind {
+        metric: "leader.election_time",
+        name: "leaderless period",
+        thresholds: &["leader."],
+        figure: "leader.downtime:avg",
+        // The followers' timers, and then one more term.
+        routine: |plan| {
+            let raft = plan.cluster.servers.as_ref()?.config.raft;
+            Some(3 * raft.heartbeat_timeout + 2 * raft.election_timeout)
+        },
+        explain: with_servers!(servers::election),
+        ..STALE
+    },
+    Kind {
+        metric: "dns.query_time",
+        name: "hanging DNS query",
+        thresholds: &["dns.query_time", "dns.hanging"],
+        find: |kind, run| {
+            kind.periods(run).into_iter().filter(|query| super::length(query) > SECOND).collect()
+        },
+        routine: |_| None,
+        explain: with_servers!(dns::query),
+        ..STALE
+    },
+    Kind {
+        metric: "dns.failed",
+        name: "failed DNS query",
+        thresholds: &["dns.failed"],
+        remedies: &["dns.allow_stale=true"],
+        explain: with_servers!(dns::query),
+        ..OVERLAP
+    },
+];
+
+/// Returns the time within which gossip should detect a crash.
+fn detection(plan: &Plan) -> Nanos {
+    let due = |config| Deadline::detection(config, plan.cluster.slots()).due;
+    plan.cluster.configs.iter().map(due).max().unwrap_or(0)
+}
+
+/// Returns evenly spaced moments in a period.
+fn moments(from: Nanos, until: Nanos) -> impl Iterator<Item = Nanos> {
+    (0..MOMENTS).map(move |i| from + until.saturating_sub(from) / (2 * MOMENTS) * (2 * i + 1))
+}
+
+/// Returns the obstacle that was present for most of the moments that had any.
+fn prevailing(from: Nanos, until: Nanos, at: impl Fn(Nanos) -> Option<Blame>) -> Option<Blame> {
+    let mut votes = Votes::default();
+    moments(from, until).for_each(|time| votes.add(at(time), 1.0));
+    votes.winner()
+}
+
+/// Returns the index of the longest stage.
+fn longest<const N: usize>(stages: [Nanos; N]) -> usize {
+    (0..N).rev().max_by_key(|stage| stages[*stage]).unwrap_or(0)
+}
+
+/// Splits a subject such as `web on node-3` into its name and its node.
+fn split<'a>(run: &Recording<'_>, subject: &'a str) -> Option<(&'a str, Slot)> {
+    Some((subject.split(" on ").next()?, run.slot(node_of(subject))?))
+}
+
+/// Returns whether a line is about the process on a slot.
+fn is_about(run: &Recording<'_>, line: &Line, slot: Slot) -> bool {
+    run.slot(line.text("about")) == Some(slot)
+}
+
+/// Returns why gossip had declared a running member dead by some time.
+fn declared_dead(run: &Recording<'_>, name: &str, observer: Slot, at: Nanos) -> Option<Blame> {
+    let explain = |run: &Recording<'_>| {
+        let mut states =
+            run.about("state", name, 0..=at).filter(|line| line.slot == Some(observer));
+        let dead = states.rfind(|line| matches!(line.text("new"), "dead" | "left"))?;
+        let mut steps = Vec::new();
+        let mut blame = gossip::false_positive(run, dead, &mut steps)?;
+        blame.steps.truncate(2);
+        blame
+            .steps
+            .extend(steps.into_iter().filter(|step| step.trace.contains_key("confirmations")));
+        Some(blame)
+    };
+    if run.subject(name).is_some() {
+        return explain(run);
+    }
+    // The recording has the gossip about the problem's own node only.
+    let view = super::view(run.seed, &run.name(observer, at), name, at);
+    let seen = run.at("raft view", observer, 0..=at).next_back();
+    let from_ns = seen.filter(|line| line.text("status") == "failed").map_or(at, |line| line.time);
+    explain(&Recording::new(run.plan, &[&Problem { from_ns, ..view }]))
+}
+
+impl Blame {
+    /// Keeps the responsible event and the chain, but names a cause that follows from this one.
+    fn leads_to(self, cause: &'static super::Cause, consequence: impl AsRef<str>) -> Self {
+        Self { cause, ..self.so(consequence) }
+    }
+
+    /// Adds a sentence.
+    fn so(self, consequence: impl AsRef<str>) -> Self {
+        Self { sentence: format!("{}. {}", self.sentence, consequence.as_ref()), ..self }
+    }
+
+    /// Adds events to the chain.
+    fn and(mut self, steps: impl IntoIterator<Item = Step>) -> Self {
+        self.steps.extend(steps);
+        self
+    }
+}

@@ -1,0 +1,242 @@
+//! Follows an agent's request from hop to hop, to find what it failed on or waited for.
+
+use std::{cell::RefCell, collections::BTreeMap};
+
+use wavetank_protocol::{Nanos, consul::WRITE_INTERVAL};
+use wavetank_sim_core::{
+    Slot,
+    plan::{Action, CrashKind},
+};
+
+use super::{
+    BLOCKED_RPC, GOSSIP_FAILED_LEADER, HANGING_RPC, ISOLATED_CLIENT, declared_dead, is_about,
+    prevailing,
+    servers::{Servers, is_total},
+};
+use crate::explain::{
+    Problem, Step,
+    evidence::{self, Blame, time},
+    recording::Line,
+};
+
+/// What a request needs from the servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Need {
+    AnyServer,
+    Leader,
+    Commit,
+}
+
+/// The requests of one agent.
+pub(super) struct Requests<'s> {
+    all: &'s Servers<'s>,
+    origin: Slot,
+    need: Need,
+    /// The `role` of its `rpc route` lines.
+    role: &'static str,
+    /// The datacenter that the requests are for.
+    target: u16,
+    /// Why leaders failed in gossip, by the time of the `raft view` line. Each takes a replay.
+    failures: RefCell<BTreeMap<Nanos, Option<Blame>>>,
+}
+
+impl<'s> Requests<'s> {
+    pub fn new(all: &'s Servers<'s>, origin: Slot, need: Need, is_probe: bool) -> Self {
+        let role = if is_probe { "probe" } else { "agent" };
+        Self { all, origin, need, role, target: all.home(origin), failures: RefCell::default() }
+    }
+
+    /// Returns the server that handles the requests first, which may be the agent itself.
+    pub fn server(&self, at: Nanos) -> Option<Slot> {
+        let (run, origin) = (self.all.run, self.origin);
+        if self.all.settings.slots.contains(origin) {
+            return Some(origin);
+        }
+        let route = run.at("rpc route", origin, 0..=at).rfind(|l| l.text("role") == self.role);
+        run.slot(route?.text("about"))
+    }
+
+    /// Returns what was in the way for most of a period.
+    pub fn during(&self, from: Nanos, until: Nanos) -> Option<Blame> {
+        prevailing(from, until, |at| self.obstacle(at))
+    }
+
+    /// Returns what keeps a request from succeeding at a time. Faults that only slow it down come last.
+    pub fn obstacle(&self, at: Nanos) -> Option<Blame> {
+        let (all, origin) = (self.all, self.origin);
+        let needs_leader = self.need > Need::AnyServer;
+        let mut faults = vec![all.run.node_fault(origin, at..=at + 1), self.isolation(at)];
+        faults.push(needs_leader.then(|| all.leaderless(self.target, at)).flatten());
+        if !faults.iter().flatten().any(is_total)
+            && let Some(mut server) = self.server(at)
+        {
+            faults.push(self.hop(origin, server, at));
+            let mut remote = all.run.at("rpc route", server, 0..=at).rev();
+            let is_remote = |slot: &Slot| all.home(*slot) == self.target;
+            if all.home(server) != self.target
+                && let Some(next) =
+                    remote.find_map(|l| all.run.slot(l.text("about")).filter(is_remote))
+            {
+                faults.push(self.hop(std::mem::replace(&mut server, next), next, at));
+            }
+            if needs_leader && !faults.iter().flatten().any(is_total) {
+                faults.extend([self.forwarding(server, at), self.commit(at)]);
+            }
+        }
+        faults.into_iter().flatten().min_by_key(|blame| !is_total(blame))
+    }
+
+    /// Returns the fault that separates a client from all running servers.
+    fn isolation(&self, at: Nanos) -> Option<Blame> {
+        let (all, origin) = (self.all, self.origin);
+        let servers = all
+            .of(all.home(origin))
+            .filter(|s| all.view(*s, at).is_some() && all.down(*s, at).is_none());
+        let faults: Option<Vec<Blame>> =
+            servers.map(|s| all.path(origin, s, at).filter(is_total)).collect();
+        let fault = faults?.pop()?;
+        let cause = if fault.cause == BLOCKED_RPC { BLOCKED_RPC } else { ISOLATED_CLIENT };
+        Some(
+            fault.leads_to(
+                cause,
+                format!("{} could not reach any server", all.run.name(origin, at)),
+            ),
+        )
+    }
+
+    /// Returns what harms a call. A stopped process refuses it, but a silent host makes it hang.
+    fn hop(&self, from: Slot, to: Slot, at: Nanos) -> Option<Blame> {
+        let run = self.all.run;
+        let fault = self.all.call(from, to, at).filter(|_| from != to)?;
+        let (caller, callee) = (run.name(from, at), run.name(to, at));
+        let route = run.at("rpc route", from, 0..=at).rfind(|line| is_about(run, line, to));
+        let fault =
+            fault.and(route.map(|line| line.step(format!("Sends its requests to {callee}"))));
+        let gave_up =
+            run.at("keep-alive failed", from, at..=run.end).find(|l| is_about(run, l, to));
+        let action = fault.event.as_ref().and_then(|id| run.entry(id)).map(|entry| &entry.action);
+        let is_silent = fault.cause != evidence::STOPPED
+            || gave_up.is_some()
+            || matches!(action, Some(Action::Crash { kind: CrashKind::Host, .. }));
+        if !is_total(&fault) || !is_silent {
+            return Some(fault.so(format!("{caller} sent its requests to {callee}")));
+        }
+        let cause = if fault.cause == BLOCKED_RPC { BLOCKED_RPC } else { HANGING_RPC };
+        let sentence =
+            format!("A call from {caller} to {callee} hung, which only a keep-alive detects");
+        let step =
+            gave_up.map(|line| line.step(format!("Gives up on {callee}: the keep-alive failed")));
+        Some(fault.leads_to(cause, sentence).and(step))
+    }
+
+    /// Returns why a server cannot pass a request on to the leader.
+    fn forwarding(&self, server: Slot, at: Nanos) -> Option<Blame> {
+        let (all, run) = (self.all, self.all.run);
+        let (view, leader) = (all.view(server, at)?, all.leader(self.target, at)?);
+        let born = run.at("started", server, 0..=at).next_back().map_or(0, |line| line.time);
+        if let Some(leaving) = all.leaving(server, born, at) {
+            return Some(leaving.so("A leaving server refuses requests"));
+        }
+        let Some(known) = run.slot(view.text("leader")) else {
+            let fault = all.path(leader, server, at)?.with(view.step("Knows no leader"));
+            return Some(
+                fault.so(format!("{} took the requests, but knew no leader", view.node())),
+            );
+        };
+        // A call to a former leader can still be hanging.
+        let route = run.at("rpc route", server, 0..=at).next_back();
+        let called = route
+            .and_then(|line| run.slot(line.text("about")))
+            .filter(|s| all.home(*s) == self.target);
+        let mut hops =
+            [Some(known), called].into_iter().flatten().filter_map(|to| self.hop(server, to, at));
+        let hop = hops.next().or_else(|| self.hanging(server, at));
+        if view.text("status") != "failed" || hop.as_ref().is_some_and(is_total) {
+            return hop;
+        }
+        let name = view.text("leader");
+        let sentence =
+            format!("{name} was the leader, but {} had marked it as failed", view.node());
+        let mut failures = self.failures.borrow_mut();
+        let why = failures.entry(view.time).or_insert_with(|| declared_dead(run, name, server, at));
+        let blame = match why.clone() {
+            Some(why) => why.leads_to(GOSSIP_FAILED_LEADER, sentence),
+            None => Blame::new(GOSSIP_FAILED_LEADER, sentence),
+        };
+        Some(blame.with(view.step(format!("Stops forwarding requests to {name}"))))
+    }
+
+    /// Returns the fault behind calls that a server gives up later, and that began before a time.
+    fn hanging(&self, server: Slot, at: Nanos) -> Option<Blame> {
+        let run = self.all.run;
+        let silent =
+            run.slot(run.at("keep-alive failed", server, at..=run.end).next()?.text("about"))?;
+        run.at("rpc route", server, 0..=at).find(|line| is_about(run, line, silent))?;
+        self.hop(server, silent, at)
+    }
+
+    /// Returns the fault of the leader's disk, or of so many voters that the rest are no quorum.
+    fn commit(&self, at: Nanos) -> Option<Blame> {
+        let all = self.all;
+        let leader = all.leader(self.target, at).filter(|_| self.need == Need::Commit)?;
+        let disk = |slot| all.disk(slot, at, WRITE_INTERVAL / 10);
+        if let Some(fault) = disk(leader) {
+            return Some(fault.so("It stayed the leader, because heartbeats bypass the disk"));
+        }
+        let voters = all.listed(all.view(leader, at)?, "voters");
+        let fault = |voter: &Slot| disk(*voter).or_else(|| all.call(leader, *voter, at));
+        let faults: Vec<Blame> = voters.iter().filter_map(fault).collect();
+        (2 * faults.len() >= voters.len()).then_some(())?;
+        let last = faults
+            .into_iter()
+            .max_by_key(|fault| (fault.cause == super::DISK, !is_total(fault)))?;
+        Some(last.so("The leader needed this voter to commit writes"))
+    }
+}
+
+/// Explains the longest period in which a client could not write.
+pub(super) fn write_outage(
+    all: &Servers<'_>,
+    problem: &Problem,
+    steps: &mut Vec<Step>,
+) -> Option<Blame> {
+    let (run, from) = (all.run, problem.from_ns);
+    let until = problem.until_ns.unwrap_or(run.end);
+    // An outage begins with a write, unless the writer was paused or stopped then.
+    let is_writer = |line: &&Line| {
+        line.slot.is_some_and(|s| run.at("write started", s, 0..=until).next().is_some())
+    };
+    let mut starts = ["write started", "recovers", "stopped"]
+        .into_iter()
+        .flat_map(|what| run.lines(what, from..=from));
+    let start = starts.find(is_writer)?;
+    let writer = start.slot?;
+    steps.extend((start.what() == "write started").then(|| start.step("Starts a write")));
+    let mut failures: Vec<&Line> = run.at("write failed", writer, from..=until).collect();
+    failures.dedup_by(|a, b| a.text("error") == b.text("error"));
+    steps.extend(
+        failures.iter().take(2).map(|l| l.step(format!("Write fails: {}", l.text("error")))),
+    );
+    steps
+        .extend(run.at("write succeeded", writer, until..=until).map(|l| l.step("Write succeeds")));
+    let mut writes = Requests::new(all, writer, Need::Commit, true);
+    writes.target = all.settings.write_to.unwrap_or(writes.target);
+    // A refused write fails at once, and the writer then waits for its next turn.
+    writes.during(from, until).or_else(|| writes.obstacle(from))
+}
+
+/// Explains why Nomad marked a running client as down.
+pub(super) fn client_down(
+    all: &Servers<'_>,
+    problem: &Problem,
+    steps: &mut Vec<Step>,
+) -> Option<Blame> {
+    let (run, name, at) = (all.run, &problem.subject, problem.from_ns);
+    steps.extend(
+        run.about("client down", name, at..=at).map(|l| l.step(format!("Marks {name} as down"))),
+    );
+    let grace = all.settings.config.heartbeat_grace;
+    let heartbeats = Requests::new(all, run.slot(name)?, Need::Leader, false);
+    let fault = heartbeats.during(at.saturating_sub(grace), at)?;
+    Some(fault.so(format!("Its heartbeat missed the `heartbeat_grace` of {}", time(grace))))
+}

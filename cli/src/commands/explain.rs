@@ -88,7 +88,11 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         let text = "`--format svg` draws one problem; use `--seed` or `--problem N` to select it";
         return Err(Failure::Usage(text.to_owned()));
     }
-    for name in args.node.iter().chain(&args.about) {
+    let locks =
+        checked.plan.cluster.servers.iter().flat_map(|all| &all.applications.definitions.locks);
+    let is_lock =
+        |name: &&String| args.node.is_none() && locks.clone().any(|lock| lock.name == **name);
+    for name in args.node.iter().chain(args.about.iter().filter(|name| !is_lock(name))) {
         let node = name.rsplit(" on ").next().unwrap_or(name);
         let first = node.rsplit_once("-life").map_or(node, |(first, _)| first);
         let plan = &checked.plan;

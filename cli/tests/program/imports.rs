@@ -14,6 +14,7 @@ fn the_cluster_size_and_its_source_are_shown() {
     let run = shell.run("run --config three.yaml --seeds 1");
     assert!(run.err.contains(source) && run.out.contains("3 nodes"), "{}{}", run.err, run.out);
     assert!(shell.run("import dns.yaml").out.contains("64 nodes (assumed)"));
+    assert!(shell.run("import dns.yaml --nodes 10").out.contains("10 nodes, from `--nodes`"));
 }
 
 #[test]

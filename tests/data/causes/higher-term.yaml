@@ -7,3 +7,4 @@ cluster: {preset: consul-lan, nodes: 6, consul: {servers: 3, version: "1.7.3", c
 timeline:
   - {at: 5s, for: 40s, id: planted, partition: {groups: [{nodes: followers, pick: 1}, rest]}}
   - {at: 3s, id: distraction, crash: node-5}
+thresholds: {leader.downtime: ["max < 1s"]}

@@ -298,6 +298,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_goal_on_dns_or_locks_selects_their_settings() {
+        let text = "version: 1\nname: k\nduration: 1m\ndns: {ttl: 5s}\nlocks: {job: {nodes: clients}}\n\
+                    cluster: {preset: consul-lan, nodes: 5, consul: {servers: 3}}\n\
+                    services: {web: {nodes: clients, check: {interval: 2s}}}\n";
+        let checked = crate::Scenario::parse(text).unwrap().check().unwrap();
+        let has =
+            |metric, path| application_knobs(&[metric], &checked).iter().any(|k| k.path == path);
+        assert!(has("dns.stale_time", "dns.ttl") && !has("dns.stale_time", "locks.job.ttl"));
+        assert!(has("locks.failover_time", "locks.job.lock_delay"));
+        assert!(application_knobs(&["detection.all"], &checked).is_empty());
+    }
+
+    #[test]
     fn ranges_become_lists_of_round_values() {
         for (text, wanted) in [
             ("k=1..5", "1 2 3 4 5"),

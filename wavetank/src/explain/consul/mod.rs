@@ -27,6 +27,7 @@ causes! {
     HIGHER_TERM "higher term" "A server raised its term while it was isolated, and deposed the leader when it returned." ["cluster.consul.version=1.20.0", "cluster.nomad.version=1.9.0", "raft_multiplier/5", "timeline.{event}=null"]
     LOST_QUORUM "lost quorum" "No server could reach a majority of the voters." ["timeline.{event}=null"]
     NON_VOTER "server without a vote" "The quorum was lost while a running server was a non-voter or had been removed." ["cleanup_dead_servers=false", "server_stabilization_time/5", "timeline.{event}.rolling-restart.wait=healthy", "timeline.{event}=null"]
+    NO_PEERS "no Raft peers" "Before Consul 0.7, a server that is left alone never campaigns." ["cluster.consul.version=1.20.0", "timeline.{event}=null"]
     NEW_ADDRESSES "new server addresses" "Raft dialed the addresses that the servers had before a restart." ["timeline.{event}.restart.address=same", "timeline.{event}.rolling-restart.address=same"]
     WIPED "wiped data" "Servers restarted without their Raft state." ["timeline.{event}=null"]
     BOOTSTRAP "bootstrap" "A new cluster waited for `bootstrap_expect` servers and its first election." ["bootstrap_expect/2", "raft_multiplier/5"]
@@ -35,6 +36,7 @@ causes! {
     BLOCKED_RPC "blocked RPC port" "A firewall blocked the servers' RPC port while gossip worked." ["timeline.{event}=null"]
     HANGING_RPC "hanging RPC" "A call to a silent server hung until the server returned or a keep-alive failed." ["timeline.{event}.crash.kind=process", "timeline.{event}=null"]
     ISOLATED_CLIENT "isolated client" "A client could not reach any server." ["timeline.{event}=null"]
+    NO_SERVERS "no known servers" "A client's gossip pool had no live server." ["timeline.{event}.restart.address=same", "dead_node_reclaim_time=1s", "timeline.{event}=null"]
     CHECK_INTERVAL "check interval" "A change of a service waited for its next check." ["services.{name}.check.interval/5", "services.{name}.check.ttl/2"]
     CHECK_TIMEOUT "check timeout" "A check waited for a hung service." ["services.{name}.check.timeout/5", "services.{name}.check.interval/5"]
     NO_CHECK "no health check" "A service without a check stays in DNS while its agent runs." ["services.{name}.check.interval=10s"]
@@ -188,10 +190,13 @@ fn moments(from: Nanos, until: Nanos) -> impl Iterator<Item = Nanos> {
     (0..MOMENTS).map(move |i| from + until.saturating_sub(from) / (2 * MOMENTS) * (2 * i + 1))
 }
 
-/// Returns the obstacle that was present for most of the moments that had any.
+/// Returns the obstacle that was present for most of the moments that had any. One that was
+/// present for less than a third of the period does not explain it.
 fn prevailing(from: Nanos, until: Nanos, at: impl Fn(Nanos) -> Option<Blame>) -> Option<Blame> {
     let mut votes = Votes::default();
-    moments(from, until).for_each(|time| votes.add(at(time), 1.0));
+    let found: Vec<Blame> = moments(from, until).filter_map(at).collect();
+    (3 * found.len() as u64 >= MOMENTS).then_some(())?;
+    found.into_iter().for_each(|blame| votes.add(Some(blame), 1.0));
     votes.winner()
 }
 

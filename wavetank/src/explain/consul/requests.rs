@@ -2,15 +2,18 @@
 
 use std::{cell::RefCell, collections::BTreeMap};
 
-use wavetank_protocol::{Nanos, consul::WRITE_INTERVAL};
+use wavetank_protocol::{
+    Nanos,
+    consul::{Error, WRITE_INTERVAL},
+};
 use wavetank_sim_core::{
     Slot,
     plan::{Action, CrashKind},
 };
 
 use super::{
-    BLOCKED_RPC, GOSSIP_FAILED_LEADER, HANGING_RPC, ISOLATED_CLIENT, declared_dead, is_about,
-    prevailing,
+    BLOCKED_RPC, GOSSIP_FAILED_LEADER, HANGING_RPC, ISOLATED_CLIENT, NO_SERVERS, declared_dead,
+    is_about, prevailing,
     servers::{Servers, is_total},
 };
 use crate::explain::{
@@ -18,6 +21,9 @@ use crate::explain::{
     evidence::{self, Blame, time},
     recording::Line,
 };
+
+/// The interval of keep-alives plus their timeout.
+const LONGEST_HANG: Nanos = 40 * wavetank_protocol::time::SECOND;
 
 /// What a request needs from the servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,6 +73,7 @@ impl<'s> Requests<'s> {
         let needs_leader = self.need > Need::AnyServer;
         let mut faults = vec![all.run.node_fault(origin, at..=at + 1), self.isolation(at)];
         faults.push(needs_leader.then(|| all.leaderless(self.target, at)).flatten());
+        faults.push(self.no_servers(at));
         if !faults.iter().flatten().any(is_total)
             && let Some(mut server) = self.server(at)
         {
@@ -82,6 +89,7 @@ impl<'s> Requests<'s> {
             if needs_leader && !faults.iter().flatten().any(is_total) {
                 faults.extend([self.forwarding(server, at), self.commit(at)]);
             }
+            faults.push((server != origin).then(|| self.hanging(origin, at)).flatten());
         }
         faults.into_iter().flatten().min_by_key(|blame| !is_total(blame))
     }
@@ -104,14 +112,44 @@ impl<'s> Requests<'s> {
         )
     }
 
+    /// Returns why a client knows no server, if one of its requests says so around a time.
+    fn no_servers(&self, at: Nanos) -> Option<Blame> {
+        let (all, run, origin) = (self.all, self.all.run, self.origin);
+        let around = at.saturating_sub(WRITE_INTERVAL)..=at + WRITE_INTERVAL;
+        let failures = ["write failed", "dns failed", "sync failed"].into_iter();
+        let mut failures = failures.flat_map(|what| run.at(what, origin, around.clone()));
+        let failed = failures.find(|line| line.text("error") == Error::NoServers.text())?;
+        let fault = |server| {
+            let stopped = run.at("stopped", server, 0..=at).next_back();
+            run.stream_fault(origin, server, at).or_else(|| Some(run.stop(stopped?)))
+        };
+        let faults: Option<Vec<Blame>> = all.of(all.home(origin)).map(fault).collect();
+        let sentence = format!("{} knew no live server from gossip", failed.node());
+        let blame = match faults.and_then(|mut faults| faults.pop()) {
+            Some(fault) => fault.leads_to(NO_SERVERS, sentence),
+            None => Blame::new(NO_SERVERS, sentence),
+        };
+        Some(blame.with(failed.step(format!("Request fails: {}", failed.text("error")))))
+    }
+
+    /// Blames the restart that gave a server a new address after a caller had picked it.
+    fn moved(&self, route: &Line, to: Slot, at: Nanos) -> Option<Blame> {
+        let moves = |action: &Action| action.restart().is_some_and(|restart| restart.1.new_address);
+        self.all.run.at("started", to, route.time + 1..=at).next()?;
+        let script = self.all.run.script_on(to, at, moves).filter(|line| line.time > route.time)?;
+        let sentence = format!("`{}` gave {} a new address", script.event(), route.text("about"));
+        Some(Blame::new(evidence::OLD_ADDRESS, sentence).by(Some(script)))
+    }
+
     /// Returns what harms a call. A stopped process refuses it, but a silent host makes it hang.
     fn hop(&self, from: Slot, to: Slot, at: Nanos) -> Option<Blame> {
         let run = self.all.run;
-        let fault = self.all.call(from, to, at).filter(|_| from != to)?;
         let (caller, callee) = (run.name(from, at), run.name(to, at));
         let route = run.at("rpc route", from, 0..=at).rfind(|line| is_about(run, line, to));
-        let fault =
-            fault.and(route.map(|line| line.step(format!("Sends its requests to {callee}"))));
+        let fault = self.all.call(from, to, at).or_else(|| self.moved(route?, to, at));
+        let fault = fault
+            .filter(|_| from != to)?
+            .and(route.map(|line| line.step(format!("Sends its requests to {callee}"))));
         let gave_up =
             run.at("keep-alive failed", from, at..=run.end).find(|l| is_about(run, l, to));
         let action = fault.event.as_ref().and_then(|id| run.entry(id)).map(|entry| &entry.action);
@@ -122,8 +160,13 @@ impl<'s> Requests<'s> {
             return Some(fault.so(format!("{caller} sent its requests to {callee}")));
         }
         let cause = if fault.cause == BLOCKED_RPC { BLOCKED_RPC } else { HANGING_RPC };
+        let led = run
+            .at("raft view", to, 0..=at)
+            .next_back()
+            .is_some_and(|v| v.text("leader") == v.node());
+        let role = if led { "the old leader " } else { "" };
         let sentence =
-            format!("A call from {caller} to {callee} hung, which only a keep-alive detects");
+            format!("A call from {caller} to {role}{callee} hung, which only a keep-alive detects");
         let step =
             gave_up.map(|line| line.step(format!("Gives up on {callee}: the keep-alive failed")));
         Some(fault.leads_to(cause, sentence).and(step))
@@ -143,14 +186,17 @@ impl<'s> Requests<'s> {
                 fault.so(format!("{} took the requests, but knew no leader", view.node())),
             );
         };
-        // A call to a former leader can still be hanging.
-        let route = run.at("rpc route", server, 0..=at).next_back();
-        let called = route
-            .and_then(|line| run.slot(line.text("about")))
-            .filter(|s| all.home(*s) == self.target);
-        let mut hops =
-            [Some(known), called].into_iter().flatten().filter_map(|to| self.hop(server, to, at));
-        let hop = hops.next().or_else(|| self.hanging(server, at));
+        if self.origin == leader {
+            return None;
+        }
+        // A call to a former leader can still be hanging, but only until its keep-alive fails.
+        let former = || {
+            let route = run.at("rpc route", server, 0..=at).next_back()?;
+            let called = run.slot(route.text("about")).filter(|s| all.home(*s) == self.target)?;
+            let was_silent = all.call(server, called, at.saturating_sub(LONGEST_HANG)).is_some();
+            self.hop(server, called, at).filter(|hop| hop.cause == HANGING_RPC && !was_silent)
+        };
+        let hop = self.hop(server, known, at).or_else(former).or_else(|| self.hanging(server, at));
         if view.text("status") != "failed" || hop.as_ref().is_some_and(is_total) {
             return hop;
         }
@@ -166,7 +212,7 @@ impl<'s> Requests<'s> {
         Some(blame.with(view.step(format!("Stops forwarding requests to {name}"))))
     }
 
-    /// Returns the fault behind calls that a server gives up later, and that began before a time.
+    /// Returns the fault behind calls that an agent gives up later, and that began before a time.
     fn hanging(&self, server: Slot, at: Nanos) -> Option<Blame> {
         let run = self.all.run;
         let silent =
@@ -222,7 +268,8 @@ pub(super) fn write_outage(
     let mut writes = Requests::new(all, writer, Need::Commit, true);
     writes.target = all.settings.write_to.unwrap_or(writes.target);
     // A refused write fails at once, and the writer then waits for its next turn.
-    writes.during(from, until).or_else(|| writes.obstacle(from))
+    let is_brief = until - from <= 2 * WRITE_INTERVAL;
+    writes.during(from, until).or_else(|| writes.obstacle(from).filter(|_| is_brief))
 }
 
 /// Explains why Nomad marked a running client as down.

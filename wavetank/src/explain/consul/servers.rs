@@ -8,7 +8,8 @@ use wavetank_sim_core::{
 
 use super::{
     BLOCKED_RPC, BOOTSTRAP, CRASHED_LEADER, DISK, FROZEN_LEADER, HIGHER_TERM, ISOLATED_LEADER,
-    LOST_QUORUM, NEW_ADDRESSES, NO_TRANSFER, NON_VOTER, WIPED, is_about, moments, prevailing,
+    LOST_QUORUM, NEW_ADDRESSES, NO_PEERS, NO_TRANSFER, NON_VOTER, WIPED, is_about, moments,
+    prevailing,
 };
 use crate::explain::{
     Problem, Step,
@@ -177,7 +178,18 @@ impl<'r> Servers<'r> {
         };
         let Some(best) = ballots.min_by_key(lack) else { return self.no_voter(home, &views, at) };
         if lack(&best) == 0 {
-            return None;
+            let (view, voters, _) = best;
+            let expect = self.settings.bootstrap_expect.unwrap_or(self.of(home).count() as u32);
+            (voters.len() == 1 && expect != 1 && self.settings.config.raft.needs_peers)
+                .then_some(())?;
+            let sentence =
+                format!("{} was the only voter, and needs a peer to campaign", view.node());
+            let left = self.of(home).filter_map(|slot| self.leaving(slot, 0, view.time));
+            let blame = match left.max_by_key(|blame| blame.steps.last().map(|step| step.time_ns)) {
+                Some(left) => left.leads_to(NO_PEERS, sentence),
+                None => Blame::new(NO_PEERS, sentence),
+            };
+            return Some(blame.with(view.step("Has no other Raft peers")));
         }
         // The latest fault is the one that broke the quorum.
         let (view, voters, mut missing) = best;

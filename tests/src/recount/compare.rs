@@ -43,6 +43,8 @@ pub fn differences(recount: &Recount, outcome: &Outcome) -> BTreeMap<&'static st
             all.insert(metric, format!("{listed} in the incidents, {count} in the counter"));
         }
     }
+    // The recount does not cover Nomad's clients.
+    outcome.troubles.retain(|incident| incident.metric != "clients.down");
     if recount.exposure != outcome.exposure {
         let text =
             format!("{} in the trace, {} in the outcome", recount.exposure, outcome.exposure);

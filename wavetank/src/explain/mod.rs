@@ -21,6 +21,7 @@
 //! ```
 
 mod alertmanager;
+mod consul;
 mod docker;
 mod evidence;
 mod gossip;
@@ -48,6 +49,7 @@ pub use wavetank_reports::explanation::{
 
 /// The problems and causes of each product. Earlier problems rank as worse.
 const PRODUCTS: &[(&[Kind], &[&Cause])] = &[
+    (consul::KINDS, consul::CAUSES),
     (alertmanager::KINDS, alertmanager::CAUSES),
     (ring::KINDS, ring::CAUSES),
     (docker::KINDS, docker::CAUSES),

@@ -124,7 +124,11 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         return Err(Failure::Runtime("there is no problem to draw".to_owned()));
     } else if problems.is_empty() || args.list {
         let text = || match problems[..] {
-            [] => format!("{}: no problems in {}\n", plan.name, plural(report.runs.len(), "run")),
+            [] => {
+                let kind = args.problem.as_ref().map(|metric| format!("`{metric}` "));
+                let runs = plural(report.runs.len(), "run");
+                format!("{}: no {}problems in {runs}\n", plan.name, kind.unwrap_or_default())
+            }
             _ => explanation::list(&problems, width, color),
         };
         print("problems", &|key| explanation::json(key, &problems), &text)?;

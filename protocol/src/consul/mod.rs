@@ -497,10 +497,10 @@ impl Handler<Self> for Agent {
                 self.local.server_up(cx);
             }
             Input::Control(Control::Service(id, state)) => {
-                self.local.set_state(cx, &self.definitions, id, state)
+                self.local.set_state(cx, &self.definitions, id, state);
             }
             Input::Request(call, Request::Api(operation, is_probe)) => {
-                self.begin(cx, operation, Some(call), is_probe)
+                self.begin(cx, operation, Some(call), is_probe);
             }
             Input::Request(call, Request::Forward(operation)) => {
                 self.begin(cx, operation, Some(call), false);

@@ -158,22 +158,15 @@ impl Router {
 
     /// Makes sure that there is a connection. The first keep-alive of a new one stands for its dial.
     fn connect(&mut self, cx: &mut impl Context<Agent>, address: AddressId) {
-        match self.connections.iter_mut().find(|connection| connection.address == address) {
-            Some(old) => {
-                old.used = cx.now();
-                if old.ping_at == Self::UNUSED {
-                    old.ping_at = cx.now() + cx.random(KEEP_ALIVE_INTERVAL);
-                }
-            }
-            None => {
-                self.count += 1;
-                self.connections.push(Connection {
-                    number: self.count,
-                    address,
-                    ping_at: cx.now(),
-                    used: cx.now(),
-                });
-            }
+        let now = cx.now();
+        let Some(old) = self.connections.iter_mut().find(|old| old.address == address) else {
+            self.count += 1;
+            let number = self.count;
+            return self.connections.push(Connection { number, address, ping_at: now, used: now });
+        };
+        old.used = now;
+        if old.ping_at == Self::UNUSED {
+            old.ping_at = now + cx.random(KEEP_ALIVE_INTERVAL);
         }
     }
 

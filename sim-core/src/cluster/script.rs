@@ -348,7 +348,7 @@ impl<W: Watch> Simulation<'_, W> {
                 self.await_batch(occurrence, wait, batch, rest, earliest);
             }
             Task::Control { occurrence, slots, begins, until } => {
-                self.switch_control(occurrence, slots, begins, until)
+                self.switch_control(occurrence, slots, begins, until);
             }
             Task::Alert(_, task) => self.send_alerts(task),
             Task::ExpectNotification(occurrence, group) => {

@@ -269,7 +269,7 @@ impl LockMeasures {
             let due = deadline(truth, lock);
             self.incidents.extend(own.overlap_since.map(|since| overlap(lock, since, None, now)));
             let mut never = |metric, slot, since| {
-                self.samples.push(truth.sample(metric, (&lock.name, slot), since, None))
+                self.samples.push(truth.sample(metric, (&lock.name, slot), since, None));
             };
             for &Tenure { slot, is_freed, has_stopped, failed_at, .. } in &own.tenures {
                 let Some(since) = failed_at else { continue };

@@ -31,7 +31,7 @@ causes! {
     FEW_COPIES "few gossip nodes" "`gossip_nodes` is also Alertmanager's retransmit multiplier, and no copy of a message reached a peer." ["gossip_nodes*3"]
     SLOW_RECEIVER "slow receiver" "The receiver responded so late that the next peer sent the notification too." ["peer_timeout*2",  "timeline.{event}=null"]
     FAILING_RECEIVER "failing receiver" "The receiver rejected notifications, so peers retried or gave up." ["timeline.{event}=null"]
-    PEER_TIMEOUT "short peer timeout" "`peer_timeout` was too short for a notification and the gossip of its log entry." ["peer_timeout=15s"]
+    PEER_TIMEOUT "short peer timeout" "`peer_timeout` was too short for a notification and the gossip of its log entry." ["peer_timeout*4", "peer_timeout=15s"]
     SKEW "skewed alerts" "Peers received an alert at different times, so their turns coincided." ["timeline.{event}.alert.paired=false"]
     OVERLAP "overlapping flushes" "A peer's wait was longer than `group_interval`, so its flushes drifted into the turn of another peer." ["peer_timeout/4", "group_interval*4"]
     RESTART "restarted peer" "A restarted peer lacked earlier log entries, silences or alerts, or flushed out of step." ["settle_timeout=1m", "timeline.{event}=null"]
@@ -503,7 +503,15 @@ fn lost(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option
             (None, Some(line), _) => {
                 restart(run, slot, line.time..=until, lacked).or_else(|| Some(run.stop(line)))
             }
-            (None, None, Some(line)) => receiver(run, line, true),
+            (None, None, Some(line)) => receiver(run, line, true).and_then(|mut blame| {
+                // A slow receiver loses a notification only if the peer runs out of time.
+                if blame.cause == SLOW_RECEIVER {
+                    let (event, peer) = (blame.event.as_ref()?, given_up?.node());
+                    blame.sentence =
+                        format!("`{event}` slowed down the receiver until {peer} gave up");
+                }
+                Some(blame)
+            }),
             (None, None, None) => restart(run, slot, expected.time..=*period.end(), lacked),
         };
         if index < 3 {

@@ -1,5 +1,6 @@
 //! Explains stale, lost and missed container endpoints in Docker's NetworkDB.
 
+use wavetank_protocol::time::MINUTE;
 use wavetank_reports::report::Run;
 use wavetank_sim_core::expectation::Deadline;
 
@@ -142,7 +143,7 @@ fn lost(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option
         line.step(format!("Restores the container after {}", time(line.time - removed.time)))
     }));
     let Some(dead) = store::dead(run, removed.slot?, name, removed.time) else {
-        return run.identity_fault(name, 0..=run.end);
+        return run.identity_fault(name, removed.time.saturating_sub(MINUTE)..=run.end);
     };
     let mut blame = store::death(run, dead, steps)?;
     let mut states = run.about("state", name, dead.time..=run.end);

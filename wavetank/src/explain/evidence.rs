@@ -153,6 +153,7 @@ impl Recording<'_> {
     }
 
     /// Returns the latest line of a timeline event that acted on a slot and has one of these actions.
+    /// A temporary fault counts only while it lasts.
     pub fn script_on(
         &self,
         slot: Slot,
@@ -161,7 +162,9 @@ impl Recording<'_> {
     ) -> Option<&Line> {
         let name = self.plan.cluster.name(slot);
         self.lines("script", 0..=until).rfind(|line| {
+            let length = line.number("for_ns");
             line.text("what") != "end"
+                && (length == 0 || line.time + length >= until)
                 && line.list("nodes").any(|node| node == name)
                 && self.entry(line.event()).is_some_and(|entry| is_meant(&entry.action))
         })
@@ -280,17 +283,17 @@ impl Recording<'_> {
                 Blame::new(LOSS, format!("The loss in `network` dropped packets {path}"))
             }
             (Fate::Overflowed, _) => self.node_fault(to, at..=at)?,
-            (Fate::Unheard, _) => match self.stopped(to, at).or_else(|| self.stopped(to, later)) {
-                Some(stopped) => self.stop(stopped),
-                None => {
-                    let script = self.script_on(to, at, Action::starts_processes);
-                    let sentence = format!(
-                        "{sender} still used the address that {receiver} had before {}",
-                        source(script, "its restart")
-                    );
-                    Blame::new(OLD_ADDRESS, sentence).by(script)
-                }
-            },
+            (Fate::Unheard, _) => {
+                let stopped = self.stopped(to, at).or_else(|| self.stopped(to, later));
+                let script = self.script_on(to, at, Action::starts_processes);
+                let restart = source(script, "its restart");
+                let sentence =
+                    format!("{sender} still used the address that {receiver} had before {restart}");
+                stopped.map_or_else(
+                    || Blame::new(OLD_ADDRESS, sentence).by(script),
+                    |line| self.stop(line),
+                )
+            }
             (Fate::Unreadable(why), _) => self.mismatch(from, to, at, why),
         };
         Some(blame.with(self.packet_step(packet, content)))
@@ -306,7 +309,13 @@ impl Recording<'_> {
                 Action::SetConfig { .. } | Action::Serf { what: SerfAction::RotateKey { .. }, .. }
             )
         };
-        let scripts = [from, to].map(|slot| self.script_on(slot, at, changes));
+        let scripts = [from, to].map(|slot| {
+            let script = self.script_on(slot, at, changes)?;
+            let [old, new] =
+                [script.time.saturating_sub(1), at].map(|time| self.config(slot, time));
+            let has_changed = (old.envelope(), old.encryption) != (new.envelope(), new.encryption);
+            (has_changed || script.text("what") != "set-config").then_some(script)
+        });
         let script = scripts.into_iter().flatten().max_by_key(|line| line.time);
         let origin = source(
             script,

@@ -1,8 +1,9 @@
 //! Explains wrong member states: false positives, partitions that do not heal, and undetected crashes.
 
 use wavetank_protocol::{
-    Nanos,
+    Nanos, app,
     message::{MessageKind, Primary},
+    time::MINUTE,
 };
 use wavetank_reports::report::Run;
 use wavetank_sim_core::{
@@ -151,6 +152,7 @@ fn splits(kind: &Kind, run: &Run, never: bool) -> Vec<Problem> {
     heals
 }
 
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "a predicate for iterators over lines")]
 fn is_dead(line: &&Line) -> bool {
     matches!(line.text("new"), "dead" | "left")
 }
@@ -250,7 +252,8 @@ fn failed_probes(run: &Recording<'_>, state: &Line, steps: &mut Vec<Step>) -> Op
     for (index, line) in failed.take(PROBES).enumerate() {
         match index {
             0 => {
-                steps.push(line.step(format!("Suspects {name}: direct and indirect probes failed")))
+                steps
+                    .push(line.step(format!("Suspects {name}: direct and indirect probes failed")));
             }
             1 | 2 => steps.push(line.step("Confirms the suspicion after its own failed probe")),
             _ => {}
@@ -275,7 +278,9 @@ fn expiry<'a>(run: &'a Recording<'_>, dead: &'a Line, steps: &mut Vec<Step>) -> 
         time(expired.time.saturating_sub(expired.number("since_ns"))),
     )));
     if dead.slot != expired.slot {
-        steps.push(dead.step(format!("Marks {name} dead, as {} said", dead.text("by"))));
+        steps.push(
+            dead.step(format!("Marks {name} dead after a dead message from {}", dead.text("by"))),
+        );
     }
     Some(expired)
 }
@@ -310,7 +315,7 @@ pub(super) fn false_positive(
             dead.node()
         );
         return Some(
-            run.identity_fault(name, 0..=dead.time)
+            run.identity_fault(name, dead.time.saturating_sub(MINUTE)..=dead.time)
                 .unwrap_or_else(|| Blame::new(OLD_LEAVE, sentence).by(script)),
         );
     }
@@ -415,7 +420,8 @@ fn split(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
     }
     let partition = source(start, "the partition");
     if let Some(serf) = &config.serf {
-        let Some(reaped) = run.about("member-reap", name, dead.time..=until).next() else {
+        let mut reaps = run.about("member-reap", name, dead.time..=until);
+        let Some(reaped) = reaps.find(|line| line.slot == Some(observer)) else {
             let attempts = run.at("reconnecting", observer, healed..=until).take(1);
             steps
                 .extend(attempts.map(|line| {
@@ -428,23 +434,28 @@ fn split(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
             return Some(Blame::new(RECONNECT_INTERVAL, sentence));
         };
         let sentence = format!(
-            "Serf forgot {name} after the `reconnect_timeout` of {}, which {partition} outlasted",
+            "Serf lost {name} during {partition}, and forgot it after the `reconnect_timeout` of {}",
             time(serf.reconnect_timeout)
         );
         return Some(Blame::new(REAPED, sentence).with(reaped.step(format!("Reaps {name}"))));
     }
     let removed = states(observer).rfind(|line| line.text("new") == "unknown");
     steps.extend(removed.map(|line| line.step(format!("Removes the record of {name}"))));
-    Some(match (problem.until_ns, config.app) {
-        (None, _) => Blame::new(
+    let rejoins = config.app.filter(|app| match app.kind {
+        app::Kind::UserProgram => false,
+        app::Kind::Ring => app.rejoin_all_interval > 0,
+        app::Kind::Alertmanager | app::Kind::NetworkDb => true,
+    });
+    Some(match (problem.until_ns, rejoins) {
+        (None, None) => Blame::new(
             NO_RECONNECT,
             format!(
                 "Both sides declared each other dead during {partition}, and memberlist never probes or syncs with dead members"
             ),
         ),
-        (Some(_), Some(_)) => Blame::new(
+        (_, Some(_)) => Blame::new(
             RECONNECT_INTERVAL,
-            "The sides stayed apart until the application's next periodic rejoin",
+            "The sides waited for the application's next periodic rejoin",
         ),
         (Some(_), None) => Blame::new(
             RECONNECT_INTERVAL,
@@ -469,7 +480,7 @@ pub(super) fn detection(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<
         let config = run.config(observer, until);
         let (mult, interval) = (config.suspicion_mult, time(config.probe_interval));
         let sentence = format!(
-            "Nodes probe once per `probe_interval` of {interval}, and then wait for a timeout that `suspicion_mult: {mult}` sets"
+            "Nodes probe once per `probe_interval` of {interval}, and then wait for the suspicion timeout (`suspicion_mult: {mult}`)"
         );
         let suspicion = Blame::new(SUSPICION, sentence);
         let suspect =
@@ -544,9 +555,13 @@ fn foreign(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Opt
         )
     };
     let scripts = || run.lines("script", 0..=added.time);
+    let is_involved =
+        |line: &Line| line.list("nodes").any(|node| node == name || node == added.node());
     let (script, deed) = match scripts().rfind(reuses) {
         Some(line) => (Some(line), "reused an address of the other cluster"),
-        None => (scripts().rfind(joins), "connected the clusters"),
+        None => {
+            (scripts().rfind(|line| joins(line) && is_involved(line)), "connected the clusters")
+        }
     };
     let sentence = format!("{} {deed}, and no `label` keeps them apart", source(script, "A join"));
     Some(Blame::new(FOREIGN, sentence).by(script))

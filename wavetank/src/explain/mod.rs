@@ -35,7 +35,10 @@ mod store;
 use std::cmp::Reverse;
 
 use wavetank_protocol::Nanos;
-use wavetank_reports::{Report, report::Run};
+use wavetank_reports::{
+    Report,
+    report::{Run, RunMetric},
+};
 use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::plan::Plan;
 
@@ -139,7 +142,7 @@ impl Kind {
 
     /// Lists the samples of the metric that are not zero.
     fn periods(&self, run: &Run) -> Vec<Problem> {
-        let values = run.metrics.get(self.metric).into_iter().flat_map(|metric| metric.samples());
+        let values = run.metrics.get(self.metric).into_iter().flat_map(RunMetric::samples);
         let origins = run.origins.get(self.metric).into_iter().flatten();
         let samples = values.zip(origins).filter(|(value, _)| *value != Some(0));
         let mut all: Vec<Problem> = samples
@@ -256,7 +259,12 @@ pub fn breakdown(
         match kinds.iter_mut().find(|causes| causes.kind == problem.kind) {
             Some(causes) => causes.problems += 1,
             None => {
-                kinds.push(Causes { kind: problem.kind, problems: 1, explained: 0, causes: vec![] })
+                kinds.push(Causes {
+                    kind: problem.kind,
+                    problems: 1,
+                    explained: 0,
+                    causes: vec![],
+                });
             }
         }
         match runs.iter_mut().find(|run| run.0 == problem.seed) {
@@ -292,7 +300,9 @@ pub fn breakdown(
     }
     for Causes { causes, .. } in &mut kinds {
         let total: f64 = causes.iter().map(|share| share.fraction).sum();
-        causes.iter_mut().for_each(|share| share.fraction /= total);
+        for share in causes.iter_mut() {
+            share.fraction /= total;
+        }
         causes.sort_by(|a, b| b.fraction.total_cmp(&a.fraction));
     }
     kinds

@@ -27,7 +27,8 @@ use wavetank_sim_core::{
 use super::{Problem, Step};
 use crate::trace::{Filter, TraceWriter};
 
-/// The number of packets after which only those of the problems' own nodes are kept.
+/// The number of packets after which only those of the problems' own nodes are kept, up to as many
+/// again.
 const MAX_PACKETS: usize = 2_000_000;
 /// The cluster size up to which the events of all nodes are kept.
 const SMALL_CLUSTER: u32 = 32;
@@ -345,7 +346,9 @@ impl Watch for Recorder<'_, '_> {
 
     fn sent(&mut self, context: EventContext<'_>, to: Slot, packet: &Packet<'_>, transit: Transit) {
         let is_watched = self.watches(context) || self.is_watched[to.index()];
-        if context.now < self.from || self.recording.packets.len() >= MAX_PACKETS && !is_watched {
+        if context.now < self.from
+            || self.recording.packets.len() >= MAX_PACKETS << u8::from(is_watched)
+        {
             return;
         }
         let gossip = packet.messages.iter().filter_map(|message| {
@@ -476,7 +479,10 @@ impl Watch for Recorder<'_, '_> {
     }
 
     fn program(&mut self, context: EventContext<'_>, record: &Record) {
-        self.writer.program(context, record);
+        let is_frequent = matches!(record.what, "committed" | "write started" | "write succeeded");
+        if !is_frequent || context.now >= self.from {
+            self.writer.program(context, record);
+        }
     }
 
     fn process(&mut self, context: EventContext<'_>, name: MemberId, what: &'static str) {

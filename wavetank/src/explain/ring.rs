@@ -32,7 +32,7 @@ causes! {
     CAUTIOUS "cautious forget" "A node forgets nothing while all other instances are overdue." ["cautious_forget=false"]
     EXPIRED "expired tombstone" "A node that missed a removal brought the instance back after its tombstone had expired." ["left_ingesters_timeout*12", "auto_forget=2m"]
     INSTANCES_DOWN "instances down" "Too many of a write's replicas were stopped at once." ["auto_forget=1m", "timeline.{event}=null"]
-    SMALL_RING "small ring" "The ring had too few instances for its `replication_factor`." ["replication_factor=1"]
+    SMALL_RING "small ring" "The ring had too few instances for its `replication_factor`." []
 }
 
 const CHANGE: Replication = Replication {
@@ -423,7 +423,8 @@ fn quorum(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Opti
     let (observer, app) = (lost.slot?, run.config(lost.slot?, since).app?);
     let ended = run.at("quorum loss ended", observer, lost.time..=run.end).next();
     steps.push(lost.step(format!("Has had no write quorum since {}", time(since))));
-    steps.extend(ended.map(|line| line.step("Has a write quorum again, or stops")));
+    let recovered = ended.filter(|line| run.stopped(observer, line.time).is_none());
+    steps.extend(recovered.map(|line| line.step("Has a write quorum again")));
     let down = run
         .lines("stopped", 0..=since)
         .rev()

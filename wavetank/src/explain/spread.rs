@@ -105,7 +105,7 @@ impl Journey<'_> {
         Blame::new(
             RETRANSMIT_LIMIT,
             format!(
-                "With `{setting}: {mult}`, each node sent {noun} only {limit} {times}, and no copy reached {receiver}"
+                "With `{setting}: {mult}`, each node sent {noun} only {limit} {times}, and no copy reached {receiver} in time"
             ),
         )
     }
@@ -350,7 +350,7 @@ fn trace(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
 }
 
 /// Blames the settings for an ordinary delay.
-fn pace(config: &Config) -> Blame {
+pub(super) fn pace(config: &Config) -> Blame {
     let (nodes, interval) = (config.gossip_nodes, time(config.gossip_interval));
     Blame::new(
         PACE,

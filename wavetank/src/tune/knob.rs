@@ -302,7 +302,7 @@ mod tests {
         let text = "version: 1\nname: k\nduration: 1m\ndns: {ttl: 5s}\nlocks: {job: {nodes: clients}}\n\
                     cluster: {preset: consul-lan, nodes: 5, consul: {servers: 3}}\n\
                     services: {web: {nodes: clients, check: {interval: 2s}}}\n";
-        let checked = crate::Scenario::parse(text).unwrap().check().unwrap();
+        let checked = crate::Scenario::parse(text).expect("valid").check().expect("valid");
         let has =
             |metric, path| application_knobs(&[metric], &checked).iter().any(|k| k.path == path);
         assert!(has("dns.stale_time", "dns.ttl") && !has("dns.stale_time", "locks.job.ttl"));

@@ -63,7 +63,7 @@ pub(super) fn overlap(
     Some(match Requests::new(all, holder, Need::Leader, false).during(freed.time, from) {
         Some(fault) => fault.leads_to(UNAWARE_HOLDER, sentence),
         None if !lock.watches => Blame::new(UNAWARE_HOLDER, sentence).so(format!(
-            "It only checks once per `renew_interval` of {}",
+            "The holder checks only once per `renew_interval` of {}",
             time(lock.renew_interval)
         )),
         None => Blame::new(UNAWARE_HOLDER, sentence),

@@ -30,7 +30,7 @@ causes! {
     NO_PEERS "no Raft peers" "Before Consul 0.7, a server that is left alone never campaigns." ["cluster.consul.version=1.20.0", "timeline.{event}=null"]
     NEW_ADDRESSES "new server addresses" "Raft dialed the addresses that the servers had before a restart." ["timeline.{event}.restart.address=same", "timeline.{event}.rolling-restart.address=same"]
     WIPED "wiped data" "Servers restarted without their Raft state." ["timeline.{event}=null"]
-    BOOTSTRAP "bootstrap" "A new cluster waited for `bootstrap_expect` servers and its first election." ["bootstrap_expect/2", "raft_multiplier/5"]
+    BOOTSTRAP "bootstrap" "A new cluster waited for `bootstrap_expect` servers and its first election." ["raft_multiplier/5"]
     DISK "stuck disk" "A frozen or slow disk held up Raft's writes." ["timeline.{event}=null"]
     GOSSIP_FAILED_LEADER "leader failed in gossip" "Followers do not forward requests to a leader that gossip has marked as failed." ["timeline.{event}=null"]
     BLOCKED_RPC "blocked RPC port" "A firewall blocked the servers' RPC port while gossip worked." ["timeline.{event}=null"]
@@ -196,7 +196,9 @@ fn prevailing(from: Nanos, until: Nanos, at: impl Fn(Nanos) -> Option<Blame>) ->
     let mut votes = Votes::default();
     let found: Vec<Blame> = moments(from, until).filter_map(at).collect();
     (3 * found.len() as u64 >= MOMENTS).then_some(())?;
-    found.into_iter().for_each(|blame| votes.add(Some(blame), 1.0));
+    for blame in found {
+        votes.add(Some(blame), 1.0);
+    }
     votes.winner()
 }
 

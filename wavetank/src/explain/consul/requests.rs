@@ -227,7 +227,9 @@ impl<'s> Requests<'s> {
         let leader = all.leader(self.target, at).filter(|_| self.need == Need::Commit)?;
         let disk = |slot| all.disk(slot, at, WRITE_INTERVAL / 10);
         if let Some(fault) = disk(leader) {
-            return Some(fault.so("It stayed the leader, because heartbeats bypass the disk"));
+            return Some(
+                fault.so("This server stayed the leader, because heartbeats bypass the disk"),
+            );
         }
         let voters = all.listed(all.view(leader, at)?, "voters");
         let fault = |voter: &Slot| disk(*voter).or_else(|| all.call(leader, *voter, at));

@@ -257,7 +257,10 @@ impl<'r> Servers<'r> {
         let (name, before) = (run.name(old, at), at.saturating_sub(1));
         let born = run.at("started", old, 0..=before).next_back().map_or(0, |line| line.time);
         if let Some(leaving) = self.leaving(old, born, at) {
-            return Some(leaving.leads_to(NO_TRANSFER, "It was the leader and did not hand over"));
+            return Some(leaving.leads_to(
+                NO_TRANSFER,
+                "This server was the leader and did not transfer leadership",
+            ));
         }
         let stopped = run.at("stopped", old, at..=at).next().map(|line| run.stop(line));
         if let Some(fault) = stopped.or_else(|| self.down(old, at)) {
@@ -265,7 +268,7 @@ impl<'r> Servers<'r> {
                 if fault.cause == evidence::FROZEN { FROZEN_LEADER } else { CRASHED_LEADER };
             let timeout = time(raft.heartbeat_timeout);
             return Some(fault.leads_to(cause, format!(
-                "It was the leader, and `raft_multiplier` makes followers wait at least {timeout}"
+                "This server was the leader, and `raft_multiplier` makes followers wait at least {timeout}"
             )));
         }
         let mut expiries = run.at("lease expired", old, at..=until);
@@ -345,10 +348,8 @@ impl<'r> Servers<'r> {
             Some(previous) => self.deposed(changes[previous].1?, from, until),
             None => Some(Blame::new(BOOTSTRAP, "The new cluster waited for its first election")),
         };
-        let blame = match 3 * blocked as u64 > super::MOMENTS {
-            true => quorum(),
-            false => trigger().or_else(quorum),
-        };
+        let is_blocked = 3 * blocked as u64 > super::MOMENTS;
+        let blame = if is_blocked { quorum() } else { trigger().or_else(quorum) };
         let is_local = |line: &&Line| line.slot.is_some_and(|slot| self.home(slot) == home);
         let roles = |role| {
             run.lines("raft role", from..=until)

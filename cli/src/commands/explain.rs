@@ -178,6 +178,20 @@ fn explain_first(
     if let Some(remedies) = &found.remedies {
         screen.print(&remedies.text(screen.width, screen.color))?;
     }
+    // The worst problem can be an exception.
+    let is_alike =
+        |other: &&Problem| (other.seed, other.kind) == (found.problem.seed, found.problem.kind);
+    let alike: Vec<Problem> = problems.iter().filter(is_alike).cloned().collect();
+    if args.remedy_seeds != Some(0) && alike.len() > 2 {
+        let kinds = explain::breakdown(checked, &alike, |_| true);
+        let usual = kinds.iter().flat_map(|kind| &kind.causes).find(|share| share.fraction > 0.5);
+        if let Some(usual) = usual.filter(|usual| usual.cause.name != found.cause.name) {
+            let (all, cause) = (plural(alike.len(), found.problem.kind), usual.cause.name);
+            screen.note(&format!(
+                "most of the {all} in this run have another cause ({cause}); see `--seeds`"
+            ));
+        }
+    }
     match problems[1..].iter().filter(|problem| !problem.is_routine).count() {
         0 => Ok(()),
         more => screen.print(&format!(
@@ -206,8 +220,11 @@ fn select(
     if let Some(about) = &args.about {
         let is_about =
             |p: &Problem| p.subject == *about || p.subject.ends_with(&format!(" on {about}"));
+        let is_observer = |problem: &Problem| problem.observers.contains(about);
         if problems.iter().any(is_about) {
             problems.retain(is_about);
+        } else if problems.iter().any(is_observer) {
+            problems.retain(is_observer);
         } else if !problems.is_empty() {
             screen.note(&format!("no problem is about {about}, so all problems are considered"));
         }
@@ -225,6 +242,10 @@ fn select(
     };
     let mut metrics: Vec<&str> = explain::all_kinds().map(|(_, metric)| metric).collect();
     if !metrics.iter().any(|metric| is_meant(metric)) {
+        if wavetank::sim_core::metrics::metric(wanted).is_some() && explain::covers(wanted) {
+            problems.retain(|problem| explain::concerns(problem, wanted));
+            return Ok(problems);
+        }
         metrics.sort_unstable();
         metrics.dedup();
         let hint =

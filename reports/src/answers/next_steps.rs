@@ -3,7 +3,10 @@
 use wavetank_sim_core::{metrics::metric, outcome::MetricKind};
 
 use super::{Answer, blame, blame::RunLocation};
-use crate::{document::Block, report::Report};
+use crate::{
+    document::Block,
+    report::{Figure, Report, Run},
+};
 
 /// A suggested command and its purpose.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,18 +92,31 @@ impl RunLocation {
     }
 }
 
-/// Returns the location to investigate. In order of preference: the cause of a failed threshold, a
-/// problem in the same metric family (such as a missed query when acks are missing), or the first
-/// problem.
+/// Returns the location to investigate: that of a failed threshold, or else of the first problem. If
+/// the problem names no node, only its run is known.
 fn worst_location(report: &Report, answers: &[Answer<'_>]) -> Option<RunLocation> {
     let failed = || report.thresholds.iter().filter(|t| !t.passed);
     let family = |metric: &str| metric.split('.').next().map(str::to_owned);
     let is_related = |metric: &str| failed().any(|t| family(&t.metric) == family(metric));
     let place = |answer: &Answer<'_>| Some(answer.trouble.as_ref()?.cases.first()?.location());
+    let in_run = |seed| RunLocation { seed, ..RunLocation::default() };
+    let failed_run = || {
+        let mut runs =
+            failed().filter(|t| !t.metric.contains("bandwidth")).flat_map(|t| &t.by_seed);
+        runs.find(|run| !run.passed).map(|run| in_run(run.seed))
+    };
+    let troubled_run = |answer: &Answer<'_>| {
+        let metric = metric(answer.metric).filter(|_| answer.problem.is_some())?;
+        let figure = Figure::default_for(metric);
+        let has_it = |run: &&Run| figure.value_in_run(run).is_some_and(|value| value > 0.0);
+        report.runs.iter().find(has_it).map(|run| in_run(run.seed))
+    };
     failed()
         .find_map(|verdict| blame::find(report, verdict).location)
         .or_else(|| answers.iter().filter(|answer| is_related(answer.metric)).find_map(place))
+        .or_else(failed_run)
         .or_else(|| answers.iter().find_map(place))
+        .or_else(|| answers.iter().find_map(troubled_run))
 }
 
 /// Returns a `--seeds` value that is likely to settle the verdict. If any threshold fails, passing

@@ -102,6 +102,10 @@ pub struct Remedies {
     pub label: String,
     /// Up to three changes, the most helpful first.
     pub changes: Vec<Remedy>,
+    /// A note on the scorecard's rows that the scenario does not measure, which may hide a cost.
+    pub not_measured: Option<String>,
+    /// The changes that were not tested because the runs are too large.
+    pub untested: Vec<Vec<String>>,
 }
 
 /// The explanation of one problem.

@@ -97,8 +97,14 @@ impl Remedies {
     pub fn text(&self, width: usize, color: bool) -> String {
         let mut page = TextPage::new(width, color);
         page.line("");
+        let untested: Vec<String> = self.untested.iter().map(|change| change.join(" ")).collect();
+        let untested = (!untested.is_empty()).then(|| {
+            let changes = untested.join(", ");
+            format!("Not tested, because the runs are large (use `--remedy-seeds 8`): {changes}")
+        });
         if self.changes.is_empty() {
-            page.paragraph(0, style::NONE, "No setting addresses this cause.");
+            let text = untested.as_deref().unwrap_or("No setting addresses this cause.");
+            page.paragraph(0, style::NONE, text);
             return page.out;
         }
         let seeds = plural(self.seeds[1].wrapping_sub(self.seeds[0]) + 1, "fresh seed");
@@ -121,6 +127,9 @@ impl Remedies {
                 let more = more.map(|more| format!(" and {more} more")).unwrap_or_default();
                 page.paragraph(4, style::FAINT, &format!("Cost: {largest}{more}"));
             }
+        }
+        for note in self.not_measured.iter().chain(&untested) {
+            page.paragraph(2, style::FAINT, note);
         }
         page.out
     }

@@ -93,15 +93,15 @@ pub(super) fn script_step(line: &Line) -> Step {
     let nodes: Vec<&str> = line.list("nodes").collect();
     let nodes = match nodes[..] {
         [] => String::new(),
-        [_] | [_, _] => format!(" of {}", nodes.join(" and ")),
-        _ => format!(" of {} nodes", nodes.len()),
+        [_] | [_, _] => format!(" on {}", nodes.join(" and ")),
+        _ => format!(" on {} nodes", nodes.len()),
     };
     let length = Some(line.number("for_ns")).filter(|length| *length > 0);
     let length = length.map(|length| format!(" for {}", time(length))).unwrap_or_default();
     line.step(match line.text("what") {
         "end" => format!("Event `{}` ends", line.event()),
-        "goes on" => format!("Event `{}`: next step{nodes}", line.event()),
-        action => format!("Event `{}`: {action}{nodes}{length}", line.event()),
+        "goes on" => format!("Event `{}` continues{nodes}", line.event()),
+        action => format!("Event `{}`: `{action}`{nodes}{length}", line.event()),
     })
 }
 
@@ -253,8 +253,21 @@ impl Recording<'_> {
         Blame::new(cause, sentence).by(self.script(&entry.id, at))
     }
 
-    /// Returns the network fault that harms a TCP connection at a time.
+    /// Returns why one node rejects the messages of another at a time, if it does.
+    pub fn rejects(&self, from: Slot, to: Slot, at: Nanos) -> Option<RejectReason> {
+        self.config(to, at).reject_reason(self.config(from, at).envelope())
+    }
+
+    /// Returns the wrong key or label, or else the network fault, that harms a TCP connection.
     pub fn stream_fault(&self, from: Slot, to: Slot, at: Nanos) -> Option<Blame> {
+        if let Some(why) = self.rejects(from, to, at) {
+            return Some(self.mismatch(from, to, at, why));
+        }
+        self.path_fault(from, to, at)
+    }
+
+    /// Returns the network fault that harms a TCP connection at a time.
+    pub fn path_fault(&self, from: Slot, to: Slot, at: Nanos) -> Option<Blame> {
         let entry = self.network(at)?.stream_fault(from, to)?;
         Some(self.network_fault(&self.plan.timeline[usize::from(entry)], from, to, at))
     }

@@ -214,7 +214,14 @@ fn failed_probe(run: &Recording<'_>, suspicion: &Line) -> Option<Blame> {
     .or_else(|| on_path((end - start) / 4))
     .or_else(refused)
     .or_else(clock)?;
-    blame.steps.extend(packets.map(|(packet, what)| run.packet_step(packet, what)));
+    let is_unanswered = ack.is_none_or(|ack| ack.time > end);
+    blame.steps.extend(packets.map(|(packet, what)| {
+        let mut step = run.packet_step(packet, what);
+        if is_unanswered && packet.from == prober && matches!(packet.fate, Fate::Arrived(_)) {
+            step.text += ", but is not answered in time";
+        }
+        step
+    }));
     let is_request = |p: &&Datagram| {
         p.from == prober
             && matches!(p.primary, Primary::IndirectPing { seq: own, .. } if Some(own) == seq)
@@ -246,8 +253,15 @@ fn failed_probe(run: &Recording<'_>, suspicion: &Line) -> Option<Blame> {
 /// Adds the first failed probes of a member at an incarnation to the chain, and returns their cause.
 fn failed_probes(run: &Recording<'_>, state: &Line, steps: &mut Vec<Step>) -> Option<Blame> {
     let name = state.text("about");
-    let failed = run.about("accuses", name, 0..=state.time);
-    let failed = failed.filter(|line| line.number("incarnation") == state.number("incarnation"));
+    let is_same = |line: &&Line| line.number("incarnation") == state.number("incarnation");
+    // The incarnation may have had an earlier suspicion, which ended with the member dead.
+    let declarer = state.text(if state.text("via") == "own" { "node" } else { "by" });
+    let began = run.about("state", name, 0..=state.time).filter(is_same);
+    let began = began.rev().find(|line| line.text("new") == "suspect" && line.node() == declarer);
+    let since = began.map_or(0, |line| line.time.saturating_sub(spread::due(run.plan)));
+    let is_recent = run.about("accuses", name, since..=state.time).any(|line| is_same(&line));
+    let failed =
+        run.about("accuses", name, if is_recent { since } else { 0 }..=state.time).filter(is_same);
     let mut votes = Votes::default();
     for (index, line) in failed.take(PROBES).enumerate() {
         match index {

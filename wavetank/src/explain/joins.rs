@@ -49,10 +49,8 @@ pub(super) fn failed_join(run: &Recording<'_>, joined: &Line) -> Option<Blame> {
             let script = run.script_on(slot, since, Action::starts_processes);
             Some(Blame::new(REFUSED_MERGE, sentence).by(script).with(line.step("Refuses to merge")))
         };
-        let mismatch = run.config(peer, since).reject_reason(run.config(slot, since).envelope());
         let blame = refused()
             .or_else(|| run.node_fault(peer, since..=end))
-            .or_else(|| Some(run.mismatch(slot, peer, since, mismatch?)))
             .or_else(|| run.stream_fault(slot, peer, since))?;
         Some(blame.with(dial.step(format!("Tries to join through {}", dial.text("to")))))
     };

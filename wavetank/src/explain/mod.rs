@@ -187,6 +187,12 @@ pub fn covers(metric: &str) -> bool {
     Kind::all().flat_map(|kind| kind.thresholds).any(|prefix| metric.starts_with(prefix))
 }
 
+/// Returns whether a problem counts toward a metric, such as a leaderless period toward
+/// `leader.downtime`.
+pub fn concerns(problem: &Problem, metric: &str) -> bool {
+    Kind::of(problem).thresholds.iter().any(|prefix| metric.starts_with(prefix))
+}
+
 /// Lists the problems in a report, worst first: those behind a failed threshold, then other problems,
 /// and then routine delays. A delay that is behind a failed threshold is not routine.
 pub fn problems(plan: &Plan, report: &Report) -> Vec<Problem> {

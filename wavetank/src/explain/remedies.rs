@@ -16,8 +16,8 @@ use crate::{Error, Options, Scenario, compare};
 /// The maximum number of changes that are tested, and that are shown.
 const TESTED: usize = 4;
 const SHOWN: usize = 3;
-/// The default number of seeds fits into this many effects, which take about 20s on one core.
-const EFFECTS: u64 = 80_000_000;
+/// The default number of seeds fits into this many effects, which take about 15s on one core.
+const EFFECTS: u64 = 60_000_000;
 /// The bounds of the default number of seeds. Fewer cannot show a significant difference.
 const SEEDS: (u64, u64) = (8, 100);
 
@@ -81,7 +81,8 @@ fn pending(report: &Report) -> u64 {
 /// follow the problem's. Changes that are invalid in the scenario are skipped.
 ///
 /// `seeds` is the number of seeds. By default, it depends on `effects`, the size of the problem's run
-/// ([`Run::effects`](wavetank_reports::report::Run::effects)).
+/// ([`Run::effects`](wavetank_reports::report::Run::effects)). If even the fewest seeds would
+/// take too long, some changes stay untested.
 ///
 /// # Errors
 ///
@@ -111,17 +112,22 @@ pub fn test_remedies(
     let figure = Figure::parse(kind.figure)
         .or_else(|_| Figure::parse(&format!("{}:{}", kind.metric, kind.figure)))
         .map_err(Error::Runtime)?;
+    // With the fewest seeds, the tests may use two cores' worth of the budget.
+    let most = seeds.map_or(2 * EFFECTS / (effects.max(1) * SEEDS.0), |_| u64::MAX);
+    sides.truncate(most.clamp(1, sides.len() as u64) as usize);
+    let untested = tested.split_off(sides.len() - 1).into_iter().cloned().collect();
     let affordable = EFFECTS / (effects.max(1) * sides.len() as u64);
     let count = seeds.map_or_else(|| affordable.clamp(SEEDS.0, SEEDS.1), u64::from);
     let seeds: Vec<u64> = (1..=count).map(|nth| problem.seed.wrapping_add(nth)).collect();
     let span = [1, count].map(|nth| problem.seed.wrapping_add(nth));
     let mut remedies =
-        Remedies { seeds: span, label: scorecard::label(&figure), changes: Vec::new() };
+        Remedies { seeds: span, label: scorecard::label(&figure), untested, ..Remedies::default() };
     if tested.is_empty() {
         return Ok(remedies);
     }
     let sides: Vec<_> = sides.iter().map(|side| (side, seeds.as_slice())).collect();
     let reports = compare::run(&sides, options)?;
+    remedies.not_measured = scorecard::not_measured(&scorecard::figures(&[&reports[0]]));
     let mut ranked = Vec::new();
     for (overrides, report) in tested.into_iter().zip(&reports[1..]) {
         let compare = |figures| {

@@ -54,7 +54,8 @@ pub(super) fn barrier(
 ) -> Option<Blame> {
     let at_time = |at| {
         let net = run.network(at)?;
-        let is_open = |a, b| !net.stream_fault(a, b).is_some_and(&harms);
+        let is_open =
+            |a, b| !net.stream_fault(a, b).is_some_and(&harms) && run.rejects(a, b, at).is_none();
         let mut rest: Vec<Slot> = run.plan.cluster.all_slots().filter(|s| *s != from).collect();
         let mut reached = vec![from];
         while let Some(slot) = reached.pop() {

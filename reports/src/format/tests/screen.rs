@@ -83,9 +83,7 @@ fn the_worst_cases_are_named_and_the_others_summed_up() {
 
               ✗ false_positives.episodes  count == 0  9  a-18 in seed 3 (+8 more)
 
-            Investigate a-18:
-              wavetank trace first-crash --set loss=20% --seed 3 --about a-18 --from 30s \
-              --kinds state,suspicion,process
+            Explain a-18: wavetank explain first-crash --set loss=20% --seed 3 --about a-18
             Report: add --out DIR for an HTML report, or --full for all metrics
             FAIL: 1 of 1 threshold failed: false_positives.episodes
         "#]],

@@ -45,6 +45,17 @@ pub(super) fn slow_check(all: &Servers<'_>, state: &Line, length: Nanos) -> Opti
                 ),
             )
         }
+        Check::Interval { interval, failures, .. }
+            if failures > 1 && state.text("status") != "up" =>
+        {
+            (
+                CHECK_INTERVAL,
+                format!(
+                    "With `failures_before_critical: {failures}`, the check of `{name}` had to fail {failures} times, once per `interval` of {}",
+                    time(interval)
+                ),
+            )
+        }
         Check::Interval { interval, .. } => (
             CHECK_INTERVAL,
             format!("The check of `{name}` runs once per `interval` of {}", time(interval)),
@@ -66,7 +77,7 @@ pub(super) fn slow_gossip(all: &Servers<'_>, slot: Slot, at: Nanos) -> Blame {
         time(config.probe_interval),
         config.suspicion_mult
     );
-    match all.down(slot, at).or_else(|| run.stream_fault(slot, leader?, at)) {
+    match all.down(slot, at).or_else(|| run.path_fault(slot, leader?, at)) {
         Some(fault) => fault.leads_to(GOSSIP_DETECTION, sentence),
         None => Blame::new(GOSSIP_DETECTION, sentence),
     }

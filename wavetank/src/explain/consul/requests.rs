@@ -121,7 +121,7 @@ impl<'s> Requests<'s> {
         let failed = failures.find(|line| line.text("error") == Error::NoServers.text())?;
         let fault = |server| {
             let stopped = run.at("stopped", server, 0..=at).next_back();
-            run.stream_fault(origin, server, at).or_else(|| Some(run.stop(stopped?)))
+            run.path_fault(origin, server, at).or_else(|| Some(run.stop(stopped?)))
         };
         let faults: Option<Vec<Blame>> = all.of(all.home(origin)).map(fault).collect();
         let sentence = format!("{} knew no live server from gossip", failed.node());

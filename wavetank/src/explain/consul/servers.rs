@@ -134,7 +134,7 @@ impl<'r> Servers<'r> {
             let sentence = format!("`{}` blocked RPCs from {from} to {to}", script.event());
             return Some(Blame::new(BLOCKED_RPC, sentence).by(Some(script)));
         }
-        self.run.stream_fault(from, to, at).filter(|blame| {
+        self.run.path_fault(from, to, at).filter(|blame| {
             let entry = blame.event.as_ref().and_then(|id| self.run.entry(id));
             !entry.is_some_and(|e| matches!(e.action, Action::Block { gossip_only: true, .. }))
         })

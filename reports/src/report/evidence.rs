@@ -175,7 +175,9 @@ mod tests {
     fn a_zero_is_data_only_if_an_expectation_was_decided() {
         let none = Tally { expected: 2, ..Tally::default() };
         for family in FAMILIES.iter() {
-            for &name in family.metrics {
+            // The next test covers the metrics for which a precondition is enough.
+            let has_precondition = |name| PRECONDITIONS.iter().any(|p| p.metrics.contains(name));
+            for &name in family.metrics.iter().filter(|name| !has_precondition(name)) {
                 assert!(metric(name).is_some(), "{name}");
                 let with = |tally| failure(name, |run| run.add_expectations(family.name, tally));
                 assert_eq!(with(Tally { met: 1, pending: 1, ..none }), None);

@@ -82,7 +82,7 @@ pub(super) const KINDS: &[Kind] = &[
     MISSED,
     STALE,
     Kind {
-        name: "endpoint of a stopped host",
+        name: "orphaned endpoint",
         remedies: &[],
         find: |kind, run| stale_endpoints(kind, run, true),
         routine: |plan| {

@@ -58,6 +58,8 @@ pub(super) struct Search<'a> {
     pub goal: Figure,
     /// The headroom that candidates need, by threshold. It grows when a confirmation fails.
     margins: BTreeMap<usize, f64>,
+    /// The values of `retransmit_mult` that left too many stragglers on the fresh seeds.
+    too_low: Vec<String>,
     /// The stricter percentiles that candidates need, by threshold, after a confirmation has failed
     /// because of rare outliers.
     percentiles: BTreeMap<usize, Percent>,
@@ -89,6 +91,7 @@ impl<'a> Search<'a> {
             statuses: BTreeMap::new(),
             goal: Figure::parse("bandwidth.node:avg").expect("a metric"),
             margins: BTreeMap::new(),
+            too_low: Vec::new(),
             percentiles: BTreeMap::new(),
             allowance: 0.9,
             center: CURRENT,
@@ -390,7 +393,9 @@ impl<'a> Search<'a> {
             let tail = self.change(Figure { aggregate, ..self.goal }, trial, Seeds::Search, seeds);
             cost += TAIL_WEIGHT * (log(TAIL_GAIN * tail.factor()) - gain).min(0.0);
         }
-        if self.statuses.get(&trial).is_some_and(|status| *status != Status::Confirmed) {
+        if self.statuses.get(&trial).is_some_and(|status| *status != Status::Confirmed)
+            || self.retransmit_mult(trial).is_some_and(|value| self.too_low.contains(value))
+        {
             violation += 0.2;
         }
         if violation > 0.0 {
@@ -420,10 +425,13 @@ impl<'a> Search<'a> {
             *figure != self.goal && limits.all(|l| rank(l.aggregate) < rank(figure.aggregate))
         };
         // A p99 jumps once 1% of the updates wait for a push/pull sync. The fresh seeds must also
-        // pass at p99.5, so that a rate just above 1% cannot slip through by chance.
+        // pass at p99.5, so that a rate just above 1% cannot slip through by chance. That rate depends
+        // on `retransmit_mult`. For other changes, one straggler would reject a good candidate.
+        let is_risky = self.retransmit_mult(trial).is_some();
         let with_margin = |figure: Figure| {
-            let is_tail =
-                seeds == Seeds::Fresh && rank(figure.aggregate) == Percent::thousandths(99_000);
+            let is_tail = seeds == Seeds::Fresh
+                && is_risky
+                && rank(figure.aggregate) == Percent::thousandths(99_000);
             let aggregate = Aggregate::Percentile(Percent::thousandths(99_500));
             [Some(figure), is_tail.then_some(Figure { aggregate, ..figure })]
         };
@@ -432,6 +440,12 @@ impl<'a> Search<'a> {
             figures.map(|figure| Change::new(figure, [&a, &b])).collect();
         changes.sort_by(|a, b| b.factor().total_cmp(&a.factor()));
         changes
+    }
+
+    /// Returns the value to which a trial changes `retransmit_mult`, if it does.
+    fn retransmit_mult(&self, trial: usize) -> Option<&String> {
+        let mut changes = self.trials.all[trial].changes.iter();
+        changes.find(|(path, _)| path.ends_with("retransmit_mult")).map(|(_, value)| value)
     }
 
     /// Returns the largest regression of a guarded metric, if it exceeds the limit.
@@ -459,7 +473,15 @@ impl<'a> Search<'a> {
         let fresh = self.trials.evaluate(trial, Seeds::Fresh, usize::MAX);
         let search = self.trials.evaluate(trial, Seeds::Search, self.seeds);
         let common = fresh.seeds.min(self.trials.all[CURRENT].runs[1].len());
-        let mut can_help = self.broken_guard(trial, Seeds::Fresh, common).is_some();
+        let broken = self.broken_guard(trial, Seeds::Fresh, common);
+        // The search seeds are too few to show stragglers, so rule out the value instead.
+        let is_tail = |change: &Change| matches!(change.figure.aggregate, Aggregate::Percentile(_));
+        if let Some(value) = broken.filter(is_tail).and_then(|_| self.retransmit_mult(trial)) {
+            self.too_low.push(value.clone());
+            self.center = CURRENT;
+            return true;
+        }
+        let mut can_help = broken.is_some();
         if can_help {
             self.allowance *= 0.75;
         }

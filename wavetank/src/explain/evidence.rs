@@ -35,7 +35,7 @@ causes! {
     WRONG_KEY "wrong key" "A node could not decrypt the packets of another." ["timeline.{event}=null"]
     WRONG_LABEL "wrong label" "A node discarded packets with another cluster label." ["timeline.{event}=null"]
     OLD_ADDRESS "old address" "Packets went to an address that the node no longer had." ["timeline.{event}.restart.address=same", "timeline.{event}.rolling-restart.address=same", "dead_node_reclaim_time=1s"]
-    REUSED_NAME "reused name" "Two processes, or two addresses, claimed the same node name." ["timeline.{event}.restart.name=new", "timeline.{event}.rolling-restart.name=new", "timeline.{event}.join.name_of=null", "dead_node_reclaim_time=1s"]
+    REUSED_NAME "reused name" "Two processes, or two addresses, claimed the same node name." ["timeline.{event}.restart.name=new", "timeline.{event}.rolling-restart.name=new", "dead_node_reclaim_time=1s", "timeline.{event}=null"]
     REUSED_ADDRESS "reused address" "Another process received the traffic for a node's address." ["timeline.{event}=null"]
 }
 

@@ -10,7 +10,7 @@ use super::{
 };
 
 causes! {
-    REFUSED_MERGE "refused merge" "A Consul agent refused a member of another datacenter, or a duplicate node ID." ["timeline.{event}.join.node_id_of=null", "timeline.{event}.restart.node_id=new"]
+    REFUSED_MERGE "refused merge" "A Consul agent refused a member of another datacenter, or a duplicate node ID." ["timeline.{event}.restart.node_id=new", "timeline.{event}=null"]
     NO_DISCOVERY "discovery outage" "A node could not look up the addresses of its peers." ["timeline.{event}=null"]
 }
 

@@ -10,7 +10,10 @@ use wavetank_reports::{
 use wavetank_scenarios::{CheckedScenario, full_path, parse_duration, write_duration};
 use wavetank_sim_core::outcome::MetricKind;
 
-use super::{Explanation, Kind, Problem, Remedies, Remedy, evidence::Blame};
+use super::{
+    Explanation, Kind, Problem, Remedies, Remedy,
+    evidence::{Blame, REUSED_NAME, WRONG_KEY, WRONG_LABEL},
+};
 use crate::{Error, Options, Scenario, compare};
 
 /// The maximum number of changes that are tested, and that are shown.
@@ -63,7 +66,10 @@ pub(super) fn candidates(
         };
         Some(format!("{path}={new}"))
     };
-    let general = kind.remedies.iter().filter(|_| blame.cause != super::gossip::CORRECT);
+    // Longer timeouts would only postpone the effects of a misconfiguration.
+    let is_final =
+        [WRONG_KEY, WRONG_LABEL, REUSED_NAME, super::gossip::CORRECT].contains(&blame.cause);
+    let general = kind.remedies.iter().filter(|_| !is_final);
     let mut all: Vec<Vec<String>> = Vec::new();
     for remedy in blame.cause.remedies.iter().chain(general) {
         let overrides = remedy.split(' ').map(resolve).collect::<Option<Vec<_>>>();
@@ -135,11 +141,13 @@ pub fn test_remedies(
                 .figures
         };
         let change = scorecard::Change::new(figure, [&reports[0], report]);
-        let is_trend = figure.metric.kind == MetricKind::Trend;
+        // Removing the messages is no remedy for their delay.
+        let is_period =
+            figure.metric.kind == MetricKind::Trend && !figure.metric.name.contains(".t100");
         let (verdict, missing) = match (compare(vec![figure]).first(), change.values) {
             (Some(row), _) => (row.verdict, row.missing),
             // Nothing is left to measure, such as a period without a leader.
-            (None, [Some(_), None]) if is_trend => (Verdict::Better, None),
+            (None, [Some(_), None]) if is_period => (Verdict::Better, None),
             (None, _) => (Verdict::None, None),
         };
         // A change that only moves deadlines past the end of the run has not helped.

@@ -1,8 +1,7 @@
 //! Reports for parameter sweeps and tuning searches.
 //!
 //! A [`Study`] is a list of points, each a combination of settings with its report. All output is
-//! derived from the study alone, so it is deterministic. [`front`] shows the trade-off between
-//! goals.
+//! derived from the study alone, so it is deterministic.
 
 mod csv;
 mod document;

@@ -20,7 +20,7 @@ fn fixtures() -> Vec<Scenario> {
     let files = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("data/causes")).unwrap();
     let mut paths: Vec<_> = files.map(|file| file.unwrap().path()).collect();
     paths.sort();
-    assert!(paths.len() >= 16);
+    assert!(paths.len() >= 20);
     let wanted = env::var("CAUSE").unwrap_or_default();
     paths.retain(|path| path.file_name().unwrap().to_string_lossy().contains(&wanted));
     paths.iter().map(|path| Scenario::load(path).unwrap()).collect()

@@ -59,6 +59,16 @@ pub(super) const fn slow(
     }
 }
 
+/// Returns the retransmit multiplier of an application's queue, and the name of its setting.
+pub(super) const fn app_mult(app: app::Config, config: &Config) -> (u32, &'static str) {
+    let setting = match app.kind {
+        app::Kind::UserProgram => "broadcast_mult",
+        app::Kind::Alertmanager => "gossip_nodes",
+        app::Kind::Ring | app::Kind::NetworkDb => "retransmit_mult",
+    };
+    (app.retransmit_mult(&config.memberlist), setting)
+}
+
 /// Returns the time after which gossip is overdue.
 pub(super) fn due(plan: &Plan) -> Nanos {
     let due = |config: &Config| {
@@ -257,12 +267,7 @@ fn trace(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
     let (noun, arrivals, copy) = match (problem.metric.split('.').next()?, spreads) {
         (_, Some(line)) => {
             let app = config.app?;
-            let setting = match app.kind {
-                app::Kind::UserProgram => "broadcast_mult",
-                app::Kind::Alertmanager => "gossip_nodes",
-                app::Kind::Ring | app::Kind::NetworkDb => "retransmit_mult",
-            };
-            mult = (app.retransmit_mult(config), setting);
+            mult = app_mult(app, config);
             ("the message", all("learned", "number", line), None)
         }
         ("event", _) => {

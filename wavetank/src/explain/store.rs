@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use wavetank_protocol::{Nanos, app};
+use wavetank_protocol::Nanos;
 use wavetank_sim_core::{
     Slot,
     expectation::Deadline,
@@ -37,10 +37,7 @@ pub(super) fn journey<'a>(
     period: RangeInclusive<Nanos>,
 ) -> Option<Journey<'a>> {
     let config = run.config(origin, *period.start());
-    let app = config.app?;
-    let setting =
-        if app.kind == app::Kind::Alertmanager { "gossip_nodes" } else { "retransmit_mult" };
-    let mult = (app.retransmit_mult(config), setting);
+    let mult = spread::app_mult(config.app?, config);
     Some(Journey { noun, origin, receiver, period, is_copy: None, mult })
 }
 

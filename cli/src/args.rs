@@ -109,6 +109,8 @@ pub enum Command {
     Fuzz(commands::fuzz::Args),
     /// Find the cause of a problem, and test what would help
     Explain(commands::explain::Args),
+    /// Run a scenario in real time, so that real agents can join it
+    Serve(commands::serve::Args),
     /// Print every event in a run as JSON Lines
     Trace(commands::trace::Args),
     /// Generate shell completions

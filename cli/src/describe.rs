@@ -10,8 +10,8 @@ use wavetank::{
         plan::{
             Action, AppAction, Candidates, Cluster, CorrelatedProbability, CrashKind, Direction,
             Entry, KeyOperation, Latency, LatencyShape, LinkSpec, Loss, NetworkChange, PathFault,
-            Pick, Plan, ProgramFault, Query, RepeatInterval, RepeatLimit, RestartOptions, Role,
-            Selector, SerfAction, SlotSet, Transport, When,
+            Pick, Plan, ProgramFault, Query, RealNames, RepeatInterval, RepeatLimit,
+            RestartOptions, Role, Selector, SerfAction, SlotSet, Transport, When,
         },
     },
 };
@@ -38,7 +38,7 @@ fn percent(fraction: f64) -> String {
 
 /// Describes a set of nodes by name or by group.
 fn slots(set: &SlotSet, cluster: &Cluster) -> String {
-    if set.len() == cluster.slots() {
+    if SlotSet::range(0, cluster.simulated_slots()).is_within(set) {
         return plural(set.len() as usize, "node");
     }
     if set.len() <= 2 {
@@ -57,6 +57,7 @@ fn slots(set: &SlotSet, cluster: &Cluster) -> String {
         first += group.nodes;
     }
     if covered == set.len() {
+        groups.dedup();
         return format!("{} in {}", plural(covered as usize, "node"), groups.join(", "));
     }
     let start = set.iter().next().map(|s| cluster.name(s)).unwrap_or_default();
@@ -167,6 +168,7 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
             let order = if *adds_first { "adding first" } else { "stopping first" };
             format!("replace {} with {}, {order}", who(w), slots(with, &plan.cluster))
         }
+        Action::AwaitJoin { who } => format!("wait for {} to join", slots(who, &plan.cluster)),
         Action::DiscoveryOutage { who: w } => format!("fail DNS lookups on {}", who(w)),
         Action::Join { who: w, name_of, address_of, .. } => {
             let taken = [("with the name", name_of), ("at the address", address_of)];
@@ -430,7 +432,11 @@ pub fn groups(cluster: &Cluster) -> String {
         let labels =
             if labels.is_empty() { String::new() } else { format!(" ({})", labels.join(", ")) };
         let stopped = if g.stopped { " initially stopped" } else { "" };
-        format!("{}: {}{labels}{stopped}", g.name, g.nodes)
+        match g.real {
+            None => format!("{}: {}{labels}{stopped}", g.name, g.nodes),
+            Some(RealNames::Listed) => format!("{}: {}{labels}", g.name, g.names),
+            Some(RealNames::Any) => format!("{}: up to {}", g.name, g.nodes),
+        }
     };
     let all: Vec<String> = cluster.groups.iter().map(group).collect();
     all.join(", ")

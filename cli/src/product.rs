@@ -131,7 +131,7 @@ impl ConfigFiles {
             // whole cluster.
             let is_other_size = |cluster: &Cluster| {
                 let is_meant = |g: &Group| g.name == group && g.nodes == imported.nodes;
-                cluster.slots() != imported.nodes && !cluster.groups.iter().any(is_meant)
+                cluster.simulated_slots() != imported.nodes && !cluster.groups.iter().any(is_meant)
             };
             if imported.product == Product::Alertmanager
                 && checked.as_ref().is_some_and(|checked| is_other_size(&checked.plan.cluster))
@@ -337,7 +337,7 @@ pub fn warn_of_other_size<'a>(
 ) {
     let is_fixed = imported.product == Product::Alertmanager && !imported.names_each_peer_once;
     let is_other_size = |cluster: &Cluster| {
-        cluster.slots() != imported.nodes
+        cluster.simulated_slots() != imported.nodes
             && cluster.configs[0].gossip_nodes == imported.config.gossip_nodes
     };
     if is_fixed && clusters.into_iter().any(is_other_size) {

@@ -11,7 +11,7 @@ use crate::{interrupt, screen::Screen};
 const MILLISECOND: u128 = 1_000_000;
 
 /// Returns a progress bar with the given template, or a hidden bar if progress is disabled.
-fn bar(screen: &Screen, template: &str) -> ProgressBar {
+pub fn bar(screen: &Screen, template: &str) -> ProgressBar {
     if !screen.shows_progress() {
         return ProgressBar::hidden();
     }

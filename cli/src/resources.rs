@@ -125,6 +125,11 @@ pub struct Resources {
 }
 
 impl Resources {
+    /// Returns the limits for a command that uses one thread.
+    pub fn one_job(memory: Option<u64>) -> Self {
+        Self { jobs: Some(1), memory }
+    }
+
     /// Returns the number of parallel jobs and the memory limit per job in bytes (0 if unknown) for
     /// `runs` runs of `plan`. Fails if a single run does not fit in memory.
     pub fn jobs_and_memory(

@@ -7,7 +7,9 @@
 
 use std::hash::{Hash, Hasher};
 
-use rustc_hash::{FxHashMap, FxHasher};
+use rustc_hash::FxHasher;
+
+use crate::intern::{InternTable, LiveIds, Slab};
 
 macro_rules! id {
     ($(#[$doc:meta])* $name:ident) => {
@@ -126,14 +128,13 @@ pub struct Interner {
     names: String,
     name_ends: Vec<u32>,
     name_lens: Vec<u16>,
-    attributes: Vec<Attributes>,
-    attributes_index: FxHashMap<Attributes, AttributesId>,
-    beliefs: Vec<Belief>,
-    belief_index: FxHashMap<Belief, BeliefId>,
+    /// The unused member IDs, in descending order.
+    free_members: Vec<u32>,
+    attributes: InternTable<Attributes>,
+    beliefs: InternTable<Belief>,
     /// Recent results of [`Self::intern_accepted`], indexed by claim ID modulo the cache length.
     accepted_cache: Vec<BeliefId>,
-    user_message_lens: Vec<u32>,
-    free_user_messages: Vec<u32>,
+    user_message_lens: Slab<u32>,
     last_meta: u32,
     address_bytes: u8,
 }
@@ -150,8 +151,13 @@ impl Interner {
     /// Adds a member with the given name and returns its ID.
     pub fn add_member(&mut self, name: &str) -> MemberId {
         self.names.push_str(name);
-        self.name_ends.push(self.names.len() as u32);
-        self.name_lens.push(name.len() as u16);
+        let (end, len) = (self.names.len() as u32, name.len() as u16);
+        if let Some(id) = self.free_members.pop() {
+            (self.name_ends[id as usize], self.name_lens[id as usize]) = (end, len);
+            return MemberId(id);
+        }
+        self.name_ends.push(end);
+        self.name_lens.push(len);
         MemberId(self.name_lens.len() as u32 - 1)
     }
 
@@ -166,44 +172,29 @@ impl Interner {
         if meta_len == 0 {
             return 0;
         }
-        self.last_meta += 1;
+        self.last_meta = self.last_meta.wrapping_add(1).max(1);
         self.last_meta
     }
 
     /// Adds a user message of `len` bytes and returns its id.
     pub fn add_user_message(&mut self, len: u32) -> u32 {
-        if let Some(id) = self.free_user_messages.pop() {
-            self.user_message_lens[id as usize] = len;
-            return id;
-        }
-        self.user_message_lens.push(len);
-        self.user_message_lens.len() as u32 - 1
+        self.user_message_lens.add(len)
     }
 
     /// Releases the ID of a user message so that a later message can reuse it.
     pub fn release_user_message(&mut self, id: u32) {
-        self.free_user_messages.push(id);
+        self.user_message_lens.release(id);
     }
 
     /// Interns `attributes` and returns the ID.
     pub fn intern_attributes(&mut self, attributes: Attributes) -> AttributesId {
-        let next = AttributesId(self.attributes.len() as u32);
-        let id = *self.attributes_index.entry(attributes).or_insert(next);
-        if id == next {
-            self.attributes.push(attributes);
-        }
-        id
+        AttributesId(self.attributes.intern(attributes))
     }
 
     /// Interns a member state and returns its ID.
     #[inline]
     pub fn intern_belief(&mut self, belief: Belief) -> BeliefId {
-        let next = BeliefId(self.beliefs.len() as u32);
-        let id = *self.belief_index.entry(belief).or_insert(next);
-        if id == next {
-            self.beliefs.push(belief);
-        }
-        id
+        BeliefId(self.beliefs.intern(belief))
     }
 
     /// Interns the state that results from accepting a suspect or dead message.
@@ -234,7 +225,29 @@ impl Interner {
         self.intern_belief(Belief { member, status, incarnation, attributes: Self::NO_ATTRIBUTES })
     }
 
-    /// Returns the number of members ever added.
+    /// Frees everything that is not live, after marking the IDs that live entries refer to.
+    pub fn retain(&mut self, live: &mut LiveIds) {
+        for belief in live.beliefs.iter().map(|id| self.beliefs[id]) {
+            live.members.insert(belief.member.0);
+            live.attributes.insert(belief.attributes.0);
+        }
+        live.attributes.iter().for_each(|id| live.addresses.insert(self.attributes[id].address.0));
+        self.beliefs.retain(&live.beliefs);
+        self.attributes.retain(&live.attributes);
+        self.user_message_lens.retain(&live.messages);
+        self.accepted_cache.clear();
+        let mut names = String::new();
+        for member in (0..self.member_count()).map(MemberId) {
+            let name = if live.members.contains(member.0) { self.name(member) } else { "" };
+            names.push_str(name);
+            self.name_lens[member.index()] = name.len() as u16;
+            self.name_ends[member.index()] = names.len() as u32;
+        }
+        self.names = names;
+        self.free_members = live.members.complement(self.name_lens.len());
+    }
+
+    /// Returns the exclusive upper bound of all member IDs.
     pub fn member_count(&self) -> u32 {
         self.name_lens.len() as u32
     }
@@ -249,19 +262,19 @@ impl Interner {
 
     /// Returns the number of interned attribute sets.
     pub fn attributes_count(&self) -> u32 {
-        self.attributes.len() as u32
+        self.attributes.id_bound()
     }
 
     /// Returns the member state with the given ID.
     #[inline]
     pub fn belief(&self, id: BeliefId) -> Belief {
-        self.beliefs[id.index()]
+        self.beliefs[id.0]
     }
 
     /// Returns the attributes with the given ID, which must not be [`Interner::NO_ATTRIBUTES`].
     #[inline]
     pub fn attributes(&self, id: AttributesId) -> Attributes {
-        self.attributes[id.index()]
+        self.attributes[id.0]
     }
 
     /// Returns the length of a member's name in bytes.
@@ -272,7 +285,7 @@ impl Interner {
 
     /// Returns the length of a user message in bytes.
     pub fn user_message_len(&self, id: u32) -> u32 {
-        self.user_message_lens[id as usize]
+        self.user_message_lens[id]
     }
 
     /// Returns the length of an address on the wire in bytes.

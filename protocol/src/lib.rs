@@ -1,49 +1,77 @@
-//! A sans-IO state machine for HashiCorp's memberlist (SWIM with the Lifeguard extensions), and for
-//! Serf and other applications built on it.
+//! Sans-IO implementations of HashiCorp's memberlist (SWIM with the Lifeguard extensions) and Serf.
 //!
-//! The crate has no clocks, sockets, threads or global state. The caller passes each input to a
-//! node along with the current time, and the node writes the resulting packets and events to an
-//! outbox. The simulator and the tests both drive nodes this way.
+//! - [`Memberlist`] is a node that tracks cluster membership, detects failures and gossips messages.
+//! - [`Serf`] is a node that adds tags, user events, queries and graceful leaves.
 //!
-//! # Where to start
+//! Both are wire-compatible with the Go libraries, including compression, checksums, labels and
+//! AES-GCM encryption. They have no sockets, threads or clocks, so they work with any runtime. The
+//! application passes in bytes and the time, and polls for bytes to send, the next deadline and
+//! events. The [`endpoint`] module describes this loop, and `examples/agent.rs` implements it.
 //!
-//! - `swim` is the core. `swim::Node` is one memberlist node, `Node::handle` processes an `Input`,
-//!   and `Outbox` receives the output.
-//! - `config` defines memberlist's settings and its LAN, WAN and local presets.
-//! - `belief`, `view` and `message` define member states, a node's view of the cluster, and the
-//!   messages that nodes exchange.
-//! - `serf` adds Serf on top of a node. `app` adds other applications, such as Alertmanager.
-//! - `program` is the interface of state machines next to a node. `raft` and `consul` build on it.
-//! - `wire` implements the wire format. The simulator does not encode packets; it gets their
-//!   lengths from `sizes`.
+//! The Wavetank simulator runs the same state machines.
 //!
-//! `docs/spec` specifies the upstream behavior of memberlist, Serf and the applications. Comments
-//! cite its sections (`memberlist 6.3`) and the corresponding Go functions (`state.go: probeNode`).
+//! # Features
+//!
+//! - `endpoint` (default): the two node types.
+//! - `internals`: shows the simulator's interface in this documentation. It has no stable API.
 
-pub mod app;
-pub mod belief;
+// `ARCHITECTURE.md` describes the internal modules. Comments cite the sections of `docs/spec`
+// (`memberlist 6.3`) and the corresponding Go functions (`state.go: probeNode`).
+
 pub mod config;
-pub mod consul;
+#[cfg(feature = "endpoint")]
+pub mod endpoint;
 pub mod formulas;
-pub mod message;
-mod node_config;
-pub mod order;
-pub mod prefetch;
-pub mod program;
-pub mod queue;
-pub mod raft;
-pub mod rng;
-pub mod select;
-pub mod serf;
-pub mod sizes;
-pub mod swim;
-mod table;
 pub mod time;
-pub mod view;
 pub mod wire;
 
-pub use config::{Compat, Encryption, Label, Lifeguard, ProbeScaling, Quirks};
-/// A node's complete settings: memberlist's [`config::Config`], to which this type dereferences,
-/// plus the settings of Serf or another application.
-pub use node_config::NodeConfig as Config;
-pub use time::{NEVER, Nanos, Time};
+mod node_config;
+mod table;
+
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod app;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod belief;
+#[cfg(feature = "endpoint")]
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod codec;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod consul;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod intern;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod message;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod order;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod prefetch;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod program;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod queue;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod raft;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod rng;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod select;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod serf;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod sizes;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod swim;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod tables;
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub mod view;
+
+#[cfg(feature = "endpoint")]
+#[doc(inline)]
+pub use endpoint::{Memberlist, Serf};
+#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
+pub use {
+    config::{Compat, Encryption, Label, Lifeguard, ProbeScaling, Quirks},
+    node_config::NodeConfig as Config,
+    time::{NEVER, Nanos, Time},
+};

@@ -2,7 +2,10 @@
 //!
 //! Messages contain IDs instead of encoded bytes, and each packet carries its length on the wire.
 
-use crate::belief::{AddressId, BeliefId, MemberId};
+use crate::{
+    belief::{AddressId, BeliefId, MemberId},
+    intern::LiveIds,
+};
 
 /// Kind of a queued or gossiped message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -82,6 +85,16 @@ impl Message {
     #[inline]
     pub const fn from(self) -> MemberId {
         MemberId(self.kind_and_from & ((1 << Self::FROM_BITS) - 1))
+    }
+
+    /// Adds the IDs that the message refers to.
+    pub fn mark_live(self, live: &mut LiveIds) {
+        if self.kind() == MessageKind::User {
+            live.messages.insert(self.content);
+        } else {
+            live.beliefs.insert(self.content);
+            live.members.insert(self.from().0);
+        }
     }
 
     /// Packs the message into a `u64`.

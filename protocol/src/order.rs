@@ -170,6 +170,11 @@ impl Default for MemberOrder {
 }
 
 impl MemberOrder {
+    /// Creates an order from an explicit list.
+    pub fn listed(members: Vec<MemberId>) -> Self {
+        Self { len: members.len() as u32, repr: Repr::Listed(members) }
+    }
+
     /// Creates a random order of the `len` known members, which the `members` callback must append
     /// in ascending order.
     ///

@@ -1,7 +1,7 @@
 //! A node's view: its state for each member, kept in a store that the caller owns.
 //!
 //! The node itself stores its probe cursor, queue, timers and suspicions. [`PlainTable`] is the
-//! simplest store, with one entry per member. A real agent would use it, and tests compare the
+//! simplest store, with one entry per member. A node on a real network uses it, and tests compare the
 //! simulator's shared store against it.
 
 use crate::{
@@ -52,6 +52,19 @@ pub trait View {
     );
 }
 
+/// A store of view snapshots, from which the codec reads and to which it adds the member lists of
+/// push/pull syncs.
+pub trait Snapshots {
+    /// Adds a snapshot. An empty `order` stands for ascending member IDs.
+    fn import(&mut self, table: PlainTable, order: MemberOrder) -> PushPullStateId;
+
+    /// Returns the entries of a snapshot, in the order of its member list.
+    fn export(&self, id: PushPullStateId) -> Vec<(MemberId, BeliefId)>;
+
+    /// Releases a snapshot so that its ID can be reused.
+    fn release(&mut self, id: PushPullStateId);
+}
+
 /// The simplest view store: a vector with one state per member.
 #[derive(Clone, Debug, Default)]
 pub struct PlainTable {
@@ -69,11 +82,32 @@ pub struct PushPullStates {
     free: Vec<u32>,
 }
 
-impl PushPullStates {
-    /// Releases a snapshot so that its ID can be reused.
-    pub fn release(&mut self, id: PushPullStateId) {
+impl Snapshots for PushPullStates {
+    fn import(&mut self, table: PlainTable, order: MemberOrder) -> PushPullStateId {
+        let id = self.reserve();
+        self.lists[id.0 as usize] = (table, order);
+        id
+    }
+
+    fn export(&self, id: PushPullStateId) -> Vec<(MemberId, BeliefId)> {
+        let (table, order) = &self.lists[id.0 as usize];
+        let mut entries: Vec<_> = table.iter().collect();
+        order.sort_by_position(&mut entries, |(member, _)| *member);
+        entries
+    }
+
+    fn release(&mut self, id: PushPullStateId) {
         debug_assert!(!self.free.contains(&id.0));
         self.free.push(id.0);
+    }
+}
+
+impl PushPullStates {
+    fn reserve(&mut self) -> PushPullStateId {
+        PushPullStateId(self.free.pop().unwrap_or_else(|| {
+            self.lists.push((PlainTable::default(), MemberOrder::default()));
+            self.lists.len() as u32 - 1
+        }))
     }
 
     /// Returns the number of snapshots that have not been released.
@@ -115,7 +149,7 @@ impl PlainTable {
     }
 
     /// Returns all entries in ascending member order.
-    fn iter(&self) -> impl Iterator<Item = (MemberId, BeliefId)> {
+    pub fn iter(&self) -> impl Iterator<Item = (MemberId, BeliefId)> {
         let all = (0..).map(MemberId).zip(self.entries.iter().copied());
         all.filter(|(_, belief)| *belief != UNKNOWN)
     }
@@ -151,15 +185,11 @@ impl View for PlainView<'_> {
     }
 
     fn copy_for_push_pull(&mut self, order: &MemberOrder) -> PushPullStateId {
-        let PushPullStates { lists, free } = &mut *self.states;
-        let id = free.pop().unwrap_or_else(|| {
-            lists.push((PlainTable::default(), MemberOrder::default()));
-            lists.len() as u32 - 1
-        });
-        let (list, list_order) = &mut lists[id as usize];
+        let id = self.states.reserve();
+        let (list, list_order) = &mut self.states.lists[id.0 as usize];
         list.entries.clone_from(&self.table.entries);
         list_order.clone_from(order);
-        PushPullStateId(id)
+        id
     }
 
     fn differences(

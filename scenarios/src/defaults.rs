@@ -35,6 +35,12 @@ duration: {end}m
     )
 }
 
+/// Returns the default scenario of `wavetank serve` as YAML: an hour without faults.
+pub fn idle_text(preset: &str, nodes: u32, loss: Option<&str>, latency: Option<&str>) -> String {
+    let (sections, _) = sections(preset, nodes, loss, latency);
+    format!("version: 1\nname: default\ndescription: An idle cluster\nduration: 1h\n{sections}")
+}
+
 /// Returns timeline lines for the product's typical workload during the first `quiet` minutes.
 fn workload(preset: &str, quiet: u64) -> String {
     match preset {

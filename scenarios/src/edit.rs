@@ -187,9 +187,9 @@ fn resize(text: &str, wanted: &CheckedScenario) -> Option<String> {
         text = replace(&text, range, name);
     }
     if root.get("cluster")?.get("groups").is_none() {
-        return set(&text, "cluster.nodes", &new.slots().to_string());
+        return set(&text, "cluster.nodes", &new.simulated_slots().to_string());
     }
-    for (i, group) in new.groups.iter().enumerate() {
+    for (i, group) in new.groups.iter().filter(|group| group.real.is_none()).enumerate() {
         text = set(&text, &format!("cluster.groups[{i}].nodes"), &group.nodes.to_string())?;
     }
     Some(text)

@@ -16,6 +16,7 @@ use crate::{
         config::{ENCRYPTION, LIFEGUARD, LIFEGUARD_PARTS, NON_PLAIN_KEYS},
         fuzz::{Fault, Property},
         network::LATENCY,
+        real_agents::{MAX_REAL_AGENTS, REAL_AGENT},
         selector::SELECTOR,
         timeline::{ENTRY, POISSON, RANGE},
         verbs::{self, Verb, serf::ANSWER},
@@ -212,6 +213,10 @@ fn definitions() -> Value {
         "services": named(with_required(map("A service.", &[SERVICE]), &[SERVICE])),
         "locks": named(map("A lock.", &[LOCK])),
         "retry-join": or_list(either("fixed", &[crate::lower::retry_join::RETRY_JOIN])),
+        "real-agents": {"anyOf": [
+            {"type": "integer", "minimum": 1, "maximum": MAX_REAL_AGENTS},
+            or_list(json!({"anyOf": [{"type": "string"}, map("A real agent.", &[REAL_AGENT])]})),
+        ]},
         "pick": {"anyOf": [{"type": "integer", "minimum": 1}, of("share")]},
         "nodes": {"anyOf": [{"type": "string"}, list(of("fixed"))]},
         "pair": {"type": "array", "items": of("selector"), "minItems": 2, "maxItems": 2},

@@ -37,6 +37,7 @@ pub static METRICS: LazyLock<Vec<Metric>> = LazyLock::new(|| {
         consul::DnsCounts::METRICS,
         consul::LockCounts::METRICS,
         JoinCounts::METRICS,
+        REAL_AGENTS,
     ];
     let mut all = lists.concat();
     all.sort_by_key(|metric| metric.kind);
@@ -102,6 +103,11 @@ pub const PRECONDITIONS: &[Precondition] = &[
         metrics: &["endpoints.stale"],
     },
     Precondition {
+        name: "real agent",
+        unmet: "no real agent joined; use `wavetank serve`",
+        metrics: &["real.suspicions", "real.deaths"],
+    },
+    Precondition {
         name: "lock",
         unmet: "no lock was acquired; add `locks` with `nodes`, or a `contend`",
         metrics: &["locks.lost", "locks.overlaps", "locks.missed"],
@@ -134,6 +140,17 @@ const MEMBERLIST: &[Metric] = metrics! {
     Gauge "health.score" Count "Lifeguard health score per node, averaged over time (0 is healthy)"
     Gauge "queue.depth" Count "broadcast queue length per node, averaged over time"
     Gauge "queue.depth.max" Count "peak broadcast queue length per node"
+};
+
+/// The metrics of `wavetank serve`.
+const REAL_AGENTS: &[Metric] = metrics! {
+    Trend "real.refutation" Nanoseconds
+        "time from the first suspicion of a real agent until a node accepts its refutation"
+    Counter "real.suspicions" Count "times that a real agent was suspected"
+    Counter "real.deaths" Count "times that a real agent was declared dead"
+    Gauge "real.bandwidth.sent" BytesPerSecond "payload bytes sent per real agent per second"
+    Gauge "real.bandwidth.received" BytesPerSecond "payload bytes received per real agent per second"
+    Gauge "real.lag" Nanoseconds "how far the simulation was behind the clock"
 };
 
 counters! {

@@ -174,11 +174,12 @@ pub struct Curve {
 }
 
 /// A member's status in an observer's view, as shown in a status timeline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(rename_all = "lowercase"))]
 pub enum BelievedStatus {
     /// The observer never knew the member or has reaped it.
+    #[default]
     Unknown,
     /// Alive.
     Alive,
@@ -260,6 +261,41 @@ pub struct PerformedEntry {
     pub nodes: Vec<String>,
 }
 
+/// What the simulated nodes observed of a real agent (`wavetank serve`). Times are since the start of
+/// the run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct RealAgent {
+    /// The agent's name.
+    pub name: String,
+    /// The agent's most recent address.
+    pub address: String,
+    /// When the first simulated node accepted the agent.
+    pub joined_ns: Nanos,
+    /// The agent's newest status on any simulated node.
+    pub status: BelievedStatus,
+    /// When the agent got that status.
+    pub status_since_ns: Nanos,
+    /// The first 1,000 times that the agent was suspected.
+    pub suspicions: Vec<RealSuspicion>,
+    /// The UDP and TCP payload bytes that the agent sent to simulated nodes, before any loss.
+    pub bytes_sent: u64,
+    /// The UDP and TCP payload bytes that reached the agent from simulated nodes.
+    pub bytes_received: u64,
+}
+
+/// One suspicion of a real agent. Each time is when the first simulated node saw it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct RealSuspicion {
+    /// When the agent was suspected.
+    pub suspected_ns: Nanos,
+    /// When the agent was declared dead, if it was.
+    pub dead_ns: Option<Nanos>,
+    /// When the agent's refutation or rejoin was accepted, if it was.
+    pub refuted_ns: Option<Nanos>,
+}
+
 /// The outcome of one run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Outcome {
@@ -298,6 +334,8 @@ pub struct Outcome {
     pub troubles: Vec<Incident>,
     /// A summary of the items omitted from this outcome.
     pub unlisted: Unlisted,
+    /// The real agents that joined, or `None` unless the run was in real time.
+    pub real_agents: Option<Vec<RealAgent>>,
 }
 
 impl Outcome {

@@ -272,7 +272,10 @@ fn selector(action: &Action) -> Option<&Selector> {
         | Action::Program { who, .. }
         | Action::Control { who, .. }
         | Action::Block { who, .. } => Some(who),
-        Action::Partition { .. } | Action::Fault { .. } | Action::Scale { .. } => None,
+        Action::Partition { .. }
+        | Action::Fault { .. }
+        | Action::Scale { .. }
+        | Action::AwaitJoin { .. } => None,
     }
 }
 

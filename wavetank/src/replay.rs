@@ -63,7 +63,7 @@ pub fn replay_of_worst_run(
     let run = report.runs.iter().find(|run| run.seed == worst)?;
     let scenario = Scenario::raw("scenario", scenario);
     let members = scenario.check().ok()?.plan.cluster.slots();
-    if members > MAX_MEMBERS || run.effects > MAX_EFFECTS {
+    if report.is_real_time() || members > MAX_MEMBERS || run.effects > MAX_EFFECTS {
         return None;
     }
     scenario.replay(worst).ok().filter(|replay| replay.digest == run.digest)

@@ -348,7 +348,7 @@ pub(crate) fn scenario_info(checked: &wavetank_scenarios::CheckedScenario) -> Sc
 fn longest_suspicion(plan: &Plan) -> Option<u64> {
     let configs = plan.cluster.configs.iter().map(|config| &config.memberlist);
     let spans = configs.map(|config| {
-        let limits = formulas::suspicion_limits(config, plan.cluster.slots());
+        let limits = formulas::suspicion_limits(config, plan.cluster.simulated_slots());
         config.probe_interval.saturating_add(formulas::suspicion_timeout(limits, 0))
     });
     spans.max()
@@ -357,7 +357,7 @@ fn longest_suspicion(plan: &Plan) -> Option<u64> {
 /// Returns the facts shown under a report's title.
 fn facts(plan: &Plan) -> OrderedMap<String> {
     let simulated = units::human(plan.duration as f64, Unit::Nanoseconds);
-    let nodes = plan.cluster.slots().to_string();
+    let nodes = plan.cluster.simulated_slots().to_string();
     let facts = [("nodes", nodes), ("simulated", simulated)];
     let mut facts: OrderedMap<String> = facts.map(|(name, value)| (name.to_owned(), value)).into();
     let specs = plan.network.links.iter().map(|link| &link.spec).chain([&plan.network.default]);

@@ -128,7 +128,7 @@ fn as_text(
             let _ = writeln!(out, "  {}{part}", if i == 0 { &key } else { "              " });
         }
     };
-    line("nodes", &plan.cluster.slots().to_string());
+    line("nodes", &plan.cluster.simulated_slots().to_string());
     line("groups", &describe::groups(&plan.cluster));
     line("start", start(&plan.cluster.start));
     if plan.cluster.configs.iter().any(|c| c.serf.is_some()) && !plan.cluster.coordinates {
@@ -201,7 +201,7 @@ fn network(plan: &Plan) -> String {
 /// Returns values derived from the settings and the cluster size, for both the initial and the full
 /// size if nodes can join later. Groups with identical values share a line.
 fn derived_values(plan: &Plan) -> Vec<String> {
-    let (groups, all) = (&plan.cluster.groups, plan.cluster.slots());
+    let (groups, all) = (&plan.cluster.groups, plan.cluster.simulated_slots());
     let running_at_start: u32 = groups.iter().filter(|g| !g.stopped).map(|g| g.nodes).sum();
     let sizes = if running_at_start == all { vec![all] } else { vec![running_at_start, all] };
     let mut lines: Vec<(String, String)> = Vec::new();
@@ -258,7 +258,7 @@ fn as_json(source: &str, checked: &wavetank::scenarios::CheckedScenario) -> Valu
     let memory_bytes = unmodeled.memory.is_none().then(|| estimate_memory(plan));
     json!({
         "source": source, "valid": true, "name": plan.name, "hash": checked.hash,
-        "nodes": plan.cluster.slots(), "groups": groups, "duration_ns": plan.duration,
+        "nodes": plan.cluster.simulated_slots(), "groups": groups, "duration_ns": plan.duration,
         "seed": plan.seed, "seeds": plan.seeds, "timeline": timeline, "thresholds": thresholds,
         "time_ns": time_ns, "memory_bytes": memory_bytes, "memory": memory_bytes.map(|_| memory),
         "unmodeled": {"time": unmodeled.time, "memory": unmodeled.memory}, "warnings": warnings,

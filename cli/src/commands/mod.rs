@@ -17,6 +17,7 @@ pub mod plot;
 pub mod report;
 pub mod run;
 pub mod scenarios;
+pub mod serve;
 pub mod sweep;
 pub mod trace;
 pub mod tune;
@@ -51,6 +52,7 @@ pub fn perform(command: Command, screen: &Screen) -> Result<Exit, Failure> {
         Command::Plot(args) => plot::perform(&args, screen),
         Command::Fuzz(args) => fuzz::perform(&args, screen),
         Command::Explain(args) => explain::perform(&args, screen),
+        Command::Serve(args) => serve::perform(&args, screen),
         Command::Trace(args) => trace::perform(&args, screen),
         Command::Completions(args) => completions::perform(&args, screen),
         Command::Man => man::perform(screen),

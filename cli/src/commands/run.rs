@@ -111,6 +111,9 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let checked = scenario.check()?;
     screen.problems(&checked.warnings);
     let (plan, total_runs) = (&checked.plan, checked.plan.seeds as usize);
+    if !plan.cluster.real_slots().is_empty() {
+        screen.warning("this scenario expects real agents, which can only join `wavetank serve`");
+    }
     let limits = args.resources.jobs_and_memory(Some(&scenario), plan, total_runs, screen)?;
     let Simulated { report, interrupted, written } =
         simulate(args, &scenario, &checked, limits, args.out.as_deref(), screen)?;

@@ -20,7 +20,7 @@ use std::cmp::Reverse;
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
-use crate::{belief::MemberId, message::Message, prefetch::prefetch_all};
+use crate::{belief::MemberId, intern::LiveIds, message::Message, prefetch::prefetch_all};
 use log::Log;
 
 /// The name of a broadcast. A new broadcast invalidates an earlier one of the same name
@@ -227,6 +227,10 @@ impl BroadcastQueue {
         notify: Notify,
         id_reset: bool,
     ) {
+        if !id_reset && self.is_empty() {
+            // No broadcast can get the same key, and this keeps the counter from overflowing.
+            self.id = 0;
+        }
         self.id += 1;
         let notify = notify.number();
         let item =
@@ -433,6 +437,11 @@ impl BroadcastQueue {
         };
         items.sort_unstable_by_key(|item| Reverse(item.key()));
         items.into_iter().map(|item| (item.transmits.into(), item))
+    }
+
+    /// Adds the IDs that the queued broadcasts refer to.
+    pub fn mark_live(&self, live: &mut LiveIds) {
+        self.items().for_each(|(_, item)| item.message.mark_live(live));
     }
 
     /// Returns the number of broadcasts silently replaced since the last call.

@@ -3,7 +3,7 @@
 
 use super::{
     lamport::LTime,
-    payloads::{InternalQuery, MessageBodyId, QueryParamId},
+    payloads::{InternalQuery, MessageBodyId, QueryParamId, Response},
     status::Status,
 };
 use crate::{
@@ -232,6 +232,10 @@ pub enum Event {
         params: QueryParamId,
         /// The querying node.
         source: MemberId,
+        /// The querying node's address.
+        address: AddressId,
+        /// How long the querying node collects responses.
+        timeout: Nanos,
         /// Whether the query's filters match this node.
         accepted: bool,
         /// How the query arrived.
@@ -287,6 +291,8 @@ pub enum Event {
         id: u32,
         /// The sender.
         from: MemberId,
+        /// The response.
+        response: Response,
         /// How the querying node classified the response.
         receipt: Receipt,
     },

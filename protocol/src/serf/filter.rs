@@ -1,7 +1,12 @@
 //! Query filters, which select the members that answer a query
 //! (`serf/query.go: shouldProcessQuery`; serf 5.4).
 
-use regex_lite::Regex;
+use regex_lite::{Regex, RegexBuilder};
+
+use super::wire;
+
+/// The maximum size of a received expression once it is compiled, in bytes.
+const MAX_COMPILED_BYTES: usize = 1 << 18;
 
 /// A query filter.
 #[derive(Clone, Debug)]
@@ -19,6 +24,9 @@ pub enum Filter {
         /// members.
         compiled: Option<Regex>,
     },
+    /// A filter as it was received from the network. It is compiled for each use, because the
+    /// compiled form can be thousands of times larger. A malformed filter rejects all members.
+    Encoded(Vec<u8>),
 }
 
 impl Filter {
@@ -30,13 +38,41 @@ impl Filter {
 
     /// Returns whether the filter accepts a member with the given name and tags.
     pub fn accepts(&self, name: &str, tags: &[(String, String)]) -> bool {
+        let value = |tag: &[u8]| {
+            tags.iter().find(|(key, _)| key.as_bytes() == tag).map_or("", |(_, value)| value)
+        };
         match self {
             Self::Nodes(names) => names.iter().any(|n| n == name),
             Self::Tag { tag, compiled, .. } => {
-                let value = tags.iter().find(|(k, _)| k == tag).map_or("", |(_, v)| v.as_str());
-                compiled.as_ref().is_some_and(|regex| regex.is_match(value))
+                compiled.as_ref().is_some_and(|regex| regex.is_match(value(tag.as_bytes())))
             }
+            Self::Encoded(bytes) => match wire::Filter::decode(bytes) {
+                Ok(wire::Filter::Nodes(names)) => names.iter().any(|n| **n == *name.as_bytes()),
+                Ok(wire::Filter::Tag(wire::TagFilter { tag, expr })) => {
+                    let mut builder = RegexBuilder::new(&String::from_utf8_lossy(&expr));
+                    let regex = builder.size_limit(MAX_COMPILED_BYTES).build();
+                    regex.is_ok_and(|regex| regex.is_match(value(&tag)))
+                }
+                Err(_) => false,
+            },
         }
+    }
+
+    /// Returns the filter in wire format.
+    pub fn encode(&self) -> Vec<u8> {
+        let filter = match self {
+            Self::Nodes(names) => {
+                wire::Filter::Nodes(names.iter().map(|name| name.as_bytes().into()).collect())
+            }
+            Self::Tag { tag, expression, .. } => {
+                let (tag, expr) = (tag.as_bytes().into(), expression.as_bytes().into());
+                wire::Filter::Tag(wire::TagFilter { tag, expr })
+            }
+            Self::Encoded(bytes) => return bytes.clone(),
+        };
+        let mut out = Vec::new();
+        filter.encode(&mut out);
+        out
     }
 }
 
@@ -60,7 +96,10 @@ mod tests {
             ("city", r"^\w+$", false),
             ("city", r"(?i)^k\D+N$", true),
         ] {
-            assert_eq!(Filter::tag(tag, expression).accepts("n", &tags), accepted, "{expression}");
+            let filter = Filter::tag(tag, expression);
+            for filter in [Filter::Encoded(filter.encode()), filter] {
+                assert_eq!(filter.accepts("n", &tags), accepted, "{expression}");
+            }
         }
         let nodes = Filter::Nodes(vec!["a".into(), "b".into()]);
         assert!(nodes.accepts("b", &[]) && !nodes.accepts("c", &[]));

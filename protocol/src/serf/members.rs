@@ -10,6 +10,7 @@ use rustc_hash::FxHashMap;
 use super::{SerfOutbox, lamport::LTime, status::Status};
 use crate::{
     belief::{AttributesId, BeliefId, Interner, MemberId},
+    intern::{InternTable, LiveIds},
     rng::Rng,
     serf::wire::len,
     swim::{Env, Includes},
@@ -35,26 +36,24 @@ pub const NO_RECORD: Record =
 /// Assigns an ID to every record that any node has had. The IDs have the type `BeliefId` so that a
 /// [`View`] can store them.
 #[derive(Debug, Default)]
-pub struct RecordInterner {
-    all: Vec<Record>,
-    ids: FxHashMap<Record, u32>,
-}
+pub struct RecordInterner(InternTable<Record>);
 
 impl RecordInterner {
     /// Returns the record with the given ID.
     #[inline]
     pub fn get(&self, id: BeliefId) -> Record {
-        self.all[id.0 as usize]
+        self.0[id.0]
     }
 
     /// Returns a record's ID, assigning one if the record is new.
     pub fn intern(&mut self, record: Record) -> BeliefId {
-        let next = self.all.len() as u32;
-        let id = *self.ids.entry(record).or_insert(next);
-        if id == next {
-            self.all.push(record);
-        }
-        BeliefId(id)
+        BeliefId(self.0.intern(record))
+    }
+
+    /// Frees the records that are not live, and marks the attributes of the others.
+    pub(super) fn retain(&mut self, live: &mut LiveIds) {
+        live.records.iter().for_each(|id| live.attributes.insert(self.0[id].attributes.0));
+        self.0.retain(&live.records);
     }
 }
 

@@ -30,6 +30,7 @@ mod intents;
 mod internal;
 pub mod lamport;
 mod lifecycle;
+mod live;
 pub mod members;
 pub mod payloads;
 mod pipeline;
@@ -73,8 +74,10 @@ use members::{MemberSummary, RecordInterner};
 use payloads::{MessageBodyId, PayloadTable, SerfMessage};
 use pipeline::Pipeline;
 use prune::{BlockedWork, BlockingPrune};
+pub use push_pull::LocalState;
 use push_pull::LocalStates;
 use queries::OpenQuery;
+pub use queries::ReceivedQuery;
 use queues::Queues;
 use ring::RingBuffer;
 use snapshot::Snapshotter;
@@ -101,6 +104,18 @@ impl Shared {
     #[must_use]
     pub fn release(&mut self, state: u32) -> Option<PushPullStateId> {
         self.states.release(state)
+    }
+
+    /// Returns the push/pull state with a nonzero ID.
+    pub fn state(&self, id: u32) -> &LocalState {
+        &self.states.entries[id as usize - 1]
+    }
+
+    /// Adds a push/pull state that was received from the network, and returns its ID.
+    pub fn add_state(&mut self, state: LocalState) -> u32 {
+        let (id, entry) = self.states.reserve();
+        *entry = state;
+        id
     }
 }
 

@@ -10,6 +10,7 @@ use rustc_hash::FxHashMap;
 use super::{filter::Filter, lamport::LTime};
 use crate::{
     belief::{AddressId, AttributesId, Interner, MemberId},
+    intern::{IdSet, InternTable, LiveIds, Slab},
     time::Nanos,
 };
 
@@ -20,6 +21,10 @@ pub struct MessageBodyId(pub u32);
 /// The ID of a [`QueryParam`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct QueryParamId(pub u32);
+
+/// The ID of the payload of an application's answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AnswerId(u32);
 
 /// The name and payload of a user event or query.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -89,10 +94,7 @@ pub enum Response {
     /// An acknowledgment that the member received the query.
     Ack,
     /// An application's answer.
-    Answer {
-        /// The payload length in bytes.
-        len: u32,
-    },
+    Answer(AnswerId),
     /// The result of a key operation.
     Key {
         /// Whether it succeeded (`Result`).
@@ -184,11 +186,11 @@ pub enum SerfMessage {
 #[derive(Debug, Default)]
 pub struct PayloadTable {
     contents: Vec<SerfMessage>,
-    bodies: Vec<MessageBody>,
-    body_index: FxHashMap<MessageBody, MessageBodyId>,
-    query_params: Vec<QueryParam>,
-    /// Tags, by the ID of the metadata that encodes them.
-    tags: FxHashMap<u32, Tags>,
+    bodies: InternTable<MessageBody>,
+    query_params: Slab<QueryParam>,
+    answers: InternTable<Vec<u8>>,
+    /// Tags and their `map_order`, by the ID of the metadata that encodes them.
+    tags: FxHashMap<u32, (Tags, u8)>,
     /// The metadata ID and length for each set of tags and `map_order` (see [`Self::intern_tags`]).
     metas: FxHashMap<(Tags, u8), (u32, u16)>,
 }
@@ -215,33 +217,37 @@ impl PayloadTable {
 
     /// Interns a name and payload, and returns their ID.
     pub fn intern_body(&mut self, body: MessageBody) -> MessageBodyId {
-        let next = MessageBodyId(self.bodies.len() as u32);
-        let id = *self.body_index.entry(body.clone()).or_insert(next);
-        if id == next {
-            self.bodies.push(body);
-        }
-        id
+        MessageBodyId(self.bodies.intern(body))
     }
 
     /// Returns the number of distinct message bodies.
     pub fn body_count(&self) -> u32 {
-        self.bodies.len() as u32
+        self.bodies.id_bound()
     }
 
     /// Returns the name and payload with the given ID.
     pub fn body(&self, id: MessageBodyId) -> &MessageBody {
-        &self.bodies[id.0 as usize]
+        &self.bodies[id.0]
     }
 
     /// Adds query parameters and returns their ID.
     pub fn add_query_param(&mut self, params: QueryParam) -> QueryParamId {
-        self.query_params.push(params);
-        QueryParamId(self.query_params.len() as u32 - 1)
+        QueryParamId(self.query_params.add(params))
     }
 
     /// Returns the query parameters with the given ID.
     pub fn query_param(&self, id: QueryParamId) -> &QueryParam {
-        &self.query_params[id.0 as usize]
+        &self.query_params[id.0]
+    }
+
+    /// Interns the payload of an answer, and returns the response that carries it.
+    pub fn intern_answer(&mut self, payload: Vec<u8>) -> Response {
+        Response::Answer(AnswerId(self.answers.intern(payload)))
+    }
+
+    /// Returns the payload of an answer.
+    pub fn answer(&self, id: AnswerId) -> &[u8] {
+        &self.answers[id.0]
     }
 
     /// Returns the parameters of the query with the given Lamport time and ID, if it was sent.
@@ -269,7 +275,7 @@ impl PayloadTable {
         }
         let len = super::tags::encoded_len(&tags) as u16;
         let meta = interner.new_meta(len);
-        self.tags.insert(meta, tags.clone());
+        self.tags.insert(meta, (tags.clone(), map_order));
         self.metas.insert((tags, map_order), (meta, len));
         (meta, len)
     }
@@ -279,7 +285,7 @@ impl PayloadTable {
         let meta = interner.new_meta(len);
         if len > 0 {
             let tags = super::tags::filler(len.into(), &meta.to_string());
-            self.tags.insert(meta, tags.clone());
+            self.tags.insert(meta, (tags.clone(), 0));
             self.metas.insert((tags, 0), (meta, len));
         }
         meta
@@ -287,6 +293,49 @@ impl PayloadTable {
 
     /// Returns the tags in the given metadata, or an empty slice if it is not Serf metadata.
     pub fn tags(&self, meta: u32) -> &[(String, String)] {
-        self.tags.get(&meta).map_or(&[], Vec::as_slice)
+        self.tags.get(&meta).map_or(&[], |(tags, _)| tags)
+    }
+
+    /// Returns the encoded form of the given metadata, with the tags in its own order.
+    pub fn encode_tags(&self, meta: u32) -> Vec<u8> {
+        let (mut tags, map_order) = self.tags.get(&meta).cloned().unwrap_or_default();
+        tags.rotate_left(map_order.into());
+        super::tags::encode(&tags)
+    }
+
+    /// Forgets all tags except those of one metadata ID, which are set to `tags`.
+    pub fn replace_tags(&mut self, meta: u32, tags: Tags) {
+        self.tags = FxHashMap::from_iter([(meta, (tags, 0))]);
+    }
+
+    /// Frees the contents that no live message refers to, and marks the IDs in the live messages.
+    /// Responses and relay messages are never queued, so they are never live.
+    pub(super) fn retain(&mut self, live: &mut LiveIds) {
+        for (id, message) in (0..).zip(&mut self.contents) {
+            if !live.messages.contains(id) {
+                *message = SerfMessage::Foreign;
+            }
+            match *message {
+                SerfMessage::Leave { member, .. } | SerfMessage::Join { member, .. } => {
+                    live.members.insert(member.0);
+                }
+                SerfMessage::Event { body, .. } => live.bodies.insert(body.0),
+                SerfMessage::Query { params, address, source, .. } => {
+                    live.query_params.insert(params.0);
+                    live.addresses.insert(address.0);
+                    live.members.insert(source.0);
+                    let params = &self.query_params[params.0];
+                    live.bodies.insert(params.body.0);
+                    if let Some(InternalQuery::Conflict(member)) = params.internal {
+                        live.members.insert(member.0);
+                    }
+                }
+                SerfMessage::Foreign | SerfMessage::Response { .. } | SerfMessage::Relay { .. } => {
+                }
+            }
+        }
+        self.bodies.retain(&live.bodies);
+        self.query_params.retain(&live.query_params);
+        self.answers.retain(&IdSet::default());
     }
 }

@@ -20,19 +20,21 @@ use crate::{
 
 /// The state that a node sends in a push/pull sync.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LocalState {
+pub struct LocalState {
     /// The sender's clocks: member, event, query.
-    clocks: [LTime; 3],
+    pub clocks: [LTime; 3],
     /// A copy of the sender's member table, until it is released.
-    members: Option<PushPullStateId>,
-    left: Vec<MemberId>,
-    events: RingBuffer<MessageBodyId>,
+    pub members: Option<PushPullStateId>,
+    /// The members that left.
+    pub left: Vec<MemberId>,
+    /// The event buffer.
+    pub events: RingBuffer<MessageBodyId>,
 }
 
 /// The states in transit. State `i` is stored in entry `i - 1`, and ID 0 means no state.
 #[derive(Debug, Default)]
 pub(super) struct LocalStates {
-    entries: Vec<LocalState>,
+    pub(super) entries: Vec<LocalState>,
     free: Vec<u32>,
     /// Placeholder for a state that is temporarily taken out.
     empty: LocalState,
@@ -40,7 +42,7 @@ pub(super) struct LocalStates {
 
 impl LocalStates {
     /// Reserves an entry and returns it with its ID.
-    fn reserve(&mut self) -> (u32, &mut LocalState) {
+    pub(super) fn reserve(&mut self) -> (u32, &mut LocalState) {
         let i = self.free.pop().unwrap_or_else(|| {
             self.entries.push(LocalState::default());
             self.entries.len() as u32 - 1

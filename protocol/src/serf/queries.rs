@@ -57,20 +57,28 @@ impl OpenQuery {
     pub(super) fn response_count(&self) -> u32 {
         self.responses.len() as u32
     }
+
+    /// Returns the members that have sent an ack or a response, in arbitrary order.
+    pub(super) fn senders(&self) -> impl Iterator<Item = MemberId> {
+        self.acks.iter().chain(&self.responses).copied()
+    }
 }
 
 /// A query that a node has received and may respond to.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ReceivedQuery {
-    pub(super) ltime: LTime,
-    pub(super) id: u32,
-    pub(super) params: QueryParamId,
+pub struct ReceivedQuery {
+    /// The query's Lamport time.
+    pub ltime: LTime,
+    /// The query's random ID.
+    pub id: u32,
+    /// The query's parameters, which include the application's answer.
+    pub params: QueryParamId,
     /// The querying node's address.
-    pub(super) address: AddressId,
+    pub address: AddressId,
     /// The querying node.
-    pub(super) source: MemberId,
+    pub source: MemberId,
     /// The deadline for sending the application's response.
-    pub(super) deadline: Time,
+    pub deadline: Time,
 }
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
@@ -160,7 +168,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         let meta = world.interner.attributes(self.swim.identity().attributes).meta;
         let tags = world.delegates.part().payloads.tags(meta);
         let accepted = param.filters.iter().all(|filter| filter.accepts(name, tags));
-        self.env.out.emit_serf(Event::Query { ltime, id, params, source, accepted, via });
+        let event = Event::Query { ltime, id, params, source, address, timeout, accepted, via };
+        self.env.out.emit_serf(event);
         if !accepted {
             return true;
         }
@@ -198,12 +207,14 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     }
 
     /// Sends the application's response, unless it is too large or too late (`Query.Respond`; serf
-    /// 5.5).
-    pub(super) fn respond(&mut self, to: &ReceivedQuery) {
-        let param = self.env.world.delegates.part().payloads.query_param(to.params);
-        let len = param.answer.as_ref().map_or(0, |a| a.payload.len() as u32);
-        let sent = self.env.now <= to.deadline && self.send_response(to, Response::Answer { len });
+    /// 5.5). Returns whether it was sent.
+    pub fn respond(&mut self, to: &ReceivedQuery) -> bool {
+        let payloads = &mut self.env.world.delegates.part_mut().payloads;
+        let answer = payloads.query_param(to.params).answer.as_ref();
+        let response = payloads.intern_answer(answer.map_or(Vec::new(), |a| a.payload.clone()));
+        let sent = self.env.now <= to.deadline && self.send_response(to, response);
         self.env.out.emit_serf(Event::Responded { ltime: to.ltime, id: to.id, sent });
+        sent
     }
 
     /// Sends an ack or a response directly to the querying node, and copies through relays. Returns
@@ -243,7 +254,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         self.env.out.emit_serf(if ack {
             Event::AckReceived { ltime, id, from, receipt }
         } else {
-            Event::ResponseReceived { ltime, id, from, receipt }
+            Event::ResponseReceived { ltime, id, from, response, receipt }
         });
         if let (Receipt::InTime, false, Some(i)) = (receipt, ack, found) {
             self.count_response(i, response);

@@ -123,6 +123,12 @@ impl Queues {
         self.by_name.each_mut().map(BroadcastQueue::take_replaced)
     }
 
+    /// Drops the most transmitted messages until no queue is deeper than `limit`.
+    pub fn prune(&mut self, limit: u32) {
+        self.by_name.iter_mut().for_each(|queue| _ = queue.prune(limit, false));
+        self.total = self.by_name.iter().map(BroadcastQueue::len).sum();
+    }
+
     /// Returns the depth above which a queue is pruned (`getQueueMax`).
     pub fn max_depth(config: &Config, members: u32) -> u32 {
         match config.min_queue_depth {

@@ -44,6 +44,21 @@ impl<T> Default for RingBuffer<T> {
 }
 
 impl<T: Clone + Copy + PartialEq> RingBuffer<T> {
+    /// Creates a ring from entries that are sorted by slot.
+    pub fn from_entries(entries: Vec<RingEntry<T>>) -> Self {
+        Self { entries: Arc::new(entries) }
+    }
+
+    /// Drops the items with the lowest Lamport times until at most `limit` remain.
+    pub fn keep_newest(&mut self, limit: usize) {
+        if let Some(excess @ 1..) = self.entries.len().checked_sub(limit) {
+            let entries = Arc::make_mut(&mut self.entries);
+            entries.sort_by_key(|entry| entry.ltime);
+            entries.drain(..excess);
+            entries.sort_by_key(|entry| entry.slot);
+        }
+    }
+
     /// Inserts an item with Lamport time `ltime`, unless it is a duplicate or too old. `size` is
     /// the number of slots, and `clock` is the node's Lamport clock after witnessing `ltime`.
     pub fn insert(&mut self, size: u32, clock: LTime, ltime: LTime, item: T) -> RingInsertion {

@@ -10,12 +10,17 @@ pub const ROLE_ONLY_PROTOCOL: u8 = 2;
 /// The only tag that [`ROLE_ONLY_PROTOCOL`] supports.
 pub const ROLE: &str = "role";
 
-/// Returns the length of `tags` when encoded as metadata, in bytes.
-pub fn encoded_len(tags: &Tags) -> u32 {
+/// Encodes `tags` as metadata, in the given order.
+pub fn encode(tags: &Tags) -> Vec<u8> {
     let mut out = Vec::new();
     let texts = tags.iter().map(|(key, value)| (key.as_bytes().into(), value.as_bytes().into()));
     wire::tags::encode(&texts.collect::<Vec<_>>(), &mut out);
-    out.len() as u32
+    out
+}
+
+/// Returns the length of `tags` when encoded as metadata, in bytes.
+pub fn encoded_len(tags: &Tags) -> u32 {
+    encode(tags).len() as u32
 }
 
 /// Returns a single filler tag that encodes to `meta_bytes` bytes. Its value ends in `end` if there

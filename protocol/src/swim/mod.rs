@@ -14,6 +14,7 @@ mod handlers;
 mod idle_probe;
 mod interface;
 mod lifecycle;
+mod live;
 mod non_alive;
 mod probe;
 mod push_pull;

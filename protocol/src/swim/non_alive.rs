@@ -16,6 +16,7 @@ use super::{
 };
 use crate::{
     belief::{MemberId, Status},
+    intern::LiveIds,
     prefetch::prefetch_all,
     table::{Table, TableRecord},
     time::{NEVER, Nanos, Time},
@@ -238,6 +239,13 @@ impl NonAliveMembers {
             .collect();
         members.sort_unstable();
         members
+    }
+
+    /// Adds the members that reported the current suspicions.
+    pub(super) fn mark_live(&self, live: &mut LiveIds) {
+        let first = self.records.iter().flat_map(|record| record.accusers);
+        let more = self.cold.iter().flat_map(|cold| cold.more_accusers.values().flatten());
+        first.chain(more.copied()).for_each(|accuser| live.members.insert(accuser.0));
     }
 
     /// Returns the suspects in ascending order.

@@ -21,6 +21,7 @@ use super::{
 use crate::{
     belief::{AddressId, BeliefId, MemberId, Status},
     config::{Compat, Config},
+    intern::LiveIds,
     message::{Message, OutgoingPacket, Primary},
     order::MemberOrder,
     rng::Rng,
@@ -545,6 +546,14 @@ impl Node {
         let scratch = &mut env.world.scratch.shuffle;
         select::k_random_nodes(&self.order, k, exhaustive, &mut rng, scratch, is_allowed, selected);
         self.select_draws = rng.drawn() as u32;
+    }
+
+    /// Adds the IDs that the current probe and the indirect probes refer to.
+    pub(super) fn mark_probes_live(&self, live: &mut LiveIds) {
+        if self.probe.phase != Phase::Idle {
+            live.beliefs.insert(self.probe.belief.0);
+        }
+        self.relayed_pings.iter().for_each(|ping| live.addresses.insert(ping.reply_to.0));
     }
 
     /// Reaps members that died or left long enough ago, and shuffles the member list

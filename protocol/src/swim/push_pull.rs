@@ -8,6 +8,7 @@ use super::{
 use crate::{
     belief::{AddressId, MemberId, Status},
     formulas,
+    intern::LiveIds,
     message::{Message, OutgoingPacket, Primary},
     rng::Rng,
     sizes::Contents,
@@ -250,6 +251,12 @@ impl Node {
             abandon_exchange(env, self.joins[i].exchange.token);
             self.join_next(env, i);
         }
+    }
+
+    /// Adds the addresses that joins have yet to try.
+    pub(super) fn mark_syncs_live(&self, live: &mut LiveIds) {
+        let untried = self.joins.iter().flat_map(|join| &join.untried);
+        untried.for_each(|address| live.addresses.insert(address.0));
     }
 
     /// Returns the index of the join whose sync uses `token`.

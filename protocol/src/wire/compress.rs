@@ -12,7 +12,7 @@ use super::{
     msgpack::Reader,
 };
 
-/// The maximum length of a decompressed message in bytes.
+/// The maximum length of a decompressed TCP message in bytes.
 pub const MAX_DECOMPRESSED: u32 = 41_943_040;
 
 /// Compression never shrinks a message of up to this many bytes. `k` 9-bit codes represent at most
@@ -47,13 +47,13 @@ pub fn wrap_if_shorter(message: &[u8], encoder: &mut Encoder, out: &mut Vec<u8>)
     }
 }
 
-/// Decompresses a message. `body` is the data after the type byte.
-pub fn decompress(body: &[u8]) -> Result<Vec<u8>, Malformed> {
+/// Decompresses a message of at most `limit` bytes. `body` is the data after the type byte.
+pub fn decompress(body: &[u8], limit: u32) -> Result<Vec<u8>, Malformed> {
     let Compress { algorithm, buffer } = Reader::new(body).record()?;
     if algorithm != 0 {
         return Err(Malformed::Algorithm(algorithm));
     }
     let mut message = Vec::new();
-    lzw::decode(buffer.as_deref().unwrap_or_default(), MAX_DECOMPRESSED, &mut message)?;
+    lzw::decode(buffer.as_deref().unwrap_or_default(), limit, &mut message)?;
     Ok(message)
 }

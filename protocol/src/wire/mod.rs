@@ -10,7 +10,7 @@
 //! ```
 //!
 //! The simulator does not encode packets: [`len`] and `layers` compute their lengths. Encoding and
-//! decoding are for tests, and for real agents in the future. Property tests check that the lengths
+//! decoding are for real networks. Property tests check that the lengths
 //! agree with what is encoded.
 //!
 //! Decoding never panics: any input yields a value or a [`Malformed`] error. Memory use is

@@ -18,6 +18,10 @@ pub type Text<'a> = Cow<'a, [u8]>;
 /// `a0`), so this type distinguishes them.
 pub type Bytes<'a> = Option<Cow<'a, [u8]>>;
 
+/// The maximum total number of array items and map entries in one message. An item can take 50 times
+/// more memory when decoded than on the wire.
+const MAX_ITEMS: u32 = 1 << 19;
+
 /// Appends values to a buffer.
 #[derive(Debug)]
 pub struct Writer<'o> {
@@ -193,12 +197,14 @@ impl<'a, V: Value<'a>> Value<'a> for Option<V> {
 pub struct Reader<'a> {
     bytes: &'a [u8],
     position: usize,
+    /// How many more array items and map entries may be read.
+    items_left: u32,
 }
 
 impl<'a> Reader<'a> {
     /// Creates a reader at the start of `bytes`.
     pub const fn new(bytes: &'a [u8]) -> Self {
-        Self { bytes, position: 0 }
+        Self { bytes, position: 0, items_left: MAX_ITEMS }
     }
 
     /// Returns the unread bytes.
@@ -251,13 +257,20 @@ impl<'a> Reader<'a> {
     /// because the length is untrusted.
     pub fn array<V: Value<'a>>(&mut self) -> Result<Vec<V>, Malformed> {
         let items = self.items(0x90, 0xdc)?;
-        (0..items).map(|_| V::read(self)).collect()
+        (0..items).map(|_| self.item()).collect()
     }
 
     /// Reads a map with arbitrary keys, preserving their order. Nil decodes as empty.
     pub fn map_entries<V: Value<'a>>(&mut self) -> Result<Vec<(Text<'a>, V)>, Malformed> {
         let entries = self.items(0x80, 0xde)?;
-        (0..entries).map(|_| Ok((Text::read(self)?, V::read(self)?))).collect()
+        (0..entries).map(|_| Ok((Text::read(self)?, self.item()?))).collect()
+    }
+
+    /// Reads a value that counts toward [`MAX_ITEMS`].
+    fn item<V: Value<'a>>(&mut self) -> Result<V, Malformed> {
+        self.items_left =
+            self.items_left.checked_sub(1).ok_or(Malformed::TooLarge { limit: MAX_ITEMS })?;
+        V::read(self)
     }
 
     /// Reads the header of an array or a map, and returns the number of items. `short` and `long`
@@ -276,32 +289,37 @@ impl<'a> Reader<'a> {
     pub fn skip(&mut self) -> Result<(), Malformed> {
         let mut pending: u64 = 1;
         while pending > 0 {
-            pending -= 1;
-            let tag = self.byte()?;
-            let (bytes, values) = match tag {
-                0x00..=0x7f | 0xc0 | 0xc2 | 0xc3 | 0xe0..=0xff => (0, 0),
-                0x80..=0x8f => (0, 2 * u64::from(tag & 0x0f)),
-                0x90..=0x9f => (0, u64::from(tag & 0x0f)),
-                0xa0..=0xbf => (u64::from(tag & 0x1f), 0),
-                0xc1 => return Err(Malformed::Type(tag)),
-                0xc4 | 0xd9 => (self.big_endian(1)?, 0),
-                0xc5 | 0xda => (self.big_endian(2)?, 0),
-                0xc6 | 0xdb => (self.big_endian(4)?, 0),
-                0xc7..=0xc9 => (1 + self.big_endian(1 << (tag - 0xc7))?, 0),
-                0xca => (4, 0),
-                0xcb => (8, 0),
-                0xcc..=0xcf => (1 << (tag - 0xcc), 0),
-                0xd0..=0xd3 => (1 << (tag - 0xd0), 0),
-                0xd4..=0xd8 => (1 + (1 << (tag - 0xd4)), 0),
-                0xdc => (0, self.big_endian(2)?),
-                0xdd => (0, self.big_endian(4)?),
-                0xde => (0, 2 * self.big_endian(2)?),
-                0xdf => (0, 2 * self.big_endian(4)?),
-            };
-            self.take(usize::try_from(bytes).map_err(|_| Malformed::Truncated)?)?;
-            pending += values;
+            pending = pending - 1 + self.skip_head()?;
         }
         Ok(())
+    }
+
+    /// Skips a scalar or the header of an array or map. Returns the number of values that it
+    /// contains.
+    pub fn skip_head(&mut self) -> Result<u64, Malformed> {
+        let tag = self.byte()?;
+        let (bytes, values) = match tag {
+            0x00..=0x7f | 0xc0 | 0xc2 | 0xc3 | 0xe0..=0xff => (0, 0),
+            0x80..=0x8f => (0, 2 * u64::from(tag & 0x0f)),
+            0x90..=0x9f => (0, u64::from(tag & 0x0f)),
+            0xa0..=0xbf => (u64::from(tag & 0x1f), 0),
+            0xc1 => return Err(Malformed::Type(tag)),
+            0xc4 | 0xd9 => (self.big_endian(1)?, 0),
+            0xc5 | 0xda => (self.big_endian(2)?, 0),
+            0xc6 | 0xdb => (self.big_endian(4)?, 0),
+            0xc7..=0xc9 => (1 + self.big_endian(1 << (tag - 0xc7))?, 0),
+            0xca => (4, 0),
+            0xcb => (8, 0),
+            0xcc..=0xcf => (1 << (tag - 0xcc), 0),
+            0xd0..=0xd3 => (1 << (tag - 0xd0), 0),
+            0xd4..=0xd8 => (1 + (1 << (tag - 0xd4)), 0),
+            0xdc => (0, self.big_endian(2)?),
+            0xdd => (0, self.big_endian(4)?),
+            0xde => (0, 2 * self.big_endian(2)?),
+            0xdf => (0, 2 * self.big_endian(4)?),
+        };
+        self.take(usize::try_from(bytes).map_err(|_| Malformed::Truncated)?)?;
+        Ok(values)
     }
 
     /// Reads an integer of any width and sign. Nil decodes as 0.

@@ -14,6 +14,11 @@ use super::{
 /// The maximum nesting depth of compound and compressed messages. memberlist has no limit but sends
 /// at most two levels.
 const MAX_DEPTH: u32 = 16;
+/// The maximum total length of the decompressed messages in a packet, in bytes. memberlist has no
+/// such limit, but packs at most `UDPBufferSize` bytes into a packet.
+pub const MAX_DECOMPRESSED: u32 = 1 << 18;
+/// The least that one compressed message counts toward [`MAX_DECOMPRESSED`].
+const MIN_CHARGE: u32 = 4096;
 
 /// The layers that a sender puts around a message.
 #[derive(Default)]
@@ -91,10 +96,16 @@ pub fn read<'a>(
 /// An error does not affect the other parts of a compound message. A truncated compound message
 /// produces one error for all missing parts.
 pub fn messages(packet: &[u8], visit: &mut dyn FnMut(Result<Message<'_>, Malformed>)) {
-    dispatch(packet, MAX_DEPTH, visit);
+    dispatch(packet, MAX_DEPTH, &mut { MAX_DECOMPRESSED }, visit);
 }
 
-fn dispatch(packet: &[u8], depth: u32, visit: &mut dyn FnMut(Result<Message<'_>, Malformed>)) {
+/// `budget` is the number of bytes that may still be decompressed.
+fn dispatch(
+    packet: &[u8],
+    depth: u32,
+    budget: &mut u32,
+    visit: &mut dyn FnMut(Result<Message<'_>, Malformed>),
+) {
     let Some((&first, body)) = packet.split_first() else {
         return visit(Err(Malformed::Truncated));
     };
@@ -107,16 +118,26 @@ fn dispatch(packet: &[u8], depth: u32, visit: &mut dyn FnMut(Result<Message<'_>,
             Err(malformed) => visit(Err(malformed)),
             Ok(mut parts) => {
                 for part in &mut parts {
-                    dispatch(part, depth - 1, visit);
+                    dispatch(part, depth - 1, budget, visit);
                 }
                 if parts.truncated() > 0 {
                     visit(Err(Malformed::Truncated));
                 }
             }
         },
-        Some(MessageType::Compress) => match compress::decompress(body) {
-            Err(malformed) => visit(Err(malformed)),
-            Ok(inner) => dispatch(&inner, depth - 1, visit),
+        Some(MessageType::Compress) if *budget == 0 => {
+            visit(Err(Malformed::TooLarge { limit: MAX_DECOMPRESSED }));
+        }
+        Some(MessageType::Compress) => match compress::decompress(body, *budget) {
+            Err(malformed) => {
+                // The failed attempt may have used the entire budget.
+                *budget /= 2;
+                visit(Err(malformed));
+            }
+            Ok(inner) => {
+                *budget = budget.saturating_sub(MIN_CHARGE.max(inner.len() as u32));
+                dispatch(&inner, depth - 1, budget, visit);
+            }
         },
         // Error messages are valid only over TCP.
         Some(MessageType::Err) => visit(Err(Malformed::Kind(first))),

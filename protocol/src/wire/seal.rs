@@ -1,9 +1,9 @@
 //! The encryption layer: `version ‖ nonce[12] ‖ ciphertext ‖ tag[16]` (memberlist 12.6).
 //!
 //! The simulator only needs [`sealed_len`]. The `aes` module implements the [`Cipher`] trait if the
-//! `encryption` feature is enabled.
+//! `endpoint` feature is enabled.
 
-#[cfg(feature = "encryption")]
+#[cfg(feature = "endpoint")]
 pub mod aes;
 
 use super::Malformed;

@@ -1,13 +1,12 @@
 //! Encoding and decoding for TCP connections, which carry one message in each direction (memberlist
 //! 9.3, 11.3, 12.7).
 //!
-//! A message that is neither compressed nor encrypted has no length prefix. Read until it decodes;
-//! [`Malformed::Truncated`] means that more bytes are needed.
+//! A message that is not encrypted has no length prefix. A [`Receiver`] finds its end.
 
 use std::borrow::Cow;
 
 use super::{
-    Malformed, Message, MessageType, compress,
+    Malformed, Message, MessageType, compress, label,
     message::{PushNodeState, PushPullHeader, UserHeader},
     msgpack::Reader,
     packet::{ReceiveOptions, SendOptions},
@@ -155,9 +154,78 @@ pub fn read<'a>(
     };
     match opened.split_first() {
         Some((&first, body)) if first == MessageType::Compress as u8 => {
-            compress::decompress(body).map(Cow::Owned)
+            compress::decompress(body, compress::MAX_DECOMPRESSED).map(Cow::Owned)
         }
         _ => Ok(opened),
+    }
+}
+
+/// Collects the bytes that arrive on a TCP connection until they form a complete message. Each byte
+/// is examined about once, however the bytes are split up.
+#[derive(Debug, Default)]
+pub struct Receiver {
+    bytes: Vec<u8>,
+    /// How far the msgpack values have been scanned, and how many remain.
+    scan: Option<(usize, u64)>,
+    /// The number of raw bytes that follow the values, once the header has been read.
+    trailer: Option<usize>,
+}
+
+impl Receiver {
+    /// Returns the bytes received so far.
+    pub fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// Appends `data`, and returns whether the message is complete. Fails if the message is
+    /// malformed or longer than [`MAX_BYTES`].
+    pub fn push(&mut self, data: &[u8]) -> Result<bool, Malformed> {
+        if self.bytes.len() + data.len() > MAX_BYTES as usize {
+            return Err(Malformed::TooLarge { limit: MAX_BYTES });
+        }
+        self.bytes.extend_from_slice(data);
+        match self.message_end() {
+            Ok(end) => Ok(end <= self.bytes.len()),
+            Err(Malformed::Truncated) => Ok(false),
+            Err(malformed) => Err(malformed),
+        }
+    }
+
+    fn message_end(&mut self) -> Result<usize, Malformed> {
+        let (_, message) = label::split(&self.bytes)?;
+        let (&first, body) = message.split_first().ok_or(Malformed::Truncated)?;
+        let (kind, start) = (MessageType::from_byte(first), self.bytes.len() - body.len());
+        match kind {
+            Some(MessageType::Encrypt) => {
+                let len = u32::from_be_bytes(*body.first_chunk().ok_or(Malformed::Truncated)?);
+                return Ok(start + 4 + checked_len(len.into(), MAX_BYTES)?);
+            }
+            None => return Err(Malformed::Kind(first)),
+            Some(_) => {}
+        }
+        let (position, pending) = self.scan.get_or_insert((start, 1));
+        loop {
+            while *pending > 0 {
+                let mut reader = Reader::new(&self.bytes[*position..]);
+                *pending = *pending - 1 + reader.skip_head()?;
+                *position = self.bytes.len() - reader.rest().len();
+            }
+            if let Some(trailer) = self.trailer {
+                return Ok(*position + trailer);
+            }
+            let (values, trailer) = match kind {
+                Some(MessageType::PushPull) => {
+                    let header: PushPullHeader = Reader::new(body).record()?;
+                    (header.nodes, header.user_state_len)
+                }
+                Some(MessageType::User) => {
+                    (0, Reader::new(body).record::<UserHeader>()?.user_message_len)
+                }
+                _ => (0, 0),
+            };
+            *pending = checked_len(values, MAX_NODES)? as u64;
+            self.trailer = Some(checked_len(trailer, MAX_BYTES)?);
+        }
     }
 }
 

@@ -260,7 +260,7 @@ impl History {
                 SerfMessage::Query { ltime, id: number, params, address, source, timeout }
             }
             Incoming::Response { ltime, id: number, from, ack } => {
-                let response = if ack { Response::Ack } else { Response::Answer { len: 3 } };
+                let response = if ack { Response::Ack } else { self.pool.answer(3) };
                 SerfMessage::Response { ltime, id: number, from: id(from), response }
             }
             Incoming::Relay { to } => {
@@ -303,7 +303,7 @@ impl History {
             }
             Op::Answer(from, ack) => {
                 if let Some((ltime, id)) = self.asked {
-                    let response = if *ack { Response::Ack } else { Response::Answer { len: 3 } };
+                    let response = if *ack { Response::Ack } else { pool.answer(3) };
                     pool.receive(
                         0,
                         SerfMessage::Response { ltime, id, from: MemberId(*from), response },

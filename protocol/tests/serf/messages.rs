@@ -151,7 +151,8 @@ fn surprise_11_who_hears_it_late_answers_too_late() {
     let sent = Event::Responded { ltime, id, sent: true };
     assert_eq!(pool.times_of(1, |e| *e == sent), [5 * SECOND]);
     let from = MemberId(1);
-    let late = Event::ResponseReceived { ltime, id, from, receipt: Receipt::Late };
+    let response = pool.answer(4);
+    let late = Event::ResponseReceived { ltime, id, from, response, receipt: Receipt::Late };
     assert_eq!(pool.times_of(0, |e| *e == late), [5 * SECOND]);
     let closed = Event::QueryClosed { ltime, id, acks: 2, responses: 1 };
     assert_eq!(pool.times_of(0, |e| *e == closed), [3200 * MILLISECOND]);

@@ -20,7 +20,7 @@ use wavetank_protocol::{
         self, ConvergedStart, Env, Identity, Input, Node, Outbox, ProcessStart, StreamAction,
         StreamError, StreamEvent, StreamMessage, World,
     },
-    view::{PlainTable, PlainView, PushPullStateId, PushPullStates},
+    view::{PlainTable, PlainView, PushPullStateId, PushPullStates, Snapshots as _},
 };
 
 /// What a node sent.
@@ -371,6 +371,11 @@ impl Pool {
             answer,
             internal: None,
         })
+    }
+
+    /// Returns a response with the payload that [`Self::query_params`] answers with, `len` bytes long.
+    pub fn answer(&mut self, len: usize) -> wavetank_protocol::serf::payloads::Response {
+        self.world.delegates.payloads.intern_answer(vec![7; len])
     }
 
     /// Sends a query, and returns its Lamport time and id.

@@ -338,7 +338,7 @@ fn answers_are_counted_once() {
     let (ltime, id) = pool.ask(0, params);
     pool.lose();
     pool.take_events(0);
-    let answer = Response::Answer { len: 3 };
+    let answer = pool.answer(3);
     for (ltime, id, from, response, receipt) in [
         (ltime, id, 1, Response::Ack, Receipt::InTime),
         (ltime, id, 1, Response::Ack, Receipt::Duplicate),

@@ -20,7 +20,7 @@ use crate::{
 /// The maximum number of cases listed for one problem.
 const MAX_CASES: usize = 20;
 /// The maximum number of rows in other tables.
-const MAX_ROWS: usize = 200;
+pub(super) const MAX_ROWS: usize = 200;
 
 impl Report {
     /// Returns the report as a document. `scenario` holds the command-line arguments that identify
@@ -51,6 +51,7 @@ impl Report {
         document.add(Visibility::NotInText, "", vec![Block::Answers(answer_texts.collect())]);
         document.add(Visibility::NotInText, "Problems", answers.iter().flat_map(trouble).collect());
         document.add(Visibility::NotInText, "Thresholds", vec![Block::Table(thresholds(self))]);
+        super::real_agents::add_tables(&mut document, self);
         let steps = next_steps::steps(self, &answers, scenario);
         let steps = steps.iter().flat_map(Block::step).collect();
         document.add(Visibility::NotInText, "Next steps", steps);
@@ -59,7 +60,7 @@ impl Report {
         document.add(Visibility::Folded, "Expectations", vec![Block::Table(expectations(self))]);
         document.add(Visibility::TextOnly, "Distributions", vec![Block::Table(histograms(self))]);
         add_timeline(&mut document, self);
-        if let Some(run) = self.runs.first() {
+        if let Some(run) = self.runs.first().filter(|_| !self.is_real_time()) {
             let intro = "The worst sample of each run. Runs with the same digest are identical.";
             let blocks = vec![Block::Text(intro.to_owned()), Block::Table(runs(self))];
             document.add(Visibility::HtmlOnly, "Runs", blocks);
@@ -319,6 +320,7 @@ fn runs(report: &Report) -> Table {
 pub(crate) fn runs_and_seeds(report: &Report) -> String {
     let seeds = plural(report.runs.len(), "seed");
     match (report.runs.first(), report.runs.last()) {
+        _ if report.is_real_time() => "real time".to_owned(),
         (Some(first), Some(last)) if first.seed != 1 && first.seed != last.seed => {
             format!("{seeds} ({} to {})", first.seed, last.seed)
         }

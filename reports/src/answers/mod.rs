@@ -11,6 +11,7 @@ mod discovery;
 pub(crate) mod document;
 pub mod headline;
 pub mod next_steps;
+mod real_agents;
 mod servers;
 mod times;
 mod troubles;
@@ -36,7 +37,7 @@ pub(crate) const CONVERGENCE_TIME: &str = "Convergence time";
 /// The label of the false-positive rate row, which every summary shows.
 pub(crate) const FALSE_POSITIVE_RATE: &str = "False-positive rate";
 /// The labels of the rows that a summary never hides.
-pub(crate) const ALWAYS_SHOWN: [&str; 7] = [
+pub(crate) const ALWAYS_SHOWN: [&str; 12] = [
     CONVERGENCE_TIME,
     FALSE_POSITIVE_RATE,
     discovery::STALE.subject,
@@ -44,6 +45,11 @@ pub(crate) const ALWAYS_SHOWN: [&str; 7] = [
     discovery::OVERLAP.subject,
     "Write availability",
     "Time without leader",
+    real_agents::AGENTS,
+    real_agents::SUSPICIONS,
+    real_agents::REFUTATION.subject,
+    real_agents::BANDWIDTH,
+    real_agents::LAG,
 ];
 /// The labels of the rows that count excused and pending expectations.
 pub(crate) const UNDECIDED: [&str; 2] = ["Excused", "Pending"];
@@ -102,6 +108,7 @@ pub struct TroubleCases<'a> {
 /// Returns all results of a report in display order.
 pub fn all(report: &Report) -> Vec<Answer<'_>> {
     let mut answers = vec![troubles::merge(report)];
+    answers.extend(real_agents::all(report));
     answers.extend(discovery::all(report));
     answers.extend(servers::all(report));
     answers.extend(times::detection(report));
@@ -247,6 +254,7 @@ fn unperformed_entries(report: &Report) -> Answer<'_> {
     let names = document::abbreviated_names(&entries, count);
     let why = match gauge(report, "raft.failure_tolerance") {
         Some(_) => "there was no leader, or the run ended first",
+        None if report.is_real_time() => "the run ended first, or a real agent never joined",
         None => "the run ended first, or the preceding event did not reach all nodes",
     };
     let text = format!("{names} ({why})");

@@ -38,7 +38,7 @@ const MAX_RUNS: u64 = 10_000;
 pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]>) -> Vec<Step> {
     let resolved = ["scenario.yaml".to_owned()];
     let scenario = scenario.unwrap_or(&resolved);
-    if scenario.is_empty() {
+    if scenario.is_empty() || report.is_real_time() {
         return Vec::new();
     }
     let step = |why: String, subcommand: &str, options: Vec<String>| {

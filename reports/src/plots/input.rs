@@ -70,9 +70,9 @@ fn suspicion_range(plan: &Plan, running: u32) -> Option<(Nanos, Nanos)> {
         }
     }
     let configs = settings.into_iter().map(|config| &cluster.configs[usize::from(config)]);
-    let limits = configs
-        .filter(|config| config.probe_interval > 0)
-        .flat_map(|config| [running, cluster.slots()].map(|n| suspicion_limits(config, n)));
+    let limits = configs.filter(|config| config.probe_interval > 0).flat_map(|config| {
+        [running, cluster.simulated_slots()].map(|n| suspicion_limits(config, n))
+    });
     let ranges = limits.map(|limits| (limits.min, limits.longest()));
     ranges.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)))
 }

@@ -130,6 +130,7 @@ impl From<Outcome> for RunWithCurves {
                 .map(|(k, v)| (k.to_owned(), v))
                 .collect(),
             preconditions: outcome.preconditions.into_iter().map(str::to_owned).collect(),
+            real_agents: outcome.real_agents,
             ..Run::default()
         };
         for &Metric { name, .. } in METRICS.iter() {

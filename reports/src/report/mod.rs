@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use wavetank_sim_core::{
     expectation::Tally,
     metrics::parts_of_whole,
-    outcome::{BeliefTimeline, Incident, Metric, PerformedEntry, Unit, Unlisted},
+    outcome::{BeliefTimeline, Incident, Metric, PerformedEntry, RealAgent, Unit, Unlisted},
     threshold::Threshold,
 };
 
@@ -327,6 +327,9 @@ pub struct Run {
     /// The pooled dissemination curves, if the run is stored without its curves.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delays: Option<Delays>,
+    /// The real agents that joined, or `None` unless the run was in real time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub real_agents: Option<Vec<RealAgent>>,
 }
 
 impl Run {

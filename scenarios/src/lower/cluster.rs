@@ -67,6 +67,7 @@ pub(crate) const CLUSTER: Keys = &[
         "coordinates" otherwise "`true` up to 10,000 nodes": ValueType::Flag, "Serf: whether to compute network coordinates. Acks are the same size either way.";
         "consul" otherwise "gossip only": ValueType::Map(super::consul::CONSUL), "Consul servers, with Raft and autopilot. Requires the preset `consul-lan`.";
         "nomad" otherwise "gossip only": ValueType::Map(super::consul::NOMAD), "Nomad servers and clients. Requires the preset `nomad`.";
+        "real_agents" otherwise "any 16 agents": ValueType::Definition("real-agents"), "The real agents that may join under `wavetank serve`: a list of names, or a number of agents with any names. They form the group `real`.";
     },
     NODE_KEYS,
     config::NON_PLAIN_KEYS,
@@ -164,6 +165,7 @@ fn cluster(fields: &mut Fields<'_>) -> Option<Cluster> {
     }
     warn_unusual(&fields.whole, &cluster, &preset.config);
     warn_shadowed_settings(&fields.whole);
+    super::real_agents::read(fields, &mut cluster);
     Some(cluster)
 }
 
@@ -243,6 +245,7 @@ fn groups(
             meta_bytes,
             tags,
             stopped: false,
+            real: None,
         };
         let groups = vec![group];
         check_names(&groups, &[list.item(0, list.node).with_span(fields.whole.span)])?;
@@ -323,10 +326,13 @@ fn group(
     let (meta_bytes, tags) = metadata.resolve(configs[0].serf.is_some());
     // Each group adds one configuration at most, so their indices fit 16 bits.
     let (name, nodes, config) = (name?, nodes? as u32, config as u16);
-    Some((Group { name, nodes, names, labels, config, meta_bytes, tags, stopped }, resolved))
+    Some((
+        Group { name, nodes, names, labels, config, meta_bytes, tags, stopped, real: None },
+        resolved,
+    ))
 }
 
-fn labels(fields: &mut Fields<'_>) -> Vec<(String, String)> {
+pub(super) fn labels(fields: &mut Fields<'_>) -> Vec<(String, String)> {
     let value = fields.value("labels");
     for pair in value.iter().flat_map(|value| value.node.pairs()) {
         if RESERVED.contains(&pair.key.as_str()) {
@@ -342,7 +348,7 @@ fn labels(fields: &mut Fields<'_>) -> Vec<(String, String)> {
 
 /// Returns whether `text` contains only letters, digits, `-`, `_` and `.`, and is at most half the
 /// maximum node name length. The other half is reserved for the group name or index.
-fn is_name(text: &str) -> bool {
+pub(super) fn is_name(text: &str) -> bool {
     let is_allowed = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
     text.chars().all(is_allowed) && text.len() <= MAX_NAME_BYTES / 2
 }
@@ -397,7 +403,7 @@ fn check_names(groups: &[Group], places: &[Value<'_>]) -> Option<()> {
 }
 
 /// A name that two groups share.
-fn shared_name(a: &Group, b: &Group) -> Option<String> {
+pub(super) fn shared_name(a: &Group, b: &Group) -> Option<String> {
     let (few, many) = if a.nodes <= b.nodes { (a, b) } else { (b, a) };
     // Compare names exactly, including zero padding.
     let any_width = false;

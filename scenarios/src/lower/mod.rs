@@ -7,6 +7,7 @@ pub(crate) mod consul;
 pub(crate) mod faults;
 pub(crate) mod fuzz;
 pub(crate) mod network;
+pub(crate) mod real_agents;
 pub(crate) mod retry_join;
 pub(crate) mod selector;
 mod snapshots;
@@ -97,9 +98,11 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
     let timeline = fields.value("timeline").filter(given);
     let names = timeline.as_ref().map(timeline::names).unwrap_or_default();
     let scope = SelectorScope::new(cluster.as_ref(), names.picks.clone());
-    let network = fields.map("network", |fields| network::read(fields, &scope));
+    let network_scope = scope.with_real_agents();
+    let network = fields.map("network", |fields| network::read(fields, &network_scope));
     let context = TimelineContext {
         scope: &scope,
+        network_scope: &network_scope,
         names: &names,
         duration: duration.filter(|duration| *duration > 0).unwrap_or(MAX_DURATION),
     };

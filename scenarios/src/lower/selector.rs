@@ -20,6 +20,9 @@ use crate::{
 pub(crate) const RESERVED: &[&str] =
     &["group", "pick", "repick", "as", "picked", "nodes", "all", "rest"];
 
+/// Help for a real agent in an action that cannot control it.
+const ONLY_NETWORK_FAULTS: &str = "only network faults and `await-join` apply to real agents";
+
 /// The keys of a selector; all other keys are labels.
 pub(crate) const SELECTOR: &[Key] = keys! {
     "group": ValueType::Definition("scalars"), "Group name, or a list of names.";
@@ -35,6 +38,8 @@ pub(crate) const SELECTOR: &[Key] = keys! {
 pub(crate) struct SelectorScope<'a> {
     /// `None` if the `cluster` section has errors, in which case names are not checked.
     pub cluster: Option<&'a Cluster>,
+    /// The groups that selectors can match, which are the cluster's first.
+    pub groups: &'a [Group],
     /// Timeline events by pick name.
     pub picks: BTreeMap<String, EntryIndex>,
     /// Labels of any group, sorted.
@@ -61,14 +66,21 @@ pub(crate) fn fixed_slots(selector: &Selector) -> Option<&SlotSet> {
 }
 
 impl<'a> SelectorScope<'a> {
-    /// Creates a scope. `picks` maps pick names to timeline events.
+    /// Creates a scope without real agents. `picks` maps pick names to timeline events.
     pub fn new(cluster: Option<&'a Cluster>, picks: BTreeMap<String, EntryIndex>) -> Self {
         let groups = cluster.map_or(&[][..], |c| &c.groups);
         let all = groups.iter().flat_map(|g| g.labels.iter().map(|(k, _)| k.as_str()));
         let mut labels: Vec<&str> = all.collect();
         labels.sort_unstable();
         labels.dedup();
-        Self { cluster, picks, labels }
+        let groups = &groups[..groups.partition_point(|group| group.real.is_none())];
+        Self { cluster, groups, picks, labels }
+    }
+
+    /// Returns a scope in which selectors also match real agents.
+    pub fn with_real_agents(&self) -> Self {
+        let groups = self.cluster.map_or(&[][..], |cluster| &cluster.groups);
+        Self { groups, picks: self.picks.clone(), labels: self.labels.clone(), ..*self }
     }
 
     /// Whether any group has this label.
@@ -78,14 +90,14 @@ impl<'a> SelectorScope<'a> {
 
     /// The slots of all groups, whether or not they run.
     pub fn all_slots(&self) -> SlotSet {
-        SlotSet::range(0, self.cluster.map_or(1, Cluster::slots))
+        SlotSet::range(0, self.groups.iter().map(|group| group.nodes).sum::<u32>().max(1))
     }
 
     /// Returns each group that a selector can match, with its config and the matching nodes.
     pub fn groups_of(&self, who: &Selector) -> Vec<(&'a Group, &'a Config, SlotSet)> {
         let Some(cluster) = self.cluster else { return Vec::new() };
         let mut end = 0;
-        let groups = cluster.groups.iter().map(|group| {
+        let groups = self.groups.iter().map(|group| {
             let first = end;
             end += group.nodes;
             let nodes = match &who.candidates {
@@ -219,7 +231,11 @@ impl<'a> SelectorScope<'a> {
         let mut first = 0;
         for group in &cluster.groups {
             if let Some(index) = index_in(group, name, value.cx.nodes_overridden) {
-                return Some(Slot(first + index));
+                let slot = Slot(first + index);
+                if group.real.is_some() && !self.all_slots().contains(slot) {
+                    return value.reject(format!("`{name}` is a real agent"), ONLY_NETWORK_FAULTS);
+                }
+                return Some(slot);
             }
             first += group.nodes;
         }
@@ -275,7 +291,7 @@ impl<'a> SelectorScope<'a> {
         if fields.resolved.is_empty() {
             return value.reject("empty selector", "use `all` to select all nodes");
         }
-        let candidates = match (picked, keyword) {
+        let mut candidates = match (picked, keyword) {
             (Some(entry), None) if conditions.is_empty() => Candidates::Picked(entry),
             (None, Some(candidates)) if conditions.is_empty() => candidates,
             (None, Some(Candidates::Role(role, among))) => {
@@ -292,6 +308,13 @@ impl<'a> SelectorScope<'a> {
             }
             (None, None) => Candidates::Set(self.matching(&fields, &conditions)?),
         };
+        // A slot for a real agent may be vacant, so a pick prefers simulated nodes.
+        if let (Candidates::Set(set), Some(_), Some(cluster)) =
+            (&mut candidates, pick, self.cluster)
+            && !set.is_within(&cluster.real_slots())
+        {
+            *set = set.minus(&cluster.real_slots());
+        }
         if let (Candidates::Set(set), Some(Pick::Count(n)), Some(_)) =
             (&candidates, pick, self.cluster)
             && n > set.len()
@@ -366,6 +389,10 @@ impl<'a> SelectorScope<'a> {
         if set.is_empty() {
             let message = "selector matches no nodes: no group meets all of the conditions";
             return fields.whole.reject(message, "");
+        }
+        let set = set.intersection(&self.all_slots());
+        if set.is_empty() {
+            return fields.whole.reject("selector matches only real agents", ONLY_NETWORK_FAULTS);
         }
         Some(set)
     }

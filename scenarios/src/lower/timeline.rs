@@ -115,6 +115,8 @@ pub(crate) fn names(timeline: &Value<'_>) -> EntryNames {
 /// The parts of the scenario that are needed to read an event.
 pub(crate) struct TimelineContext<'a, 'c> {
     pub scope: &'a SelectorScope<'c>,
+    /// The scope of the actions that can select real agents.
+    pub network_scope: &'a SelectorScope<'c>,
     pub names: &'a EntryNames,
     /// The run's simulated duration, or the maximum if the file has no valid one.
     pub duration: Nanos,
@@ -174,7 +176,8 @@ fn entry(
             let message = format!("`{}` does not support `for`", verb.name);
             fields.at_key("for").error_with_help(message, "", verb.duration_error_help);
         }
-        let (action, resolved) = verbs::read(&fields.at_key(verb.name), verb, context.scope)?;
+        let scope = if verb.selects_real_agents { context.network_scope } else { context.scope };
+        let (action, resolved) = verbs::read(&fields.at_key(verb.name), verb, scope)?;
         fields.put(verb.name, resolved);
         Some(action)
     });

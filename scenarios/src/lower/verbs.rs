@@ -36,6 +36,8 @@ pub(crate) struct Verb {
     pub layer: Layer,
     /// Whether the change is gossiped, so that its dissemination can be measured.
     pub is_gossiped: bool,
+    /// Whether the action's selectors can match real agents.
+    pub selects_real_agents: bool,
     /// The action's parameters. [`short_key`] determines which one the shorthand sets.
     pub parameters: Keys,
     read: fn(&mut VerbReader<'_>) -> Option<Action>,
@@ -73,6 +75,7 @@ const CONDITION: Verb = Verb {
     duration_error_help: "",
     layer: Layer::Memberlist,
     is_gossiped: false,
+    selects_real_agents: false,
     parameters: &[],
     read: |_| None,
 };

@@ -32,18 +32,21 @@ use std::{
     ops::{Deref, DerefMut},
 };
 
-use wavetank_protocol::{NEVER, Nanos, Time, program::PoolKind, time::MILLISECOND};
-
-pub use crate::{
-    host::{Host, Presence, Traffic},
-    pool::{LONGEST_DATAGRAM, MemoryLimit, ReferenceModes, ResourceUse},
+use wavetank_protocol::{
+    NEVER, Nanos, Time, program::PoolKind, serf::payloads::Tags, time::MILLISECOND,
 };
+
 use crate::{
+    Slot,
     metrics::METRICS,
     outcome::Outcome,
     plan::Plan,
     pool::{Notice, Pause, Pool, start::empty_pool},
     watch::{NoWatch, Watch},
+};
+pub use crate::{
+    host::{Host, Presence, Traffic},
+    pool::{LONGEST_DATAGRAM, MemoryLimit, ReferenceModes, ResourceUse},
 };
 use joins::Joins;
 use programs::Programs;
@@ -98,6 +101,22 @@ impl<'p, W: Watch> Simulation<'p, W> {
 
     /// Creates a simulation at time 0 with the given reference modes.
     pub fn with(modes: ReferenceModes, plan: &'p Plan, seed: u64, watch: W) -> Self {
+        Self::create(modes, plan, seed, watch, Vec::new())
+    }
+
+    /// Creates a simulation at time 0 in which some slots announce Serf tags in addition to their
+    /// group's.
+    pub fn with_tags(plan: &'p Plan, seed: u64, watch: W, tags: Vec<(Slot, Tags)>) -> Self {
+        Self::create(ReferenceModes::default(), plan, seed, watch, tags)
+    }
+
+    fn create(
+        modes: ReferenceModes,
+        plan: &'p Plan,
+        seed: u64,
+        watch: W,
+        tags: Vec<(Slot, Tags)>,
+    ) -> Self {
         let wan = |plan| Box::new(empty_pool(Cow::Owned(plan), seed ^ WAN_SEED, NoWatch, modes));
         let mut sim = Self {
             plan,
@@ -108,6 +127,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
             script: Script::default(),
             joins: Joins::default(),
         };
+        sim.lan.own_tags.extend(tags);
         sim.connect_programs();
         sim.populate();
         sim.update_reachability(None);

@@ -16,7 +16,7 @@ use wavetank_protocol::{
 };
 
 use super::{
-    Simulation,
+    POLL_INTERVAL, Simulation,
     app::{AlertGroup, AlertTask},
     in_force::InForce,
     rollouts::Step,
@@ -201,7 +201,7 @@ pub struct Script {
     pub(super) controllers: FxHashMap<(Slot, (bool, u16)), super::controls::Active>,
     /// The timeline events that found too few nodes to act on.
     pub(super) unfinished: BTreeSet<EntryIndex>,
-    /// The timeline events whose rollout is waiting.
+    /// The timeline events that are waiting for a rollout or for real agents.
     pub(super) stalled: BTreeSet<EntryIndex>,
     /// For each slot: the occurrences waiting to start a process there, either after a delay or
     /// once the current process has left and stopped. They are canceled when a process starts or
@@ -400,6 +400,9 @@ impl<W: Watch> Simulation<'_, W> {
     /// Joins the node on a slot as its timeline event specifies, starting it first if necessary. If
     /// the node is leaving, this is deferred until its process has stopped.
     pub(super) fn start_and_join(&mut self, occurrence: Occurrence, slot: Slot) {
+        if self.is_real(slot) {
+            return;
+        }
         if self.is_running(slot) && !self.is_active(slot) {
             return self.await_start(occurrence, slot);
         }
@@ -489,6 +492,12 @@ impl<W: Watch> Simulation<'_, W> {
         let entry = &plan.timeline[index as usize];
         let now = self.lan.kernel.now;
         let occurrence = Occurrence { entry: index, nth };
+        if let Action::AwaitJoin { who } = &entry.action
+            && !who.iter().all(|slot| self.lan.kernel.metrics.joined_real.contains(&slot))
+        {
+            self.script.stalled.insert(index);
+            return self.schedule(now + POLL_INTERVAL, Task::Occur { entry: index, nth });
+        }
         self.perform_action(occurrence);
         let known_to_all = false;
         self.schedule_dependents(index, known_to_all);
@@ -702,6 +711,11 @@ impl<W: Watch> Simulation<'_, W> {
             Action::Serf { who, what } => self.act_serf(occurrence, who, what),
             Action::App { .. } => self.act_app(occurrence),
             Action::Control { .. } => self.begin_control(occurrence),
+            Action::AwaitJoin { who } => {
+                self.script.stalled.remove(&occurrence.entry);
+                self.record_action(occurrence, "await-join", &Vec::from_iter(who.iter()));
+                self.lan.kernel.metrics.record_known(occurrence.entry);
+            }
             Action::Program { who, fault } => {
                 let verb = if matches!(fault, ProgramFault::Disk(_)) { "disk" } else { "block" };
                 let slots = SlotSet::from_slots(self.record_targets(occurrence, who, verb));

@@ -19,6 +19,15 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let now = cluster.now;
         self.levels.close_bins_until(now);
         match event {
+            Event::BeliefChanged { member, new, .. } if self.is_real_member(member, cluster) => {
+                let subject = cluster.slot_of[member.index()];
+                match cluster.interner.belief(new).status {
+                    Status::Alive => _ = self.joined_real.insert(subject),
+                    Status::Dead | Status::Left => _ = self.joined_real.remove(&subject),
+                    Status::Suspect => {}
+                }
+            }
+            Event::Reaped { member, .. } if self.is_real_member(member, cluster) => {}
             Event::BeliefChanged { member, old, new, from, via } => {
                 let old = old.map(|b| cluster.interner.belief(b));
                 let new = cluster.interner.belief(new);
@@ -255,7 +264,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
 
     /// Records the first time that a timeline event's changes so far have reached all live,
     /// reachable nodes.
-    pub(super) fn record_known(&mut self, entry: EntryIndex) {
+    pub(crate) fn record_known(&mut self, entry: EntryIndex) {
         let reported = self.reported_known.get_mut(entry as usize);
         if reported.is_some_and(|reported| !std::mem::replace(reported, true)) {
             self.newly_known.push(entry);

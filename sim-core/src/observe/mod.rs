@@ -158,6 +158,10 @@ pub struct MetricsCollector<M> {
     entry_ids: Vec<String>,
     convergence: Convergence,
     convergence_time: ConvergenceTime,
+    /// The first slot of the real agents, if the plan has any. Records about them are not measured.
+    first_real: Option<Slot>,
+    /// The real agents that were alive in the most recent change to any node's view.
+    pub(crate) joined_real: BTreeSet<Slot>,
     /// Whether the plan has nodes that join under another node's name.
     has_duplicate_names: bool,
     pub(crate) open_changes: OpenChanges,
@@ -228,6 +232,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             delegates,
             levels: Levels::new(plan, slots),
             entry_ids: plan.timeline.iter().map(|e| e.id.clone()).collect(),
+            first_real: plan.cluster.real_slots().iter().next(),
             reachability: Reachability::new(plan),
             has_duplicate_names: plan
                 .timeline
@@ -250,6 +255,18 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// Returns an occurrence's name as it appears in reports.
     pub(crate) fn occurrence_name(&self, occurrence: Occurrence) -> String {
         occurrence_name(&self.entry_ids, occurrence)
+    }
+
+    /// Returns whether a slot is reserved for a real agent.
+    #[inline]
+    pub fn is_real(&self, slot: Slot) -> bool {
+        self.first_real.is_some_and(|first| slot >= first)
+    }
+
+    /// Returns whether a name belongs to a real agent.
+    #[inline]
+    fn is_real_member(&self, member: MemberId, cluster: &ClusterRef<'_>) -> bool {
+        self.first_real.is_some() && self.is_real(cluster.slot_of[member.index()])
     }
 
     /// Records sent bytes.
@@ -302,6 +319,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let own_cluster = self.reachability.cluster_of(slot);
         let relays_changed = self.reachability.add_processes(slot, -1, now);
         for belief in cluster.view(slot) {
+            if self.is_real_member(belief.member, cluster) {
+                continue;
+            }
             self.levels.status_changed(now, Some(belief.status), None);
             if was_active && belief.member != member {
                 self.convergence.record(own_cluster, belief.member, Some(belief), None);
@@ -362,7 +382,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let (now, member) = (cluster.now, cluster.member(slot));
         let own_cluster = self.reachability.cluster_of(slot);
         for belief in cluster.view(slot).filter(|belief| belief.member != member) {
-            self.convergence.record(own_cluster, belief.member, Some(belief), None);
+            if !self.is_real_member(belief.member, cluster) {
+                self.convergence.record(own_cluster, belief.member, Some(belief), None);
+            }
         }
         self.convergence.set_active(member, false);
         self.called_leave.insert((slot, member));

@@ -155,6 +155,16 @@ impl Cluster {
         self.groups.iter().map(|g| g.nodes).sum()
     }
 
+    /// Returns the number of slots for simulated nodes.
+    pub fn simulated_slots(&self) -> u32 {
+        self.groups.iter().filter(|g| g.real.is_none()).map(|g| g.nodes).sum()
+    }
+
+    /// Returns the slots for real agents, which follow all others.
+    pub fn real_slots(&self) -> SlotSet {
+        SlotSet::range(self.simulated_slots(), self.slots())
+    }
+
     /// Iterates over all slots in ascending order.
     pub fn all_slots(&self) -> impl Iterator<Item = Slot> + use<> {
         (0..self.slots()).map(Slot)
@@ -216,6 +226,18 @@ pub struct Group {
     pub tags: Vec<(String, String)>,
     /// Whether the nodes stay stopped until a timeline event such as `join` starts them.
     pub stopped: bool,
+    /// Which real agents may use the group's slots, or `None` if its nodes are simulated. A group of
+    /// real agents is always `stopped`.
+    pub real: Option<RealNames>,
+}
+
+/// The names that real agents may have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RealNames {
+    /// The name of the slot.
+    Listed,
+    /// Any name. Agents get slots in the order in which they join.
+    Any,
 }
 
 impl Group {

@@ -438,6 +438,7 @@ impl Action {
             | Self::Partition { .. }
             | Self::Block { .. }
             | Self::Control { .. }
+            | Self::AwaitJoin { .. }
             | Self::Program { .. } => None,
         }
     }
@@ -478,6 +479,7 @@ impl Action {
             self,
             Self::App { .. }
                 | Self::Control { .. }
+                | Self::AwaitJoin { .. }
                 | Self::Program { .. }
                 | Self::DiscoveryOutage { .. }
                 | Self::Clock { drift: None, .. }
@@ -679,6 +681,11 @@ pub enum Action {
         who: Selector,
         /// The fault.
         fault: ProgramFault,
+    },
+    /// Nothing happens. The event is delayed until real agents have joined.
+    AwaitJoin {
+        /// The agents.
+        who: SlotSet,
     },
     /// The services or applications on the selected nodes change.
     Control {

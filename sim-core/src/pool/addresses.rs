@@ -101,6 +101,18 @@ impl Addresses {
         AddressId(self.endpoints.len() as u32 - 1)
     }
 
+    /// Gives the slot whose newest address is `own` one more address, and returns it.
+    pub fn add_alias(&mut self, own: AddressId) -> AddressId {
+        self.endpoints.push(self.endpoints[own.index()].next());
+        self.any_moved = true;
+        AddressId(self.endpoints.len() as u32 - 1)
+    }
+
+    /// Returns the address that resolves to an endpoint, if any.
+    pub fn address_of(&self, endpoint: Endpoint) -> Option<AddressId> {
+        self.endpoints.iter().rposition(|&other| other == endpoint).map(|i| AddressId(i as u32))
+    }
+
     /// Moves the slot at address `own` to address `given_up`, which previously belonged to another
     /// slot.
     pub fn hand_over(&mut self, given_up: AddressId, own: AddressId) {

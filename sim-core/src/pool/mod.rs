@@ -47,6 +47,7 @@ mod inspect;
 pub(crate) mod outbox;
 mod packet;
 mod processes;
+mod real;
 pub(crate) mod start;
 mod streams;
 
@@ -89,6 +90,8 @@ use outbox::{
     CONNECTION, EffectKind, Kernel, LOST_AT_SOCKET, LOST_WITHOUT_PROCESS, LogEntry, NodeOutbox,
 };
 use processes::History;
+use real::RealAgents;
+pub use real::{Dial, RealOutput};
 
 /// Simulated time between view compactions.
 const COMPACTION_INTERVAL: Nanos = 100 * MILLISECOND;
@@ -180,6 +183,7 @@ pub struct Pool<'p, W> {
     /// Reusable buffer for a packet's messages. It is moved out while the packet is handled.
     message_buffer: Vec<Message>,
     history: History,
+    real: RealAgents,
     /// The tags that a slot's process announces in addition to its group's.
     pub(crate) own_tags: FxHashMap<Slot, Tags>,
     /// The notices that the owner has yet to take.
@@ -257,7 +261,7 @@ impl<W: Watch> Pool<'_, W> {
     }
 
     /// Returns a time before which the pool has no event.
-    pub(crate) fn next_event_time(&self) -> Time {
+    pub fn next_event_time(&self) -> Time {
         let timeout = self.kernel.timeout_fifo.front().map_or(NEVER, |timeout| timeout.0);
         self.kernel.queue.earliest().min(timeout)
     }
@@ -465,6 +469,9 @@ impl<W: Watch> Pool<'_, W> {
         }
         let host = &self.kernel.hosts[slot.index()];
         if !host.is_running() || !has_address {
+            if self.is_real(slot) {
+                return self.deliver_to_real(endpoint, block);
+            }
             self.discard_undeliverable(slot, block);
         } else if host.is_frozen() {
             let faults = self.kernel.host_faults[slot.index()].get_or_insert_default();

@@ -159,6 +159,7 @@ pub fn empty_pool<W: Watch>(
         permutation_cache: Permutation::new(0, 1),
         message_buffer: Vec::new(),
         history: History::default(),
+        real: super::RealAgents::default(),
         own_tags: FxHashMap::default(),
         notices: VecDeque::new(),
         reports_events: false,

@@ -15,7 +15,7 @@ use wavetank_protocol::{
     swim::{Input, Source, StreamError, StreamEvent, StreamKind, StreamMessage},
 };
 
-use super::{EffectKind, Pool};
+use super::{EffectKind, Pool, RealOutput};
 use crate::{
     Slot,
     host::{InboxItem, Presence},
@@ -66,7 +66,7 @@ pub struct Connection {
 }
 
 impl Connection {
-    const fn key(&self) -> DialKey {
+    pub(super) const fn key(&self) -> DialKey {
         (self.from, self.from_generation, self.token)
     }
 }
@@ -170,6 +170,21 @@ impl<W: Watch> Pool<'_, W> {
                     self.kernel.send_leg(id, Flight::Attempt, 0);
                 }
             }
+            // The real connection is opened once the request has arrived.
+            Flight::Attempt if self.is_real(slot) => self.kernel.send_leg(id, Flight::Accepted, 0),
+            Flight::Request if self.is_real(slot) => self.request_real(id),
+            Flight::Refused(_) | Flight::Reply if self.is_real(slot) => {
+                let message = self.kernel.connections.remove(id).and_then(|c| c.message);
+                let message = message.map(|(message, _)| message);
+                if flight == Flight::Reply {
+                    self.real.outputs.push_back(RealOutput::Reply { token: c.token, message });
+                } else {
+                    message.into_iter().for_each(|request| self.release_message(request));
+                    self.real
+                        .outputs
+                        .push_back(RealOutput::Reply { token: c.token, message: None });
+                }
+            }
             Flight::Attempt => match self.kernel.presence_at(slot, c.address) {
                 Presence::Running if self.nodes[slot.index()].is_some() => {
                     let generation = self.kernel.hosts[slot.index()].generation;
@@ -207,7 +222,7 @@ impl<W: Watch> Pool<'_, W> {
             Flight::Reply if self.dialler_waits(id) => {
                 let envelope = self.envelope(c.to);
                 let rejected = self.config(slot).stream_reject_reason(envelope);
-                if let Some(why) = rejected {
+                if let Some(why) = rejected.filter(|_| !self.is_real(c.to)) {
                     let why = StreamError::Unreadable(why);
                     self.stream_event(slot, StreamEvent::Failed { token: c.token, why });
                 } else if let Some((message, _)) = c.message {
@@ -250,7 +265,8 @@ impl<W: Watch> Pool<'_, W> {
     fn dialler_waits(&mut self, id: u32) -> bool {
         let Some(&mut c) = self.kernel.connections.get(id) else { return false };
         let host = &self.kernel.hosts[c.from.index()];
-        !c.closed && host.is_running() && host.generation == c.from_generation
+        let is_same_process = host.is_running() && host.generation == c.from_generation;
+        !c.closed && (is_same_process || self.is_real(c.from))
     }
 
     /// Handles a request that has arrived.
@@ -288,7 +304,9 @@ impl<W: Watch> Pool<'_, W> {
     /// with the wrong label gets no reply. Error replies are encrypted with the sender's key, so
     /// the dialer may be unable to read them too.
     fn read_error(&mut self, slot: Slot, from: Slot, stream: u32) -> Option<StreamError> {
-        let why = self.config(slot).reject_reason(self.envelope(from))?;
+        // A real agent's label and key were checked when its request was decoded.
+        let why =
+            self.config(slot).reject_reason(self.envelope(from)).filter(|_| !self.is_real(from))?;
         if W::DETAILED {
             let context = event_context!(self, slot);
             self.watch.unreadable(context, Source::Stream(stream), why);
@@ -301,7 +319,7 @@ impl<W: Watch> Pool<'_, W> {
     }
 
     /// Frees the resources held by a message.
-    fn release_message(&mut self, message: StreamMessage) {
+    pub(super) fn release_message(&mut self, message: StreamMessage) {
         if let StreamMessage::State { members, user_state, .. } = message {
             self.views.release(members);
             self.release_state(user_state);

@@ -7,7 +7,7 @@
 use wavetank_protocol::{
     belief::{BeliefId, MemberId},
     order::MemberOrder,
-    view::{PlainTable, PushPullStateId},
+    view::{PlainTable, PushPullStateId, Snapshots},
 };
 
 use super::{Baseline, Column, TILE_COLUMNS, UNKNOWN, Views};
@@ -51,13 +51,34 @@ impl PushPullState {
     }
 }
 
+impl Snapshots for Views {
+    fn import(&mut self, table: PlainTable, order: MemberOrder) -> PushPullStateId {
+        let bound = table.iter().last().map_or(0, |(member, _)| member.index() + 1);
+        self.baseline.resize(self.baseline.len().max(bound), Baseline::UNKNOWN);
+        let id = self.reserve_state();
+        let state = &mut self.push_pull_states[id as usize];
+        (state.private_table, state.order) = (Some(table), order);
+        PushPullStateId(id)
+    }
+
+    fn export(&self, id: PushPullStateId) -> Vec<(MemberId, BeliefId)> {
+        let state = &self.push_pull_states[id.0 as usize];
+        let all = (0..self.baseline.len() as u32).map(MemberId);
+        let mut entries: Vec<_> =
+            all.map(|member| (member, self.belief_in(state, member))).collect();
+        entries.retain(|(_, belief)| *belief != UNKNOWN);
+        state.order.sort_by_position(&mut entries, |(member, _)| *member);
+        entries
+    }
+
+    fn release(&mut self, id: PushPullStateId) {
+        Self::release(self, id);
+    }
+}
+
 impl Views {
-    /// Takes a snapshot of a slot's view.
-    pub(super) fn copy_for_push_pull(
-        &mut self,
-        slot: Slot,
-        order: &MemberOrder,
-    ) -> PushPullStateId {
+    /// Returns the ID of an empty snapshot.
+    fn reserve_state(&mut self) -> u32 {
         let id = self.free_push_pull_states.pop().unwrap_or_else(|| {
             self.push_pull_states.push(PushPullState::default());
             self.push_pull_states.len() as u32 - 1
@@ -66,6 +87,17 @@ impl Views {
         state.in_use = true;
         state.exceptions.clear();
         state.row.clear();
+        id
+    }
+
+    /// Takes a snapshot of a slot's view.
+    pub(super) fn copy_for_push_pull(
+        &mut self,
+        slot: Slot,
+        order: &MemberOrder,
+    ) -> PushPullStateId {
+        let id = self.reserve_state();
+        let state = &mut self.push_pull_states[id as usize];
         state.private_table = self.private_tables.get(&slot).map(|own| own.table.clone());
         if state.private_table.is_none() {
             let row = &self.words[slot.index() * self.tiles_per_row..];

@@ -4,7 +4,7 @@ use wavetank_protocol::{
     belief::Attributes,
     order::MemberOrder,
     rng::{Rng, RngKeys},
-    view::{PushPullStateId, PushPullStates, View},
+    view::{PushPullStateId, PushPullStates, Snapshots as _, View},
 };
 
 use super::*;

@@ -242,9 +242,11 @@ fn memberlist_names_nothing_above_it_and_no_protocol_names_the_simulator() {
     let sources = sources();
     let imports = imports(&sources, "protocol/src/");
     assert!(imports.iter().any(|&(_, from, to)| (from, to) == ("serf", "swim")));
-    // Only programs and the settings of a whole node use the layers above memberlist.
+    // Only programs, whole nodes and their settings use the layers above memberlist.
     let is_above = |module| matches!(module, "serf" | "app" | "node_config");
-    let may_use_all = |module| matches!(module, "node_config" | "program" | "consul");
+    let may_use_all = |module| {
+        matches!(module, "node_config" | "program" | "consul" | "tables" | "codec" | "endpoint")
+    };
     let upward = imports.iter().filter(|&&(_, from, to)| is_above(to) && !may_use_all(from));
     assert_eq!(upward.collect::<Vec<_>>(), Vec::<&(&str, &str, &str)>::new());
     for (path, source) in sources.iter().filter(|(path, _)| path.starts_with("protocol/src/")) {

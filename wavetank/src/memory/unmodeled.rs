@@ -102,7 +102,7 @@ fn of_event(plan: &Plan, entry: &Entry) -> Modeled {
         | Action::Program { .. }
         | Action::Control { .. }
         | Action::RollingReplace { .. }
-        | Action::DiscoveryOutage { .. }
+        | Action::DiscoveryOutage { .. } | Action::AwaitJoin { .. }
         | Action::Slow { .. }
         | Action::Clock { .. }
         | Action::Scale { .. }

@@ -419,7 +419,7 @@ impl Watch for Log<'_> {
             serf::Event::LeaveTimedOut { wait } => self.leave_timed_out(now, wait),
             serf::Event::LeaveReturned { .. } => self.has_leave_returned = true,
             serf::Event::AckReceived { ltime, id, from, receipt }
-            | serf::Event::ResponseReceived { ltime, id, from, receipt } => {
+            | serf::Event::ResponseReceived { ltime, id, from, receipt, .. } => {
                 let from = context.interner.name(from);
                 self.log_serf(now, Level::Debug, format_args!("messageQueryResponseType: {from}"));
                 if receipt == Receipt::Late {

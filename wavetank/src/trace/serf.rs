@@ -49,7 +49,7 @@ impl<O: Write> TraceWriter<'_, O> {
             Event::IgnoredEvent { ltime, body } => {
                 self.with_ltime("ignored event", ltime).body(payloads, body)
             }
-            Event::Query { ltime, id, params, source, accepted, via } => self
+            Event::Query { ltime, id, params, source, accepted, via, .. } => self
                 .query("query", (ltime, id), payloads, params)
                 .member("by", interner, source)
                 .put("via", via_name(via))
@@ -72,7 +72,7 @@ impl<O: Write> TraceWriter<'_, O> {
             Event::AckReceived { ltime, id, from, receipt } => {
                 self.answer("ack", (ltime, id), interner, from, receipt)
             }
-            Event::ResponseReceived { ltime, id, from, receipt } => {
+            Event::ResponseReceived { ltime, id, from, receipt, .. } => {
                 self.answer("response", (ltime, id), interner, from, receipt)
             }
             Event::QueryClosed { ltime, id, acks, responses } => self
@@ -220,6 +220,8 @@ impl<O: Write> TraceWriter<'_, O> {
             self.line.push('{');
             match filter {
                 Filter::Nodes(names) => self.put("nodes", names),
+                // Only real agents send these, and their runs are not traced.
+                Filter::Encoded(_) => self,
                 Filter::Tag { tag, expression, .. } => {
                     self.put("tag", tag).put("matches", expression)
                 }

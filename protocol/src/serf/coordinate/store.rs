@@ -32,6 +32,8 @@ use crate::{
 /// How long an old version of a coordinate is kept. Any older ack is rejected, because its
 /// round-trip time exceeds [`LONGEST_RTT`] even on a clock that runs at half speed.
 const OLD_VERSION_LIFETIME: Nanos = 2 * LONGEST_RTT as Nanos + SECOND;
+/// The number of coordinates from real networks that are kept for acks in flight.
+const MAX_IMPORTED: u32 = 4096;
 /// Maximum number of updates per batch.
 const MAX_BATCH: usize = LANES;
 /// Minimum batch size. Smaller batches are faster to compute one update at a time.
@@ -99,6 +101,8 @@ pub struct CoordinateStore {
     old_versions: FxHashMap<AckPayload, Coordinate>,
     /// When each old version is removed, in ascending order.
     expiries: VecDeque<(Time, AckPayload)>,
+    /// The version that [`Self::import`] assigned last.
+    last_imported: u32,
 }
 
 /// A handle to the current node's coordinate.
@@ -133,6 +137,7 @@ impl CoordinateStore {
             lanes: Box::default(),
             old_versions: FxHashMap::default(),
             expiries: VecDeque::new(),
+            last_imported: 0,
         }
     }
 
@@ -199,6 +204,26 @@ impl CoordinateStore {
         let status = self.statuses.get_mut(slot as usize).filter(|status| status.is_in_use)?;
         status.acks_in_flight = status.acks_in_flight.saturating_add(1);
         Some(pack_payload(slot, status.version))
+    }
+
+    /// Returns an ack payload for a coordinate that was received from a real network, or `None` if
+    /// the coordinate is invalid.
+    pub fn import(&mut self, coordinate: Coordinate) -> Option<AckPayload> {
+        coordinate.is_valid().then(|| self.payload_with(&coordinate))
+    }
+
+    /// Returns an ack payload for a coordinate that belongs to no node in the store.
+    pub(super) fn payload_with(&mut self, coordinate: &Coordinate) -> AckPayload {
+        self.last_imported = (self.last_imported + 1) % MAX_IMPORTED;
+        let payload = pack_payload(u32::MAX, self.last_imported);
+        self.old_versions.insert(payload, *coordinate);
+        payload
+    }
+
+    /// Returns the current coordinate of the node that sent an ack with this payload.
+    pub fn export(&mut self, payload: AckPayload) -> Coordinate {
+        self.apply_pending();
+        self.clients.get((payload >> 32) as usize).map_or(Coordinate::NEW, |c| c.coordinate)
     }
 
     /// Updates the coordinate in `slot`, if any, from the round-trip time to `member` and the
@@ -361,8 +386,6 @@ impl CoordinateStore {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicU32, Ordering};
-
     use super::*;
 
     impl CoordinateStore {
@@ -376,14 +399,6 @@ mod tests {
 
         pub(crate) fn old_versions(&self) -> usize {
             self.old_versions.len()
-        }
-
-        /// The payload of an ack with this coordinate, which is not that of a node in the store.
-        pub(crate) fn payload_with(&mut self, now: Time, coordinate: &Coordinate) -> AckPayload {
-            static LAST: AtomicU32 = AtomicU32::new(0);
-            let payload = pack_payload(u32::MAX, LAST.fetch_add(1, Ordering::Relaxed));
-            self.keep_old_version(now, payload, *coordinate);
-            payload
         }
     }
 }

@@ -24,7 +24,7 @@ impl Client {
     }
 
     fn update(&mut self, node: MemberId, other: &Coordinate, rtt: i64) -> Result<i64, Rejected> {
-        let payload = self.0.payload_with(Time::ZERO, other);
+        let payload = self.0.payload_with(other);
         let estimate = self.0.update(Time::ZERO, 0, payload, node, rtt as u64)?;
         Ok(estimate.expect("updates are not deferred"))
     }
@@ -412,7 +412,7 @@ fn deferred_updates_are_equal_to_immediate_ones() {
                     late += u32::from(version != plain.version(b));
                     let longest = if world == 4 { 3_000_000_000 } else { 30_000_000 };
                     let rtt = if step % 101 == 0 { 0 } else { rng.below_u64(longest) };
-                    let carried = plain.payload_with(now, &coordinate);
+                    let carried = plain.payload_with(&coordinate);
                     plain.update(now, a, carried, MemberId(b), rtt).expect("accepted");
                     store.update(now, a, payload, MemberId(b), rtt).expect("accepted");
                 }
@@ -465,7 +465,7 @@ fn updates_made_together_are_equal_to_single_ones() {
             let other = random_coordinate(rng.with_counter(u64::from(node) << 32 | round as u64));
             let rtt = rng.below_u64(900_000_000);
             for store in [&mut alone, &mut together] {
-                let payload = store.payload_with(Time(round as u64 * SECOND), &other);
+                let payload = store.payload_with(&other);
                 store
                     .update(Time(round as u64 * SECOND), node, payload, NODE, rtt)
                     .expect("accepted");

@@ -137,7 +137,7 @@ fn response_payload(
     let mut out = Vec::new();
     match response {
         Response::Ack => return None,
-        Response::Answer { len } => out.resize(len as usize, 0),
+        Response::Answer(id) => out.extend(contents.delegates.payloads.answer(id)),
         Response::Conflict(None) => {
             wire::Message::ConflictResponse(None).encode(Compat::Head, &mut out);
         }

@@ -114,7 +114,7 @@ impl MessageData for Shared {
     fn standalone_class(&self, message_id: u32) -> Option<u8> {
         match self.payloads.message(message_id) {
             SerfMessage::Response { response: Response::Ack, .. } => Some(CLASS_ACK),
-            SerfMessage::Response { response: Response::Answer { .. }, .. } => Some(1),
+            SerfMessage::Response { response: Response::Answer(_), .. } => Some(1),
             SerfMessage::Response { response: Response::Key { .. }, .. } => Some(2),
             SerfMessage::Response { response: Response::Conflict(_), .. } => Some(3),
             SerfMessage::Relay { .. } => Some(CLASS_RELAY),
@@ -304,7 +304,7 @@ pub fn query(
     compat: Compat,
     out: &mut Vec<u8>,
 ) {
-    let filters: Vec<Vec<u8>> = params.filters.iter().map(filter).collect();
+    let filters: Vec<Vec<u8>> = params.filters.iter().map(Filter::encode).collect();
     let source = contents.node_info(source);
     let address = source.address();
     let query = serf::Query {
@@ -329,20 +329,4 @@ pub fn relay(to: NodeInfo<'_>, inner: Vec<u8>, compat: Compat, out: &mut Vec<u8>
     let address = serf::UdpAddress { ip: ip.bytes(), port: PORT.into(), zone };
     let header = serf::RelayHeader { address, name: to.name.as_bytes().into() };
     serf::Relay { header, inner: inner.into() }.encode(compat, out);
-}
-
-/// Encodes a filter.
-fn filter(filter: &Filter) -> Vec<u8> {
-    let mut out = Vec::new();
-    match filter {
-        Filter::Nodes(names) => {
-            serf::Filter::Nodes(names.iter().map(|name| name.as_bytes().into()).collect())
-        }
-        Filter::Tag { tag, expression, .. } => serf::Filter::Tag(serf::TagFilter {
-            tag: tag.as_bytes().into(),
-            expr: expression.as_bytes().into(),
-        }),
-    }
-    .encode(&mut out);
-    out
 }

@@ -355,7 +355,8 @@ fn responses_and_coordinates() {
     assert_eq!(lens, [150, 152], "random mantissas do not compress");
     let (mut estimated, mut real) = (0, 0);
     for i in 0..300 {
-        let response = if i % 2 == 0 { Response::Ack } else { Response::Answer { len: i % 80 } };
+        let answer = cluster.serf.payloads.intern_answer(vec![0; i as usize % 80]);
+        let response = if i % 2 == 0 { Response::Ack } else { answer };
         let from = cluster.member();
         let message =
             cluster.user(SerfMessage::Response { ltime: 7, id: 1 << 30 | i, from, response });
@@ -374,7 +375,7 @@ fn responses_and_coordinates() {
     assert!(estimated.abs_diff(real) * 100 <= real, "{estimated} of {real}");
     // A long response becomes shorter, relayed or not.
     let (to, member) = (AddressId(3), MemberId(3));
-    let response = Response::Answer { len: 860 };
+    let response = cluster.serf.payloads.intern_answer(vec![0; 860]);
     let inner = cluster.serf.payloads.add(
         &mut cluster.interner,
         SerfMessage::Response { ltime: 7, id: 9, from: me, response },

@@ -9,6 +9,7 @@ use aes_gcm::{
 };
 
 use super::{Cipher, NONCE, TAG};
+use crate::config::Encryption;
 
 /// The error for a key that is not 16, 24 or 32 bytes long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,78 +23,81 @@ impl fmt::Display for InvalidKeyLength {
 
 impl std::error::Error for InvalidKeyLength {}
 
+#[derive(Clone)]
 enum Aes {
     Key128(Box<Aes128Gcm>),
     Key192(Box<AesGcm<Aes192, U12>>),
     Key256(Box<Aes256Gcm>),
 }
 
-/// A list of keys. Any key can decrypt, and the first (primary) key encrypts.
-pub struct Keyring {
-    keys: Vec<(Vec<u8>, Aes)>,
-    nonces: Box<dyn FnMut() -> [u8; NONCE]>,
+/// An AES key. Its `Debug` output does not contain the key.
+#[derive(Clone)]
+pub struct Key {
+    bytes: Vec<u8>,
+    aes: Aes,
 }
 
-impl fmt::Debug for Keyring {
+impl Key {
+    /// Creates a key for AES-128, AES-192 or AES-256. Fails unless `bytes` is 16, 24 or 32 bytes
+    /// long.
+    pub fn new(bytes: &[u8]) -> Result<Self, InvalidKeyLength> {
+        let wrong = |_| InvalidKeyLength(bytes.len());
+        let aes = match bytes.len() {
+            16 => Aes::Key128(Box::new(Aes128Gcm::new_from_slice(bytes).map_err(wrong)?)),
+            24 => Aes::Key192(Box::new(AesGcm::new_from_slice(bytes).map_err(wrong)?)),
+            _ => Aes::Key256(Box::new(Aes256Gcm::new_from_slice(bytes).map_err(wrong)?)),
+        };
+        Ok(Self { bytes: bytes.to_vec(), aes })
+    }
+
+    /// Returns the secret bytes.
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+impl fmt::Debug for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Keyring({} keys)", self.keys.len())
+        write!(f, "Key(AES-{})", 8 * self.bytes.len())
     }
 }
 
-impl Keyring {
-    /// Creates a keyring with one key. `nonces` must never return the same value twice. Fails if
-    /// the key length is invalid.
-    pub fn new(
-        primary: &[u8],
-        nonces: impl FnMut() -> [u8; NONCE] + 'static,
-    ) -> Result<Self, InvalidKeyLength> {
-        let mut ring = Self { keys: Vec::new(), nonces: Box::new(nonces) };
-        ring.add(primary)?;
-        Ok(ring)
-    }
-
-    /// Adds a key unless it is already installed. Fails if the key length is invalid.
-    pub fn add(&mut self, key: &[u8]) -> Result<(), InvalidKeyLength> {
-        let wrong = |_| InvalidKeyLength(key.len());
-        let aes = match key.len() {
-            16 => Aes::Key128(Box::new(Aes128Gcm::new_from_slice(key).map_err(wrong)?)),
-            24 => Aes::Key192(Box::new(AesGcm::new_from_slice(key).map_err(wrong)?)),
-            _ => Aes::Key256(Box::new(Aes256Gcm::new_from_slice(key).map_err(wrong)?)),
-        };
-        if !self.keys.iter().any(|(known, _)| known == key) {
-            self.keys.push((key.to_vec(), aes));
-        }
-        Ok(())
-    }
-
-    /// Makes an installed key the primary key. Returns `false` if the key is not installed.
-    pub fn use_key(&mut self, key: &[u8]) -> bool {
-        let Some(i) = self.keys.iter().position(|(known, _)| known == key) else {
-            return false;
-        };
-        let key = self.keys.remove(i);
-        self.keys.insert(0, key);
-        true
-    }
-
-    /// Removes a key. Returns `false` if it is the primary key, which cannot be removed.
-    pub fn remove(&mut self, key: &[u8]) -> bool {
-        if self.keys[0].0 == key {
-            return false;
-        }
-        self.keys.retain(|(known, _)| known != key);
-        true
+impl PartialEq for Key {
+    fn eq(&self, other: &Self) -> bool {
+        self.bytes == other.bytes
     }
 }
 
-impl Cipher for Keyring {
+impl Eq for Key {}
+
+/// A node's keys, for encrypting or decrypting one message.
+#[derive(Clone, Copy, Debug)]
+pub struct Keyring<'a> {
+    /// All keys, by number.
+    pub keys: &'a [Key],
+    /// The numbers of the node's keys. Each must be an index into `keys`.
+    pub encryption: Encryption,
+    /// A nonce that has never been used.
+    pub nonce: [u8; NONCE],
+}
+
+impl<'a> Keyring<'a> {
+    /// Returns the node's keys, starting with the primary key.
+    pub fn installed(self) -> impl Iterator<Item = &'a Key> {
+        let Encryption { primary, keys, .. } = self.encryption;
+        let others = (0..64).filter(move |&number| keys >> number & 1 == 1 && number != primary);
+        [primary].into_iter().chain(others).map(move |number| &self.keys[usize::from(number)])
+    }
+}
+
+impl Cipher for Keyring<'_> {
     fn nonce(&mut self) -> [u8; NONCE] {
-        (self.nonces)()
+        self.nonce
     }
 
     fn encrypt(&self, nonce: [u8; NONCE], associated: &[u8], text: &mut Vec<u8>) {
         let nonce = (&nonce).into();
-        let tag = match &self.keys[0].1 {
+        let tag = match &self.keys[usize::from(self.encryption.primary)].aes {
             Aes::Key128(aes) => {
                 aes.encrypt_inout_detached(nonce, associated, text.as_mut_slice().into())
             }
@@ -110,7 +114,7 @@ impl Cipher for Keyring {
     fn decrypt(&self, nonce: [u8; NONCE], associated: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
         let nonce = (&nonce).into();
         let (text, tag) = sealed.split_last_chunk::<TAG>()?;
-        self.keys.iter().find_map(|(_, aes)| {
+        self.installed().find_map(|Key { aes, .. }| {
             let mut text = text.to_vec();
             let (inout, tag) = (text.as_mut_slice().into(), tag.into());
             match aes {

@@ -5,18 +5,20 @@ use super::{
     hex,
 };
 use crate::{
-    config::Compat,
+    config::{Compat, Encryption},
     wire::{
         Malformed,
         packet::{self, ReceiveOptions, SendOptions},
-        seal::{NONCE, aes::Keyring},
+        seal::aes::{Key, Keyring},
         stream,
     },
 };
 
-fn ring(key: &[u8]) -> Keyring {
-    let nonce: [u8; NONCE] = std::array::from_fn(|at| at as u8);
-    Keyring::new(key, move || nonce).expect("a key of a legal length")
+/// Returns a keyring whose first key is the primary key.
+fn ring(keys: &[&[u8]]) -> Keyring<'static> {
+    let encryption = Encryption { version: 1, primary: 0, keys: (1 << keys.len()) - 1 };
+    let keys: Vec<Key> = keys.iter().map(|key| Key::new(key).expect("a valid length")).collect();
+    Keyring { keys: keys.leak(), encryption, nonce: std::array::from_fn(|at| at as u8) }
 }
 
 const KEY: &[u8] = b"0123456789abcdef";
@@ -25,15 +27,14 @@ const KEY: &[u8] = b"0123456789abcdef";
 fn check(version: u8, label: &[u8], expected: &str) {
     let message = encoded(&suspect());
     let expected = hex(expected);
-    let mut keys = ring(KEY);
+    let mut keys = ring(&[KEY]);
     let mut out = Vec::new();
     let sending = SendOptions { label, seal: Some((version, &mut keys)), ..SendOptions::default() };
     packet::write(&message, sending, &mut out);
     assert_eq!(out, expected);
 
     // A ring with the key in second position reads it too.
-    let mut keys = ring(&[9; 32]);
-    keys.add(KEY).expect("a key of a legal length");
+    let keys = ring(&[&[9; 32], KEY]);
     let receiving = ReceiveOptions {
         cipher: Some(&keys),
         verify_incoming: true,
@@ -41,7 +42,7 @@ fn check(version: u8, label: &[u8], expected: &str) {
         skip_label_check: false,
     };
     assert_eq!(packet::read(&out, &receiving).as_deref(), Ok(&message[..]));
-    let stranger = ring(&[9; 24]);
+    let stranger = ring(&[&[9; 24]]);
     let receiving = ReceiveOptions { cipher: Some(&stranger), ..receiving };
     assert_eq!(packet::read(&out, &receiving), Err(Malformed::Key));
     assert!(packet::read(&message, &ReceiveOptions { label: b"", ..receiving }).is_err());
@@ -75,7 +76,7 @@ fn e9_packets() {
 fn e10_streams() {
     let mut message = Vec::new();
     push_pull().encode(Compat::Head, &mut message);
-    let mut keys = ring(KEY);
+    let mut keys = ring(&[KEY]);
     let mut out = Vec::new();
     let sending = SendOptions { seal: Some((1, &mut keys)), ..SendOptions::default() };
     stream::write(&message, sending, &mut out);
@@ -93,16 +94,4 @@ fn e10_streams() {
     assert_eq!(stream::read(&out[..197], &receiving), Err(Malformed::Truncated));
     assert_eq!(stream::read(&message, &receiving), Err(Malformed::Encryption));
     assert_eq!(stream::read(&out, &ReceiveOptions::default()), Err(Malformed::Encryption));
-}
-
-#[test]
-fn the_primary_encrypts_and_stays() {
-    let mut keys = ring(KEY);
-    assert!(keys.add(&[1; 7]).is_err());
-    keys.add(&[2; 16]).expect("a key of a legal length");
-    assert!(!keys.use_key(&[3; 16]));
-    assert!(!keys.remove(KEY));
-    assert!(keys.use_key(&[2; 16]));
-    assert!(keys.remove(KEY));
-    assert!(!keys.use_key(KEY));
 }

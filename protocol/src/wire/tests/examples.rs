@@ -178,7 +178,7 @@ fn e8_compress() {
         compress::wrap(message, &mut encoder, &mut out);
         assert_eq!(out, expected);
         assert_eq!(compress::compressed_stream_len(message, &mut encoder), expected.len() as u32);
-        assert_eq!(compress::decompress(&expected[1..]).as_deref(), Ok(message));
+        assert_eq!(compress::decompress(&expected[1..], 4096).as_deref(), Ok(message));
 
         let mut packet = Vec::new();
         compress::wrap_if_shorter(message, &mut encoder, &mut packet);

@@ -1,7 +1,7 @@
 //! Compares encoded messages with those of the original (memberlist 12, serf 12), and checks
 //! properties that hold for all input.
 
-#[cfg(feature = "encryption")]
+#[cfg(feature = "endpoint")]
 mod encrypted;
 mod examples;
 mod lengths;

@@ -106,6 +106,7 @@ impl TextPage {
         }
         // Skip the tip if commands already take up space or suggest more seeds.
         if report.runs.len() == 1
+            && !report.is_real_time()
             && out.len() < 4
             && !out.iter().any(|line| line.contains("--seeds"))
         {

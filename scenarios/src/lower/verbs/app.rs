@@ -149,6 +149,7 @@ pub(super) static VERBS: &[Verb] = &[
         is_gossiped: false,
         parameters: &[WHO, NETWORK],
         read: |v| v.network(NetworkChange::Join),
+        ..CONDITION
     },
     Verb {
         name: "leave-network",
@@ -158,6 +159,7 @@ pub(super) static VERBS: &[Verb] = &[
         is_gossiped: false,
         parameters: &[WHO, NETWORK],
         read: |v| v.network(NetworkChange::Leave),
+        ..CONDITION
     },
 ];
 

@@ -4,8 +4,8 @@ use wavetank_protocol::Config;
 use wavetank_sim_core::{
     Slot,
     plan::{
-        Action, CPU_TIME_PER_MESSAGE, Candidates, CrashKind, ProgramFault, RestartOptions, Role,
-        Selector, SerfAction, SlotSet, Wait,
+        Action, CPU_TIME_PER_MESSAGE, Candidates, Cluster, CrashKind, ProgramFault, RestartOptions,
+        Role, Selector, SerfAction, SlotSet, Wait,
     },
 };
 
@@ -136,6 +136,17 @@ pub(super) static VERBS: &[Verb] = &[
         ..CHANGE
     },
     Verb {
+        name: "await-join",
+        help: "Waits until real agents have joined (`wavetank serve`). Use `after` to start other events from there.",
+        duration_error_help: "use `after` with a `delay` on the next event",
+        selects_real_agents: true,
+        parameters: &[keys! {
+            "nodes" otherwise "all real agents": FIXED_SELECTOR, "Real agents to wait for.";
+        }],
+        read: |v| v.await_join(),
+        ..CHANGE
+    },
+    Verb {
         name: "leave",
         help: "Makes nodes leave gracefully and stop.",
         duration_error_help: "add a `join` event to bring the nodes back",
@@ -182,6 +193,7 @@ pub(super) static VERBS: &[Verb] = &[
             let (by, prune) = (v.select("by", PickRules::Unnamed), v.or_default("prune"));
             Some(Action::Serf { who: who?, what: SerfAction::ForceLeave { by, prune } })
         },
+        ..CONDITION
     },
     Verb {
         name: "scale",
@@ -459,6 +471,24 @@ impl VerbReader<'_> {
         self.fields.at("state").warn(message, help);
     }
 
+    fn await_join(&mut self) -> Option<Action> {
+        let real = self.scope.cluster.map_or_else(|| self.scope.all_slots(), Cluster::real_slots);
+        if real.is_empty() {
+            let help = "add `real_agents: [NAME]` to `cluster`";
+            return self.fields.whole.reject("`await-join` requires real agents", help);
+        }
+        if !self.fields.has("nodes") {
+            return Some(Action::AwaitJoin { who: real });
+        }
+        let who =
+            self.fields.read("nodes", |nodes| self.scope.read_fixed(nodes))?.intersection(&real);
+        if who.is_empty() {
+            let help = "select agents from `cluster.real_agents`";
+            return self.fields.at("nodes").reject("selector matches no real agents", help);
+        }
+        Some(Action::AwaitJoin { who })
+    }
+
     fn scale(&mut self) -> Option<Action> {
         let (group, to) =
             (self.fields.required::<String>("group"), self.fields.required::<u64>("to"));
@@ -466,8 +496,8 @@ impl VerbReader<'_> {
         let Some(cluster) = self.scope.cluster else {
             return Some(Action::Scale { group: 0, to: 0 });
         };
-        let Some(index) = cluster.groups.iter().position(|g| g.name == group) else {
-            let names = cluster.groups.iter().map(|g| g.name.as_str());
+        let Some(index) = self.scope.groups.iter().position(|g| g.name == group) else {
+            let names = self.scope.groups.iter().map(|g| g.name.as_str());
             self.fields.at("group").unknown_word_error("unknown group", &group, names);
             return None;
         };

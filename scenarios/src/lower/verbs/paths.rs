@@ -29,20 +29,23 @@ pub(crate) const PATH: &[Key] = keys! {
     "to" otherwise "all": ValueType::Definition("selector"), "Traffic to these nodes.";
 };
 
+/// Template for a fault in the network, which real agents also experience.
+const NETWORK_FAULT: Verb = Verb { selects_real_agents: true, ..CONDITION };
+
 pub(super) static VERBS: &[Verb] = &[
     Verb {
         name: "delay",
         help: "Delays packets.",
         parameters: &[DELAY, PATH],
         read: |v| v.fault(|fields| Some(PathFault::Delay(faults::delay(fields)))),
-        ..CONDITION
+        ..NETWORK_FAULT
     },
     Verb {
         name: "loss",
         help: "Drops packets.",
         parameters: &[PROBABILITY, LOSS, PATH],
         read: |v| v.fault(|fields| Some(PathFault::Loss(faults::loss(fields)))),
-        ..CONDITION
+        ..NETWORK_FAULT
     },
     Verb {
         name: "duplicate",
@@ -51,14 +54,14 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| {
             v.fault(|fields| Some(PathFault::Duplicate(faults::correlated_probability(fields))))
         },
-        ..CONDITION
+        ..NETWORK_FAULT
     },
     Verb {
         name: "reorder",
         help: "Reorders packets.",
         parameters: &[PROBABILITY, REORDER, PATH],
         read: |v| v.fault(|fields| Some(PathFault::Reorder(faults::reorder(fields)))),
-        ..CONDITION
+        ..NETWORK_FAULT
     },
     Verb {
         name: "corrupt",
@@ -67,14 +70,14 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| {
             v.fault(|fields| Some(PathFault::Corrupt(faults::correlated_probability(fields))))
         },
-        ..CONDITION
+        ..NETWORK_FAULT
     },
     Verb {
         name: "bandwidth",
         help: "Limits bandwidth, with a bounded queue.",
         parameters: &[BANDWIDTH, PATH],
         read: |v| v.fault(|fields| faults::bandwidth(fields).map(PathFault::Bandwidth)),
-        ..CONDITION
+        ..NETWORK_FAULT
     },
     Verb {
         name: "partition",
@@ -86,7 +89,7 @@ pub(super) static VERBS: &[Verb] = &[
             "streams": ValueType::Word(&["cut", "open"]), "`open` blocks only UDP and lets TCP through.";
         }],
         read: |v| v.partition(),
-        ..CONDITION
+        ..NETWORK_FAULT
     },
     Verb {
         name: "block",
@@ -130,7 +133,7 @@ pub(super) static VERBS: &[Verb] = &[
             }
             Some(Action::Block { who: who?, transport, direction, refused, gossip_only })
         },
-        ..CONDITION
+        ..NETWORK_FAULT
     },
 ];
 

@@ -153,7 +153,7 @@ impl SerfMeasures {
                 self.queries.responded((ltime, id), cluster.member(slot), cuts, cluster);
             }
             Event::AckReceived { ltime, id, from, receipt }
-            | Event::ResponseReceived { ltime, id, from, receipt } => {
+            | Event::ResponseReceived { ltime, id, from, receipt, .. } => {
                 let is_ack = matches!(event, Event::AckReceived { .. });
                 match (receipt, is_ack) {
                     (Receipt::InTime, true) => counts.serf_query_acks += 1,

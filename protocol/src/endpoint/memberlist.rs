@@ -1,0 +1,295 @@
+//! A memberlist node for a real network.
+
+use std::{
+    net::SocketAddr,
+    time::{Duration, Instant},
+};
+
+use super::{
+    ConnectionId, Error, Key, MemberState, Options, Transmit,
+    node::{CallEnv, Endpoint, Layer, START, nanos},
+    store::Effect,
+};
+use crate::{
+    belief::{Belief, BeliefId},
+    intern::LiveIds,
+    message::Message,
+    queue::{BroadcastName, Notify},
+    swim::{Event, Input, JoinInitiator, Node},
+    wire::stream::MAX_BYTES,
+};
+
+/// The bytes that a packet needs around a user message, besides the label and encryption.
+const PACKET_OVERHEAD: u32 = 5;
+
+/// A member of a memberlist cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Member {
+    /// The member's name.
+    pub name: String,
+    /// The member's address.
+    pub address: SocketAddr,
+    /// The member's state in this node's view.
+    pub state: MemberState,
+    /// The member's metadata.
+    pub meta: Vec<u8>,
+}
+
+/// An event from a [`Memberlist`] node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum MemberlistEvent {
+    /// A member joined or came back (`NotifyJoin`). The first event is about the node itself.
+    Joined(Member),
+    /// A member left or was declared dead, as its state tells (`NotifyLeave`).
+    Left(Member),
+    /// A member's metadata changed (`NotifyUpdate`).
+    Updated(Member),
+    /// A second node claims a known member's name, and is ignored (`NotifyConflict`).
+    Conflict {
+        /// The known member.
+        member: Member,
+        /// The address of the second node.
+        other: SocketAddr,
+    },
+    /// A user message arrived (`NotifyMsg`). It can arrive many times, and is not passed on.
+    Message(Vec<u8>),
+    /// A peer's application state arrived in a push/pull sync (`MergeRemoteState`).
+    RemoteState {
+        /// The state, which is never empty.
+        state: Vec<u8>,
+        /// Whether the sync is part of a join.
+        join: bool,
+    },
+    /// [`Memberlist::join`] has tried all addresses.
+    JoinFinished {
+        /// The number of addresses that answered.
+        contacted: u32,
+    },
+    /// [`Memberlist::leave`] has finished, and the node can be dropped.
+    LeaveFinished {
+        /// Whether the message was gossiped before the timeout.
+        in_time: bool,
+    },
+}
+
+/// A node in a cluster of HashiCorp's [memberlist](https://github.com/hashicorp/memberlist).
+///
+/// See the [module documentation](super) for how to drive it.
+///
+/// ```
+/// use std::time::Instant;
+/// use wavetank_protocol::{Memberlist, endpoint::{Options, Transmit}};
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let now = Instant::now();
+/// let mut a = Memberlist::new(Options::new("a", "127.0.0.1:7001".parse()?), b"", now)?;
+/// let mut b = Memberlist::new(Options::new("b", "127.0.0.1:7002".parse()?), b"", now)?;
+///
+/// // A join is one request and one reply over TCP.
+/// a.join(now, &["127.0.0.1:7002".parse()?]);
+/// let Some(Transmit::Request { connection, bytes, .. }) = a.poll_transmit() else { panic!() };
+/// let incoming = b.accept(now);
+/// b.handle_data(now, incoming, &bytes)?;
+/// let Some(Transmit::Reply { bytes, .. }) = b.poll_transmit() else { panic!() };
+/// a.handle_data(now, connection, &bytes)?;
+///
+/// assert_eq!(a.members().count(), 2);
+/// assert_eq!(b.members().count(), 2);
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug)]
+pub struct Memberlist(Box<Endpoint<Plain>>);
+
+/// The layer of a node without Serf.
+#[derive(Debug, Default)]
+struct Plain {
+    local_state: Vec<u8>,
+}
+
+impl Memberlist {
+    /// Creates a node that knows only itself (`Create`).
+    ///
+    /// # Errors
+    ///
+    /// Fails if an option is invalid or `meta` is longer than 512 bytes.
+    pub fn new(options: Options, meta: &[u8], now: Instant) -> Result<Self, Error> {
+        let (mut endpoint, identity) =
+            Endpoint::new(options, None, Plain::default(), meta.to_vec(), now)?;
+        endpoint.call(|node, _, mut env| *node = Node::create(&mut env, identity, START));
+        endpoint.finish();
+        Ok(Self(Box::new(endpoint)))
+    }
+
+    common_methods!(MemberlistEvent);
+
+    /// Returns the alive and suspect members, including this node, in arbitrary order (`Members`).
+    pub fn members(&self) -> impl Iterator<Item = Member> {
+        let all = self.0.store.view.iter().map(|(_, belief)| member(&self.0, belief));
+        all.filter(|member| !member.state.is_dead_or_left())
+    }
+
+    /// Joins a cluster by syncing with each address in turn (`Join`). Replaces an unfinished join.
+    /// Ends with [`MemberlistEvent::JoinFinished`].
+    pub fn join(&mut self, now: Instant, addresses: &[SocketAddr]) {
+        let ids: Vec<_> = addresses.iter().map(|&to| self.0.store.intern_address(to)).collect();
+        self.call(now, |node, env| node.join(env, &ids, JoinInitiator::Application));
+    }
+
+    /// Announces that this node is leaving (`Leave`). Keep driving the node until
+    /// [`MemberlistEvent::LeaveFinished`], which takes at most `timeout` unless that is zero.
+    pub fn leave(&mut self, now: Instant, timeout: Duration) {
+        self.call(now, |node, env| node.leave(env, nanos(timeout)));
+    }
+
+    /// Announces new metadata (`UpdateNode`).
+    ///
+    /// # Errors
+    ///
+    /// Fails if `meta` is longer than 512 bytes.
+    pub fn set_meta(&mut self, now: Instant, meta: &[u8]) -> Result<(), Error> {
+        let attributes = self.0.own_attributes(meta.to_vec())?;
+        self.call(now, |node, env| node.update(env, attributes, 0));
+        Ok(())
+    }
+
+    /// Sets the application state that the node sends in push/pull syncs (`LocalState`).
+    ///
+    /// # Errors
+    ///
+    /// Fails if `state` is longer than 10 MiB.
+    pub fn set_local_state(&mut self, state: Vec<u8>) -> Result<(), Error> {
+        Error::check_len(state.len(), MAX_BYTES as usize / 2)?;
+        self.0.layer.local_state = state;
+        Ok(())
+    }
+
+    /// Gossips a user message until it reaches the retransmit limit (`QueueBroadcast`). To reach
+    /// all members of a large cluster, receivers must broadcast it again the first time they see it.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the message does not fit in a packet of `udp_buffer_size` bytes.
+    pub fn broadcast(&mut self, now: Instant, message: &[u8]) -> Result<(), Error> {
+        let id = self.intern_message(message, self.packet_limit())?;
+        let (message, len) = (Message::user(id), message.len() as u32);
+        self.0.store.out.broadcasts.push(BroadcastName::Unique, message, len, Notify::None, false);
+        self.call(now, |node, env| node.rearm_gossip(env, false));
+        Ok(())
+    }
+
+    /// Sends a user message in a UDP packet (`SendBestEffort`).
+    ///
+    /// # Errors
+    ///
+    /// Fails if the message does not fit in a packet of `udp_buffer_size` bytes.
+    pub fn send_best_effort(
+        &mut self,
+        now: Instant,
+        to: SocketAddr,
+        message: &[u8],
+    ) -> Result<(), Error> {
+        let id = self.intern_message(message, self.packet_limit())?;
+        let to = self.0.store.intern_address(to);
+        self.call(now, |node, env| node.send_best_effort(env, to, id));
+        Ok(())
+    }
+
+    /// Sends a user message over TCP (`SendReliable`). The peer does not confirm it.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the message is longer than 10 MiB.
+    pub fn send_reliable(
+        &mut self,
+        now: Instant,
+        to: SocketAddr,
+        message: &[u8],
+    ) -> Result<(), Error> {
+        let id = self.intern_message(message, MAX_BYTES / 2)?;
+        let to = self.0.store.intern_address(to);
+        self.call(now, |node, env| node.send_reliable(env, to, id));
+        Ok(())
+    }
+
+    fn packet_limit(&self) -> u32 {
+        let config = &self.0.config;
+        let overhead = PACKET_OVERHEAD + config.label_overhead() + config.encrypt_overhead();
+        config.udp_buffer_size.saturating_sub(overhead)
+    }
+
+    fn intern_message(&mut self, message: &[u8], limit: u32) -> Result<u32, Error> {
+        Error::check_len(message.len(), limit as usize)?;
+        self.0.codec.decoded_bytes += message.len();
+        Ok(self.0.codec.intern_message(&mut self.0.store.world.interner, message))
+    }
+
+    fn call(&mut self, now: Instant, call: impl FnOnce(&mut Node, &mut CallEnv<'_, '_>)) {
+        self.0.set_time(now);
+        self.0.call(|node, _, mut env| call(node, &mut env));
+        self.0.finish();
+    }
+}
+
+fn member(endpoint: &Endpoint<Plain>, belief: BeliefId) -> Member {
+    let Belief { member, status, attributes, .. } = endpoint.store.world.interner.belief(belief);
+    Member {
+        name: endpoint.store.name(member),
+        address: endpoint.address_in(attributes),
+        state: status,
+        meta: endpoint.codec.meta(member, attributes).to_vec(),
+    }
+}
+
+impl Layer for Plain {
+    type Event = MemberlistEvent;
+
+    fn handle(&mut self, node: &mut Node, mut env: CallEnv<'_, '_>, input: Input<'_>) {
+        node.handle(&mut env, input);
+    }
+
+    fn local_state(&self) -> &[u8] {
+        &self.local_state
+    }
+
+    fn translate(endpoint: &mut Endpoint<Self>, effect: &Effect) -> Option<MemberlistEvent> {
+        let Effect::Swim(event) = *effect else { return None };
+        Some(match event {
+            Event::BeliefChanged { old, new, .. } => {
+                let old = old.map(|old| member(endpoint, old));
+                let new = member(endpoint, new);
+                match (old.filter(|old| !old.state.is_dead_or_left()), new.state.is_dead_or_left())
+                {
+                    (None, false) => MemberlistEvent::Joined(new),
+                    (Some(_), true) => MemberlistEvent::Left(new),
+                    (Some(old), false) if old.meta != new.meta => MemberlistEvent::Updated(new),
+                    _ => return None,
+                }
+            }
+            Event::Conflict { claimed, held, .. } => MemberlistEvent::Conflict {
+                member: member(endpoint, held),
+                other: endpoint.store.addresses[claimed.0],
+            },
+            Event::UserMessage { message_id } => {
+                MemberlistEvent::Message(endpoint.codec.message(message_id).to_vec())
+            }
+            Event::Merged { join, .. } if !endpoint.remote_state.is_empty() => {
+                MemberlistEvent::RemoteState {
+                    state: std::mem::take(&mut endpoint.remote_state),
+                    join,
+                }
+            }
+            Event::Joined { successes, .. } => {
+                MemberlistEvent::JoinFinished { contacted: successes }
+            }
+            Event::LeaveReturned { in_time } => MemberlistEvent::LeaveFinished { in_time },
+            _ => return None,
+        })
+    }
+
+    fn collect(endpoint: &mut Endpoint<Self>, limit: u32, _: &mut LiveIds) {
+        endpoint.store.out.broadcasts.prune(limit, false);
+    }
+}

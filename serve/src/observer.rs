@@ -1,0 +1,197 @@
+//! Records what the simulated nodes observe of real agents.
+
+use std::{collections::BTreeMap, net::SocketAddr};
+
+use wavetank_protocol::{
+    Nanos, Time,
+    belief::{MemberId, Status},
+    swim::Event,
+};
+use wavetank_sim_core::{
+    Slot,
+    outcome::{BelievedStatus, Counter, Gauge, Outcome, RealAgent, RealSuspicion, Sample},
+    watch::{EventContext, Watch},
+};
+
+use crate::Notice;
+
+/// The maximum number of suspicions that are recorded for each agent.
+const MAX_SUSPICIONS: usize = 1000;
+
+#[derive(Debug)]
+struct Agent {
+    record: RealAgent,
+    /// The newest incarnation and status that any node has accepted, or `None` before the join.
+    newest: Option<(u32, Status)>,
+    /// When the agent last sent something.
+    last_heard: Nanos,
+    /// The time that the agent was alive or suspect, up to its last change of status.
+    uptime: Nanos,
+    /// Whether the last recorded suspicion can still be refuted.
+    is_suspected: bool,
+}
+
+impl Agent {
+    fn is_member(&self) -> bool {
+        self.newest.is_some_and(|(_, status)| !status.is_dead_or_left())
+    }
+
+    fn uptime_at(&self, now: Nanos) -> Nanos {
+        self.uptime + if self.is_member() { now - self.record.status_since_ns } else { 0 }
+    }
+}
+
+/// The watcher of a run in real time.
+#[derive(Debug, Default)]
+pub(crate) struct Observer {
+    pub notices: Vec<Notice>,
+    slots: BTreeMap<MemberId, Slot>,
+    agents: BTreeMap<Slot, Agent>,
+    suspicions: u64,
+    deaths: u64,
+}
+
+impl Observer {
+    /// Records an agent's first or new address.
+    pub fn add_address(&mut self, slot: Slot, member: MemberId, address: SocketAddr) {
+        self.slots.insert(member, slot);
+        let agent = self.agents.entry(slot).or_insert_with(|| Agent {
+            record: RealAgent::default(),
+            newest: None,
+            last_heard: 0,
+            uptime: 0,
+            is_suspected: false,
+        });
+        agent.record.address = address.to_string();
+    }
+
+    /// Counts bytes that an agent sent.
+    pub fn count_sent(&mut self, slot: Slot, now: Time, bytes: usize) {
+        if let Some(agent) = self.agents.get_mut(&slot) {
+            agent.record.bytes_sent += bytes as u64;
+            agent.last_heard = now.since_start();
+        }
+    }
+
+    /// Counts bytes that were sent to an agent.
+    pub fn count_received(&mut self, slot: Slot, bytes: usize) {
+        if let Some(agent) = self.agents.get_mut(&slot) {
+            agent.record.bytes_received += bytes as u64;
+        }
+    }
+
+    /// Returns the number of agents that are alive or suspect, and the bytes that all agents have
+    /// sent and received.
+    pub fn totals(&self) -> (usize, u64, u64) {
+        self.agents.values().fold((0, 0, 0), |(members, sent, received), agent| {
+            let RealAgent { bytes_sent, bytes_received, .. } = agent.record;
+            (members + usize::from(agent.is_member()), sent + bytes_sent, received + bytes_received)
+        })
+    }
+
+    /// Adds the agents and their metrics to the outcome of a run that ended at `end`.
+    pub fn finish(self, end: Nanos, outcome: &mut Outcome) {
+        let mut gauges = ["real.bandwidth.sent", "real.bandwidth.received"].map(Gauge::new);
+        let mut records = Vec::new();
+        for agent in self.agents.into_values().filter(|agent| agent.newest.is_some()) {
+            let (seconds, record) = (agent.uptime_at(end) as f64 / 1e9, agent.record);
+            for (gauge, bytes) in gauges.iter_mut().zip([record.bytes_sent, record.bytes_received])
+            {
+                gauge.add(bytes as f64 / seconds.max(1.0));
+            }
+            // A suspicion that is still open, or that ended in a leave, has no result.
+            let ended = record.suspicions.iter().filter(|s| s.refuted_ns.or(s.dead_ns).is_some());
+            outcome.samples.extend(ended.map(|suspicion| Sample {
+                metric: "real.refutation",
+                occurrence: String::new(),
+                subject: record.name.clone(),
+                observer: String::new(),
+                time: suspicion.suspected_ns,
+                value: suspicion.refuted_ns.map(|refuted| refuted - suspicion.suspected_ns),
+            }));
+            records.push(record);
+        }
+        outcome.gauges.extend(gauges);
+        outcome.counters.extend(
+            [("real.suspicions", self.suspicions), ("real.deaths", self.deaths)].map(Counter::from),
+        );
+        outcome.add_precondition("real agent", !records.is_empty());
+        outcome.real_agents = Some(records);
+    }
+
+    /// Records a real agent's new status, and returns a description of the change.
+    fn change(&mut self, slot: Slot, now: Nanos, newest: (u32, Status)) -> Option<String> {
+        let agent = self.agents.get_mut(&slot)?;
+        let (old, new, uptime) =
+            (agent.newest.map(|(_, status)| status), newest.1, agent.uptime_at(now));
+        agent.newest = Some(newest);
+        if old == Some(new) {
+            return None;
+        }
+        let record = &mut agent.record;
+        (agent.uptime, record.status_since_ns) = (uptime, now);
+        if old == Some(Status::Alive) && matches!(new, Status::Suspect | Status::Dead) {
+            self.suspicions += 1;
+            agent.is_suspected = record.suspicions.len() < MAX_SUSPICIONS;
+            let suspicion = RealSuspicion { suspected_ns: now, dead_ns: None, refuted_ns: None };
+            record.suspicions.extend(agent.is_suspected.then_some(suspicion));
+        }
+        let suspicion = record.suspicions.last_mut().filter(|_| agent.is_suspected);
+        let change;
+        (record.status, change) = match new {
+            Status::Alive => {
+                suspicion.into_iter().for_each(|suspicion| suspicion.refuted_ns = Some(now));
+                let change = match old {
+                    None => {
+                        record.joined_ns = now;
+                        format!("joined from {}", record.address)
+                    }
+                    Some(Status::Suspect) => "refuted the suspicion".to_owned(),
+                    Some(_) => "is alive again".to_owned(),
+                };
+                (BelievedStatus::Alive, change)
+            }
+            Status::Suspect => (BelievedStatus::Suspect, "is suspected".to_owned()),
+            Status::Dead => {
+                self.deaths += 1;
+                suspicion
+                    .into_iter()
+                    .for_each(|suspicion| _ = suspicion.dead_ns.get_or_insert(now));
+                (BelievedStatus::Dead, "was declared dead".to_owned())
+            }
+            Status::Left => (BelievedStatus::Left, "left".to_owned()),
+        };
+        agent.is_suspected &= matches!(new, Status::Suspect | Status::Dead);
+        Some(format!("{} {change}", record.name.escape_debug()))
+    }
+}
+
+impl Watch for Observer {
+    fn event(&mut self, context: EventContext<'_>, event: &Event) {
+        let Event::BeliefChanged { member, old, new, .. } = *event else { return };
+        let Some(&slot) = self.slots.get(&member) else { return };
+        let Some(agent) = self.agents.get_mut(&slot) else { return };
+        let (now, new) = (context.now.since_start(), context.interner.belief(new));
+        // A restarted agent starts over at incarnation 1, which nodes accept once they have reaped it.
+        let is_back = new.status == Status::Alive
+            && !agent.is_member()
+            && agent.last_heard > agent.record.status_since_ns
+            && old.is_none_or(|old| context.interner.belief(old).status.is_dead_or_left());
+        // A node that missed a leave later declares the agent dead, at the same incarnation.
+        if is_back || agent.newest < Some((new.incarnation, new.status)) {
+            context.interner.name(member).clone_into(&mut agent.record.name);
+            let change = self.change(slot, now, (new.incarnation, new.status));
+            self.notices.extend(change.map(|text| Notice::Event(now, text)));
+        }
+    }
+
+    fn script(&mut self, now: Time, entry: &str, verb: &'static str, slots: &[Slot]) {
+        let text = match (verb, slots.len()) {
+            ("end", _) => format!("{entry} ended"),
+            (_, 0) => format!("{entry}: {verb}"),
+            (_, 1) => format!("{entry}: {verb} (1 node)"),
+            (_, nodes) => format!("{entry}: {verb} ({nodes} nodes)"),
+        };
+        self.notices.push(Notice::Event(now.since_start(), text));
+    }
+}

@@ -10,7 +10,7 @@ GOLDEN_TESTS = bad:: schema:: reference:: histories_are_those_written_down the_d
 QUICK_TESTS = $(GOLDEN_TESTS) good:: architecture:: transitions::
 
 .PHONY: help demo test check bless documents lint fmt build engine page-test site screenshot dist alone bench fidelity \
-	real-memberlist real-serf real-alertmanager real-consul fuzz raft remedies recount calibration tuning exactness scale slurm-demo clean
+	real-memberlist real-serf real-alertmanager real-consul interop fuzz fuzz-peers raft remedies recount calibration tuning exactness scale slurm-demo clean
 
 help: ## List the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
@@ -106,6 +106,10 @@ real-alertmanager: ## Compare with real Alertmanagers (10m; needs alertmanager)
 real-consul: ## Compare with real Consul servers (3m; needs consul)
 	$(CARGO) run --release --quiet -p wavetank-tests --bin real_consul
 
+interop: ## Let real Serf and Consul agents join simulated clusters (5m; needs both)
+	$(CARGO) build --profile vopr --quiet --workspace --bin wavetank --bin interop --example agent
+	$(TARGET)/vopr/interop $(TARGET)/vopr $(CASE)
+
 real-memberlist: ## Compare with the real memberlist library (5m; needs Go 1.25)
 	$(CARGO) run --release --quiet -p wavetank-tests --bin real_memberlist -- --seconds $(or $(SECONDS),8) \
 		$(if $(CELL),--cell '$(CELL)')
@@ -123,7 +127,10 @@ exactness: ## Check optimizations on large clusters and run slow tests (1h)
 slurm-demo: build ## Run a sharded sweep with Slurm and GNU parallel (5m)
 	timeout --kill-after=20 280 tests/slurm/demo.sh $(TARGET)/release/wavetank
 
-fuzz: ## Fuzz the scenario parser and the CLI (30m)
+fuzz-peers: ## Send a million hostile messages to the library and to `serve` (5m)
+	PEER_INPUTS=1000000 $(CARGO) test --profile vopr --quiet -p wavetank-tests --test allocation hostile_peers -- --nocapture
+
+fuzz: fuzz-peers ## Fuzz the wire format, the scenario parser and the CLI (35m)
 	$(CARGO) run --profile vopr --quiet -p wavetank-tests --bin fuzz_scenarios -- --inputs 1000000
 	FUZZ_INPUTS=10000 $(CARGO) test --profile vopr --quiet -p wavetank-cli --test program hostile
 	FUZZ_INPUTS=10000 $(CARGO) test --profile vopr --quiet -p wavetank-tests --lib configurations

@@ -3,9 +3,11 @@
 
 pub mod calibration;
 pub mod checkers;
+pub mod endpoints;
 pub mod fidelity;
 pub mod fuzz;
 pub mod fuzz_configurations;
+pub mod interop;
 pub mod planted;
 pub mod real_alertmanager;
 pub mod real_memberlist;

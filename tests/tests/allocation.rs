@@ -6,6 +6,7 @@
 #[path = "all/common/mod.rs"]
 mod common;
 mod counting;
+mod hostile_peers;
 
 use common::plan_of;
 use counting::Counter;

@@ -17,6 +17,8 @@ mod play;
 mod plot;
 mod products;
 mod run;
+#[cfg(unix)]
+mod serve;
 mod suite;
 mod sweep;
 mod trace;

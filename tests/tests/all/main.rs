@@ -10,6 +10,7 @@ mod conclusions;
 mod consul;
 mod consul_applications;
 mod determinism;
+mod endpoints;
 mod engine;
 mod exactness;
 mod explain;
@@ -18,6 +19,7 @@ mod library;
 mod recount;
 mod robustness;
 mod serf;
+mod serve;
 #[path = "common/settings.rs"]
 mod settings;
 mod shards;

@@ -13,6 +13,8 @@ pub struct Counter;
 
 thread_local! {
     static COUNT: Cell<u64> = const { Cell::new(0) };
+    /// The bytes in use, and their maximum.
+    static BYTES: Cell<(i64, i64)> = const { Cell::new((0, 0)) };
     static TO_TRACE: Cell<u32> = const { Cell::new(0) };
     static TRACES: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
@@ -31,6 +33,21 @@ fn note() {
 /// Allocations of this thread so far.
 pub fn count() -> u64 {
     COUNT.get()
+}
+
+/// Returns the bytes that this thread has allocated and not freed.
+pub fn bytes() -> i64 {
+    BYTES.get().0
+}
+
+/// Returns the maximum of [`bytes`] since the last call.
+pub fn take_peak() -> i64 {
+    BYTES.replace((bytes(), bytes())).1
+}
+
+fn resize(old: usize, new: usize) {
+    let bytes = bytes() + new as i64 - old as i64;
+    BYTES.set((bytes, BYTES.get().1.max(bytes)));
 }
 
 /// Records a backtrace for each of the next `many` allocations, and forgets the backtraces so far.
@@ -65,6 +82,7 @@ pub fn traces() -> String {
 // change.
 unsafe impl GlobalAlloc for Counter {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        resize(0, layout.size());
         COUNT.set(COUNT.get() + 1);
         note();
         // SAFETY: the caller's promise is passed on.
@@ -72,11 +90,13 @@ unsafe impl GlobalAlloc for Counter {
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        resize(layout.size(), 0);
         // SAFETY: the caller's promise is passed on.
         unsafe { System.dealloc(block, layout) }
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        resize(layout.size(), size);
         COUNT.set(COUNT.get() + 1);
         note();
         // SAFETY: the caller's promise is passed on.

@@ -6,7 +6,7 @@ use crate::report::{Figure, MEDIAN};
 
 /// The topic, metric name, display name and default aggregations of each metric, most important
 /// first. A summary sentence mentions each topic once. Unlisted metrics are shown by their name.
-const VOCABULARY: [(&str, &str, &str, &str); 103] = [
+const VOCABULARY: [(&str, &str, &str, &str); 109] = [
     ("Raft safety", "raft.violations", "Raft safety violations", "count"),
     ("two holders", "locks.overlaps", "two-holder periods", "count"),
     ("two holders", "locks.overlap_time", "lock overlap time", "med"),
@@ -125,6 +125,12 @@ const VOCABULARY: [(&str, &str, &str, &str); 103] = [
     ("health score", "health.score", "health score", "avg"),
     ("queue depth", "queue.depth", "queue depth", ""),
     ("coordinates", "coordinate.error", "coordinate error", ""),
+    ("real agents", "real.deaths", "real agent failures", ""),
+    ("real agents", "real.suspicions", "real agent suspicions", ""),
+    ("real agents", "real.refutation", "real agent refutation time", ""),
+    ("real agents", "real.bandwidth.sent", "real agent outbound bandwidth", ""),
+    ("real agents", "real.bandwidth.received", "real agent inbound bandwidth", ""),
+    ("real agents", "real.lag", "simulation lag", ""),
 ];
 
 /// Returns the metric's position in [`VOCABULARY`]. Lower is more important.

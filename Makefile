@@ -106,9 +106,9 @@ real-alertmanager: ## Compare with real Alertmanagers (10m; needs alertmanager)
 real-consul: ## Compare with real Consul servers (3m; needs consul)
 	$(CARGO) run --release --quiet -p wavetank-tests --bin real_consul
 
-interop: ## Let real Serf and Consul agents join simulated clusters (5m; needs both)
-	$(CARGO) build --profile vopr --quiet --workspace --bin wavetank --bin interop --example agent
-	$(TARGET)/vopr/interop $(TARGET)/vopr $(CASE)
+interop: build ## Let real Serf and Consul agents join simulated clusters (5m; needs both)
+	$(CARGO) build --release --quiet -p wavetank-protocol --example agent
+	$(CARGO) run --quiet -p wavetank-tests --bin interop -- $(TARGET)/release $(CASE)
 
 real-memberlist: ## Compare with the real memberlist library (5m; needs Go 1.25)
 	$(CARGO) run --release --quiet -p wavetank-tests --bin real_memberlist -- --seconds $(or $(SECONDS),8) \

@@ -1,12 +1,11 @@
 //! A real Serf agent in a cluster of 1,000 simulated members.
 
 use std::{
-    sync::LazyLock,
     thread,
     time::{Duration, Instant},
 };
 
-use wavetank::Scenario;
+use serde_json::Value;
 
 use super::{CLIENT_PORT, GOSSIP_PORT, Lab, poll};
 use crate::real_programs::loopback;
@@ -17,18 +16,18 @@ const CRASHES: [&str; 3] = ["node-100", "node-500", "node-900"];
 /// How long the agent must stay unsuspected.
 const STAY: Duration = Duration::from_secs(180);
 
-static DETECTION_RANGE: LazyLock<Result<(f64, f64), String>> = LazyLock::new(detection_range);
-
 /// Returns the minimum and maximum time until a simulated node detects a crash, in seconds.
-fn detection_range() -> Result<(f64, f64), String> {
-    let text = "version: 1\nname: range\nduration: 2m\nseeds: 12\n\
+fn detection_range(lab: &Lab<'_>) -> Result<(f64, f64), String> {
+    let scenario = "version: 1\nname: range\nduration: 2m\nseeds: 60\n\
         cluster: {preset: serf-lan, nodes: 1000, coordinates: false}\n\
-        timeline: [{at: 5s, every: 2s, until: 80s, crash: {nodes: {pick: 1, repick: true}}}]";
-    let report =
-        Scenario::parse(text).and_then(|scenario| scenario.run()).map_err(|e| e.to_string())?;
-    let seconds = |ns: Option<u64>| ns.map(|ns| ns as f64 / 1e9).ok_or("a crash went undetected");
-    let first = report.metric("detection.first").sorted().finite().first().copied();
-    Ok((seconds(first)?, seconds(report.metric("detection.all").sorted().max())?))
+        timeline: [{at: 5s, every: 8s, until: 80s, crash: {nodes: {pick: 1, repick: true}}}]";
+    std::fs::write(lab.path("range.yaml"), scenario).map_err(|error| error.to_string())?;
+    let json =
+        lab.output(&format!("wavetank run {}-range.yaml --jobs 1 --format json", lab.case))?;
+    let report: Value = serde_json::from_str(&json).map_err(|error| error.to_string())?;
+    let seconds = |metric: &str, end: &str| Some(report["metrics"][metric][end].as_f64()? / 1e9);
+    let range = seconds("detection.first", "min").zip(seconds("detection.all", "max"));
+    range.ok_or_else(|| "a simulated crash went undetected".to_owned())
 }
 
 pub(super) fn check(lab: &Lab<'_>, is_encrypted: bool) -> Result<(), String> {
@@ -49,7 +48,7 @@ pub(super) fn check(lab: &Lab<'_>, is_encrypted: bool) -> Result<(), String> {
         (serve_options, agent_options) =
             (format!("--keyring {}-keyring", lab.case), format!("-encrypt {KEY}"));
     }
-    let (min, max) = DETECTION_RANGE.clone()?;
+    let (min, max) = detection_range(lab)?;
     let (server, join) = lab.serve(&scenario, &serve_options)?;
     let block = loopback::free_block(2, GOSSIP_PORT, CLIENT_PORT)?;
     let rpc = |i| format!("-rpc-addr {}:{CLIENT_PORT}", loopback::address(&block, i));

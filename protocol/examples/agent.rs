@@ -82,7 +82,7 @@ fn main() -> Result<(), Box<dyn Error>> {
                             connection,
                             &tx,
                         );
-                    })
+                    });
                 }
                 Transmit::Reply { connection, bytes } => {
                     let Some(stream) = incoming.remove(&connection) else { continue };

@@ -220,7 +220,7 @@ impl Server<'_> {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let Connection { local: to, peer, phase, .. } = *connection;
         let (receiver, cluster) = (std::mem::take(&mut connection.receiver), &mut self.cluster);
-        let (local, len, now) = (cluster.local(to), receiver.bytes().len(), cluster.sim.now());
+        let (local, len) = (cluster.local(to), receiver.bytes().len());
         let direction =
             if phase == Phase::Receiving { Direction::Request } else { Direction::Reply };
         (cluster.saw_outsider, cluster.newcomer) = (false, None);
@@ -239,7 +239,7 @@ impl Server<'_> {
                 }
             };
         if let Phase::Dialing(slot, dial) = phase {
-            cluster.sim.watcher().count_sent(slot, now, len);
+            cluster.record_stream(slot, to, &senders, len);
             self.connections.remove(&id);
             return cluster.sim.reply_from_real(dial, Ok((message, len as u64)));
         }
@@ -250,7 +250,7 @@ impl Server<'_> {
             return self.close(id, StreamError::Closed);
         };
         connection.phase = Phase::Waiting(slot);
-        cluster.sim.watcher().count_sent(slot, now, len);
+        cluster.record_stream(slot, to, &senders, len);
         cluster.sim.request_from_real((slot, id), to, message, len as u64);
     }
 }

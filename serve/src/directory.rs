@@ -21,6 +21,8 @@ use crate::{IpNet, Notice, is_allowed, observer::Observer, sockets::Sockets};
 
 /// The maximum number of addresses that one real agent may have during a run.
 const MAX_ADDRESSES: usize = 64;
+/// The maximum number of refused addresses that are remembered.
+const MAX_REFUSED: usize = 4096;
 /// The maximum number of distinct warnings.
 const MAX_WARNINGS: usize = 50;
 
@@ -45,6 +47,8 @@ pub(crate) struct Cluster<'p> {
     /// The current owner of each real address.
     real_ids: BTreeMap<SocketAddr, AddressId>,
     real_addresses: BTreeMap<AddressId, SocketAddr>,
+    /// The addresses of refused agents, whose packets must not be mistaken for another agent's.
+    refused: BTreeSet<SocketAddr>,
     warnings: BTreeSet<String>,
 }
 
@@ -88,6 +92,7 @@ impl<'p> Cluster<'p> {
             agents: BTreeMap::new(),
             real_ids: BTreeMap::new(),
             real_addresses: BTreeMap::new(),
+            refused: BTreeSet::new(),
             warnings: BTreeSet::new(),
         }
     }
@@ -125,7 +130,8 @@ impl<'p> Cluster<'p> {
         self.real_ids.get(&from).copied().or_else(|| {
             let mut same_port =
                 self.real_ids.iter().filter(|(address, _)| address.port() == from.port());
-            same_port.next().filter(|_| same_port.next().is_none()).map(|(_, id)| *id)
+            let only = same_port.next().filter(|_| same_port.next().is_none());
+            only.filter(|_| !self.refused.contains(&from)).map(|(_, id)| *id)
         })
     }
 
@@ -143,7 +149,10 @@ impl<'p> Cluster<'p> {
         let slots: Vec<Slot> = slots.filter(|slot| self.agents.contains_key(slot)).collect();
         let to = self.sim.slot_at(to);
         let sender = *slots.iter().min_by_key(|&&slot| {
-            let has_peer_ip = self.agents[&slot].keys().any(|address| address.ip() == peer.ip());
+            // Connections on loopback come from 127.0.0.1, whichever address the agent has.
+            let is_peer =
+                |address: &SocketAddr| address.ip() == peer.ip() && !peer.ip().is_loopback();
+            let has_peer_ip = self.agents[&slot].keys().any(is_peer);
             (self.newcomer != Some(slot), !has_peer_ip, self.sim.can_stream(slot, to))
         })?;
         // An agent that returns takes its addresses back from agents that used them meanwhile.
@@ -151,6 +160,16 @@ impl<'p> Cluster<'p> {
             self.real_ids.extend(&self.agents[&sender]);
         }
         Some(sender)
+    }
+
+    /// Records a TCP message of `len` bytes from an agent to `to`, which names `alive` members.
+    pub fn record_stream(&mut self, slot: Slot, to: AddressId, alive: &[MemberId], len: usize) {
+        let sim = &mut self.sim;
+        sim.watcher().count_sent(slot, len);
+        if alive.contains(&sim.host(slot).member()) && sim.can_stream(slot, sim.slot_at(to)) {
+            let now = sim.now();
+            sim.watcher().record_announcement(slot, now);
+        }
     }
 
     /// Returns the ID of a real agent's address, and adds it if it is new.
@@ -183,15 +202,12 @@ impl<'p> Cluster<'p> {
             self.saw_outsider = true;
             return Err("its address is neither loopback nor in an `--allow` network");
         }
-        let member = match self.member(name) {
-            Some(member) => member,
-            None => {
-                let slot = self.vacant.pop().ok_or("`cluster.real_agents` has no place for it")?;
-                let member = self.sim.name_real(slot, name);
-                self.names.insert(name.to_owned(), member);
-                member
-            }
-        };
+        let member = self.member(name).or_else(|| {
+            let member = self.sim.name_real(self.vacant.pop()?, name);
+            self.names.insert(name.to_owned(), member);
+            Some(member)
+        });
+        let member = member.ok_or("`cluster.real_agents` has no place for it")?;
         let slot = self.sim.slot_of(member);
         if slot < self.first_real {
             return Err("a simulated node has the same name");
@@ -228,11 +244,11 @@ impl Directory for Cluster<'_> {
             return member.zip(self.sockets.id_of(address));
         }
         let result = self.admit_agent(name, address);
-        result
-            .map_err(|why| {
-                self.warn(format!("refusing `{}` at {address}: {why}", name.escape_debug()))
-            })
-            .ok()
+        if let Err(why) = result {
+            self.refused.extend((self.refused.len() < MAX_REFUSED).then_some(address));
+            self.warn(format!("refusing `{}` at {address}: {why}", name.escape_debug()));
+        }
+        result.ok()
     }
 
     fn socket_address(&mut self, id: AddressId) -> Option<SocketAddr> {

@@ -23,8 +23,8 @@ struct Agent {
     record: RealAgent,
     /// The newest incarnation and status that any node has accepted, or `None` before the join.
     newest: Option<(u32, Status)>,
-    /// When the agent last sent something.
-    last_heard: Nanos,
+    /// When the agent last told a simulated node that it is alive, in a push/pull sync.
+    announced: Nanos,
     /// The time that the agent was alive or suspect, up to its last change of status.
     uptime: Nanos,
     /// Whether the last recorded suspicion can still be refuted.
@@ -58,7 +58,7 @@ impl Observer {
         let agent = self.agents.entry(slot).or_insert_with(|| Agent {
             record: RealAgent::default(),
             newest: None,
-            last_heard: 0,
+            announced: 0,
             uptime: 0,
             is_suspected: false,
         });
@@ -66,10 +66,16 @@ impl Observer {
     }
 
     /// Counts bytes that an agent sent.
-    pub fn count_sent(&mut self, slot: Slot, now: Time, bytes: usize) {
+    pub fn count_sent(&mut self, slot: Slot, bytes: usize) {
         if let Some(agent) = self.agents.get_mut(&slot) {
             agent.record.bytes_sent += bytes as u64;
-            agent.last_heard = now.since_start();
+        }
+    }
+
+    /// Records that an agent told a simulated node that it is alive.
+    pub fn record_announcement(&mut self, slot: Slot, now: Time) {
+        if let Some(agent) = self.agents.get_mut(&slot) {
+            agent.announced = now.since_start();
         }
     }
 
@@ -140,7 +146,9 @@ impl Observer {
         let change;
         (record.status, change) = match new {
             Status::Alive => {
-                suspicion.into_iter().for_each(|suspicion| suspicion.refuted_ns = Some(now));
+                if let Some(suspicion) = suspicion {
+                    suspicion.refuted_ns = Some(now);
+                }
                 let change = match old {
                     None => {
                         record.joined_ns = now;
@@ -154,9 +162,9 @@ impl Observer {
             Status::Suspect => (BelievedStatus::Suspect, "is suspected".to_owned()),
             Status::Dead => {
                 self.deaths += 1;
-                suspicion
-                    .into_iter()
-                    .for_each(|suspicion| _ = suspicion.dead_ns.get_or_insert(now));
+                if let Some(suspicion) = suspicion {
+                    suspicion.dead_ns.get_or_insert(now);
+                }
                 (BelievedStatus::Dead, "was declared dead".to_owned())
             }
             Status::Left => (BelievedStatus::Left, "left".to_owned()),
@@ -175,7 +183,7 @@ impl Watch for Observer {
         // A restarted agent starts over at incarnation 1, which nodes accept once they have reaped it.
         let is_back = new.status == Status::Alive
             && !agent.is_member()
-            && agent.last_heard > agent.record.status_since_ns
+            && agent.announced > agent.record.status_since_ns
             && old.is_none_or(|old| context.interner.belief(old).status.is_dead_or_left());
         // A node that missed a leave later declares the agent dead, at the same incarnation.
         if is_back || agent.newest < Some((new.incarnation, new.status)) {

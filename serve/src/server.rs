@@ -88,6 +88,7 @@ impl<'p> Server<'p> {
         let mut codec = Codec::new(keys::for_plan(plan, &keys)?, labels);
         // Any simulated node may still have any key.
         codec.pinned_keys = u64::MAX;
+        codec.ignores_user_messages = true;
         codec.answer = Some(Answer { payload: answer, after: (0, 0) });
         reserve_files(nodes, MAX_CONNECTIONS)?;
         let running = plan.cluster.each_slot().find(|(_, group, _)| !group.stopped);
@@ -208,7 +209,7 @@ impl<'p> Server<'p> {
                     self.send_packet(from, to, &Packet { messages: &messages, ..header });
                 }
                 RealOutput::Request { dial, from, to, message } => {
-                    self.dial(dial, from, to, message)
+                    self.dial(dial, from, to, message);
                 }
                 RealOutput::Reply { token, message } => self.reply(token, message),
             }
@@ -261,8 +262,8 @@ impl<'p> Server<'p> {
             // The packet itself may have introduced its sender.
             Ok(decoded) => {
                 let Some(sender) = cluster.packet_sender(from) else { return true };
-                let (slot, now) = (cluster.sim.slot_at(sender), cluster.sim.now());
-                cluster.sim.watcher().count_sent(slot, now, len);
+                let slot = cluster.sim.slot_at(sender);
+                cluster.sim.watcher().count_sent(slot, len);
                 decoded
                     .packets()
                     .for_each(|packet| cluster.sim.send_from_real(sender, to, &packet));

@@ -7,8 +7,10 @@ use wavetank_reports::{
     answers::blame,
     plots::{self, Inputs, PlanFacts, Plot},
     report::{RunWithCurves, ThresholdVerdict},
+    units,
 };
 use wavetank_scenarios::Property;
+use wavetank_sim_core::outcome::Unit;
 
 use crate::{
     Error, Scenario, replay,
@@ -80,6 +82,11 @@ impl Scenario {
         let mut info = scenario_info(checked);
         if finished < wanted {
             info.facts.insert("stopped after".to_owned(), format!("{finished} of {wanted} runs"));
+        }
+        // A run in real time may be stopped at any moment.
+        if let Some(RunWithCurves { run, .. }) = runs.iter().find(|r| r.run.real_agents.is_some()) {
+            let simulated = units::human(run.simulated_ns as f64, Unit::Nanoseconds);
+            info.facts.insert("simulated".to_owned(), simulated);
         }
         let inner = wavetank_reports::Report::pool(info, runs, &checked.thresholds);
         let inner = match wanted - finished {

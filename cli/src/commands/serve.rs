@@ -173,7 +173,9 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     written.transpose()?;
     match report.unfinished.first() {
         _ if is_interrupted => Ok(Exit::Interrupted),
-        Some(why) => Err(Failure::Runtime(format!("{why}; raise `--memory`, or use fewer nodes"))),
+        Some(why) => Err(Failure::Runtime(format!(
+            "{why}; raise `--memory`, or use fewer nodes or less real traffic"
+        ))),
         None if report.passed() => Ok(Exit::Passed),
         None => Ok(Exit::Failed),
     }
@@ -279,9 +281,9 @@ impl<'a> Display<'a> {
             &format!("{simulated} simulated, {real} real | in {inbound}, out {outbound} | {pace}"),
         );
         if self.screen.shows_progress() {
-            self.bar.set_message(line)
+            self.bar.set_message(line);
         } else {
-            self.screen.print_status(&line)
+            self.screen.print_status(&line);
         }
     }
 }

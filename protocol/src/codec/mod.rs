@@ -98,6 +98,8 @@ struct Announcement {
 pub struct Codec {
     /// How the application answers the queries that arrive from the network.
     pub answer: Option<Answer>,
+    /// Whether user messages are dropped unless they belong to Serf.
+    pub ignores_user_messages: bool,
     /// The maximum number of members in a push/pull message.
     pub max_members: u32,
     /// The keys that keep their number even if the local node has not installed them, as a bitmask.
@@ -137,6 +139,7 @@ impl Codec {
     pub fn new(keys: Vec<Key>, labels: Vec<String>) -> Self {
         Self {
             answer: None,
+            ignores_user_messages: false,
             max_members: crate::wire::stream::MAX_NODES,
             pinned_keys: 0,
             decoded_bytes: 0,
@@ -230,7 +233,8 @@ impl Codec {
         if config.serf.is_some() {
             self.decode_serf(directory, config, bytes)
         } else {
-            Some(self.intern_message(directory.tables().interner, bytes))
+            (!self.ignores_user_messages)
+                .then(|| self.intern_message(directory.tables().interner, bytes))
         }
     }
 

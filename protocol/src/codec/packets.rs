@@ -13,6 +13,10 @@ use crate::{
     wire::{self, Malformed, MessageType, compound, packet},
 };
 
+/// The maximum number of messages that are read from a packet. Only nested compound messages can
+/// hold more than 255.
+const MAX_MESSAGES: usize = 4096;
+
 /// The contents of a received packet.
 #[derive(Clone, Debug, Default)]
 pub struct DecodedPacket {
@@ -65,7 +69,7 @@ impl Codec {
                     decoded
                         .probes
                         .extend((decoded.probes.len() < compound::MAX_PARTS).then_some(probe));
-                } else {
+                } else if decoded.messages.len() < MAX_MESSAGES {
                     decoded.messages.extend(self.decode_gossip(directory, local, &message));
                 }
             }

@@ -201,7 +201,7 @@ impl Codec {
                 wire::UserEvent { ltime, name, payload, coalesce }.encode(&mut out);
             }
             SerfMessage::Query { .. } => {
-                self.encode_query(directory, message)?.encode(compat, &mut out)
+                self.encode_query(directory, message)?.encode(compat, &mut out);
             }
             SerfMessage::Response { ltime, id, from, response } => {
                 let flags = if response == Response::Ack { FLAG_ACK } else { 0 };

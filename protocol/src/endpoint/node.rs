@@ -25,11 +25,11 @@ use crate::{
     view::PlainView,
 };
 
-/// The least input between two garbage collections, in bytes.
+/// The minimum input between two garbage collections, in bytes.
 const MIN_COLLECTION_INTERVAL: usize = 1 << 18;
 /// The input that a call, or a live name, counts as when scheduling garbage collection, in bytes.
 const UNIT_OF_WORK: usize = 64;
-/// The least number of entries that each queue and buffer may hold.
+/// The minimum number of entries that each queue and buffer may hold.
 const MIN_QUEUE_LIMIT: u32 = 4096;
 
 /// How a new node starts, as in memberlist.

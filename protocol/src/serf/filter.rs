@@ -7,6 +7,8 @@ use super::wire;
 
 /// The maximum size of a received expression once it is compiled, in bytes.
 const MAX_COMPILED_BYTES: usize = 1 << 18;
+/// The maximum number of groups in such an expression. Matching needs memory for each group and state.
+const MAX_GROUPS: usize = 32;
 
 /// A query filter.
 #[derive(Clone, Debug)]
@@ -51,7 +53,9 @@ impl Filter {
                 Ok(wire::Filter::Tag(wire::TagFilter { tag, expr })) => {
                     let mut builder = RegexBuilder::new(&String::from_utf8_lossy(&expr));
                     let regex = builder.size_limit(MAX_COMPILED_BYTES).build();
-                    regex.is_ok_and(|regex| regex.is_match(value(&tag)))
+                    regex.is_ok_and(|regex| {
+                        regex.captures_len() <= MAX_GROUPS && regex.is_match(value(&tag))
+                    })
                 }
                 Err(_) => false,
             },

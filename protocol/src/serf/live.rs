@@ -17,13 +17,17 @@ impl Serf {
         }
         known.extend(self.intents.keys());
         known.extend(self.prunes.iter().map(|prune| prune.1));
-        known.extend(self.open_queries.iter().flat_map(|query| query.senders()));
+        known.extend(self.open_queries.iter().flat_map(super::queries::OpenQuery::senders));
         known.extend(self.waiters.iter().filter_map(|waiter| match waiter.call {
             WaitingCall::ForceLeave(member) => Some(member),
             WaitingCall::Leave => None,
         }));
-        known.iter().for_each(|member| live.members.insert(member.0));
-        QueueName::ALL.iter().for_each(|&name| self.queues.queue(name).mark_live(live));
+        for member in &known {
+            live.members.insert(member.0);
+        }
+        for name in QueueName::ALL {
+            self.queues.queue(name).mark_live(live);
+        }
         self.events.entries().iter().for_each(|entry| live.bodies.insert(entry.item.0));
     }
 }

@@ -17,7 +17,7 @@ const MAX_DEPTH: u32 = 16;
 /// The maximum total length of the decompressed messages in a packet, in bytes. memberlist has no
 /// such limit, but packs at most `UDPBufferSize` bytes into a packet.
 pub const MAX_DECOMPRESSED: u32 = 1 << 18;
-/// The least that one compressed message counts toward [`MAX_DECOMPRESSED`].
+/// The minimum that one compressed message counts toward [`MAX_DECOMPRESSED`].
 const MIN_CHARGE: u32 = 4096;
 
 /// The layers that a sender puts around a message.

@@ -713,7 +713,7 @@ impl<W: Watch> Simulation<'_, W> {
             Action::Control { .. } => self.begin_control(occurrence),
             Action::AwaitJoin { who } => {
                 self.script.stalled.remove(&occurrence.entry);
-                self.record_action(occurrence, "await-join", &Vec::from_iter(who.iter()));
+                self.record_action(occurrence, "await-join", &who.iter().collect::<Vec<_>>());
                 self.lan.kernel.metrics.record_known(occurrence.entry);
             }
             Action::Program { who, fault } => {

@@ -179,7 +179,9 @@ impl<W: Watch> Pool<'_, W> {
                 if flight == Flight::Reply {
                     self.real.outputs.push_back(RealOutput::Reply { token: c.token, message });
                 } else {
-                    message.into_iter().for_each(|request| self.release_message(request));
+                    if let Some(request) = message {
+                        self.release_message(request);
+                    }
                     self.real
                         .outputs
                         .push_back(RealOutput::Reply { token: c.token, message: None });

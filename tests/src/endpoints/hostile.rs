@@ -72,7 +72,8 @@ impl Attacker {
         match self.below(8) {
             0 => message = self.message(),
             1 => {
-                stream::StreamMessage::User(self.serf_message().into()).encode(compat, &mut message)
+                stream::StreamMessage::User(self.serf_message().into())
+                    .encode(compat, &mut message);
             }
             _ => {
                 let (count, state) = (self.below(5) as i64, self.serf_state());
@@ -98,10 +99,18 @@ impl Attacker {
         match self.below(10_000) {
             0 => message.clone_from(&BOMB),
             1..20 => (0..self.below(40)).for_each(|_| {
-                compress::wrap(&std::mem::take(&mut message), &mut self.encoder, &mut message)
+                compress::wrap(&std::mem::take(&mut message), &mut self.encoder, &mut message);
             }),
             20..30 => message.resize(self.below(70_000), 0x91),
-            30..3000 => self.mutate(&mut message),
+            30..35 => {
+                // A flood of empty Serf events, which compresses to a few kilobytes.
+                message = vec![MessageType::User as u8, 3, 0x80];
+                for copies in [255, 140] {
+                    compound::write(&vec![std::mem::take(&mut message); copies], &mut message);
+                }
+                compress::wrap(&std::mem::take(&mut message), &mut self.encoder, &mut message);
+            }
+            35..3000 => self.mutate(&mut message),
             _ => {}
         }
         let [compresses, wrong_key, wrong_label, crc] =
@@ -203,7 +212,7 @@ impl Attacker {
         let (source_node, source_address, source_port) = self.member();
         match self.below(12) {
             0 => {
-                wire::Ping { seq, node, source_address, source_port, source_node }.encode(&mut out)
+                wire::Ping { seq, node, source_address, source_port, source_node }.encode(&mut out);
             }
             1 => wire::IndirectPing {
                 seq,
@@ -271,7 +280,14 @@ impl Attacker {
             2 => serf::UserEvent { ltime, name, payload, coalesce: flags == 0 }.encode(&mut out),
             3 => serf::QueryResponse { ltime, id, from: node, flags, payload }.encode(&mut out),
             4 => {
-                let filters = (self.below(4) == 0).then(|| vec![Cow::from(self.blob())]);
+                let mut filter = self.blob();
+                if self.below(2) == 0 {
+                    let expr = b"()".repeat([1, 30, 2000][self.below(3)]).into();
+                    filter.clear();
+                    serf::Filter::Tag(serf::TagFilter { tag: name.clone(), expr })
+                        .encode(&mut filter);
+                }
+                let filters = (self.below(4) == 0).then(|| vec![Cow::from(filter)]);
                 let (relay_factor, timeout) =
                     (self.number() as u8, self.number().wrapping_mul(1_000_001) as i64);
                 serf::Query {

@@ -51,7 +51,7 @@ impl<N: Node> Agent<N> {
         self.streams.retain(|&id, stream| {
             match stream.set_nonblocking(true).and_then(|()| stream.read(&mut buffer)) {
                 Ok(len @ 1..) => {
-                    self.errors.extend(node.handle_data(now, id, &buffer[..len]).err())
+                    self.errors.extend(node.handle_data(now, id, &buffer[..len]).err());
                 }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 _ => {

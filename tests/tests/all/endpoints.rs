@@ -154,10 +154,10 @@ fn serf_nodes_exchange_events_and_filtered_queries() {
         for event in std::mem::take(&mut network.events[i]) {
             match event {
                 SerfEvent::User { name, payload, .. } => {
-                    deploys += usize::from(name == "deploy" && payload == b"v2")
+                    deploys += usize::from(name == "deploy" && payload == b"v2");
                 }
                 SerfEvent::Query(query) => {
-                    network.call(i, |node, now| node.respond(now, query, &[i as u8]).unwrap())
+                    network.call(i, |node, now| node.respond(now, query, &[i as u8]).unwrap());
                 }
                 _ => {}
             }
@@ -178,7 +178,7 @@ fn serf_nodes_see_tags_leaves_failures_and_forced_leaves() {
     let mut network = serfs(5);
     let tags = Tags::from([("role".into(), "cache".into())]);
     network.call(1, |node, now| node.set_tags(now, &tags).unwrap());
-    network.call(2, |node, now| node.leave(now));
+    network.call(2, Serf::leave);
     network.run(5);
     network.nodes[2..].fill_with(|| None);
     network.run(90);

@@ -117,6 +117,6 @@ pub struct Status {
     pub bytes_in: u64,
     /// The total payload bytes that were sent to real agents.
     pub bytes_out: u64,
-    /// The longest time that the simulation was behind the clock in the last second.
+    /// The longest time that the simulation was behind the clock since the previous status.
     pub lag: Nanos,
 }

@@ -58,8 +58,10 @@ pub struct Server<'p> {
     started: Option<Instant>,
     /// The longest lag in each second.
     lags: Gauge,
-    /// The current second, and the longest lag in it and in the one before.
-    recent_lag: (u64, Nanos, Nanos),
+    /// The current second, and the longest lag in it.
+    recent_lag: (u64, Nanos),
+    /// The longest lag since the last status.
+    unreported_lag: Nanos,
 }
 
 impl<'p> Server<'p> {
@@ -104,6 +106,7 @@ impl<'p> Server<'p> {
         let mut sim = Simulation::with_tags(plan, plan.seed, Observer::default(), tags);
         // Audits assume that all members are simulated.
         sim.set_audits(false);
+        sim.tables().coordinates.prefault();
         Ok(Self {
             plan,
             cluster: Cluster::new(plan, sim, sockets, allow),
@@ -115,7 +118,8 @@ impl<'p> Server<'p> {
             events: Events::with_capacity(1024),
             started: (!wait).then(Instant::now),
             lags: Gauge::new("real.lag"),
-            recent_lag: (0, 0, 0),
+            recent_lag: (0, 0),
+            unreported_lag: 0,
         })
     }
 
@@ -134,7 +138,7 @@ impl<'p> Server<'p> {
         let sim = &mut self.cluster.sim;
         let (real, bytes_in, bytes_out) = sim.watcher().totals();
         let time = self.started.map(|_| sim.now().since_start());
-        let lag = self.recent_lag.1.max(self.recent_lag.2);
+        let lag = std::mem::take(&mut self.unreported_lag);
         Status { time, simulated: sim.queued().1, real, bytes_in, bytes_out, lag }
     }
 
@@ -224,12 +228,13 @@ impl<'p> Server<'p> {
     }
 
     fn record_lag(&mut self, clock: Nanos, simulated: Nanos) {
-        let (second, longest, _) = self.recent_lag;
+        let (second, longest) = self.recent_lag;
         if clock / SECOND > second {
             self.lags.add(longest as f64);
-            self.recent_lag = (clock / SECOND, 0, longest);
+            self.recent_lag = (clock / SECOND, 0);
         }
         self.recent_lag.1 = self.recent_lag.1.max(clock - simulated);
+        self.unreported_lag = self.unreported_lag.max(clock - simulated);
     }
 
     fn send_packet(&mut self, from: AddressId, to: AddressId, packet: &Packet<'_>) {

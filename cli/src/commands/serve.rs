@@ -34,7 +34,7 @@ const KEY_VARIABLE: &str = "WAVETANK_ENCRYPT_KEY";
 /// The number of real agents that may join if the scenario does not say.
 const DEFAULT_AGENTS: u32 = 16;
 /// The lag above which the status line says that the simulation is behind, in nanoseconds.
-const BEHIND: u64 = 100_000_000;
+const BEHIND: u64 = 250_000_000;
 
 /// Run a scenario in real time, so that real agents can join it
 #[derive(clap::Args, Debug)]

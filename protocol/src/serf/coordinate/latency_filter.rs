@@ -82,6 +82,13 @@ impl LatencyFilters {
         Self { matrix_members, matrix, tables: Vec::new() }
     }
 
+    /// Writes to every page of the matrix.
+    pub(super) fn prefault(&mut self) {
+        for rtts in self.matrix.iter_mut().step_by(4096 / size_of::<PackedRtts>()) {
+            *rtts = std::hint::black_box(*rtts);
+        }
+    }
+
     /// Returns the `matrix` index for a node and a member, or `None` if they are outside the
     /// matrix.
     #[inline]

@@ -146,6 +146,12 @@ impl CoordinateStore {
         Self { is_disabled: true, ..Self::new(keys, 0, false) }
     }
 
+    /// Makes the operating system provide the store's memory now. For 5,000 nodes, this can take a
+    /// second, which would otherwise delay the first probes of a run in real time.
+    pub fn prefault(&mut self) {
+        self.latencies.prefault();
+    }
+
     /// Returns whether coordinates are computed.
     pub fn is_enabled(&self) -> bool {
         !self.is_disabled

@@ -28,6 +28,7 @@ pub(crate) fn judge(report: &Report, threshold: &Threshold) -> ThresholdVerdict 
                 settled = true;
                 notes.push("more seeds are unlikely to change the verdict".into());
             }
+            _ if report.is_real_time() => doubt = Some("single run".to_owned()),
             Stability::NeedsSeeds(n) => {
                 more_seeds = Some(n);
                 doubt = Some(format!("needs {} seeds", view.seeds() + n));

@@ -250,6 +250,7 @@ impl Server<'_> {
             return self.close(id, StreamError::Closed);
         };
         connection.phase = Phase::Waiting(slot);
+        self.started.get_or_insert_with(Instant::now);
         cluster.record_stream(slot, to, &senders, len);
         cluster.sim.request_from_real((slot, id), to, message, len as u64);
     }

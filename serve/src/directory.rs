@@ -8,7 +8,7 @@ use std::{
 use wavetank_protocol::{
     Config,
     belief::{AddressId, MemberId},
-    codec::{Directory, LocalNode},
+    codec::{Announcement, Directory, LocalNode},
     tables::Tables,
 };
 use wavetank_sim_core::{
@@ -17,7 +17,7 @@ use wavetank_sim_core::{
     plan::{Plan, RealNames},
 };
 
-use crate::{IpNet, Notice, is_allowed, observer::Observer, sockets::Sockets};
+use crate::{IpNet, Notice, consul, is_allowed, observer::Observer, sockets::Sockets};
 
 /// The maximum number of addresses that one real agent may have during a run.
 const MAX_ADDRESSES: usize = 64;
@@ -36,6 +36,8 @@ pub(crate) struct Cluster<'p> {
     pub saw_outsider: bool,
     /// The agent that most recently got a new address. The owner resets it.
     pub newcomer: Option<Slot>,
+    /// The datacenter of the simulated nodes, if they are Consul clients.
+    pub datacenter: Option<String>,
     first_real: Slot,
     /// The slots that any agent may take, last first.
     vacant: Vec<Slot>,
@@ -85,6 +87,7 @@ impl<'p> Cluster<'p> {
             allow,
             saw_outsider: false,
             newcomer: None,
+            datacenter: None,
             first_real: Slot(plan.cluster.simulated_slots()),
             vacant,
             names: BTreeMap::new(),
@@ -187,8 +190,8 @@ impl<'p> Cluster<'p> {
         self.real_ids.insert(address, id);
         self.real_addresses.insert(id, address);
         self.newcomer = Some(slot);
-        let member = self.sim.host(slot).member();
-        self.sim.watcher().add_address(slot, member, address);
+        let (member, now) = (self.sim.host(slot).member(), self.sim.now());
+        self.sim.watcher().add_address(now, (slot, member), address);
         Some(id)
     }
 
@@ -197,10 +200,22 @@ impl<'p> Cluster<'p> {
         &mut self,
         name: &str,
         address: SocketAddr,
+        announced: &Announcement,
     ) -> Result<(MemberId, AddressId), &'static str> {
         if !is_allowed(&self.allow, address.ip()) {
             self.saw_outsider = true;
             return Err("its address is neither loopback nor in an `--allow` network");
+        }
+        // Both sides would refuse the merge (`state.go: verifyProtocol`).
+        let has_serf = self.sim.config(Slot(0)).serf.is_some();
+        match announced.versions.get(5) {
+            Some(1..) if !has_serf => {
+                return Err("it needs a Serf cluster; use `--preset serf-lan` or `consul-lan`");
+            }
+            Some(0) if has_serf => {
+                return Err("it does not run Serf; use `--preset memberlist-lan`");
+            }
+            _ => consul::check_agent(name, &announced.meta, self.datacenter.as_deref())?,
         }
         let member = self.member(name).or_else(|| {
             let member = self.sim.name_real(self.vacant.pop()?, name);
@@ -237,13 +252,18 @@ impl Directory for Cluster<'_> {
         self.sockets.id_of(address).or_else(|| self.packet_sender(address))
     }
 
-    fn admit(&mut self, name: &str, address: SocketAddr) -> Option<(MemberId, AddressId)> {
+    fn admit(
+        &mut self,
+        name: &str,
+        address: SocketAddr,
+        announced: &Announcement,
+    ) -> Option<(MemberId, AddressId)> {
         if self.sockets.is_simulated(address) {
             let member =
                 self.member(name).filter(|&member| self.sim.slot_of(member) < self.first_real);
             return member.zip(self.sockets.id_of(address));
         }
-        let result = self.admit_agent(name, address);
+        let result = self.admit_agent(name, address, announced);
         if let Err(why) = result {
             self.refused.extend((self.refused.len() < MAX_REFUSED).then_some(address));
             self.warn(format!("refusing `{}` at {address}: {why}", name.escape_debug()));

@@ -40,7 +40,7 @@ pub struct Options {
     pub answer: Vec<u8>,
     /// Whether simulated nodes announce the tags of Consul clients.
     pub consul_clients: bool,
-    /// Whether the clock starts only at the first TCP connection.
+    /// Whether the clock starts only when the first agent joins.
     pub wait: bool,
 }
 
@@ -88,7 +88,7 @@ pub fn check_supported(plan: &Plan) -> Result<(), Error> {
          Wavetank; remove `cluster.consul` or `cluster.nomad`"
     } else if plan.cluster.configs.iter().any(|config| config.app.is_some()) {
         "only memberlist and Serf messages can be sent to real agents; use a `memberlist-*`, \
-         `serf-*`, `consul-*` or `nomad` preset, without `broadcast` or `send` events"
+         `serf-*` or `consul-lan` preset, without `broadcast` or `send` events"
     } else {
         return Ok(());
     };
@@ -107,7 +107,7 @@ pub enum Notice {
 /// A snapshot of a running server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Status {
-    /// The simulated time, or `None` while the server waits for the first connection.
+    /// The simulated time, or `None` while the server waits for the first agent.
     pub time: Option<Nanos>,
     /// The number of running simulated nodes.
     pub simulated: u64,

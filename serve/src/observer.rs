@@ -53,7 +53,12 @@ pub(crate) struct Observer {
 
 impl Observer {
     /// Records an agent's first or new address.
-    pub fn add_address(&mut self, slot: Slot, member: MemberId, address: SocketAddr) {
+    pub fn add_address(
+        &mut self,
+        now: Time,
+        (slot, member): (Slot, MemberId),
+        address: SocketAddr,
+    ) {
         self.slots.insert(member, slot);
         let agent = self.agents.entry(slot).or_insert_with(|| Agent {
             record: RealAgent::default(),
@@ -63,6 +68,11 @@ impl Observer {
             is_suspected: false,
         });
         agent.record.address = address.to_string();
+        if let Some((_, status)) = agent.newest {
+            let note = if status == Status::Left { "" } else { ", which may cause name conflicts" };
+            let text = format!("{} moved to {address}{note}", agent.record.name.escape_debug());
+            self.notices.push(Notice::Event(now.since_start(), text));
+        }
     }
 
     /// Counts bytes that an agent sent.

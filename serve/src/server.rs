@@ -54,8 +54,8 @@ pub struct Server<'p> {
     /// The sockets that may have more to read. They report readiness only when it changes.
     pub(crate) ready: BTreeSet<Source>,
     events: Events,
-    /// When the clock started, or `None` while waiting for the first connection.
-    started: Option<Instant>,
+    /// When the clock started, or `None` while waiting for the first agent.
+    pub(crate) started: Option<Instant>,
     /// The longest lag in each second.
     lags: Gauge,
     /// The current second, and the longest lag in it.
@@ -107,9 +107,11 @@ impl<'p> Server<'p> {
         // Audits assume that all members are simulated.
         sim.set_audits(false);
         sim.tables().coordinates.prefault();
+        let mut cluster = Cluster::new(plan, sim, sockets, allow);
+        cluster.datacenter = consul::datacenter(plan).filter(|_| consul_clients);
         Ok(Self {
             plan,
-            cluster: Cluster::new(plan, sim, sockets, allow),
+            cluster,
             codec,
             connections: BTreeMap::new(),
             last_connection: 0,
@@ -162,9 +164,6 @@ impl<'p> Server<'p> {
                 return Err(Error::Io(format!("cannot poll sockets: {error}")));
             }
             _ => self.ready.extend(self.events.iter().map(|event| Source::from(event.token()))),
-        }
-        if self.ready.iter().any(|source| matches!(source, Source::Listener(_))) {
-            self.started.get_or_insert_with(Instant::now);
         }
         let is_running = self.advance();
         for source in std::mem::take(&mut self.ready) {

@@ -104,7 +104,7 @@ pub const PRECONDITIONS: &[Precondition] = &[
     },
     Precondition {
         name: "real agent",
-        unmet: "no real agent joined; use `wavetank serve`",
+        unmet: "no real agent joined a `wavetank serve` run",
         metrics: &["real.suspicions", "real.deaths"],
     },
     Precondition {

@@ -68,11 +68,11 @@ pub struct Args {
     /// Encrypt gossip with the base64 keys in this file: a JSON array, or one key per line
     #[arg(long, value_name = "FILE")]
     keyring: Option<PathBuf>,
-    /// Start the clock when the first agent connects
+    /// Start the clock when the first agent joins
     #[arg(long)]
     wait: bool,
     /// Payload with which simulated nodes respond to a real agent's queries
-    #[arg(long, value_name = "TEXT", default_value = "ok")]
+    #[arg(long, value_name = "TEXT", default_value = "ok", value_parser = answer)]
     answer: String,
     #[command(flatten)]
     source: Source,
@@ -94,6 +94,13 @@ fn address(text: &str) -> Result<SocketAddr, String> {
     let text =
         text.strip_prefix("localhost:").map_or(text.to_owned(), |port| format!("127.0.0.1:{port}"));
     text.parse().map_err(|_| "expected an IP address and port, such as 127.0.0.1:7946".to_owned())
+}
+
+fn answer(text: &str) -> Result<String, String> {
+    // This leaves room for the longest node name within Serf's default limit of 1,024 bytes.
+    (text.len() <= 800)
+        .then(|| text.to_owned())
+        .ok_or_else(|| "expected at most 800 bytes".to_owned())
 }
 
 fn network(text: &str) -> Result<IpNet, String> {
@@ -278,7 +285,7 @@ impl<'a> Display<'a> {
         let (simulated, real) = (brief(status.simulated as f64, Unit::Count), status.real);
         let line = log_line(
             time,
-            &format!("{simulated} simulated, {real} real | in {inbound}, out {outbound} | {pace}"),
+            &format!("{simulated} simulated, {real} real | {pace} | in {inbound}, out {outbound}"),
         );
         if self.screen.shows_progress() {
             self.bar.set_message(line);

@@ -61,7 +61,12 @@ pub trait Directory {
     fn address(&mut self, address: SocketAddr) -> Option<AddressId>;
 
     /// Returns the IDs of a member that is reported to be alive at an address.
-    fn admit(&mut self, name: &str, address: SocketAddr) -> Option<(MemberId, AddressId)> {
+    fn admit(
+        &mut self,
+        name: &str,
+        address: SocketAddr,
+        _: &Announcement,
+    ) -> Option<(MemberId, AddressId)> {
         self.member(name).zip(self.address(address))
     }
 
@@ -85,10 +90,11 @@ pub struct LocalNode<'a> {
 /// The parts of an alive message that must be passed on unchanged. memberlist refutes a message
 /// about itself that differs in any of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Announcement {
-    meta: Vec<u8>,
+pub struct Announcement {
+    /// The metadata.
+    pub meta: Vec<u8>,
     /// `PMin, PMax, PCur, DMin, DMax, DCur`.
-    versions: Vec<u8>,
+    pub versions: Vec<u8>,
     /// Whether an IPv4 address is encoded in 16 bytes.
     is_mapped: bool,
 }
@@ -251,12 +257,12 @@ impl Codec {
         if meta.len() > META_MAX_SIZE {
             return None;
         }
-        let ids = directory.admit(decode_name(name)?, decode_address(ip, port)?)?;
         let announcement = Announcement {
             meta: meta.to_vec(),
             versions: versions.iter().take(6).copied().collect(),
             is_mapped: ip.as_ref().is_some_and(|ip| ip.len() == 16),
         };
+        let ids = directory.admit(decode_name(name)?, decode_address(ip, port)?, &announcement)?;
         Some((ids.0, self.intern_announcement(directory.tables().interner, ids, announcement)))
     }
 

@@ -227,7 +227,7 @@ impl BroadcastQueue {
         notify: Notify,
         id_reset: bool,
     ) {
-        if !id_reset && self.is_empty() {
+        if self.id > u32::MAX / 2 && self.is_empty() {
             // No broadcast can get the same key, and this keeps the counter from overflowing.
             self.id = 0;
         }

@@ -254,7 +254,7 @@ fn unperformed_entries(report: &Report) -> Answer<'_> {
     let names = document::abbreviated_names(&entries, count);
     let why = match gauge(report, "raft.failure_tolerance") {
         Some(_) => "there was no leader, or the run ended first",
-        None if report.is_real_time() => "the run ended first, or a real agent never joined",
+        None if report.is_real_time() => "the run ended first",
         None => "the run ended first, or the preceding event did not reach all nodes",
     };
     let text = format!("{names} ({why})");

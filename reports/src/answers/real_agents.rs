@@ -97,7 +97,7 @@ fn lag(report: &Report) -> Answer<'_> {
     if lag.max <= MAX_HARMLESS_LAG {
         return Answer::new(LAG, "real.lag", format!("at most {max} behind the clock"));
     }
-    let text = format!("up to {max} behind the clock, which can cause false positives");
+    let text = format!("up to {max} behind the clock, so the results are unreliable");
     let problem = Some("the simulation fell behind the clock".to_owned());
     Answer { tone: Tone::Bad, problem, ..Answer::new(LAG, "real.lag", text) }
 }

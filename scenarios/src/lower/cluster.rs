@@ -165,7 +165,7 @@ fn cluster(fields: &mut Fields<'_>) -> Option<Cluster> {
     }
     warn_unusual(&fields.whole, &cluster, &preset.config);
     warn_shadowed_settings(&fields.whole);
-    super::real_agents::read(fields, &mut cluster);
+    super::real_agents::read(fields, &mut cluster)?;
     Some(cluster)
 }
 

@@ -23,17 +23,22 @@ pub(crate) const REAL_AGENT: &[Key] = keys! {
     "labels" otherwise "none": ValueType::Definition("labels"), "Labels for selectors, such as the agent's zone.";
 };
 
-/// Reads the key, and adds its groups after the cluster's others.
-pub(super) fn read(fields: &mut Fields<'_>, cluster: &mut Cluster) {
-    let Some(groups) = fields.read("real_agents", |value| groups(value, cluster)) else { return };
+/// Reads the key, and adds its groups after the cluster's others. Returns `None` after an error.
+pub(super) fn read(fields: &mut Fields<'_>, cluster: &mut Cluster) -> Option<()> {
+    if !fields.has("real_agents") {
+        return Some(());
+    }
+    let groups = fields.read("real_agents", |value| groups(value, cluster))?;
     let at = fields.at_key("real_agents");
     if cluster.servers.is_some() {
-        at.error("real agents cannot join simulated servers", "remove `consul` or `nomad`");
-    } else if cluster.groups.iter().any(|group| group.name == GROUP_NAME) {
-        at.error("the group name `real` is reserved for real agents", "rename that group");
-    } else {
-        cluster.groups.extend(groups);
+        return at
+            .reject("real agents cannot join simulated servers", "remove `consul` or `nomad`");
     }
+    if cluster.groups.iter().any(|group| group.name == GROUP_NAME) {
+        return at.reject("the group name `real` is reserved for real agents", "rename that group");
+    }
+    cluster.groups.extend(groups);
+    Some(())
 }
 
 fn groups(value: &Value<'_>, cluster: &Cluster) -> Option<(Vec<Group>, ResolvedValue)> {

@@ -194,8 +194,8 @@ impl Attacker {
 
     fn alive(&mut self) -> wire::Alive<'static> {
         let (node, address, port) = self.member();
-        let versions =
-            if self.below(10) == 0 { self.bytes() } else { Some(vec![1, 5, 2, 2, 5, 4].into()) };
+        let versions = [[1, 5, 2, 2, 5, 4], [1, 5, 2, 0, 0, 0]][self.below(2)].to_vec();
+        let versions = if self.below(10) == 0 { self.bytes() } else { Some(versions.into()) };
         wire::Alive {
             incarnation: self.number() as u32,
             node,

@@ -243,3 +243,24 @@ fn an_agent_that_knows_outsiders_gets_no_member_list() {
     rig.until(|rig| rig.agents[0].events.contains(&MemberlistEvent::JoinFinished { contacted: 0 }));
     assert!(rig.log.contains("refusing `production` at 192.0.2.1:7946"), "{}", rig.log);
 }
+
+#[test]
+fn agents_that_would_refuse_the_cluster_do_not_count_as_joined() {
+    for (preset, name, [role, dc], reason) in [
+        ("memberlist-lan", "web", ["web", "dc1"], "needs a Serf cluster"),
+        ("consul-lan", "server", ["consul", "east"], "another datacenter"),
+        ("consul-wan", "server.dc1", ["consul", "dc1"], "only servers"),
+    ] {
+        let (_, checked) = scenario(&format!("preset: {preset}, real_agents: 1"), "", "");
+        let mut rig = Rig::new(&checked, &[]);
+        rig.start(name, |options, to| {
+            let tags = Tags::from([("role".into(), role.into()), ("dc".into(), dc.into())]);
+            let mut node =
+                Serf::new(options, SerfConfig::library(), &tags, Instant::now()).unwrap();
+            node.join(Instant::now(), &[to]).unwrap();
+            node
+        });
+        rig.until_logged(reason);
+        assert_eq!(rig.server.finish(None).real_agents, Some(Vec::new()));
+    }
+}

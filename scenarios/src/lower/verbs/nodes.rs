@@ -137,7 +137,7 @@ pub(super) static VERBS: &[Verb] = &[
     },
     Verb {
         name: "await-join",
-        help: "Waits until real agents have joined (`wavetank serve`). Use `after` to start other events from there.",
+        help: "Waits until the real agents in `nodes`, or all of them, have joined. Other events can follow it with `after`.",
         duration_error_help: "use `after` with a `delay` on the next event",
         selects_real_agents: true,
         parameters: &[keys! {
@@ -475,6 +475,7 @@ impl VerbReader<'_> {
         let real = self.scope.cluster.map_or_else(|| self.scope.all_slots(), Cluster::real_slots);
         if real.is_empty() {
             let help = "add `real_agents: [NAME]` to `cluster`";
+            self.fields.allow(["nodes"]);
             return self.fields.whole.reject("`await-join` requires real agents", help);
         }
         if !self.fields.has("nodes") {

@@ -128,7 +128,7 @@ slurm-demo: build ## Run a sharded sweep with Slurm and GNU parallel (5m)
 	timeout --kill-after=20 280 tests/slurm/demo.sh $(TARGET)/release/wavetank
 
 fuzz-peers: ## Send a million hostile messages to the library and to `serve` (5m)
-	PEER_INPUTS=1000000 $(CARGO) test --profile vopr --quiet -p wavetank-tests --test allocation hostile_peers -- --nocapture
+	PEER_INPUTS=1000000 $(CARGO) test --quiet -p wavetank-tests --test allocation hostile_peers -- --nocapture
 
 fuzz: fuzz-peers ## Fuzz the wire format, the scenario parser and the CLI (35m)
 	$(CARGO) run --profile vopr --quiet -p wavetank-tests --bin fuzz_scenarios -- --inputs 1000000

@@ -229,6 +229,9 @@ fn time_parts(
 /// Returns a sentence that gives the 95% confidence interval of the finding.
 fn uncertainty(report: &Report, basis: &MetricByRun) -> String {
     let (never, all) = (basis.runs.iter().filter(|run| run.1.is_none()).count(), basis.runs.len());
+    if report.is_real_time() {
+        return "This run was in real time, so another run will differ.".to_owned();
+    }
     if all < 2 {
         return "This is a single run. Run more seeds to see how typical it is.".to_owned();
     }

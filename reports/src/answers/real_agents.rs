@@ -68,7 +68,11 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     let bandwidth = format!("{sent} sent and {received} received per agent");
     vec![
         REFUTATION.answer(report),
-        Answer::new(AGENTS, "", abbreviated_names(&names, names.len() as u64)),
+        Answer::new(
+            AGENTS,
+            "",
+            format!("{} joined: {}", names.len(), abbreviated_names(&names, names.len() as u64)),
+        ),
         suspicions(report),
         Answer::new(BANDWIDTH, "real.bandwidth.sent", bandwidth),
         lag(report),

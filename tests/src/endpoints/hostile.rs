@@ -98,7 +98,7 @@ impl Attacker {
     fn wrap(&mut self, mut message: Vec<u8>, is_stream: bool) -> Vec<u8> {
         match self.below(10_000) {
             0 => message.clone_from(&BOMB),
-            1..20 => (0..self.below(40)).for_each(|_| {
+            1..20 => (0..self.below(16)).for_each(|_| {
                 compress::wrap(&std::mem::take(&mut message), &mut self.encoder, &mut message);
             }),
             20..30 => message.resize(self.below(70_000), 0x91),

@@ -127,10 +127,10 @@ exactness: ## Check optimizations on large clusters and run slow tests (1h)
 slurm-demo: build ## Run a sharded sweep with Slurm and GNU parallel (5m)
 	timeout --kill-after=20 280 tests/slurm/demo.sh $(TARGET)/release/wavetank
 
-fuzz-peers: ## Send a million hostile messages to the library and to `serve` (5m)
+fuzz-peers: ## Send a million hostile messages to the library and to `serve` (8m)
 	PEER_INPUTS=1000000 $(CARGO) test --quiet -p wavetank-tests --test allocation hostile_peers -- --nocapture
 
-fuzz: fuzz-peers ## Fuzz the wire format, the scenario parser and the CLI (35m)
+fuzz: fuzz-peers ## Fuzz the wire format, the scenario parser and the CLI (40m)
 	$(CARGO) run --profile vopr --quiet -p wavetank-tests --bin fuzz_scenarios -- --inputs 1000000
 	FUZZ_INPUTS=10000 $(CARGO) test --profile vopr --quiet -p wavetank-cli --test program hostile
 	FUZZ_INPUTS=10000 $(CARGO) test --profile vopr --quiet -p wavetank-tests --lib configurations

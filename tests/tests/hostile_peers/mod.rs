@@ -43,6 +43,8 @@ fn attack<N: Node>(create: fn(Options, Instant) -> N, is_encrypted: bool) {
     let key = is_encrypted.then(|| Key::new(&[1; 32]).unwrap());
     let mut options = options(0);
     (options.keys, options.label) = (Vec::from_iter(key.clone()), "l".repeat(is_encrypted.into()));
+    // Each reply lists all members, so this also keeps the test fast.
+    options.max_members = 200;
     let members = (0..6).map(|i| (format!("n{i}"), address(i))).collect();
     let mut attacker = Attacker::new(Target { members, key, label: options.label.clone() }, 1);
     let (mut now, before) = (Instant::now(), counting::bytes());

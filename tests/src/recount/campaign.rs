@@ -30,11 +30,13 @@ use super::{
 /// The only uncovered metric that occurs in random scenarios without servers.
 pub(super) const RING_QUORUM: &str = "ring.quorum_lost";
 
-/// Returns the metrics that the recount does not cover: those of servers and joins, the stages of
-/// `dns.stale_time`, and those that need routine DNS queries or ring heartbeats, which traces omit.
+/// Returns the metrics that the recount does not cover: those of servers, joins and real agents, the
+/// stages of `dns.stale_time`, and those that need routine DNS queries or ring heartbeats, which
+/// traces omit.
 pub fn uncovered() -> Vec<&'static str> {
     let tables = [consul::METRICS, consul::AgentCounts::METRICS, JoinCounts::METRICS];
-    let names = tables.into_iter().flatten().map(|metric| metric.name);
+    let real = METRICS.iter().filter(|metric| metric.name.starts_with("real."));
+    let names = tables.into_iter().flatten().chain(real).map(|metric| metric.name);
     names.chain(consul::STAGES).chain(["dns.queries", "dns.query_time", RING_QUORUM]).collect()
 }
 

@@ -108,7 +108,7 @@ impl<'a> StreamMessage<'a> {
 }
 
 /// Compresses and encrypts a TCP message as configured, and appends it to `out`. The initiator must
-/// write its label first; see [`label::write`](super::label::write).
+/// write its label first; see [`label::write`].
 ///
 /// Encryption authenticates the label in both directions, so a reply needs the initiator's label in
 /// `sending` even though the label is not sent.
@@ -132,7 +132,7 @@ pub fn write(message: &[u8], sending: SendOptions<'_>, out: &mut Vec<u8>) {
 }
 
 /// Decrypts and decompresses a TCP message. On an incoming connection, first remove the label with
-/// [`label::check`](super::label::check).
+/// [`label::check`].
 pub fn read<'a>(
     bytes: &'a [u8],
     receiving: &ReceiveOptions<'_>,

@@ -9,7 +9,7 @@ export PROPTEST_RNG_SEED ?= 1
 GOLDEN_TESTS = bad:: schema:: reference:: histories_are_those_written_down the_documentation_lists_all
 QUICK_TESTS = $(GOLDEN_TESTS) good:: architecture:: transitions::
 
-.PHONY: help demo test check bless documents lint fmt build engine page-test site screenshot dist alone bench fidelity \
+.PHONY: help demo test check bless documents lint fmt build engine web-test site screenshot dist alone bench fidelity \
 	real-memberlist real-serf real-alertmanager real-consul interop fuzz fuzz-peers raft remedies recount calibration tuning exactness scale slurm-demo clean
 
 help: ## List the targets
@@ -26,20 +26,20 @@ build: ## Build the optimized binary, target/release/wavetank (5m)
 
 # Memory limit per worker, in bytes, so that a shared link cannot exhaust the browser's memory.
 engine: ENGINE_MEMORY = 268435456
-engine: ENGINE = $(TARGET)/wasm32-unknown-unknown/page/wavetank_engine
+engine: ENGINE = $(TARGET)/wasm32-unknown-unknown/web/wavetank_engine
 # Sorting functions by name puts the copies of a generic function next to each other, which gzip compresses much better.
 # Higher optimization levels make those copies differ, so the compressed file grows.
 engine: WASM_PASSES = --strip-dwarf -O1 --reorder-functions-by-name --strip-debug --strip-producers
 engine: ## Rebuild the playground's WebAssembly engine (needs wasm32, wasm-opt, zopfli)
 	RUSTFLAGS='--remap-path-prefix=$(CURDIR)=. --remap-path-prefix=$(or $(CARGO_HOME),$(HOME)/.cargo)=cargo --remap-path-prefix=$(shell rustc --print sysroot)=rust -C link-arg=--max-memory=$(ENGINE_MEMORY)' \
-	$(CARGO) rustc --profile page --target wasm32-unknown-unknown --crate-type cdylib -p wavetank-engine
+	$(CARGO) rustc --profile web --target wasm32-unknown-unknown --crate-type cdylib -p wavetank-engine
 	wasm-opt $(WASM_PASSES) $(ENGINE).wasm -o $(ENGINE).small.wasm
-	zopfli --i5 -c $(ENGINE).small.wasm > page/engine.wasm.gz
-	@ls -l page/engine.wasm.gz
+	zopfli --i5 -c $(ENGINE).small.wasm > web/engine.wasm.gz
+	@ls -l web/engine.wasm.gz
 
-page-test: build ## Test the playground and reports in Chromium (needs Node.js)
-	npm install --silent --no-save --prefix $(RUNS)/page-test axe-core@4
-	NODE_PATH=$(abspath $(RUNS))/page-test/node_modules node page/test/test.mjs $(abspath $(TARGET))/release/wavetank $(abspath $(RUNS))/page-test
+web-test: build ## Test the playground and reports in Chromium (needs Node.js)
+	npm install --silent --no-save --prefix $(RUNS)/web-test axe-core@4
+	NODE_PATH=$(abspath $(RUNS))/web-test/node_modules node web/test/test.mjs $(abspath $(TARGET))/release/wavetank $(abspath $(RUNS))/web-test
 
 site: build ## Build the documentation and playground in site/ (needs mdBook)
 	mdbook build
@@ -47,8 +47,8 @@ site: build ## Build the documentation and playground in site/ (needs mdBook)
 
 screenshot: build ## Update the playground screenshot and sample report (needs Node.js)
 	$(TARGET)/release/wavetank play --no-open --out $(RUNS)/screenshot.html
-	node page/test/screenshot.mjs $(RUNS)/screenshot.html docs/images/playground.png
-	$(TARGET)/release/wavetank run page/stories/cut.yaml --quiet --out $(RUNS)/sample
+	node web/test/screenshot.mjs $(RUNS)/screenshot.html docs/images/playground.png
+	$(TARGET)/release/wavetank run web/stories/cut.yaml --quiet --out $(RUNS)/sample
 	cp $(RUNS)/sample/report.html docs/report.html
 
 dist: ARCHIVE = wavetank-$(shell uname -s)-$(shell uname -m).tar.gz

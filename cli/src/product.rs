@@ -8,7 +8,7 @@ use std::{
 use clap::builder::TypedValueParser;
 use wavetank::{
     Scenario,
-    products::{File, Imported, NoteKind, Origin, Pool, Product, guess, import},
+    config_files::{File, Imported, NoteKind, Origin, Pool, Product, guess, import},
     protocol::Config,
     scenarios::{
         Layer,
@@ -356,7 +356,7 @@ fn other_size_warning(imported: &Imported, path: &str) -> String {
 }
 
 /// Formats a note on one line, prefixed with its file and line number.
-pub fn note_line(note: &wavetank::products::Note) -> String {
+pub fn note_line(note: &wavetank::config_files::Note) -> String {
     let place = match (note.file.as_str(), note.line) {
         ("", _) => String::new(),
         (file, 0) => format!("{file}: "),

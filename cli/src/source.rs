@@ -4,7 +4,7 @@
 
 use wavetank::{
     Overrides, Scenario,
-    products::Imported,
+    config_files::Imported,
     scenarios::{Workload, full_path, presets},
 };
 

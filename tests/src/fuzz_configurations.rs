@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use wavetank_products::{ExportOptions, File, OnInexpressible, Pool, Product, export, import};
+use wavetank_config_files::{ExportOptions, File, OnInexpressible, Pool, Product, export, import};
 use wavetank_protocol::rng::{CounterRng, Rng, RngKeys};
 
 /// The password, which must never be shown.
@@ -62,7 +62,7 @@ const PIECES: [&str; 24] = [
 ///
 /// Panics if the fixtures are missing.
 pub fn files() -> Vec<(String, String)> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../products/tests/files");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../config-files/tests/files");
     let mut files = Vec::new();
     for product in Product::ALL {
         let folder =

@@ -45,14 +45,14 @@
 //! | Sweep settings | [`Scenario::sweep`], [`study::Sweep`] |
 //! | Compare two scenarios or reports | [`compare::run`], [`compare::Comparison`] |
 //! | Search for better settings | `tune::tune` |
-//! | Import a product's configuration | [`products::import`], [`Scenario::with_config`] |
+//! | Import a product's configuration | [`config_files::import`], [`Scenario::with_config`] |
 //! | View one agent's log and member list | [`operator::OperatorView`] |
 //! | Find the cause of a problem | [`explain::problems`], [`explain::explain`] |
 //! | Observe, trace or replay a run | [`Scenario::watch`], [`trace::run`], [`Scenario::replay`] |
 //! | Test properties under random faults | `strategies`, `fuzz` (require the `proptest` feature) |
 //!
 //! The lower-level crates are re-exported as [`protocol`] (state machines and formulas),
-//! [`sim_core`] (simulation kernel and network model), [`scenarios`] (file format), [`products`]
+//! [`sim_core`] (simulation kernel and network model), [`scenarios`] (file format), [`config_files`]
 //! (configuration import and export) and [`reports`] (statistics and rendering).
 
 pub mod compare;
@@ -73,7 +73,7 @@ pub mod study;
 pub mod trace;
 pub mod tune;
 
-pub use wavetank_products as products;
+pub use wavetank_config_files as config_files;
 pub use wavetank_protocol as protocol;
 pub use wavetank_reports as reports;
 pub use wavetank_scenarios as scenarios;

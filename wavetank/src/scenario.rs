@@ -10,7 +10,7 @@ use std::{
     sync::Arc,
 };
 
-use wavetank_products::Imported;
+use wavetank_config_files::Imported;
 use wavetank_protocol::formulas;
 use wavetank_reports::{ScenarioInfo, report::OrderedMap, units};
 use wavetank_scenarios::{

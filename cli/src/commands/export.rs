@@ -6,7 +6,7 @@ use std::{fmt::Write, path::PathBuf};
 use clap::builder::TypedValueParser;
 use wavetank::{
     Scenario,
-    products::{
+    config_files::{
         ExportOptions, Form, Imported, Inexpressible, OnInexpressible, Pool, Product, Remarks,
         export, product_with_servers,
     },

@@ -10,7 +10,7 @@ use std::fmt::Write;
 use serde_json::{Map, Value, json};
 use wavetank::{
     Scenario,
-    products::Imported,
+    config_files::Imported,
     reports::{
         document::{Cell, Table},
         terminal::style,

@@ -4,7 +4,7 @@ use std::{fmt::Write, path::PathBuf};
 
 use serde_json::{Value, json};
 use wavetank::{
-    products::{Imported, Note, NoteKind, Origin, Service, Setting},
+    config_files::{Imported, Note, NoteKind, Origin, Service, Setting},
     reports::terminal::style,
 };
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use wavetank::{output_folder::write_atomically, replay::MAX_MEMBERS};
-use wavetank_page::{SIGNATURE, Story, play, stories};
+use wavetank_web::{SIGNATURE, Story, play, stories};
 
 use crate::{
     args,
@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// The simulator compiled to WebAssembly. Regenerate it with `make engine`.
-const ENGINE: &[u8] = include_bytes!("../../../page/engine.wasm.gz");
+const ENGINE: &[u8] = include_bytes!("../../../web/engine.wasm.gz");
 
 /// Open the playground to explore scenarios in a browser
 #[derive(clap::Args, Debug)]

@@ -5,8 +5,8 @@
 use std::borrow::Cow;
 
 use minijinja::{Environment, Value, context, escape_formatter, value::Serde};
-use wavetank_page::{BASE_STYLE, PLAYER_STYLE};
 use wavetank_sim_core::sanitize::{sanitize_json, sanitize_plain};
+use wavetank_web::{BASE_STYLE, PLAYER_STYLE};
 
 use super::{Document, Headline, table};
 use crate::{
@@ -56,7 +56,7 @@ pub(super) fn render(
     let script_safe = |json: &str| safe(&sanitize_json(json).replace('<', "\\u003c"));
     let replay = opening.and_then(|(_, replay)| replay);
     let replay_json = replay.map(|r| serde_json::to_string(r).expect("a replay is plain data"));
-    let mut script = wavetank_page::report_script();
+    let mut script = wavetank_web::report_script();
     if replay.is_some() {
         script += START_PLAYER_SCRIPT;
     }

@@ -4,7 +4,7 @@
 use wavetank::{
     Error, Options, Scenario,
     compare::{CompareOptions, Comparison, Verdict},
-    products::Product,
+    config_files::Product,
     reports::{
         Figure,
         scorecard::{self, Change, LARGE},

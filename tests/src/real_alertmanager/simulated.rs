@@ -2,7 +2,7 @@
 
 use rayon::prelude::*;
 use wavetank::Scenario;
-use wavetank_products::{File, Pool, Product, import};
+use wavetank_config_files::{File, Pool, Product, import};
 use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, watch::NoWatch};
 
 use super::case::{

@@ -1,4 +1,4 @@
-//! The committed engine of pages (`page/engine.wasm.gz`) is the simulator as it is now. It runs in
+//! The committed engine of pages (`web/engine.wasm.gz`) is the simulator as it is now. It runs in
 //! an interpreter, so that no browser is needed.
 
 use miniz_oxide::inflate::decompress_to_vec;
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use wasmi::{Engine, Linker, Module, Store, TypedFunc};
 use wavetank::scenarios::library;
 
-const PACKED: &[u8] = include_bytes!("../../../page/engine.wasm.gz");
+const PACKED: &[u8] = include_bytes!("../../../web/engine.wasm.gz");
 const HISTORIES: &str = include_str!("../golden/histories.txt");
 /// Lengths of gzip's header and footer, between which the packed bytes are.
 const HEADER: usize = 10;
@@ -17,7 +17,7 @@ const STALE: &str = "the engine in pages is not the simulator any more: run `mak
 struct Interpreted {
     store: Store<()>,
     memory: wasmi::Memory,
-    // The exports of `page/engine/src/memory.rs`: a buffer for a question, the length of its
+    // The exports of `web/engine/src/memory.rs`: a buffer for a question, the length of its
     // answer, and where that is.
     room: TypedFunc<u32, u32>,
     ask: TypedFunc<(), u32>,

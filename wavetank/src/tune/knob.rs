@@ -1,6 +1,6 @@
 //! The settings that tuning may change. Ranges expand to round values that an operator would write.
 
-use wavetank_products::Product;
+use wavetank_config_files::Product;
 use wavetank_protocol::time::{MINUTE, SECOND};
 use wavetank_scenarios::{
     CheckedScenario, full_path, nearest, parse_duration, server_setting, server_setting_maximum,

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use wavetank::{
     Scenario, ScenarioReport,
-    products::{File, Imported, Product, guess},
+    config_files::{File, Imported, Product, guess},
     scenarios::{self, files::read_text},
 };
 

@@ -3,8 +3,8 @@
 use serde_json::{Map, Value, json};
 use wavetank::{
     RenderOptions,
+    config_files::Exported,
     output_folder::{OutputFolder, WrittenFiles},
-    products::Exported,
     reports::{
         Figure, Report,
         dissemination::Curves,

@@ -9,7 +9,9 @@ use std::{
 
 use wavetank::{
     Options, Scenario,
-    products::{ExportOptions, Form, Imported, OnInexpressible, Pool, Product, Remarks, export},
+    config_files::{
+        ExportOptions, Form, Imported, OnInexpressible, Pool, Product, Remarks, export,
+    },
     protocol::Config,
     reports::Figure,
     scenarios::{CheckedScenario, server_setting},
@@ -399,7 +401,7 @@ fn configuration(
     request: &TuneRequest,
     settings: &[(String, String)],
     remarks: Option<Remarks<'_>>,
-) -> Result<wavetank::products::Exported, Failure> {
+) -> Result<wavetank::config_files::Exported, Failure> {
     let checked = request.base.clone().with_settings(settings).check()?;
     let config = self::settings(&checked.plan);
     // A changed setting is written even if its new value is the product's default, since an

@@ -1,0 +1,150 @@
+//! Helpers that the tests of all products share: imports, problems as short texts, round trips.
+
+use std::path::Path;
+
+use wavetank_config_files::{
+    ExportOptions, Exported, File, Form, Imported, Inexpressible, Note, NoteKind, OnInexpressible,
+    Origin, Pool, Product, export, guess, import,
+};
+use wavetank_protocol::Config;
+
+/// Imports one text, which must succeed.
+pub fn read(product: Product, text: &str) -> Imported {
+    read_all(product, &[("file", text)])
+}
+
+/// Imports several texts, which must succeed.
+pub fn read_all(product: Product, texts: &[(&str, &str)]) -> Imported {
+    let files: Vec<File<'_>> = texts.iter().map(|(name, text)| File { name, text }).collect();
+    match import(&files, Some(product), Pool::Lan) {
+        Ok(imported) => imported,
+        Err(problems) => panic!("{product}: {problems}"),
+    }
+}
+
+/// The problems of importing texts, one on each line: position, message, label, help.
+pub fn problems(product: Product, texts: &[(&str, &str)]) -> String {
+    let files: Vec<File<'_>> = texts.iter().map(|(name, text)| File { name, text }).collect();
+    let Err(problems) = import(&files, Some(product), Pool::Lan) else {
+        return "no problem".to_owned();
+    };
+    let line = |p: &wavetank_scenarios::Problem| {
+        let help = p.help.as_ref().map_or(String::new(), |h| format!(" | {h}"));
+        format!("{}:{}:{}: {} | {}{help}", p.source, p.line, p.column, p.message, p.label)
+    };
+    problems.0.iter().map(line).collect::<Vec<_>>().join("\n")
+}
+
+/// The value and the origin of a setting.
+pub fn setting(imported: &Imported, name: &str) -> (String, Origin) {
+    let found = imported.settings.iter().find(|s| s.name == name);
+    let Some(found) = found else { panic!("no setting `{name}`") };
+    (found.value.clone(), found.origin.clone())
+}
+
+/// The notes of one kind, one on each line: line of the file, key, text. Leaves out notes on parts
+/// of a product that are not modelled if they belong to no line.
+pub fn notes(imported: &Imported, kind: NoteKind) -> String {
+    let is_general = |n: &&Note| n.kind == NoteKind::NotModelled && n.line == 0;
+    let found = imported.notes.iter().filter(|n| n.kind == kind && !is_general(n));
+    found.map(|n| format!("{}: {}: {}", n.line, n.key, n.text)).collect::<Vec<_>>().join("\n")
+}
+
+/// Writes settings, which must succeed.
+pub fn write(product: Product, config: &Config, form: Form) -> Exported {
+    let options = ExportOptions { form, ..ExportOptions::default() };
+    match export(product, Pool::Lan, config, options) {
+        Ok(exported) => exported,
+        Err(refused) => panic!("{product}: {refused:?}"),
+    }
+}
+
+/// The settings that cannot be exported. Also checks that they become comments on request.
+pub fn refusals(product: Product, config: &Config, form: Form) -> Vec<Inexpressible> {
+    let options = ExportOptions { form, ..ExportOptions::default() };
+    let Err(refused) = export(product, Pool::Lan, config, options) else { return Vec::new() };
+    let lenient = ExportOptions { inexpressible: OnInexpressible::Comment, ..options };
+    let Ok(exported) = export(product, Pool::Lan, config, lenient) else {
+        panic!("{product} refuses even with comments")
+    };
+    let all = exported.text + &exported.notes.join("\n");
+    for one in &refused {
+        let line = format!("cannot set {} = {} (", one.name, one.value);
+        assert!(all.contains(&line), "{all}");
+    }
+    refused
+}
+
+/// All files in the folder of a product, sorted by name.
+pub fn files(product: Product) -> Vec<(String, String)> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/files").join(product.name());
+    let Ok(entries) = std::fs::read_dir(&folder) else { panic!("no folder {}", folder.display()) };
+    let mut files: Vec<(String, String)> = entries
+        .flatten()
+        .map(|e| {
+            let text = std::fs::read_to_string(e.path());
+            (e.file_name().to_string_lossy().into_owned(), text.unwrap_or_default())
+        })
+        .collect();
+    files.sort();
+    assert!(files.len() >= 6, "the default and five more in {}", folder.display());
+    files
+}
+
+/// The name of a file, the preset that its settings start from, and those that it changes.
+pub type Expected<'a> = (&'a str, &'a str, &'a [(&'a str, &'a str)]);
+
+/// Checks that each file in a product's folder sets exactly the expected settings.
+pub fn assert_files_set(product: Product, expected: &[Expected<'_>]) {
+    let files = files(product);
+    let names: Vec<&str> = files.iter().map(|(name, _)| name.as_str()).collect();
+    assert_eq!(names, expected.iter().map(|(name, ..)| *name).collect::<Vec<_>>());
+    for ((name, text), (_, preset, settings)) in files.iter().zip(expected) {
+        let imported = read_all(product, &[(name, text)]);
+        assert_eq!(imported.preset, *preset, "{name}");
+        let base = wavetank_scenarios::presets::get(preset).map(|p| &p.config);
+        assert!(base.is_some(), "{preset}");
+        let own: Vec<(&str, &str)> = imported
+            .preset_overrides()
+            .filter(|s| matches!(s.origin, Origin::File { .. }) || s.name == "udp_buffer_size")
+            .map(|s| (s.name, s.value.as_str()))
+            .collect();
+        assert_eq!(own, *settings, "{name}");
+    }
+}
+
+/// Checks that importing, exporting and importing again preserves all settings, in each of the
+/// forms.
+pub fn assert_files_round_trip(product: Product, forms: &[Form]) {
+    for (name, text) in files(product) {
+        let guessed = guess(&[File { name: &name, text: &text }]).map(|g| g.product);
+        assert_eq!(guessed, Ok(product), "{name}");
+        let first = read_all(product, &[(&name, &text)]);
+        for &form in forms {
+            // Keys are never exported, and `write` gives no text for the label.
+            let mut plain = without_key_and_label(&first.config);
+            if let (Product::Consul, Some(serf)) = (product, &mut plain.serf) {
+                // Servers do not vote about names, and that they are servers is not exported.
+                serf.enable_name_conflict_resolution = true;
+            }
+            let written = write(product, &plain, form);
+            let second = read_all(product, &[("written", &written.text)]);
+            assert_eq!(
+                without_key_and_label(&second.config),
+                plain,
+                "{name} as {form:?}:\n{}",
+                written.text
+            );
+            assert_eq!(write(product, &second.config, form).text, written.text, "{name}");
+        }
+    }
+}
+
+/// A configuration without encryption and label: keys are never exported, and `write` gives no text
+/// for the label.
+pub fn without_key_and_label(config: &Config) -> Config {
+    config.clone().with(|c| {
+        c.encryption = None;
+        c.label = wavetank_protocol::Label::default();
+    })
+}

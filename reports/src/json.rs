@@ -28,11 +28,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_of_a_text_is_quoted() {
+    fn errors_do_not_quote_the_input() {
         let secret = "[true, \"expected hunter2\"]";
-        let error = from_str::<Vec<bool>>(secret).expect_err("a text");
+        let error = from_str::<Vec<bool>>(secret).expect_err("a string is not a boolean");
         assert_eq!(describe_error(&error), "expected a boolean at line 1 column 25");
-        let error = from_str::<bool>("tru").expect_err("no JSON");
+        let error = from_str::<bool>("tru").expect_err("the input is not valid JSON");
         assert_eq!(describe_error(&error), error.to_string());
         assert_eq!(known_schema("wavetank.report/2"), "wavetank.report/2");
         assert_eq!(known_schema("hunter2"), "unknown");

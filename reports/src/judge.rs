@@ -139,7 +139,7 @@ mod tests {
         }
     }
 
-    /// One sample of `heal` a run, in seconds; 0 stands for a missing one.
+    /// Builds runs with one `heal` sample each, in seconds. 0 means that the sample is missing.
     fn heals(seconds: &[u64]) -> Vec<Outcome> {
         let sample = |value| Sample {
             metric: "heal",
@@ -178,8 +178,8 @@ mod tests {
         levels.iter().enumerate().map(run).collect()
     }
 
-    /// Checks a threshold. `wanted`: whether it passes, whether that is settled, and how many more
-    /// seeds would settle it.
+    /// Checks a threshold. `wanted` is whether it passes, whether the result is settled, and how
+    /// many more seeds would settle it.
     fn check(
         outcomes: Vec<Outcome>,
         metric: &str,
@@ -187,7 +187,7 @@ mod tests {
         wanted: (bool, bool, Option<u64>),
     ) {
         let report = Report::new(ScenarioInfo::default(), outcomes, &[]);
-        let v = report.judge(metric, expression).expect("a threshold");
+        let v = report.judge(metric, expression).expect("the threshold is valid");
         assert_eq!(
             (v.passed, v.settled, v.more_seeds),
             wanted,
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_percentile_is_settled_when_the_share_below_is() {
+    fn a_percentile_threshold_is_settled_by_the_fraction_below_the_limit() {
         let ten: Vec<u64> = (1..=10).collect();
         check(heals(&ten), "heal", "med < 20s", (true, true, None));
         check(heals(&ten), "heal", "med > 20s", (false, true, None));
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_only_grow_is_settled_beyond_the_value() {
+    fn extremes_and_counts_are_settled_once_they_cross_the_limit() {
         check(heals(&[1, 2, 3]), "heal", "max < 2s", (false, true, None));
         check(heals(&[1, 2, 3]), "heal", "max < 4s", (true, false, Some(69)));
         check(heals(&[3; 72]), "heal", "max < 4s", (true, true, None));
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_sample_is_infinite_to_thresholds() {
+    fn thresholds_treat_a_missing_sample_as_infinite() {
         check(heals(&[1, 0, 3]), "heal", "max < 1h", (false, true, None));
         check(heals(&[1, 0, 3]), "heal", "avg < 1h", (false, true, None));
         check(heals(&[1, 0, 3]), "heal", "p(99) < 1h", (false, false, Some(1)));
@@ -231,10 +231,10 @@ mod tests {
     }
 
     #[test]
-    fn rates_and_means_by_their_intervals() {
+    fn rates_and_means_are_settled_by_their_confidence_intervals() {
         let rate = "false_positives.episodes";
         check(counts(&[0, 0]), rate, "rate < 2", (true, false, Some(70)));
-        // One event in 1% of the runs takes 368 runs to rule out.
+        // Ruling out one event in 1% of runs takes 368 runs.
         check(counts(&[0, 0]), rate, "rate < 0.01", (true, false, Some(366)));
         check(counts(&[50, 50]), rate, "rate < 2", (false, false, Some(8)));
         check(counts(&[50; 10]), rate, "rate < 2", (false, true, None));
@@ -261,14 +261,14 @@ mod tests {
     }
 
     #[test]
-    fn a_share_of_none_is_settled_by_the_number_of_runs() {
+    fn a_zero_fraction_is_settled_by_the_number_of_runs() {
         let runs = |seed| {
             let counts = [("notifications", 4), ("notifications.duplicates", 0)];
             let counters = counts.map(|(metric, count)| Counter { metric, count }).to_vec();
             let sent = Tally { expected: 4, met: 4, ..Tally::default() };
             Outcome { counters, expectations: [("notifications", sent)].into(), ..outcome(seed) }
         };
-        // The upper bound is the share for which (1 - share)^runs is 2.5%.
+        // The upper bound is the fraction p for which (1 - p)^runs is 2.5%.
         for (expression, wanted) in [
             ("share < 60%", (true, true, None)),
             ("share < 20%", (true, false, Some(12))),
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn without_samples_nothing_passes() {
+    fn no_threshold_passes_without_data() {
         for expression in ["max < 1h", "max > 0", "med != 1s", "count > 0", "count == 0"] {
             check(counts(&[0]), "heal", expression, (false, false, None));
         }

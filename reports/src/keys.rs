@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_picture_has_words_and_no_signs() {
+    fn plot_labels_spell_out_key_names() {
         for (short, wanted) in [
             ("suspicion_max_timeout_mult", "suspicion max timeout multiplier"),
             ("cut.for", "cut duration"),
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn values_of_one_kind_are_numbers() {
+    fn distinct_values_of_the_same_kind_are_parsed_as_numbers() {
         for (values, wanted) in [
             (&["200ms", "1m30s", "0"][..], Some(vec![2e8, 9e10, 0.0])),
             (&["5%", "0.1"], Some(vec![0.05, 0.1])),

@@ -214,7 +214,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_become_text_that_a_page_reads() {
+    fn base64_and_varints_encode_correctly() {
         for (bytes, text) in
             [("", ""), ("a", "YQ=="), ("ab", "YWI="), ("abc", "YWJj"), ("\0ÿ?~", "AMO/P34=")]
         {

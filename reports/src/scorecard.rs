@@ -287,7 +287,7 @@ mod tests {
             ("missed:rate", [Some(0.0), Some(0.1)], Some([0, 4]), 5.0),
             ("query.acks:rate", [Some(4.0), Some(1.0)], Some([4, 1]), 4.0),
         ] {
-            let figure = Figure::parse(figure).expect("a metric");
+            let figure = Figure::parse(figure).expect("the metric is valid");
             assert_eq!(Change { figure, values, events }.factor(), factor, "{figure} {values:?}");
         }
     }

@@ -190,7 +190,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn people_read_three_digits_and_a_unit() {
+    fn values_are_formatted_with_three_digits_and_a_unit() {
         for (value, unit, wanted) in [
             (0.0, Unit::Nanoseconds, "0s"),
             (850.0, Unit::Nanoseconds, "850ns"),
@@ -214,21 +214,22 @@ mod tests {
     }
 
     #[test]
-    fn three_digits_are_right_to_half_of_the_last() {
-        // 997 values for each power of ten, so that all three digits occur near every bound.
+    fn rounding_error_is_at_most_half_of_the_last_digit() {
+        // Use 997 values per power of ten so that all three digits vary near every boundary.
         for value in (0..13 * 997).map(|i| libm::exp10(f64::from(i) / 997.0 - 5.0)) {
             let text = digits(value);
             let (number, power) = text.split_once('e').unwrap_or((&text, "0"));
             let decimals = number.split_once('.').map_or(0, |(_, decimals)| decimals.len());
-            let last = libm::exp10(power.parse::<f64>().expect("a power") - decimals as f64);
-            let shown: f64 = text.parse().expect("a number");
+            let last =
+                libm::exp10(power.parse::<f64>().expect("the exponent parses") - decimals as f64);
+            let shown: f64 = text.parse().expect("the number parses");
             assert!((shown - value).abs() <= 0.500_001 * last, "{value}: {text}");
             assert!((shown / last).round() >= 100.0, "{value}: {text}");
         }
     }
 
     #[test]
-    fn sentences_have_fewer_digits() {
+    fn the_brief_format_uses_fewer_digits() {
         for (value, unit, wanted) in [
             (0.0, Unit::Nanoseconds, "0s"),
             (9.11e9, Unit::Nanoseconds, "9.1s"),
@@ -246,12 +247,12 @@ mod tests {
     }
 
     #[test]
-    fn a_subject_within_a_sentence_keeps_its_abbreviations() {
+    fn uncapitalizing_preserves_abbreviations() {
         assert_eq!(uncapitalized("Stale DNS"), "stale DNS");
     }
 
     #[test]
-    fn intervals_share_the_unit_of_their_value() {
+    fn intervals_use_the_same_unit_as_their_value() {
         let ns = Unit::Nanoseconds;
         for (value, interval, wanted) in [
             (Some(12.3e9), [Some(0.5e9), Some(250e9)], "12.3 (0.500..250)s"),

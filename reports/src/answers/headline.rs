@@ -278,7 +278,7 @@ mod tests {
     use crate::ScenarioInfo;
 
     #[test]
-    fn a_share_is_as_sure_as_its_own_interval() {
+    fn a_percentage_headline_shows_its_own_confidence_interval() {
         let outcome = |(seed, late)| Outcome {
             seed,
             exposure: 1_000_000_000,
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_that_the_next_one_overtakes_is_not_the_end_of_the_cluster() {
+    fn the_headline_reports_a_lasting_split_only_if_no_later_partition_heals() {
         let sample = |value| Sample {
             metric: "heal",
             occurrence: "partition-1".into(),

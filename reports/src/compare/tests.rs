@@ -10,8 +10,8 @@ use crate::{format::RenderOptions, report::ScenarioInfo, vocabulary};
 
 const SECOND: f64 = 1e9;
 
-/// A made-up run: times of detection in seconds (0: never), number of false deaths, bytes per
-/// second.
+/// A synthetic run: detection times in seconds (0 means never), the number of false positives, and
+/// bandwidth in bytes per second.
 #[derive(Clone)]
 struct Made {
     detection: Vec<f64>,
@@ -52,18 +52,18 @@ fn outcome(seed: u64, made: &Made, digest: &str) -> Outcome {
     }
 }
 
-/// A report of made-up runs, with seeds from `first` on. Runs of one seed have the same history if
-/// their reports have the same `digest`.
+/// Builds a report from synthetic runs, with seeds starting at `first`. Runs with the same seed and
+/// `digest` have the same history.
 fn report(name: &str, first: u64, runs: &[Made], digest: &str) -> Report {
     let outcomes =
         runs.iter().enumerate().map(|(i, m)| outcome(first + i as u64, m, digest)).collect();
     let info =
         ScenarioInfo { name: name.into(), hash: "blake3:0".into(), ..ScenarioInfo::default() };
-    let threshold = Threshold::parse("detection.all", "max < 20s").expect("a threshold");
+    let threshold = Threshold::parse("detection.all", "max < 20s").expect("the threshold is valid");
     Report::new(info, outcomes, &[threshold])
 }
 
-/// A uniform number in (0, 1).
+/// Returns a uniform random number in (0, 1).
 fn uniform(rng: &mut impl Rng) -> f64 {
     ((rng.word() >> 11) as f64 + 0.5) / (1_u64 << 53) as f64
 }
@@ -77,7 +77,7 @@ fn poisson(rng: &mut impl Rng, mean: f64) -> u64 {
     count
 }
 
-/// Runs whose samples are correlated, with a long tail; `scale` is the effect of the settings.
+/// Generates runs with correlated, long-tailed samples. `scale` models the effect of the settings.
 fn runs(rng: &mut impl Rng, k: usize, scale: f64, mean_events: f64) -> Vec<Made> {
     let one = |_| {
         let of_run = 0.5 + uniform(rng);
@@ -106,7 +106,7 @@ const FIGURES: [&str; 6] = [
 ];
 
 #[test]
-fn alike_sides_differ_about_as_often_as_they_may() {
+fn the_type_i_error_rate_matches_the_significance_level() {
     const ROUNDS: usize = 400;
     for (k, events) in [(6, 0.3), (9, 2.0)] {
         let mut rng = chacha(7, k as u64);
@@ -120,8 +120,8 @@ fn alike_sides_differ_about_as_often_as_they_may() {
             any += usize::from(c.count(Verdict::Better) + c.count(Verdict::Worse) > 0);
         }
         for (figure, count) in FIGURES.iter().zip(rejected) {
-            // 20 are expected; three standard deviations of the count are 13. Counts and maxima
-            // take few values and tie, so they differ less often than they may.
+            // The expected count is 20, and three standard deviations are 13. Counts and maxima
+            // often tie, so their tests reject less often than the significance level allows.
             let tied = figure.starts_with("false") || figure.ends_with(":max");
             let least = if tied { 0 } else { 4 };
             assert!((least..=33).contains(&count), "{figure}, {k} seeds: {count} of {ROUNDS}");
@@ -131,8 +131,8 @@ fn alike_sides_differ_about_as_often_as_they_may() {
 }
 
 #[test]
-fn clumped_events_are_not_taken_for_independent_ones() {
-    // One run in four has ten events, the others none.
+fn clustered_events_are_not_treated_as_independent() {
+    // One run in four has ten events, and the others have none.
     let mut rng = chacha(3, 1);
     let mut rejected = 0;
     for _ in 0..200 {
@@ -150,7 +150,7 @@ fn clumped_events_are_not_taken_for_independent_ones() {
 }
 
 #[test]
-fn events_in_clumps_do_not_tell_how_much_rarer_they_are() {
+fn the_summary_claims_no_reduction_factor_for_clustered_events() {
     // Eight of 20 runs have ten events each. B could have rarer but larger bursts.
     let side = |each: u64, digest| {
         let made = |i| Made {
@@ -166,8 +166,9 @@ fn events_in_clumps_do_not_tell_how_much_rarer_they_are() {
 }
 
 #[test]
-fn an_estimate_of_more_seeds_is_no_lower_bound() {
-    // A mean of 0.15 with an error of 0.082: (2.8 * 0.082 / 0.15)^2 times 20 seeds is 47.
+fn the_number_of_additional_seeds_is_shown_as_an_estimate() {
+    // The mean is 0.15 with a standard error of 0.082, so (2.8 * 0.082 / 0.15)^2 * 20 = 47 seeds
+    // are needed.
     let side = |events: u64, digest| {
         let made =
             |i| Made { detection: vec![], false_positives: u64::from(i < events), bandwidth: 1.0 };
@@ -179,7 +180,7 @@ fn an_estimate_of_more_seeds_is_no_lower_bound() {
 }
 
 #[test]
-fn a_sentence_claims_no_more_than_the_runs_carry() {
+fn the_summary_claims_only_what_the_data_supports() {
     let side = |deaths: u64, seconds: f64| -> Vec<Made> {
         let one = |i: u64| Made {
             detection: vec![seconds + (i % 3) as f64],
@@ -217,7 +218,7 @@ fn verdicts(c: &Comparison) -> Vec<(&str, Verdict)> {
 }
 
 #[test]
-fn an_effect_is_found_and_has_its_direction() {
+fn a_real_effect_is_detected_with_the_correct_direction() {
     let mut rng = chacha(1, 1);
     let a = report("x", 1, &runs(&mut rng, 20, 1.0, 0.2), "");
     let b = report("x", 1, &runs(&mut rng, 20, 1.3, 3.0), "b");
@@ -230,14 +231,14 @@ fn an_effect_is_found_and_has_its_direction() {
         "false_positives.episodes:rate",
         "bandwidth.node:avg",
     ];
-    assert_eq!(names, usual, "the usual figures and that of the threshold");
+    assert_eq!(names, usual, "expected the default metrics and the threshold's metric");
     assert_eq!((c.figures[0].verdict, c.figures[3].verdict), (Verdict::Worse, Verdict::Worse));
-    let bandwidth = c.figures.last().expect("a row");
+    let bandwidth = c.figures.last().expect("the comparison has a row");
     assert_eq!(
         (bandwidth.figure.as_str(), bandwidth.verdict),
         ("bandwidth.node:avg", Verdict::Worse)
     );
-    let relative = bandwidth.relative.expect("a share");
+    let relative = bandwidth.relative.expect("the row has a relative difference");
     assert!((relative - 0.3).abs() < 0.03, "{relative}");
     let turned = Comparison::new(&b, &a, CompareOptions::default());
     assert_eq!(turned.figures.last().map(|r| r.verdict), Some(Verdict::Better));
@@ -246,7 +247,7 @@ fn an_effect_is_found_and_has_its_direction() {
         x vs. itself: fewer false positives (3.1/h → 0.4/h) and 3 more improvements
     "#]]
     .assert_eq(&format!("{}\n{}\n", c.summary, turned.summary));
-    // Below the margin nothing counts.
+    // Differences below the margin get no verdict.
     let wide =
         CompareOptions { margin: 5.0, ..options(&["detection.all:med", "bandwidth.node:avg"]) };
     let c = Comparison::new(&a, &b, wide);
@@ -258,7 +259,7 @@ fn an_effect_is_found_and_has_its_direction() {
 }
 
 #[test]
-fn same_histories_are_called_identical() {
+fn runs_with_equal_digests_are_reported_as_identical() {
     let mut rng = chacha(1, 2);
     let made = runs(&mut rng, 5, 1.0, 0.2);
     let (a, b) = (report("x", 1, &made, "h"), report("x", 1, &made, "h"));
@@ -266,19 +267,19 @@ fn same_histories_are_called_identical() {
     assert!(c.identical);
     assert_eq!(c.summary, "x vs. itself: no difference, all runs are identical");
     assert_eq!(c.count(Verdict::Equal), c.figures.len());
-    // Labels change what crosses zones, but not the history.
+    // Zone labels change the cross-zone traffic, but not the history.
     let labelled: Vec<Made> =
         made.iter().map(|m| Made { bandwidth: 4.0 * m.bandwidth, ..m.clone() }).collect();
     let c = Comparison::new(&a, &report("x", 1, &labelled, "h"), options(&FIGURES));
     assert!(c.identical && c.summary.contains("higher bandwidth"), "{}", c.summary);
-    // The same metrics from other histories are equal, not identical.
+    // Runs with the same metrics but different histories are equal, not identical.
     let c = Comparison::new(&a, &report("x", 1, &made, "other"), options(&FIGURES));
     assert!(!c.identical);
     assert_eq!(c.count(Verdict::Equal), c.figures.len());
 }
 
 #[test]
-fn common_seeds_are_paired_and_others_left_out() {
+fn common_seeds_are_paired_and_unmatched_seeds_are_skipped() {
     let mut rng = chacha(1, 3);
     let made = runs(&mut rng, 9, 1.0, 0.2);
     let shifted: Vec<Made> =
@@ -290,7 +291,7 @@ fn common_seeds_are_paired_and_others_left_out() {
         (c.seeds.paired, c.seeds.a, c.seeds.left_out_a, c.seeds.left_out_b),
         (true, 6, 3, 0)
     );
-    // Seed by seed the difference is 1; the runs themselves vary by a hundred.
+    // Each pair differs by 1, while the runs vary by up to 100.
     assert_eq!(c.figures[0].verdict, Verdict::Worse);
     assert!(c.warnings.iter().any(|w| w == "skipped 3 runs of A with no matching seed in B"));
     assert!(c.warnings.iter().any(|w| w == "different scenarios: x and y"));
@@ -302,9 +303,9 @@ fn common_seeds_are_paired_and_others_left_out() {
 }
 
 #[test]
-fn a_threshold_is_judged_over_the_runs_that_are_compared() {
+fn thresholds_are_evaluated_on_the_compared_runs_only() {
     let made = |seconds: f64| Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
-    // Only the first run breaks `max < 20s`, and B has no such seed.
+    // Only the first run violates `max < 20s`, and B does not have that seed.
     let runs = [made(30.0), made(5.0), made(6.0), made(7.0)];
     let c = Comparison::new(
         &report("x", 1, &runs, ""),
@@ -315,9 +316,9 @@ fn a_threshold_is_judged_over_the_runs_that_are_compared() {
 }
 
 #[test]
-fn a_time_of_zero_is_sooner_and_not_absent() {
+fn a_zero_duration_counts_as_faster_rather_than_missing() {
     let made = |seconds: f64| Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
-    // A tenth of a nanosecond is rounded to none.
+    // A tenth of a nanosecond rounds to zero.
     let [a, b] = [10.0, 1e-10].map(|seconds| report("x", 1, &vec![made(seconds); 10], ""));
     for (a, b, said) in [(&a, &b, "faster failure detection"), (&b, &a, "slower failure detection")]
     {
@@ -327,7 +328,7 @@ fn a_time_of_zero_is_sooner_and_not_absent() {
 }
 
 #[test]
-fn what_never_happened_is_compared_by_rank_and_share() {
+fn missing_samples_are_compared_by_rank_and_fraction() {
     let made = |seconds: f64| Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
     let a: Vec<Made> = (0..12).map(|i| made(5.0 + f64::from(i))).collect();
     let never: Vec<Made> = (0..12).map(|_| made(0.0)).collect();
@@ -343,7 +344,8 @@ fn what_never_happened_is_compared_by_rank_and_share() {
     let back =
         Comparison::new(&report("x", 1, &never, ""), &report("x", 1, &a, ""), options(&figures));
     assert_eq!(back.count(Verdict::Better), 3);
-    // One of twelve: too few to say for the maximum; all others are earlier by a second.
+    // One missing sample in 12 is too few for a verdict on the maximum. All other samples are one
+    // second earlier.
     let c = Comparison::new(&report("x", 1, &a, ""), &report("x", 1, &one, ""), options(&figures));
     assert_eq!(c.figures[2].verdict, Verdict::None);
     assert!(c.figures.iter().all(|r| r.difference.is_none() == r.b.is_none()));
@@ -378,7 +380,7 @@ fn zero_counts_bound_the_fraction_of_runs_but_not_the_rate() {
 }
 
 #[test]
-fn counts_of_unequal_numbers_of_runs_are_those_of_a_run() {
+fn counts_are_compared_per_run_when_the_run_counts_differ() {
     let side = |first, runs: u64, deaths: u64| {
         let made =
             |i| Made { detection: vec![1.0], false_positives: deaths + i % 3, bandwidth: 1.0 };
@@ -394,7 +396,7 @@ fn counts_of_unequal_numbers_of_runs_are_those_of_a_run() {
 }
 
 #[test]
-fn shares_are_compared_as_shares() {
+fn fractions_are_compared_as_fractions_rather_than_counts() {
     let side = |late: u64, all: u64| {
         let one = |seed| {
             let made = Made { detection: vec![], false_positives: 0, bandwidth: 1.0 };
@@ -408,7 +410,7 @@ fn shares_are_compared_as_shares() {
         let (a, b) = (side(a.0, a.1), side(b.0, b.1));
         Comparison::new(&a, &b, options(&["silences.late:share"])).figures.remove(0)
     };
-    // Twice as many, of four times as many.
+    // B has twice as many late silences out of four times the total.
     for (late, all) in [(2, 100), (50, 100)] {
         let row = compare((late, all), (2 * late, 4 * all));
         assert_eq!((row.verdict, row.unit), (Verdict::Better, "share"), "{row:?}");
@@ -418,7 +420,7 @@ fn shares_are_compared_as_shares() {
 
 #[test]
 fn more_members_do_not_make_late_silences_look_fewer() {
-    // 20 or 21 of 100 are late on both sides, but B has twice as many members.
+    // On both sides, 20 or 21 of 100 silences are late, but B has twice as many members.
     let side = |exposure| {
         let one = |seed| {
             let made = Made { detection: vec![], false_positives: 0, bandwidth: 1.0 };
@@ -426,7 +428,8 @@ fn more_members_do_not_make_late_silences_look_fewer() {
             let counters = counters.map(|(metric, count)| Counter { metric, count }).to_vec();
             Outcome { counters, exposure, ..outcome(seed, &made, "") }
         };
-        let wanted = Threshold::parse("silences.late", "share < 10%").expect("a threshold");
+        let wanted =
+            Threshold::parse("silences.late", "share < 10%").expect("the threshold is valid");
         Report::new(ScenarioInfo::default(), (1..=20).map(one).collect(), &[wanted])
     };
     let c = Comparison::new(&side(3_600_000), &side(7_200_000), CompareOptions::default());
@@ -436,7 +439,7 @@ fn more_members_do_not_make_late_silences_look_fewer() {
 }
 
 #[test]
-fn more_members_do_not_make_failed_leaves_fewer() {
+fn failed_leaves_are_not_normalized_by_cluster_size() {
     // Five leaves fail in each run, but B has twice as many members.
     let side = |exposure| {
         let one = |seed| {
@@ -467,7 +470,7 @@ fn a_mean_has_no_verdict_for_one_missing_sample() {
 }
 
 #[test]
-fn undecided_figures_say_what_would_decide_them() {
+fn inconclusive_metrics_report_the_detectable_effect_and_seeds_needed() {
     let made = |d: f64| Made { detection: vec![d], false_positives: 0, bandwidth: 100.0 + d };
     let a: Vec<Made> = [1.0, 2.0, 3.0, 4.0, 5.0].map(made).to_vec();
     let b: Vec<Made> = [2.0, 2.0, 4.0, 3.0, 6.0].map(made).to_vec();
@@ -477,14 +480,19 @@ fn undecided_figures_say_what_would_decide_them() {
         options(&["bandwidth.node:avg", "detection.all:med"]),
     );
     let row = &c.figures[0];
-    // Differences 1, 0, 1, -1, 1: mean 0.4, error 0.4; level 0.025: t 3.495 and 0.941 at 4 degrees.
+    // The differences 1, 0, 1, -1, 1 have a mean of 0.4 and a standard error of 0.4. At level 0.025
+    // with 4 degrees of freedom, the t quantiles are 3.495 and 0.941.
     assert!(
-        (row.smallest_detectable.expect("some") - 0.4 * (3.495 + 0.941) / 103.0).abs() < 1e-4,
+        (row.smallest_detectable.expect("the row has a smallest detectable effect")
+            - 0.4 * (3.495 + 0.941) / 103.0)
+            .abs()
+            < 1e-4,
         "{row:?}"
     );
-    // Normal: (2.2414 + 0.8416)^2 is 9.505 times five seeds: 48.
+    // Normal approximation: (2.2414 + 0.8416)^2 = 9.505, and 9.505 * 5 seeds rounds up to 48.
     assert_eq!((row.verdict, row.more_seeds), (Verdict::None, Some(43)));
-    // Exchanging five pairs cannot reject: the smallest chance is 1/16; below 0.025 it takes seven.
+    // A permutation test on five pairs cannot reject, because its minimum p-value is 1/16. A
+    // p-value below 0.025 needs seven pairs.
     let row = &c.figures[1];
     assert_eq!(
         (row.p_value >= 1.0 / 16.0, row.smallest_detectable, row.more_seeds),
@@ -503,7 +511,7 @@ fn a_large_regression_is_named_even_with_too_few_seeds() {
 }
 
 #[test]
-fn conditions_fail_when_worse_beyond_their_margin() {
+fn a_condition_fails_when_the_regression_exceeds_its_margin() {
     let mut rng = chacha(1, 4);
     let a = report("x", 1, &runs(&mut rng, 20, 1.0, 0.2), "");
     let b = report("x", 1, &runs(&mut rng, 20, 1.3, 0.2), "");
@@ -525,7 +533,7 @@ fn conditions_fail_when_worse_beyond_their_margin() {
         );
     }
     let better = CompareOptions {
-        conditions: vec![Condition::parse("bandwidth.node").expect("one")],
+        conditions: vec![Condition::parse("bandwidth.node").expect("the condition is valid")],
         ..CompareOptions::default()
     };
     assert!(Comparison::new(&b, &a, better).passed);
@@ -541,7 +549,7 @@ fn conditions_fail_when_worse_beyond_their_margin() {
 }
 
 #[test]
-fn cuts_that_never_heal_count_beside_finite_medians() {
+fn unhealed_partitions_are_a_regression_even_if_the_median_is_finite() {
     let heals = |never: u64, others: f64| {
         let run = |seed: u64| {
             let seconds = if seed <= never { 0.0 } else { others };
@@ -552,9 +560,9 @@ fn cuts_that_never_heal_count_beside_finite_medians() {
         };
         Report::new(ScenarioInfo::default(), (1..=40).map(run).collect(), &[])
     };
-    let conditions = vec![Condition::parse("heal").expect("one")];
+    let conditions = vec![Condition::parse("heal").expect("the condition is valid")];
     let options = CompareOptions { conditions, ..CompareOptions::default() };
-    // The others heal as soon with B, or later.
+    // In B, the remaining partitions heal as fast as in A, or more slowly.
     for (others, worse) in
         [(10.0, "heal:p(99) regressed"), (30.0, "heal:med, heal:p(99) regressed")]
     {
@@ -566,33 +574,34 @@ fn cuts_that_never_heal_count_beside_finite_medians() {
 }
 
 #[test]
-fn a_condition_that_so_few_seeds_could_not_break_does_not_hold() {
+fn a_condition_fails_if_there_are_too_few_seeds_to_test_it() {
     let made = |seconds: f64| Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
     let judged = |a: f64, b: f64, seeds: u32| {
         let runs = |first: f64| -> Vec<Made> {
             (0..seeds).map(|seed| made(first + f64::from(seed))).collect()
         };
         let [a, b] = [a, b].map(|first| report("x", 1, &runs(first), ""));
-        let conditions = vec![Condition::parse("detection.all:med").expect("a condition")];
+        let conditions =
+            vec![Condition::parse("detection.all:med").expect("the condition is valid")];
         let options = CompareOptions { conditions, ..options(&["detection.all:med"]) };
         Comparison::new(&a, &b, options).conditions.remove(0)
     };
-    // The smallest chance that five pairs can have is 1/16, that of six 1/32.
+    // The minimum p-value is 1/16 for five pairs and 1/32 for six.
     let few = judged(5.0, 50.0, 5);
     assert_eq!(few.why, "too few seeds to compare detection.all:med");
     assert_eq!(judged(5.0, 50.0, 6).why, "detection.all:med regressed");
     assert!(judged(50.0, 5.0, 5).passed && judged(5.0, 5.0, 5).passed);
 }
 
-/// The result of the condition `figure` for B against A.
+/// Evaluates a condition on the given metric, comparing B with A.
 fn judged(figure: &str, a: &Report, b: &Report) -> ConditionResult {
-    let conditions = vec![Condition::parse(figure).expect("a condition")];
+    let conditions = vec![Condition::parse(figure).expect("the condition is valid")];
     let options = CompareOptions { conditions, ..options(&[figure]) };
     Comparison::new(a, b, options).conditions.remove(0)
 }
 
 #[test]
-fn a_detection_that_never_comes_is_worse_with_few_seeds_and_with_others() {
+fn detection_regressions_need_enough_paired_or_unpaired_seeds() {
     let runs = |seconds: f64, seeds: usize| {
         vec![Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 }; seeds]
     };
@@ -601,17 +610,17 @@ fn a_detection_that_never_comes_is_worse_with_few_seeds_and_with_others() {
         judged("detection.all:max", &a, &b).why
     };
     let few = "too few seeds to compare detection.all:max";
-    // 0 stands for never. The smallest chance of five pairs is 1/16, that of six 1/32.
+    // 0 means never. The minimum p-value is 1/16 for five pairs and 1/32 for six.
     assert_eq!(judged(5.0, 0.0, 1, 5), few);
     assert_eq!(judged(5.0, 0.0, 1, 6), "detection.all:max regressed");
     assert_eq!(judged(0.0, 5.0, 1, 5), "");
-    // Without common seeds: 2 of the 20 choices of three runs among six, 2 of the 70 of four.
+    // Without common seeds, the minimum p-value is 2/20 for three runs per side and 2/70 for four.
     assert_eq!(judged(5.0, 50.0, 101, 3), few);
     assert_eq!(judged(5.0, 50.0, 101, 4), "detection.all:max regressed");
 }
 
 #[test]
-fn traffic_of_runs_that_ended_early_is_not_less() {
+fn a_bandwidth_condition_fails_if_runs_ended_early() {
     let runs = |bandwidth: f64| vec![Made { detection: vec![], false_positives: 0, bandwidth }; 8];
     let [a, mut b] = [report("x", 1, &runs(9.0), ""), report("x", 1, &runs(1.0), "b")];
     assert_eq!(judged("bandwidth.node:avg", &a, &b).why, "");
@@ -627,7 +636,7 @@ fn traffic_of_runs_that_ended_early_is_not_less() {
 }
 
 #[test]
-fn every_form_is_well_formed() {
+fn every_output_format_is_well_formed() {
     let mut rng = chacha(1, 5);
     let a = report("x", 1, &runs(&mut rng, 12, 1.0, 0.2), "");
     let b = report("x|y", 1, &runs(&mut rng, 12, 1.3, 0.9), "b");
@@ -645,7 +654,7 @@ fn every_form_is_well_formed() {
             }],
             command: command.clone(),
             more_seeds_command: command.clone(),
-            conditions: vec![Condition::parse("bandwidth.node").expect("one")],
+            conditions: vec![Condition::parse("bandwidth.node").expect("the condition is valid")],
             ..CompareOptions::default()
         },
     );
@@ -661,7 +670,8 @@ fn every_form_is_well_formed() {
     let color = RenderOptions { color: true, ..full };
     let colored = c.text(&color);
     assert!(colored.contains("\u{1b}[31m✗ worse"), "{colored}");
-    let json: serde_json::Value = serde_json::from_str(&c.json()).expect("JSON");
+    let json: serde_json::Value =
+        serde_json::from_str(&c.json()).expect("the output is valid JSON");
     assert_eq!(json["schema"], SCHEMA);
     assert_eq!(json["figures"][0]["verdict"], "worse");
     let markdown = c.markdown();
@@ -677,7 +687,7 @@ fn every_form_is_well_formed() {
     }
     assert_eq!(c.runs_csv().lines().count(), 1 + c.figures.len() * 24);
     assert!(c.github().starts_with("::error title=wavetank compare::"));
-    let plot = c.plot().expect("a plot");
+    let plot = c.plot().expect("the plot exists");
     assert_eq!((plot.name.as_str(), plot.svg.contains("<svg")), ("compare", true));
     assert_eq!(
         c,
@@ -689,7 +699,9 @@ fn every_form_is_well_formed() {
                 settings: c.settings.clone(),
                 more_seeds_command: command.clone(),
                 command,
-                conditions: vec![Condition::parse("bandwidth.node").expect("one")],
+                conditions: vec![
+                    Condition::parse("bandwidth.node").expect("the condition is valid")
+                ],
                 ..CompareOptions::default()
             }
         )
@@ -697,7 +709,7 @@ fn every_form_is_well_formed() {
 }
 
 #[test]
-fn troubles_that_reports_tell_of_are_compared() {
+fn reported_problems_are_compared_by_default() {
     for (metric, aggregate) in [
         ("direct.missed", "count"),
         ("ring.unhealthy", "rate"),

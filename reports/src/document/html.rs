@@ -120,8 +120,10 @@ mod tests {
 
     fn report(name: &str, thresholds: &[(&str, &str)]) -> Report {
         let shape = synthetic::Shape { nodes: 24, runs: 6, misses: true };
-        let thresholds: Vec<_> =
-            thresholds.iter().map(|(m, e)| Threshold::parse(m, e).expect("a threshold")).collect();
+        let thresholds: Vec<_> = thresholds
+            .iter()
+            .map(|(m, e)| Threshold::parse(m, e).expect("the threshold is valid"))
+            .collect();
         let info = ScenarioInfo { name: name.into(), ..ScenarioInfo::default() };
         Report::new(info, synthetic::outcomes(shape), &thresholds)
     }
@@ -132,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_needs_nothing_from_outside_and_is_the_same_each_time() {
+    fn the_html_report_is_self_contained_and_deterministic() {
         let report = report("zone-cut", &[]);
         let page = rendered(&report);
         for reference in ["src=", "href=\"http", "url(", "@import", "fetch("] {
@@ -150,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_spoken_of_where_an_operation_failed() {
+    fn key_operations_are_shown_only_if_one_failed() {
         let page = |count| {
             let shape = synthetic::Shape { nodes: 8, runs: 1, misses: false };
             let mut outcomes = synthetic::outcomes(shape);
@@ -162,14 +164,17 @@ mod tests {
     }
 
     #[test]
-    fn the_verdict_and_each_threshold_are_told_in_words_and_marks() {
+    fn the_verdict_and_thresholds_are_shown_with_text_and_symbols() {
         let thresholds = [("detection.first", "p(50) < 20s"), ("dissemination.t100", "max < 5s")];
         let page = rendered(&report("x", &thresholds));
-        assert!(page.contains("1 of 2 thresholds failed"), "missing samples fail a maximum");
+        assert!(
+            page.contains("1 of 2 thresholds failed"),
+            "missing samples must fail a threshold on the maximum"
+        );
         assert_eq!(
             (page.matches("✓").count(), page.matches("✗").count()),
             (1, 2),
-            "a mark each, one for all"
+            "expected one symbol per threshold and one for the verdict"
         );
         let page = rendered(&report("x", &thresholds[..1]));
         assert!(page.contains("1 of 1 threshold met"));

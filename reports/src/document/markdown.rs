@@ -154,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_has_no_meaning_to_markdown() {
+    fn markdown_syntax_is_escaped() {
         for (text, wanted) in [
             ("9.1 s, -3 %: a-b", "9.1 s, -3 %: a-b"),
             ("[x](https://a.b) <b> | @all", "\\[x\\](https:\\//a.b) &lt;b&gt; \\| &#64;all"),
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn long_reports_are_cut_at_a_line() {
+    fn long_reports_are_truncated_at_a_line_boundary() {
         let mut out = "a line of ä\n".repeat(20_000);
         truncate(&mut out, 1000, "report.json");
         assert!(out.chars().count() <= 1000 && out.chars().count() > 980);

@@ -266,7 +266,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_that_do_not_fit_go_below_with_the_leading_ones_again() {
+    fn overflowing_columns_wrap_and_repeat_the_leading_columns() {
         let row = |row: [&str; 3]| row.map(Cell::from).to_vec();
         let head = ["nodes", ">detection.all\np(99)", ">missed\ncount"];
         let rows = [row(["64", "9.1 (8..10) s", "0"]), row(["128", "10.4 s", "3"])];

@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_stay_on_the_sheet_and_never_overlap() {
+    fn labels_stay_in_bounds_and_never_overlap() {
         let long = format!("{} {}", "several long words ".repeat(9), "W".repeat(80));
         for (count, prefix) in [(0, ""), (1, "n"), (3, "node-"), (10, "node-"), (10, &long)] {
             let name = |index: usize| format!("{prefix}{}", index % count);
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn names_and_texts_are_escaped() {
+    fn names_and_labels_are_escaped() {
         let hostile = "<x y=\"&\">\u{1b}";
         let chain = vec![step(hostile, hostile, None)];
         let mut explanation = Explanation { chain, ..Explanation::default() };
@@ -229,7 +229,7 @@ mod tests {
         explanation.cause.sentence = hostile.to_owned();
         let svg = explanation.svg();
         assert!(!svg.contains("<x") && !svg.contains("\"&\"") && !svg.contains('\u{1b}'), "{svg}");
-        // The label, the title, the cause, the lifeline and the event.
+        // The name appears in the label, the title, the cause, the lifeline and the event.
         assert_eq!(svg.matches("&lt;x").count(), 5);
         assert!(svg.contains("3600.250s"));
     }

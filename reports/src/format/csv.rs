@@ -146,7 +146,7 @@ mod tests {
     use super::quote;
 
     #[test]
-    fn a_field_is_a_text_on_one_line_and_no_formula() {
+    fn quoting_neutralizes_newlines_formulas_and_ci_commands() {
         for (field, wanted) in [
             ("node-1", "node-1"),
             ("-1.5s", "-1.5s"),

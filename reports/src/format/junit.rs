@@ -177,7 +177,7 @@ mod tests {
     use super::escape;
 
     #[test]
-    fn xml_gets_nothing_that_it_forbids() {
+    fn escaping_removes_characters_that_xml_forbids() {
         assert_eq!(escape("a\u{0}\u{b}<b>&\"c\"\u{fffe}\nd"), "a&lt;b&gt;&amp;&quot;c&quot;&#10;d");
     }
 }

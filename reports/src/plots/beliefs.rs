@@ -130,7 +130,7 @@ mod tests {
 
     use super::*;
 
-    /// What these observers believe about a member that crashes after 10 s.
+    /// Builds the observers' views of a member that crashes at 10s.
     fn timeline(observers: Vec<(String, Vec<(u64, BelievedStatus)>)>) -> BeliefTimeline {
         BeliefTimeline {
             occurrence: "crash-1".into(),
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn the_title_is_about_the_observers_shown_not_about_all() {
+    fn the_title_describes_only_the_observers_shown() {
         let alive = (10 * SECOND, BelievedStatus::Alive);
         let knows = |at| ("a".to_owned(), vec![alive, (at * SECOND, BelievedStatus::Dead)]);
         let never = ("c".to_owned(), vec![alive]);
@@ -156,10 +156,10 @@ mod tests {
     }
 
     #[test]
-    fn a_hint_has_the_time_of_the_axis() {
+    fn tooltips_use_the_same_time_origin_as_the_axis() {
         let changes =
             vec![(10 * SECOND, BelievedStatus::Alive), (12 * SECOND, BelievedStatus::Dead)];
-        let sheet = sheet(1, &timeline(vec![("a".into(), changes)])).expect("a plot");
+        let sheet = sheet(1, &timeline(vec![("a".into(), changes)])).expect("the plot exists");
         let tooltips: Vec<&str> = sheet.tooltips.iter().map(|tooltip| tooltip.1.as_str()).collect();
         assert_eq!(tooltips, ["a: alive until 2.00s", "a: dead until the end"]);
     }

@@ -152,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_title_has_the_median_of_the_report() {
+    fn the_title_shows_the_same_median_as_the_report() {
         const SECOND: Nanos = 1_000_000_000;
         let title = |detection_all: &[Option<Nanos>]| {
             finding(&Inputs { detection_all: detection_all.to_vec(), ..Inputs::default() })

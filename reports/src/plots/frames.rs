@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tick_has_its_number_beside_its_label() {
+    fn each_tick_has_a_position_a_label_and_a_value() {
         let ticks = vec![(0.0, "1ms".to_owned()), (2.0, "7ms".to_owned())];
         let linear = Axis { low: 0.0, high: 2.0, ticks, log: false };
         let place = |at: f64| 10.0 * at;

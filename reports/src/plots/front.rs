@@ -120,11 +120,11 @@ mod tests {
     use crate::plots::tests::assert_legible;
 
     fn goals<const N: usize>(names: [&str; N]) -> [Figure; N] {
-        names.map(|name| Figure::parse(name).expect("a metric"))
+        names.map(|name| Figure::parse(name).expect("the metric is valid"))
     }
 
     #[test]
-    fn the_front_skips_dominated_points_whichever_direction_is_better() {
+    fn the_pareto_front_skips_dominated_points_in_either_direction() {
         let points = vec![[3.0, 1.0], [1.0, 5.0], [2.0, 6.0], [0.0, f64::INFINITY]];
         let lower = staircase(goals(["heal:med", "bandwidth.node:avg"]), points.clone());
         assert_eq!(lower, [[1.0, 5.0], [3.0, 5.0], [3.0, 1.0]]);

@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_counts_until_it_ends() {
+    fn a_run_contributes_to_bins_only_until_it_ends() {
         let [short, long] = [[(0, 8.0)], [(0, 2.0)]];
         let series = [
             Series { seed: 1, end: 500, points: &short },

@@ -228,14 +228,14 @@ mod tests {
     };
 
     #[test]
-    fn a_limit_looks_like_no_series() {
+    fn the_limit_line_differs_from_every_series_style() {
         for (stroke, _) in SERIES {
             assert!(stroke.color != LIMIT_LINE.color && stroke.dash != LIMIT_LINE.dash);
         }
     }
 
     #[test]
-    fn an_interval_that_goes_on_beyond_the_axis_has_an_arrow() {
+    fn an_interval_that_extends_beyond_the_axis_has_an_arrow() {
         let axis = || Axis::from_zero(10.0, 4, false);
         let (left, right, top, bottom) = (0.0, 100.0, 0.0, 100.0);
         let panel = Panel { left, right, top, bottom, x: axis(), y: axis() };

@@ -320,7 +320,7 @@ pub(crate) mod tests {
         all(&Inputs::new(&report, plan_facts))
     }
 
-    /// Left, right, top and bottom of a text.
+    /// Returns the left, right, top and bottom edges of a label.
     fn bounds(label: &Label) -> [f64; 4] {
         let width = text_width(&label.text, label.font);
         let left = match label.anchor {
@@ -331,7 +331,7 @@ pub(crate) mod tests {
         [left, left + width, label.at.1 - label.font.size / 2.0, label.at.1 + label.font.size / 2.0]
     }
 
-    /// Asserts that all marks are on the sheet, and that no text covers another.
+    /// Asserts that all marks are within the plot and that no labels overlap.
     pub(crate) fn assert_legible(plot: &Plot) {
         let texts: Vec<_> = plot
             .sheet
@@ -344,12 +344,12 @@ pub(crate) mod tests {
         for (i, (a, text)) in texts.iter().enumerate() {
             assert!(
                 a[0] >= 0.0 && a[1] <= WIDTH && a[2] >= 0.0 && a[3] <= plot.sheet.height,
-                "{}: `{text}` is off the sheet",
+                "{}: `{text}` is out of bounds",
                 plot.name
             );
             for (b, other) in &texts[..i] {
                 let apart = a[0] >= b[1] || b[0] >= a[1] || a[2] >= b[3] || b[2] >= a[3];
-                assert!(apart, "{}: `{text}` on `{other}`", plot.name);
+                assert!(apart, "{}: `{text}` overlaps `{other}`", plot.name);
             }
         }
         let on = |p: &(f64, f64)| {
@@ -361,12 +361,12 @@ pub(crate) mod tests {
                 Mark::Rect { from, to, .. } => on(from) && on(to),
                 Mark::Text(_) => true,
             };
-            assert!(ok, "{}: {mark:?} is off the sheet", plot.name);
+            assert!(ok, "{}: {mark:?} is out of bounds", plot.name);
         }
     }
 
     #[test]
-    fn all_text_is_on_the_sheet_and_none_is_on_other_text() {
+    fn labels_stay_in_bounds_and_never_overlap() {
         for (nodes, runs, misses) in
             [(64, 1, false), (64, 50, true), (8, 5, false), (100_000, 3, true)]
         {
@@ -375,7 +375,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn equal_inputs_give_equal_bytes_and_unique_names() {
+    fn plots_are_deterministic_and_have_unique_names() {
         let shape = synthetic::Shape { nodes: 24, runs: 4, misses: true };
         let (first, second) = (plots(shape), plots(shape));
         assert_eq!(first, second);
@@ -388,13 +388,14 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_png_has_the_size_of_its_sheet_and_ink_on_it() {
+    fn a_png_has_the_expected_size_and_is_not_blank() {
         let plot = &plots(synthetic::Shape { nodes: 8, runs: 2, misses: false })[0];
         let bytes = png(plot, 2);
-        let mut reader =
-            ::png::Decoder::new(std::io::Cursor::new(bytes)).read_info().expect("a PNG");
-        let mut pixels = vec![0; reader.output_buffer_size().expect("a size")];
-        let info = reader.next_frame(&mut pixels).expect("a frame");
+        let mut reader = ::png::Decoder::new(std::io::Cursor::new(bytes))
+            .read_info()
+            .expect("the PNG header is valid");
+        let mut pixels = vec![0; reader.output_buffer_size().expect("the PNG size fits in memory")];
+        let info = reader.next_frame(&mut pixels).expect("the PNG frame decodes");
         assert_eq!((info.width, info.height), (800, (plot.sheet.height * 2.0).ceil() as u32));
         assert!(pixels.iter().any(|p| *p < 64));
     }
@@ -415,7 +416,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_cluster_without_troubles_has_no_plots_of_them() {
+    fn a_healthy_cluster_has_no_problem_plots() {
         let outcomes = synthetic::outcomes(synthetic::Shape { nodes: 8, runs: 2, misses: false });
         let report = Report::new(ScenarioInfo::default(), outcomes, &[]);
         let mut inputs = Inputs::new(&report, PlanFacts::default());
@@ -424,8 +425,9 @@ pub(crate) mod tests {
             ["troubles", "reconnect"].map(|name| plots.iter().any(|p| p.name == name))
         };
         assert_eq!(named(&inputs), [true, true]);
-        // The plot has two panels. There is none for leavers held failed, since there were none.
-        let troubles = all(&inputs).into_iter().find(|p| p.name == "troubles").expect("a plot");
+        // The plot has two panels. No leave was recorded as a failure, so that panel is omitted.
+        let troubles =
+            all(&inputs).into_iter().find(|p| p.name == "troubles").expect("the plot exists");
         assert!(troubles.svg.contains("flaps (cumulative)") && !troubles.svg.contains("leaves"));
         for name in ["member.flap", "queue.pruned"] {
             for series in inputs.curves.get_mut(name).into_iter().flatten() {
@@ -437,7 +439,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn where_not_all_false_positives_are_listed_there_were_at_least_as_many() {
+    fn the_title_gives_a_lower_bound_if_some_false_positives_are_unlisted() {
         let title = |has_unlisted_false_positives| {
             let held = vec![(0, 0.0), (5, 64.0)];
             let false_positives = vec![(1, 9, held)];
@@ -448,20 +450,20 @@ pub(crate) mod tests {
                 has_unlisted_false_positives,
                 ..Inputs::default()
             };
-            super::false_positives(&inputs).expect("a plot").title
+            super::false_positives(&inputs).expect("the plot exists").title
         };
         assert_eq!(title(false), "Up to 64 running nodes marked dead at the same time");
         assert_eq!(title(true), "At least 64 running nodes marked dead at the same time");
     }
 
     #[test]
-    fn records_of_who_left_are_not_called_dead_and_one_is_no_plural() {
+    fn titles_mention_left_records_and_use_the_singular_for_one() {
         let title = |curve: &str, level: f64, name: &str| {
             let points = [(0, level)];
             let series = vec![Series { seed: 1, end: 9, points: &points }];
             let curves = [(curve.to_owned(), series)].into();
             let inputs = Inputs { runs: 1, simulated: 9, curves, ..Inputs::default() };
-            all(&inputs).into_iter().find(|plot| plot.name == name).expect("a plot").title
+            all(&inputs).into_iter().find(|plot| plot.name == name).expect("the plot exists").title
         };
         let records = |curve, level| title(curve, level, "records");
         assert_eq!(records("dead", 9.0), "Up to 9 dead or left records");
@@ -470,13 +472,13 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn without_material_there_are_no_plots() {
+    fn an_empty_report_has_no_plots() {
         let report = Report::new(ScenarioInfo::default(), Vec::new(), &[]);
         assert!(all(&Inputs::new(&report, PlanFacts::default())).is_empty());
     }
 
     #[test]
-    fn the_old_formula_is_the_published_one() {
+    fn the_convergence_formula_matches_the_published_formula() {
         let formula =
             ConvergenceFormula { nodes: 100, fanout: 3, interval: SECOND, loss: 0.0, failed: 0.0 };
         assert_eq!(formula.share(0.0), 1.0 / 102.0);

@@ -47,12 +47,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reader_finds_the_pixels_that_were_written() {
+    fn encoded_pixels_round_trip_through_a_decoder() {
         let pixels: Vec<u8> = (0..7 * 5 * 3).map(|i| (i * i % 251) as u8).collect();
         let file = encode(7, 5, &pixels, "a tank");
-        let mut reader = png::Decoder::new(std::io::Cursor::new(file)).read_info().expect("a PNG");
-        let mut read = vec![0; reader.output_buffer_size().expect("a size")];
-        let info = reader.next_frame(&mut read).expect("a frame");
+        let mut reader = png::Decoder::new(std::io::Cursor::new(file))
+            .read_info()
+            .expect("the PNG header is valid");
+        let mut read = vec![0; reader.output_buffer_size().expect("the PNG size fits in memory")];
+        let info = reader.next_frame(&mut read).expect("the PNG frame decodes");
         assert_eq!((info.width, info.height, read), (7, 5, pixels));
         let text = &reader.info().uncompressed_latin1_text[0];
         assert_eq!((&text.keyword[..], &text.text[..]), ("Software", "a tank"));

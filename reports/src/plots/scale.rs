@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn an_axis_of_zeros_holds_their_bounds() {
+    fn an_axis_for_zero_values_includes_their_upper_bounds() {
         let never = Estimate { value: 0.0, interval: [Some(0.0), Some(3.7)] };
         let values = Estimate::values(&[never]);
         let extent = Extent { values: &values, soft_bounds: &[], from_zero: true, ticks: 4 };
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn axes_are_logarithmic_from_twenty_times_on_and_keep_a_place_for_never() {
+    fn axes_are_logarithmic_from_a_20x_range_and_have_a_tick_for_never() {
         let ns = Unit::Nanoseconds;
         for (values, unit, wanted) in [
             (&[2e9, 9e9][..], ns, "0 | 2 | 4 | 6 | 8 [x (s)]"),

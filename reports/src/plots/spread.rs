@@ -221,12 +221,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_straggler_does_not_set_the_axis_but_is_told() {
+    fn a_straggler_is_noted_but_does_not_stretch_the_axis() {
         let spread = |last| [(0, 98.0), (1_000, 99.0), (last, 100.0)];
         let (near, far) = (spread(2_000), spread(30_000_000_000));
         let curve = |points| SpreadCurve { seed: 1, time_left: SECOND, members: 100, points };
         assert_eq!(axis_end(&[curve(&near)]), Some((2_000.0, String::new())));
-        let (end, words) = axis_end(&[curve(&far)]).expect("there are points");
+        let (end, words) = axis_end(&[curve(&far)]).expect("the curve has points");
         assert_eq!((end, words.contains("30.0s")), (2_000.0, true));
         assert_eq!(axis_end(&[]), None);
         let nobody_reached = [curve(&[(0, 1.0)])];
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn only_more_than_half_are_most() {
+    fn the_title_says_most_only_for_more_than_half() {
         let (full, short) = ([(500_000_000, 2.0)], [(500_000_000, 1.0)]);
         let title = |never: usize, many: usize| {
             let points = |i| if i < never { &short } else { &full };
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn thinning_keeps_the_ends_and_one_point_a_column() {
+    fn decimation_keeps_the_endpoints_and_thins_each_column() {
         let line: Vec<_> = (0..1000).map(|i| (f64::from(i) / 100.0, f64::from(i))).collect();
         let thinned = decimate(line.iter().copied());
         assert!(thinned.len() < 50);

@@ -90,12 +90,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_title_has_the_peak_of_the_curve() {
+    fn the_title_shows_the_peak_of_the_curve() {
         let burst: Vec<_> = (0..240).map(|i| (i, if i == 100 { 20_000.0 } else { 0.0 })).collect();
         let series = vec![Series { seed: 1, end: 240, points: &burst }];
         let curves = [("bandwidth.gossip".to_owned(), series)].into();
         let inputs = Inputs { runs: 1, simulated: 240, curves, ..Inputs::default() };
-        let (_, title) = sheet(&inputs).expect("a plot");
+        let (_, title) = sheet(&inputs).expect("the plot exists");
         assert_eq!(title, "Total bandwidth peaks at 20.0 kB/s");
     }
 }

@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_step_holds_until_the_next() {
+    fn a_step_keeps_its_value_until_the_next_point() {
         let points = [(10, 2.0), (30, 6.0)];
         assert_eq!(
             [0.0, 10.0, 29.0, 30.0, 99.0].map(|t| at(&points, t)),
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn quantiles_are_linear_between_values() {
+    fn quantiles_interpolate_linearly() {
         assert_eq!(quantile(&[1.0, 2.0, 4.0], 0.5), 2.0);
         assert_eq!(quantile(&[1.0, 2.0, 4.0], 0.75), 3.0);
         assert_eq!(quantile(&[], 0.5), 0.0);

@@ -186,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ticks_are_round_and_labelled_in_one_unit() {
+    fn ticks_are_round_numbers_in_a_single_unit() {
         let labels = |axis: Axis| axis.ticks.into_iter().map(|t| t.1).collect::<Vec<_>>();
         let (axis, unit) = Axis::time(0.0, 1.7e9, 4);
         assert_eq!(

@@ -202,7 +202,7 @@ mod tests {
     fn nodes_that_are_never_reached_stay_in_the_tail() {
         let (all, some) = (report(&[1 << 20, 1 << 21, 1 << 22, 1 << 36]), report(&[1 << 20]));
         let labeled = [("a, \"b\"".to_owned(), &all), ("c".to_owned(), &some)];
-        let curves = Curves::new(labeled).expect("curves");
+        let curves = Curves::new(labeled).expect("the reports have curves");
         let reached = |curve: &Curve| curve.points.iter().map(|p| p.reached).collect::<Vec<_>>();
         assert_eq!(reached(&curves.curves[0]), [0.0, 0.25, 0.5, 0.75, 1.0]);
         assert_eq!(reached(&curves.curves[1]), [0.0, 0.25]);

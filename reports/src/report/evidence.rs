@@ -164,8 +164,8 @@ mod tests {
         let mut outcome = Outcome { exposure: 1, counters, ..Outcome::default() };
         change(&mut outcome);
         let report = Report::new(ScenarioInfo::default(), vec![outcome], &[]);
-        let verdict = report.judge(metric, "count == 0").expect("a threshold");
-        let figure = Figure::parse(&format!("{metric}:rate")).expect("a figure");
+        let verdict = report.judge(metric, "count == 0").expect("the threshold is valid");
+        let figure = Figure::parse(&format!("{metric}:rate")).expect("the metric is valid");
         assert_eq!(figure.value(&report), verdict.passed.then_some(0.0));
         assert_eq!(verdict.found(), if verdict.passed { "0" } else { NO_DATA });
         (!verdict.passed).then_some(verdict.note)

@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn figures_are_read_and_computed_like_thresholds() {
+    fn statistics_are_parsed_and_computed_like_thresholds() {
         let report = report();
         for (text, shown, wanted, first) in [
             ("detection.all:med", "detection.all:med", Some(20.0), Some(15.0)),
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_figures_say_what_to_write() {
+    fn invalid_statistics_report_an_error_with_a_suggestion() {
         for (text, wanted) in [
             ("detection.all", "did you mean `detection.all:med`?"),
             ("detection.al:max", "did you mean `detection.all`?"),
@@ -269,16 +269,19 @@ mod tests {
     }
 
     #[test]
-    fn a_count_has_the_interval_of_its_rate() {
+    fn a_count_derives_its_interval_from_its_rate() {
         let run = report().runs.remove(0);
         let report = Report::from_runs(ScenarioInfo::default(), vec![run; 10], &[]);
-        let count = Figure::parse("false_positives.episodes:count").expect("a figure");
+        let count = Figure::parse("false_positives.episodes:count").expect("the metric is valid");
         assert_eq!(count.interval(&report), [Some(30.0); 2]);
-        assert_eq!(Figure::parse("heal:max").expect("a figure").interval(&report), [None, None]);
+        assert_eq!(
+            Figure::parse("heal:max").expect("the metric is valid").interval(&report),
+            [None, None]
+        );
     }
 
     #[test]
-    fn the_mean_of_a_gauge_has_no_bound_below_0() {
+    fn the_lower_bound_of_a_gauge_mean_is_not_negative() {
         let outcome = |(seed, depth)| Outcome {
             seed,
             digest: String::new(),
@@ -303,14 +306,14 @@ mod tests {
         let outcomes =
             (1..=10).map(|seed| outcome((seed, if seed == 3 { 90.0 } else { 0.0 }))).collect();
         let report = Report::new(ScenarioInfo::default(), outcomes, &[]);
-        let figure = Figure::parse("queue.depth:avg").expect("a figure");
+        let figure = Figure::parse("queue.depth:avg").expect("the metric is valid");
         let [low, high] = figure.interval(&report);
         assert!(low.is_some_and(|low| low >= 0.0), "{low:?}");
         assert!(high > figure.value(&report), "{high:?}");
     }
 
     #[test]
-    fn slim_runs_pool_to_the_same_report_but_for_curves() {
+    fn runs_without_details_pool_to_the_same_report_except_for_curves() {
         let report = report();
         let slim = |run| crate::report::RunWithCurves { run, curves: vec![] }.without_details();
         let runs = report.runs.iter().rev().cloned().map(slim).collect();

@@ -355,7 +355,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "unknown metric `detection.al`; did you mean `detection.all`?")]
-    fn a_misspelt_metric_is_named() {
+    fn a_misspelled_metric_panics_with_a_suggestion() {
         Report::new(ScenarioInfo::default(), vec![], &[]).metric("detection.al");
     }
 }

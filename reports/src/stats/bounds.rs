@@ -179,7 +179,7 @@ mod tests {
     fn comparing_with_a_limit_agrees_with_the_interval() {
         let runs = |n: u32| RunRatio::mean((1..=n).map(|i| (f64::from(i * i), 1.0)), 0.0);
         assert_eq!(runs(9).interval(), [None, None]);
-        let [Some(low), Some(high)] = runs(10).interval() else { panic!("no interval") };
+        let [Some(low), Some(high)] = runs(10).interval() else { panic!("expected an interval") };
         let limits = [low - 0.01, low + 0.01, high - 0.01, high + 0.01];
         let found = limits.map(|limit| runs(10).compare(limit, 10));
         assert_eq!(found, [Some(Ordering::Greater), None, None, Some(Ordering::Less)]);

@@ -24,7 +24,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_p_value_is_multiplied_by_the_tests_left_and_the_order_stays() {
+    fn p_values_are_scaled_by_the_remaining_tests_and_keep_their_order() {
         // R: p.adjust(c(.01, .04, .03, .005), "holm") is .03 .06 .06 .02.
         let close = |a: &[f64], b: &[f64]| {
             a.len() == b.len() && a.iter().zip(b).all(|(a, b)| (a - b).abs() < 1e-12)

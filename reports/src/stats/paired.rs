@@ -131,22 +131,25 @@ mod tests {
     use super::*;
 
     fn close(actual: f64, wanted: f64) {
-        assert!((actual - wanted).abs() < 1e-4 * wanted.abs().max(1.0), "{actual} is not {wanted}");
+        assert!(
+            (actual - wanted).abs() < 1e-4 * wanted.abs().max(1.0),
+            "expected {wanted}, got {actual}"
+        );
     }
 
     #[test]
     fn equal_weights_give_the_paired_t_test() {
-        // Student's own: extra sleep under two drugs. R: t.test(sleep2 - sleep1): t = 4.0621, df =
-        // 9, p = 0.002833.
+        // Student's original data: extra sleep under two drugs. In R, t.test(sleep2 - sleep1) gives
+        // t = 4.0621, df = 9, p = 0.002833.
         let first = [0.7, -1.6, -0.2, -1.2, -0.1, 3.4, 3.7, 0.8, 0.0, 2.0];
         let second = [1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4];
         let [a, b] = [first, second].map(|v| v.map(|x| (5.0 * x, 5.0)));
-        let d = Difference::paired(&a, &b).expect("ten pairs");
+        let d = Difference::paired(&a, &b).expect("ten pairs are enough");
         close(d.value, 1.58);
         close(d.value / d.standard_error, 4.0621);
         close(d.p_value(), 0.002833);
         // Welch: t = 1.8608, df = 17.776, p = 0.07939.
-        let d = Difference::unpaired(&a, &b).expect("ten each");
+        let d = Difference::unpaired(&a, &b).expect("ten runs per side are enough");
         close(d.degrees_of_freedom, 17.776);
         close(d.p_value(), 0.07939);
     }
@@ -155,16 +158,18 @@ mod tests {
     fn pairing_removes_the_effect_of_the_seed() {
         let a = [(10.0, 1.0), (50.0, 1.0), (90.0, 1.0)];
         let b = a.map(|(v, w)| (v + 1.0, w));
-        let d = Difference::paired(&a, &b).expect("three pairs");
+        let d = Difference::paired(&a, &b).expect("three pairs are enough");
         assert_eq!((d.value, d.standard_error, d.p_value()), (1.0, 0.0, 0.0));
-        assert!(Difference::unpaired(&a, &b).expect("three each").p_value() > 0.9);
-        assert_eq!(Difference::paired(&a, &a).expect("three pairs").p_value(), 1.0);
+        assert!(
+            Difference::unpaired(&a, &b).expect("three runs per side are enough").p_value() > 0.9
+        );
+        assert_eq!(Difference::paired(&a, &a).expect("three pairs are enough").p_value(), 1.0);
         assert_eq!(Difference::paired(&a[..1], &b[..1]), None);
         assert_eq!(Difference::paired(&[(0.0, 0.0); 3], &b), None);
     }
 
     #[test]
-    fn runs_without_weight_say_nothing_about_the_spread() {
+    fn runs_with_zero_weight_do_not_affect_the_variance() {
         let (one, other) =
             ([(5.0, 1.0), (0.0, 0.0), (0.0, 0.0)], [(9.0, 1.0), (0.0, 0.0), (0.0, 0.0)]);
         assert_eq!(Difference::paired(&one, &other), None);

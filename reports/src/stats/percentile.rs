@@ -146,11 +146,11 @@ mod tests {
     use super::*;
 
     fn p(text: &str) -> Percent {
-        Percent::parse(text).expect("a percentage")
+        Percent::parse(text).expect("the percentage is valid")
     }
 
     #[test]
-    fn type_7_to_the_nearest_nanosecond_ties_to_even() {
+    fn percentiles_use_type_7_interpolation_and_round_ties_to_even() {
         let n = u64::MAX - 1;
         for (values, percent, wanted) in [
             (vec![], "50", None),
@@ -165,7 +165,7 @@ mod tests {
             (vec![0, 1], "50.000000001", Some(1)),
             (vec![0, 1000], "99.95", Some(1000)),
             (vec![0, 100_000], "99.95", Some(99_950)),
-            // Floats would lose the last digits of these.
+            // Floating-point arithmetic would lose the last digits of these values.
             (vec![n, n], "33.3", Some(n)),
             (vec![9_007_199_254_740_993, 9_007_199_254_740_993], "50", Some(9_007_199_254_740_993)),
         ] {

@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn few_pairs_are_exchanged_in_every_way_once() {
+    fn small_paired_samples_enumerate_each_assignment_once() {
         let permutations = Permutations::paired(3);
         let rows: Vec<Vec<bool>> = permutations.assignments().map(<[bool]>::to_vec).collect();
         assert_eq!(rows.len(), 4);
@@ -116,22 +116,22 @@ mod tests {
     }
 
     #[test]
-    fn the_chance_is_that_of_the_sign_test_for_equal_differences() {
-        // All six seeds differ by 1: only the observed assignment and the one with A and B swapped
-        // are so far from zero, 2 of 64.
+    fn equal_differences_give_the_p_value_of_the_sign_test() {
+        // All six pairs differ by 1. Only 2 of the 64 assignments are this extreme: the observed
+        // one and the one with A and B swapped.
         let sum = |row: &[bool]| (0..6).map(|i| if row[i] { -1.0 } else { 1.0 }).sum();
         assert_eq!(Permutations::paired(6).p_value(sum), 2.0 / 64.0);
-        // With forty pairs assignments are drawn. Only five pairs differ, so it is about 2 of 32.
+        // With 40 pairs, assignments are sampled. Only five pairs differ, so p is about 2/32.
         let few = |row: &[bool]| (0..5).map(|i| if row[i] { -1.0 } else { 1.0 }).sum();
         let chance = Permutations::paired(40).p_value(few);
         assert!((chance - 2.0 / 32.0).abs() < 0.015, "{chance}");
     }
 
     #[test]
-    fn unpaired_assignments_keep_the_sizes() {
+    fn unpaired_assignments_keep_the_group_sizes() {
         let permutations = Permutations::unpaired(2, 5);
         assert!(permutations.assignments().all(|row| row.iter().filter(|b| **b).count() == 5));
-        // Which of seven is the odd one out: 1 in 7 for either side of one.
+        // Each of the seven runs is alone in group A with probability 1/7.
         let chance = Permutations::unpaired(1, 6).p_value(|row| f64::from(u8::from(!row[0])));
         assert!((chance - 1.0 / 7.0).abs() < 0.025, "{chance}");
     }

@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn intervals_are_those_of_published_tables() {
+    fn intervals_match_published_tables() {
         // Pearson and Hartley, "Biometrika Tables for Statisticians" I, table 40.
         for (count, lower, upper) in [
             (0, 0.0, 3.689),
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn the_approximation_joins_the_exact_part() {
+    fn the_approximation_is_continuous_with_the_exact_range() {
         let a = EXACT_UP_TO;
         let exact = gamma_quantile(a, 1.0 - TAIL, Z);
         let beyond = gamma_quantile(a + 1, 1.0 - TAIL, Z);

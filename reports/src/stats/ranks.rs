@@ -90,13 +90,13 @@ mod tests {
     const NEVER: f64 = f64::INFINITY;
 
     #[test]
-    fn signed_ranks_are_those_of_the_exact_table() {
-        // The negative ranks sum to 3 + 1 = 4. Of the 256 choices of signs, 1 + 1 + 1 + 2 + 2 = 7
-        // have sums from 0 to 4, and as many are as extreme on the other side.
+    fn the_signed_rank_test_matches_the_exact_table() {
+        // The negative ranks sum to 3 + 1 = 4. Of the 256 sign assignments, 1 + 1 + 1 + 2 + 2 = 7
+        // have sums from 0 to 4, and 7 more are as extreme in the other tail.
         let differences = [8.0, -1.0, 2.0, -3.0, 4.0, 5.0, 6.0, 7.0];
         let a = [0.0; 8];
         assert_eq!(signed_rank(&Permutations::paired(8), &a, &differences), (28.0, 14.0 / 256.0));
-        // An infinite value is the largest difference; two of them are none at all.
+        // One infinite value gives the largest difference. Two infinite values are a tie.
         let with = [NEVER, -1.0, 2.0, -3.0, 4.0, 5.0, 6.0, 7.0];
         assert_eq!(signed_rank(&Permutations::paired(8), &a, &with), (28.0, 14.0 / 256.0));
         assert_eq!(signed_rank(&Permutations::paired(3), &[NEVER; 3], &[NEVER; 3]), (0.0, 1.0));
@@ -107,12 +107,12 @@ mod tests {
     }
 
     #[test]
-    fn equal_values_share_their_ranks() {
+    fn tied_values_get_their_average_rank() {
         assert_eq!(ranks(&[5.0, NEVER, 1.0, 5.0, NEVER]), [2.5, 4.5, 1.0, 2.5, 4.5]);
     }
 
     #[test]
-    fn runs_that_never_ended_against_runs_that_did() {
+    fn missing_samples_differ_significantly_from_finite_samples() {
         // All five runs of B are above all five of A: 2 of the 252 assignments are as extreme.
         let (later, p_value) = rank_sum(&Permutations::unpaired(5, 5), &[1.0; 5], &[NEVER; 5]);
         assert!(later > 0.0 && (p_value - 2.0 / 252.0).abs() < 0.006, "{p_value}");

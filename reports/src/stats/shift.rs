@@ -127,10 +127,10 @@ mod tests {
     use super::*;
 
     fn p(text: &str) -> Percent {
-        Percent::parse(text).expect("a percentage")
+        Percent::parse(text).expect("the percentage is valid")
     }
 
-    /// One sample a run; 0 stands for a missing one.
+    /// Compares runs with one sample each. 0 means that the sample is missing.
     fn test(a: &[f64], b: &[f64], percent: &str) -> Option<f64> {
         let [a, b] = [a, b].map(|values| -> Vec<Vec<Option<f64>>> {
             values.iter().map(|v| vec![(*v > 0.0).then_some(*v)]).collect()
@@ -139,25 +139,25 @@ mod tests {
     }
 
     #[test]
-    fn medians_of_six_wholly_apart() {
+    fn disjoint_samples_give_the_minimum_p_value() {
         let (a, b) = ([1.0, 2.0, 3.0, 4.0, 5.0, 6.0], [11.0, 12.0, 13.0, 14.0, 15.0, 16.0]);
         assert_eq!(test(&a, &b, "50"), Some(2.0 / 64.0));
         assert_eq!(test(&a[..5], &b[..5], "50"), Some(2.0 / 32.0));
     }
 
     #[test]
-    fn equal_samples_that_lie_apart_are_told_apart() {
-        // Only the observed one of the 128 ways to exchange eight pairs leaves all runs apart, but
-        // most of them leave the medians as they are.
+    fn constant_samples_with_different_values_differ_significantly() {
+        // Of the 128 permutations of eight pairs, only the observed one separates all runs,
+        // although most of them leave the medians unchanged.
         assert_eq!(test(&[5.0; 8], &[7.0; 8], "50"), Some(1.0 / 128.0));
     }
 
     #[test]
-    fn missing_samples_are_the_greatest() {
+    fn missing_samples_rank_highest() {
         let a = [1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 7.0];
         assert_eq!(test(&a, &[0.0; 7], "50"), None);
         assert_eq!(test(&[0.0; 7], &[0.0; 7], "50"), None);
-        // One missing of seven does not reach the median.
+        // One missing sample in seven does not affect the median.
         let b = [1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 0.0];
         assert_eq!(test(&a, &b, "50"), Some(1.0));
     }

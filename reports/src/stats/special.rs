@@ -119,7 +119,7 @@ mod tests {
     fn close(actual: f64, wanted: f64) {
         assert!(
             (actual - wanted).abs() <= 1e-10 * wanted.abs().max(1e-3),
-            "{actual} is not {wanted}"
+            "expected {wanted}, got {actual}"
         );
     }
 
@@ -139,7 +139,7 @@ mod tests {
             close(beta_i(3.0, 1.0, x), x * x * x);
             close(beta_i(0.5, 0.5, x), 2.0 / std::f64::consts::PI * libm::asin(libm::sqrt(x)));
         }
-        // 20 fair coins: at most 5 heads is 21700 of 2^20.
+        // With 20 fair coins, 21,700 of the 2^20 outcomes have at most 5 heads.
         close(beta_i(15.0, 6.0, 0.5), 21_700.0 / 1_048_576.0);
     }
 }

@@ -23,8 +23,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn chances_and_quantiles_are_each_other_s_inverse() {
-        // One degree of freedom is Cauchy's distribution: P(|T| > 1) is a half.
+    fn p_values_and_critical_values_are_inverses() {
+        // One degree of freedom gives the Cauchy distribution, where P(|T| > 1) = 0.5.
         assert!((two_sided_p_value(1.0, 1.0) - 0.5).abs() < 1e-12);
         // NIST/SEMATECH e-Handbook of Statistical Methods, section 1.3.6.7.2, columns 0.95, 0.999
         // and 0.975.
@@ -35,6 +35,9 @@ mod tests {
             assert!((t - wanted).abs() < 0.0006, "{t}");
             assert!((two_sided_p_value(t, degrees_of_freedom) - chance).abs() < 1e-9);
         }
-        assert!((critical_value(0.05, 17.5) - 2.105).abs() < 0.001, "between 2.110 and 2.101");
+        assert!(
+            (critical_value(0.05, 17.5) - 2.105).abs() < 0.001,
+            "expected a value between 2.101 and 2.110"
+        );
     }
 }

@@ -12,7 +12,7 @@ use synthetic::{studies, study};
 mod synthetic;
 
 fn named(name: &str) -> Study {
-    studies().into_iter().find(|s| s.0 == name).expect("a study of that name").1
+    studies().into_iter().find(|s| s.0 == name).expect("the study exists").1
 }
 
 fn short(study: &Study, width: usize) -> String {
@@ -28,7 +28,7 @@ fn all_plots() -> Vec<Plot> {
 }
 
 #[test]
-fn plots_are_legible_and_the_same_each_time() {
+fn plots_are_legible_and_deterministic() {
     let all = all_plots();
     for plot in &all {
         assert_legible(plot);
@@ -42,12 +42,13 @@ fn plots_are_legible_and_the_same_each_time() {
 }
 
 #[test]
-fn every_kind_of_key_has_its_plots() {
+fn every_sweep_shape_has_the_expected_plots() {
     for (name, study) in studies() {
         let names: Vec<String> = study.plots().into_iter().map(|p| p.name).collect();
         let fields = names.iter().filter(|n| n.ends_with("-field")).count();
         let wanted = match name {
-            // Two keys, each with at least three values: a heat map for each of the four metrics.
+            // Two keys with at least three values each produce a heat map for each of the four
+            // metrics.
             "two" | "two-bare" | "names-numbers" | "wide" => 4,
             _ => 0,
         };
@@ -56,7 +57,7 @@ fn every_kind_of_key_has_its_plots() {
 }
 
 #[test]
-fn a_study_without_keys_or_points_is_no_trouble() {
+fn a_study_without_keys_or_points_still_renders() {
     let mut one = study("alone", &[], 2, &[]);
     assert_eq!(one.points.len(), 1);
     assert!(one.plots().is_empty());
@@ -70,7 +71,7 @@ fn a_study_without_keys_or_points_is_no_trouble() {
 }
 
 #[test]
-fn text_is_as_wide_as_asked_and_says_what_it_leaves_out() {
+fn text_fits_the_requested_width_and_notes_omitted_rows() {
     for (name, study) in studies() {
         for width in [80, 132] {
             let text = short(&study, width);
@@ -94,7 +95,7 @@ fn text_is_as_wide_as_asked_and_says_what_it_leaves_out() {
 }
 
 #[test]
-fn the_text_of_a_small_sweep() {
+fn a_small_sweep_renders_the_expected_text() {
     let keys: &[(&str, &[&str])] = &[("cluster.config.gossip_interval", &["200ms", "1s", "5s"])];
     let limits = [("detection.all", "p(99) < 12s"), ("false_positives.episodes", "count < 4")];
     let small = study("zone-cut", keys, 5, &limits);
@@ -111,7 +112,7 @@ fn the_text_of_a_small_sweep() {
           ✓  detection.all             p(99) < 12s  3 of 3 points
           ~  false_positives.episodes  count < 4    1 of 3 points
     "#]]
-    .assert_eq(full(&small).split("\nPOINTS").next().expect("a head"));
+    .assert_eq(full(&small).split("\nPOINTS").next().expect("the output has a header"));
 }
 
 #[test]
@@ -185,7 +186,7 @@ fn the_summary_ends_with_the_metric_that_varies_most() {
 }
 
 #[test]
-fn what_fails_a_threshold_is_never_the_best() {
+fn a_point_that_fails_a_threshold_is_not_best_if_another_passes() {
     for (name, study) in studies() {
         let summary = StudySummary::new(&study);
         let passes = study.points.iter().any(|p| p.passed == Some(true));
@@ -201,7 +202,7 @@ fn what_fails_a_threshold_is_never_the_best() {
 #[test]
 fn the_conclusion_covers_percentages() {
     let mut study = study("silences", &[("network.loss", &["0%", "9%"])], 20, &[]);
-    study.figures = vec![Figure::parse("silences.late:share").expect("a figure")];
+    study.figures = vec![Figure::parse("silences.late:share").expect("the metric is valid")];
     for (late, point) in [200, 800].into_iter().zip(&mut study.points) {
         for run in &mut point.report.runs {
             let counts = [("silences.late", late + run.seed), ("silences", 1000)];
@@ -223,7 +224,7 @@ fn equal_points_have_no_best() {
     let summary = StudySummary::new(&study);
     assert!(summary.best.iter().all(|b| b.all_equal && b.points.is_empty()));
     assert!(full(&study).contains("bandwidth.node:avg: 1.66 kB/s at every point"));
-    let last = study.points.last_mut().expect("a point");
+    let last = study.points.last_mut().expect("the study has a point");
     for run in &mut last.report.runs {
         run.metrics.insert("detection.all".into(), RunMetric::Samples(vec![None]));
     }
@@ -231,43 +232,44 @@ fn equal_points_have_no_best() {
     assert!(text.contains("s at preset memberlist-lan (tied with 5 more)"), "{text}");
 }
 
-/// Fields of a line of CSV without quotes.
+/// Counts the fields in a CSV line that has no quotes.
 fn fields(line: &str) -> usize {
     line.split(',').count()
 }
 
 #[test]
-fn files_hold_every_result_once() {
+fn output_files_contain_every_result_once() {
     let study = named("two");
     let csv = study.results_csv();
     let jsonl = study.results_jsonl();
-    let head = csv.lines().next().expect("a head");
+    let head = csv.lines().next().expect("the output has a header");
     assert_eq!(
         head,
         "point,cluster.config.gossip_interval,cluster.config.probe_interval,seed,metric,event,subject,\
          observer,time_ns,value,unit"
     );
     assert!(csv.lines().all(|l| fields(l) == fields(head)));
-    // Of each of 20 seeds: three samples, a count, a level.
+    // Each of the 20 seeds has three samples, one counter and one gauge.
     assert_eq!(csv.lines().count(), 1 + 30 * 20 * 5);
     assert_eq!(jsonl.lines().count(), 30 * 20 * 5);
     let missing =
         csv.lines().filter(|l| l.contains("detection.all") && l.ends_with(",,ns")).count();
     let mut nulls = 0;
     for line in jsonl.lines() {
-        let row: serde_json::Value = serde_json::from_str(line).expect("an object a line");
+        let row: serde_json::Value =
+            serde_json::from_str(line).expect("each line is a JSON object");
         nulls += usize::from(row["value"].is_null());
     }
     assert!(missing > 0);
     assert_eq!(missing, nulls);
     let summary = study.summary_csv();
-    let head = summary.lines().next().expect("a head");
+    let head = summary.lines().next().expect("the output has a header");
     assert!(summary.lines().all(|l| fields(l) == fields(head)));
-    // Ten statistics of each of two trends, three of a counter and of a gauge.
+    // Each of the two trends has ten statistics. The counter and the gauge have three each.
     assert_eq!(summary.lines().count(), 1 + 30 * (2 * 10 + 3 + 3));
     assert!(
         summary.contains("\n29,2s,10s,20,detection.all,trend,max,,,,ns\n"),
-        "infinite is empty"
+        "an infinite value must be an empty field"
     );
 }
 
@@ -280,9 +282,10 @@ fn values_with_commas_are_quoted() {
 }
 
 #[test]
-fn json_has_its_schema_and_tells_never_from_nothing() {
+fn json_has_a_schema_and_distinguishes_never_from_no_data() {
     let study = named("names");
-    let json: serde_json::Value = serde_json::from_str(&study.json()).expect("JSON");
+    let json: serde_json::Value =
+        serde_json::from_str(&study.json()).expect("the output is valid JSON");
     assert_eq!(json["schema"], super::SCHEMA);
     let last = &json["points"][6];
     assert_eq!(last["settings"]["preset"], "consul-wan");
@@ -293,7 +296,7 @@ fn json_has_its_schema_and_tells_never_from_nothing() {
 }
 
 #[test]
-fn markdown_fits_a_comment() {
+fn markdown_fits_in_a_github_comment() {
     for (name, study) in studies() {
         let text = study.markdown();
         assert!(text.chars().count() <= 65_535, "{name}");
@@ -310,7 +313,7 @@ fn markdown_fits_a_comment() {
 }
 
 #[test]
-fn the_page_stands_alone_and_names_cannot_break_out_of_it() {
+fn the_html_report_is_self_contained_and_escapes_names() {
     let mut study = named("two");
     study.title = "</script><script>alert(1)</script>".into();
     study.points[0].values[0] = "<b title=\"".into();
@@ -327,11 +330,13 @@ fn the_page_stands_alone_and_names_cannot_break_out_of_it() {
 }
 
 #[test]
-fn a_threshold_on_another_aggregate_is_not_on_the_figure() {
+fn a_statistic_shows_only_the_limits_with_the_same_aggregation() {
     let mut study = named("one");
     let thresholds = [("detection.all", "max < 20s"), ("detection.all", "p(99) < 15s")];
-    let thresholds: Vec<Threshold> =
-        thresholds.iter().map(|(m, e)| Threshold::parse(m, e).expect("a threshold")).collect();
+    let thresholds: Vec<Threshold> = thresholds
+        .iter()
+        .map(|(m, e)| Threshold::parse(m, e).expect("the threshold is valid"))
+        .collect();
     for point in &mut study.points {
         let runs = std::mem::take(&mut point.report.runs);
         point.report = Report::from_runs(ScenarioInfo::default(), runs, &thresholds);

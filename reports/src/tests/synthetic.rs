@@ -9,7 +9,7 @@ use wavetank_sim_core::outcome::{
     Sample,
 };
 
-/// Random numbers: a 64-bit xorshift with a multiplier.
+/// A 64-bit xorshift* random number generator.
 struct Random(u64);
 
 impl Random {
@@ -41,7 +41,7 @@ pub fn outcomes(shape: Shape) -> Vec<Outcome> {
     (1..=shape.runs).map(|seed| outcome(shape, seed)).collect()
 }
 
-/// Curves of a user event and a query of a Serf cluster.
+/// Returns the curves of a Serf user event and a query.
 fn serf(heard: &[(u64, f64)], acked: Vec<(u64, f64)>, others: u64) -> [Curve; 3] {
     let curve_of = |curve, occurrence: &str, members, points| Curve {
         curve,
@@ -93,7 +93,7 @@ fn outcome(shape: Shape, seed: u64) -> Outcome {
     };
     // A curve over the whole run.
     let whole = |curve, points| Curve { curve, points, ..Curve::default() };
-    // The points of a curve, one each `step`; `value` takes the time in seconds.
+    // Returns one curve point per `step`. `value` takes the time in seconds.
     let every = |step: u64, mut value: Box<dyn FnMut(f64) -> f64>| -> Vec<(u64, f64)> {
         (0..90 * SECOND / step)
             .map(|i| (i * step, value((i * step) as f64 / SECOND as f64)))
@@ -175,8 +175,8 @@ fn outcome(shape: Shape, seed: u64) -> Outcome {
         let points = rate(base, height, 0.3).into_iter().map(|(t, v)| (t, v.floor())).collect();
         curves.push(whole(curve, points));
     }
-    // A total that rises to `more` at the first time, in seconds, and to three times as much at the
-    // second.
+    // A cumulative count that rises to `more` at the first time and triples at the second. The
+    // times are in seconds.
     let two_steps = |times: [u64; 2], more: f64| {
         vec![(0, 0.0), (times[0] * SECOND, more), (times[1] * SECOND, 3.0 * more)]
     };

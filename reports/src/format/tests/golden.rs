@@ -20,7 +20,7 @@ fn check(name: &str, actual: &str) {
 }
 
 #[test]
-fn every_format() {
+fn every_format_matches_its_golden_file() {
     let options = RenderOptions {
         file: Some("a,b.yaml".into()),
         lines: vec![30, 31],
@@ -32,6 +32,6 @@ fn every_format() {
 }
 
 #[test]
-fn curves() {
+fn the_curves_csv_matches_its_golden_file() {
     check("curves", &curves_csv(&report()));
 }

@@ -1,7 +1,7 @@
 //! Tests every format on one small, hand-built report. `UPDATE_EXPECT=1` rewrites the inline
 //! expected output.
 
-#![expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+#![expect(clippy::needless_raw_string_hashes, reason = "expect-test generates the hashes")]
 
 use expect_test::expect;
 use wavetank_sim_core::{
@@ -105,7 +105,9 @@ fn outcome(seed: u64, detected: Option<u64>, false_positives: u64) -> Outcome {
 
 fn thresholds(of: &[(&str, &str)]) -> Vec<Threshold> {
     of.iter()
-        .map(|(metric, expression)| Threshold::parse(metric, expression).expect("a threshold"))
+        .map(|(metric, expression)| {
+            Threshold::parse(metric, expression).expect("the threshold is valid")
+        })
         .collect()
 }
 
@@ -131,15 +133,18 @@ fn report() -> Report {
         outcome(1, Some(9_000_000_000), 0),
         outcome(3, Some(12_000_000_000), 0),
     ];
-    // Not the version of the program, which changes.
+    // Pin the version so that a release does not change the expected output.
     let version = "0.1.0".into();
     Report { version, ..Report::new(scenario_info(), outcomes, &thresholds(&wanted)) }
 }
 
-/// The notes below the table of times.
+/// Returns the notes below the Times table.
 fn notes(report: &Report) -> Vec<String> {
     let sections = report.document(None).sections;
-    let times = sections.into_iter().find(|section| section.title == "Times").expect("times");
+    let times = sections
+        .into_iter()
+        .find(|section| section.title == "Times")
+        .expect("the report has a Times section");
     let notes = times.blocks.into_iter().find_map(|block| match block {
         Block::Notes(notes) => Some(notes),
         _ => None,
@@ -157,7 +162,7 @@ fn github_shows_ten_annotations_and_lists_the_rest() {
 }
 
 #[test]
-fn text_fits_eighty_columns_and_color_adds_nothing_else() {
+fn text_fits_80_columns_and_color_adds_only_escape_codes() {
     let plain = render(&report(), Format::Text, &RenderOptions::default());
     for line in plain.lines() {
         assert!(line.chars().count() <= 80, "{line}");
@@ -177,7 +182,7 @@ fn text_fits_eighty_columns_and_color_adds_nothing_else() {
 }
 
 #[test]
-fn long_lists_of_long_names_are_cut_and_broken() {
+fn long_node_lists_are_truncated_and_wrapped() {
     let mut first = outcome(1, None, 0);
     let name = |i: u64| format!("node-with-a-long-name-{i}");
     first.happened[0].nodes = (0..4).map(name).collect();
@@ -191,8 +196,8 @@ fn long_lists_of_long_names_are_cut_and_broken() {
         let text = render(&report, Format::Text, &options);
         let wide = text.lines().filter(|l| l.chars().count() > 80).collect::<Vec<_>>();
         assert!(wide.is_empty(), "{wide:?}");
-        let (_, rest) = text.split_once("TIMELINE\n").expect("a timeline");
-        rest.split_once("wavetank").expect("an origin").0.to_owned()
+        let (_, rest) = text.split_once("TIMELINE\n").expect("the report has a timeline");
+        rest.split_once("wavetank").expect("the report has a footer").0.to_owned()
     };
     expect![[r#"
         TIMELINE
@@ -207,12 +212,15 @@ fn long_lists_of_long_names_are_cut_and_broken() {
 }
 
 #[test]
-fn an_answer_that_never_came_in_time_may_have_come_late() {
+fn missing_query_replies_are_described_as_late_or_missing() {
     let never = |metric| {
         let samples = vec![sample(metric, "a-0", None), sample(metric, "a-0", Some(1))];
         let outcome = Outcome { samples, ..outcome(1, None, 0) };
         let report = Report::new(scenario_info(), vec![outcome], &[]);
-        notes(&report).into_iter().find(|n| n.contains("infinite")).expect("a note")
+        notes(&report)
+            .into_iter()
+            .find(|n| n.contains("infinite"))
+            .expect("a note mentions infinite samples")
     };
     for (metric, why) in [
         ("query.ack.time", "late or missing"),
@@ -224,18 +232,18 @@ fn an_answer_that_never_came_in_time_may_have_come_late() {
 }
 
 #[test]
-fn a_report_read_back_is_the_report() {
+fn a_report_round_trips_through_json() {
     let report = report();
     let text = render(&report, Format::Json, &RenderOptions::default());
-    let again = Report::from_json(&text).expect("a report");
+    let again = Report::from_json(&text).expect("the report parses");
     assert_eq!(again, report);
     assert_eq!(render(&again, Format::Json, &RenderOptions::default()), text);
     assert_eq!(
-        serde_json::to_string(&again).expect("json"),
-        serde_json::to_string(&report).expect("json")
+        serde_json::to_string(&again).expect("the report serializes"),
+        serde_json::to_string(&report).expect("the report serializes")
     );
     let other = text.replacen("wavetank.report/1", "wavetank.report/2", 1);
-    let error = Report::from_json(&other).expect_err("another schema");
+    let error = Report::from_json(&other).expect_err("the schema is unsupported");
     assert_eq!(
         error,
         "unsupported report schema `wavetank.report/2`; expected `wavetank.report/1`"
@@ -243,7 +251,7 @@ fn a_report_read_back_is_the_report() {
 }
 
 #[test]
-fn every_curve_is_a_series_of_its_own() {
+fn each_curve_is_a_separate_openmetrics_series() {
     let mut run = outcome(1, None, 0);
     let first = run.curves[0].clone();
     let other = Curve { subject: "a-1".into(), at: 30_000_000_000, ..first.clone() };
@@ -251,8 +259,9 @@ fn every_curve_is_a_series_of_its_own() {
     let report = Report::new(scenario_info(), vec![run], &[]);
     let text = render(&report, Format::Openmetrics, &RenderOptions::default());
     let begins = text.lines().filter(|line| line.contains("_over_time{") && line.contains("} 0 "));
-    let begins: Vec<&str> =
-        begins.map(|line| line.split_once("event=").expect("labels").1).collect();
+    let begins: Vec<&str> = begins
+        .map(|line| line.split_once("event=").expect("the series has an event label").1)
+        .collect();
     expect![[r#"
         "crash-1",subject="a-0",seed="1"} 0 10.0
         "crash-1",subject="a-1",seed="1"} 0 30.0
@@ -260,9 +269,9 @@ fn every_curve_is_a_series_of_its_own() {
     .assert_eq(&begins.join("\n"));
 }
 
-/// A run with enough crashes for their samples to be grouped, beside one with a few.
+/// Combines a run that has enough crashes for its samples to be bucketed with a run that has few.
 #[test]
-fn grouped_samples_are_told_like_others() {
+fn bucketed_samples_are_reported_like_individual_samples() {
     let few = outcome(1, Some(9_000_000_000), 0);
     let samples = few.samples.iter().filter(|s| s.metric != "detection.all").cloned().collect();
     let values = vec![(8_000_000_000, 1), (9_000_000_000, 9_000), (12_000_000_000, 1)];
@@ -281,7 +290,7 @@ fn grouped_samples_are_told_like_others() {
     let wanted = thresholds(&[("detection.all", "p(99) < 10s"), ("detection.all", "max < 30s")]);
     let report = Report::new(scenario_info(), vec![few, many], &wanted);
     let passed: Vec<bool> = report.thresholds.iter().map(|t| t.passed).collect();
-    assert_eq!(passed, [true, false], "two never happened");
+    assert_eq!(passed, [true, false], "two missing samples must fail the maximum");
     let all = report.metric("detection.all");
     assert_eq!((all.count(), all.missing(), all.samples().len()), (9_005, 2, 9_005));
     let csv = render(&report, Format::Csv, &RenderOptions::default());
@@ -292,10 +301,10 @@ fn grouped_samples_are_told_like_others() {
         detection.all,2,,,,90000000000,12000000000,ns,1
         detection.all,2,,,,90000000000,,ns,2"#]]
     .assert_eq(&rows.join("\n"));
-    let head = csv.lines().next().expect("a header").split(',').count();
+    let head = csv.lines().next().expect("the CSV has a header").split(',').count();
     assert!(csv.lines().all(|l| l.contains('"') || l.split(',').count() == head), "{csv}");
     let text = render(&report, Format::Json, &RenderOptions::default());
-    assert_eq!(Report::from_json(&text).expect("a report"), report);
+    assert_eq!(Report::from_json(&text).expect("the report parses"), report);
     let notes = notes(&report);
     assert!(
         notes.iter().any(|n| n.starts_with("detection.all: samples are bucketed")),
@@ -304,12 +313,12 @@ fn grouped_samples_are_told_like_others() {
 }
 
 #[test]
-fn format_names() {
+fn format_names_round_trip_and_unknown_names_are_rejected() {
     for (name, format) in Format::ALL {
         assert_eq!(name.parse(), Ok(format));
         assert_eq!(format.to_string(), name);
     }
-    let error = "yaml".parse::<Format>().expect_err("no such format");
+    let error = "yaml".parse::<Format>().expect_err("the format is unknown");
     let formats = "text, json, markdown, csv, junit, github, openmetrics";
     assert_eq!(error, format!("unknown format `yaml`; expected one of: {formats}"));
 }

@@ -20,7 +20,8 @@ use crate::{
 
 const SECOND: u64 = 1_000_000_000;
 
-/// A member held dead: by how many, from when, until when, and how long at each.
+/// Builds a false positive that `count` observers hold for `each` seconds each, between `from` and
+/// `until`.
 fn held(subject: &str, count: u64, from: u64, until: Option<u64>, each: u64) -> Incident {
     Incident {
         metric: "false_positives.episodes".into(),
@@ -61,7 +62,7 @@ fn check(report: &Report, options: &RenderOptions, wanted: &Expect) {
 }
 
 #[test]
-fn the_worst_cases_are_named_and_the_others_summed_up() {
+fn the_worst_cases_are_listed_and_the_rest_are_summarized() {
     let scenario = ["first-crash", "--set", "loss=20%"].map(str::to_owned).to_vec();
     let options = RenderOptions { scenario: Some(scenario), ..RenderOptions::default() };
     check(
@@ -91,7 +92,7 @@ fn the_worst_cases_are_named_and_the_others_summed_up() {
 }
 
 #[test]
-fn the_verdict_tells_of_trouble_that_nobody_judges() {
+fn the_verdict_warns_about_problems_that_no_threshold_catches() {
     for (wanted, last) in [
         (&[][..], "DONE: no thresholds set; warning: 2 unhealed partitions"),
         (
@@ -113,7 +114,7 @@ fn the_verdict_tells_of_trouble_that_nobody_judges() {
     }
 }
 
-/// One run with these counters, whose only sample is of this metric.
+/// Builds a run with these counters and a single sample of `metric`.
 fn run_with(counters: &[(&'static str, u64)], metric: &'static str, value: Option<u64>) -> Outcome {
     let mut run = outcome(1, Some(9 * SECOND), 0);
     run.counters.extend(counters.iter().map(|&(metric, count)| Counter { metric, count }));
@@ -122,7 +123,7 @@ fn run_with(counters: &[(&'static str, u64)], metric: &'static str, value: Optio
 }
 
 #[test]
-fn alerts_that_nobody_was_notified_of_are_trouble() {
+fn lost_alerts_are_reported_as_a_problem() {
     let counts = [("notifications", 10), ("notifications.missed", 40)];
     let run = run_with(&counts, "notifications.time", Some(SECOND));
     let report = Report::new(scenario_info(), vec![run], &[]);
@@ -135,7 +136,7 @@ fn alerts_that_nobody_was_notified_of_are_trouble() {
 }
 
 #[test]
-fn lost_messages_to_one_member_are_trouble() {
+fn lost_direct_messages_are_reported_as_a_problem() {
     let run = run_with(&[("direct.missed", 1)], "direct.t100", None);
     let text = render(
         &Report::new(scenario_info(), vec![run], &[]),
@@ -150,7 +151,7 @@ fn lost_messages_to_one_member_are_trouble() {
 }
 
 #[test]
-fn a_broadcast_that_misses_a_member_is_not_said_to_reach_none() {
+fn an_incomplete_broadcast_is_described_as_not_reaching_all_nodes() {
     let run = run_with(&[], "broadcast.t100", None);
     let text = render(
         &Report::new(scenario_info(), vec![run], &[]),
@@ -161,7 +162,7 @@ fn a_broadcast_that_misses_a_member_is_not_said_to_reach_none() {
 }
 
 #[test]
-fn a_share_is_found_in_percent() {
+fn a_fraction_threshold_shows_its_value_as_a_percentage() {
     let counts = [("notifications", 400), ("notifications.duplicates", 10)];
     let run = run_with(&counts, "notifications.time", Some(SECOND));
     let wanted = thresholds(&[("notifications.duplicates", "share < 1%")]);
@@ -176,12 +177,12 @@ fn partition_deaths_are_shown_next_to_false_positives() {
     let text = render(&report, Format::Text, &RenderOptions::default());
     assert!(text.contains("  0 in 2 node-hours (excludes partitioned nodes)\n"), "{text}");
     assert!(text.contains("  Partition deaths     3 ("), "{text}");
-    // The threshold to begin with is one that does not pass over what was seen.
+    // The suggested threshold must catch the problem that occurred.
     assert!(text.contains("--require 'heal: max < 1m'"), "{text}");
 }
 
 #[test]
-fn a_rollout_that_cuts_members_apart_is_trouble() {
+fn a_partition_caused_by_a_config_change_is_reported_as_a_problem() {
     let mut run = run_with(&[], "heal", Some(SECOND));
     for (verb, seen) in [
         ("partition", "no problems found"),
@@ -200,15 +201,15 @@ fn post_partition_false_positives_are_shown_separately() {
         let report = Report::new(scenario_info(), vec![run], &[]);
         render(&report, Format::Text, &RenderOptions::default())
     };
-    // Accused by a member that was cut off itself.
+    // The suspicion came from a member that was itself partitioned.
     let text = said(run_with(&[("stale_deaths.records", 2)], "convergence", Some(SECOND)));
     assert!(text.contains("2 (false positives after a partition or restart)"), "{text}");
     assert!(text.contains("(excludes post-partition cases)"), "{text}");
 }
 
-/// Behind a firewall that lets nothing in, each exchange of state brings a member back to life.
+/// Behind a firewall that blocks all inbound traffic, each push/pull sync revives the member.
 #[test]
-fn a_member_that_flaps_behind_a_lasting_cut_is_told_of() {
+fn flapping_during_a_permanent_partition_is_reported() {
     let mut run = run_with(&[("packets.cut", 9)], "convergence", None);
     run.counters[2] = Counter { metric: "resurrections", count: 8 };
     let report = Report::new(scenario_info(), vec![run], &[]);
@@ -219,7 +220,7 @@ fn a_member_that_flaps_behind_a_lasting_cut_is_told_of() {
 }
 
 #[test]
-fn who_leaves_to_restart_restarts_once() {
+fn a_rolling_restart_counts_leaves_and_restarts_separately() {
     let mut run = outcome(1, Some(9 * SECOND), 0);
     run.happened[0].verb = "rolling-restart".into();
     let sample = |metric, subject: &str, time, value| Sample {
@@ -255,9 +256,10 @@ fn who_leaves_to_restart_restarts_once() {
     );
 }
 
-/// Three servers know each of many newcomers at once. The newcomers need longer to know each other.
+/// Three servers learn of each new node immediately, but the new nodes take longer to learn of each
+/// other.
 #[test]
-fn joins_that_all_know_do_not_hide_lists_that_are_still_wrong() {
+fn fast_joins_do_not_hide_slow_convergence() {
     let mut run = run_with(&[], "dissemination.t100", Some(SECOND / 4));
     run.happened[0].verb = "join".into();
     for (after, told) in [(SECOND, false), (16 * SECOND, true)] {
@@ -277,7 +279,7 @@ fn joins_that_all_know_do_not_hide_lists_that_are_still_wrong() {
 }
 
 #[test]
-fn a_member_that_came_back_is_one_of_all() {
+fn a_rejoined_member_counts_toward_all_nodes() {
     let mut run = outcome(1, Some(9 * SECOND), 0);
     run.troubles = vec![held("a-02", 62, 40, Some(60), 20)];
     let join = PerformedEntry { verb: "join".into(), at: 20 * SECOND, ..run.happened[0].clone() };
@@ -289,14 +291,14 @@ fn a_member_that_came_back_is_one_of_all() {
 }
 
 #[test]
-fn a_threshold_on_a_count_fails_because_of_no_time() {
+fn a_failed_count_threshold_blames_no_individual_sample() {
     let wanted = thresholds(&[("detection.all", "count == 2")]);
     let report = Report::new(scenario_info(), vec![outcome(1, Some(9 * SECOND), 0)], &wanted);
     assert_eq!(blame::find(&report, &report.thresholds[0]), blame::Blame::default());
 }
 
 #[test]
-fn who_was_down_is_told_of_at_false_positives() {
+fn false_positives_report_how_many_involved_an_impaired_node() {
     let counts = [("false_positives.records", 3), ("false_positives.records.unimpaired", 1)];
     let run = run_with(&counts, "detection.all", Some(SECOND));
     let text = render(
@@ -309,7 +311,7 @@ fn who_was_down_is_told_of_at_false_positives() {
 }
 
 #[test]
-fn the_headline_is_about_its_own_answer() {
+fn the_headline_uses_only_the_samples_of_its_own_metric() {
     let mut run = outcome(1, Some(9 * SECOND), 0);
     let sample = |metric, occurrence: &str, value| Sample {
         metric,
@@ -335,7 +337,7 @@ fn the_headline_is_about_its_own_answer() {
 }
 
 #[test]
-fn a_run_that_ended_early_passes_in_no_format() {
+fn a_run_that_ended_early_fails_in_every_format() {
     let mut run = outcome(1, Some(9 * SECOND), 0);
     let event = "more than 2 messages queued at a node on average".into();
     run.happened.push(PerformedEntry {
@@ -379,7 +381,7 @@ fn the_verdict_names_each_metric_once_and_counts_the_others() {
 }
 
 #[test]
-fn a_wide_terminal_has_fewer_breaks_and_shapes() {
+fn a_wide_terminal_wraps_less_and_shows_histograms() {
     let runs = (1..=9).map(|seed| outcome(seed, Some((8 + seed * seed / 9) * SECOND), 0)).collect();
     let report = Report::new(scenario_info(), runs, &[]);
     let options = RenderOptions { width: 140, ..RenderOptions::default() };
@@ -404,7 +406,7 @@ fn a_wide_terminal_has_fewer_breaks_and_shapes() {
 }
 
 #[test]
-fn the_suggested_threshold_judges_the_same_runs() {
+fn the_suggested_threshold_command_uses_the_same_seeds() {
     for (seeds, wanted) in [(1..=1, ""), (1..=9, " --seeds 9"), (7..=9, " --seeds 7..9")] {
         let runs = seeds.map(|seed| outcome(seed, Some(9 * SECOND), 0)).collect();
         let options = RenderOptions { width: 140, ..RenderOptions::default() };
@@ -414,7 +416,7 @@ fn the_suggested_threshold_judges_the_same_runs() {
 }
 
 #[test]
-fn a_crash_shortly_before_the_end_is_said_to_have_too_little_time() {
+fn a_crash_near_the_end_reports_that_the_run_ended_too_soon() {
     let none = Tally { expected: 9, ..Tally::default() };
     for (tally, too_late) in [
         (Tally { pending: 9, ..none }, true),
@@ -433,7 +435,7 @@ fn a_crash_shortly_before_the_end_is_said_to_have_too_little_time() {
 }
 
 #[test]
-fn a_cut_that_ends_shortly_before_the_run_is_said_to_have_too_little_time() {
+fn a_partition_near_the_end_reports_that_the_run_ended_too_soon() {
     for (end, too_late) in [(85, true), (60, false)] {
         let mut run = run_with(&[], "heal", None);
         run.samples[0].time = end * SECOND;
@@ -472,13 +474,13 @@ fn excused_and_pending_counts_appear_in_every_summary() {
         assert!(text.contains("deliveries: 4 (not yet due at the end)"), "{text}");
     }
     let json = render(&report, Format::Json, &options);
-    let json: serde_json::Value = serde_json::from_str(&json).expect("JSON");
+    let json: serde_json::Value = serde_json::from_str(&json).expect("the output is valid JSON");
     assert_eq!(json["expectations"]["updates"]["expected"], 42);
     let full = render(&report, Format::Text, &RenderOptions { full: true, ..options });
     assert!(unwrapped(&full).contains("update deliveries 42 12 2 24 4"), "{full}");
 }
 
-/// Metrics whose troubles have cases.
+/// The metrics that list individual incidents.
 const TROUBLES: [&str; 7] = [
     "false_positives.episodes",
     "stale_deaths.records",
@@ -489,7 +491,7 @@ const TROUBLES: [&str; 7] = [
     "name_conflicts",
 ];
 
-/// Random numbers, for reports of any shape.
+/// A random number generator for arbitrary reports.
 struct Random(u64);
 
 impl Random {
@@ -609,7 +611,8 @@ fn every_problem_is_shown_and_is_in_the_verdict() {
             };
             let text = render(&report, Format::Text, &options);
             let lines: Vec<&str> = text.lines().collect();
-            let verdict = unwrapped(text.rsplit("\nReport: ").next().expect("a verdict"));
+            let verdict =
+                unwrapped(text.rsplit("\nReport: ").next().expect("the output has a verdict"));
             for bad in answers::all(&report).iter().filter(|answer| answer.tone == Tone::Bad) {
                 assert!(text.contains(&format!("\n  {}  ", bad.subject)), "seed {seed}:\n{text}");
                 let problem = bad.problem.as_deref().expect(bad.subject);
@@ -625,7 +628,7 @@ fn every_problem_is_shown_and_is_in_the_verdict() {
                 assert!(!line.contains(char::is_control), "seed {seed}: {line:?}");
             }
             assert!(text.contains("\n  False-positive rate  "), "seed {seed}:\n{text}");
-            let last = lines.last().expect("a verdict");
+            let last = lines.last().expect("the output has a verdict");
             assert!(
                 ["PASS: ", "FAIL: ", "DONE: "].iter().any(|s| last.starts_with(s)),
                 "seed {seed}: {last}"

@@ -30,7 +30,7 @@ mod tests {
     use super::{distribute, share_lines};
 
     #[test]
-    fn nobody_takes_more_than_half_from_one_who_needs_it() {
+    fn lines_are_divided_evenly_unless_a_section_needs_fewer() {
         assert_eq!(share_lines(14, [5, 4]), [5, 4]);
         assert_eq!(share_lines(14, [40, 4]), [10, 4]);
         assert_eq!(share_lines(14, [5, 40]), [5, 9]);

@@ -12,10 +12,10 @@ use crate::{
 
 /// Parses a metric.
 fn figure(text: &str) -> Figure {
-    Figure::parse(text).expect("a figure")
+    Figure::parse(text).expect("the metric is valid")
 }
 
-/// A number from 0 to 1 that looks random, but depends only on two others.
+/// Returns a pseudorandom number from 0 to 1 that depends only on `a` and `b`.
 fn random(a: u64, b: u64) -> f64 {
     let mut x = a.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ b.wrapping_mul(0xD1B5_4A32_D192_ED03) | 1;
     for _ in 0..3 {
@@ -33,21 +33,23 @@ pub type Keys<'a> = &'a [(&'a str, &'a [&'a str])];
 /// Thresholds: metrics with their conditions.
 pub type Limits<'a> = &'a [(&'a str, &'a str)];
 
-/// A sweep over all combinations of the keys' values. Detection, spread, false deaths and bytes
-/// depend smoothly on the indices of the values.
+/// Builds a sweep over all combinations of the keys' values. Detection time, dissemination time,
+/// false positives and bandwidth vary smoothly with the indices of the values.
 pub fn study(title: &str, keys: Keys<'_>, seeds: u64, limits: Limits<'_>) -> Study {
     sweep(title, keys, seeds, limits, false)
 }
 
-/// The same, but in each run of the points with the last values one crash never becomes known to
-/// all.
+/// Like `study`, but at the points with the last values, each run has one crash that some nodes
+/// never detect.
 fn study_with_misses(title: &str, keys: Keys<'_>, seeds: u64, limits: Limits<'_>) -> Study {
     sweep(title, keys, seeds, limits, true)
 }
 
 fn sweep(title: &str, keys: Keys<'_>, seeds: u64, limits: Limits<'_>, misses: bool) -> Study {
-    let thresholds: Vec<Threshold> =
-        limits.iter().map(|(m, e)| Threshold::parse(m, e).expect("a threshold")).collect();
+    let thresholds: Vec<Threshold> = limits
+        .iter()
+        .map(|(m, e)| Threshold::parse(m, e).expect("the threshold is valid"))
+        .collect();
     let count: usize = keys.iter().map(|k| k.1.len()).product();
     let points = (0..count).map(|point| {
         let mut value_indices = Vec::new();
@@ -127,9 +129,9 @@ fn outcome(value_indices: &[usize], seed: u64, misses: bool) -> Outcome {
     }
 }
 
-/// Sweeps of every shape, by name: the number of keys, or `names` for a key whose values are no
-/// numbers. `two-bare` has no thresholds, `one-never` crashes that never become known to all, and
-/// `wide` a key with twenty values.
+/// Returns sweeps of every shape. Each is named after its number of keys, or `names` if a key has
+/// non-numeric values. `two-bare` has no thresholds, `one-never` has crashes that some nodes never
+/// detect, and `wide` has a key with 20 values.
 pub fn studies() -> Vec<(&'static str, Study)> {
     let gossip: (&str, &[&str]) =
         ("cluster.config.gossip_interval", &["50ms", "100ms", "200ms", "500ms", "1s", "2s"]);

@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn blocks_keep_their_words_and_are_reused() {
+    fn blocks_keep_their_contents_and_are_reused() {
         let mut arena = Arena::default();
         let a = arena.alloc(&[1, 2, 3]);
         let long: Vec<u64> = (0..100).collect();

@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_order_of_nodes_does_not_matter_but_each_effect_does() {
+    fn the_digest_depends_on_each_effect_but_not_on_their_order() {
         let effects = [(5, 1, 0, 2u8, 7, 8), (5, 2, 0, 2, 7, 8), (6, 1, 1, 3, 0, 0)];
         let sum = |order: &[usize]| {
             let mut digest = Digest::default();

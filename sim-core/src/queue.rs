@@ -473,9 +473,9 @@ mod tests {
         rng::{Rng, RngKeys},
     };
 
-    /// Same pushes, same order as a binary heap, whatever the distances in time.
+    /// The order must match a binary heap regardless of how far apart the events are.
     #[test]
-    fn it_pops_in_the_order_of_a_heap() {
+    fn the_queue_pops_in_the_same_order_as_a_binary_heap() {
         for seed in 0..40 {
             let mut rng = RngKeys::new(seed).stream(0);
             let mut queue = Queue::with_bits([20, 14, 17, 19][seed as usize % 4]);
@@ -518,9 +518,9 @@ mod tests {
         }
     }
 
-    /// A quiet cluster has nothing to do for many turns of the ring.
+    /// A quiet cluster has no events for many rotations of the ring.
     #[test]
-    fn long_gaps_between_events_change_no_time() {
+    fn long_gaps_do_not_change_event_times() {
         for gap in [1, 999, 3_000, 4_400, 5_000, 9_000, 70_000, 4_000_000].map(|ms| ms * 1_000_000)
         {
             for parts in [1, 3, 1000] {

@@ -140,14 +140,14 @@ mod tests {
             ("::1 is an address", "::1 is an address"),
         ] {
             assert_eq!(sanitize_plain(text), wanted);
-            assert_eq!(sanitize_plain(wanted), wanted, "once is enough");
+            assert_eq!(sanitize_plain(wanted), wanted, "sanitizing must be idempotent");
         }
         assert_eq!(sanitize_line("a\nb\r::error::"), "a b ::error::");
         assert_eq!(sanitize_line("\n::error::"), " : :error::");
     }
 
     #[test]
-    fn only_colours_pass_and_only_where_they_are_wanted() {
+    fn only_color_codes_pass_and_only_when_color_is_enabled() {
         let own = "\u{1b}[1;31m✗\u{1b}[0m \u{1b}[2mx\u{1b}[m";
         assert_eq!(sanitize(own, true), own);
         assert!(!sanitize_plain(own).contains('\u{1b}'));
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn json_keeps_its_values() {
+    fn sanitizing_json_preserves_its_values() {
         let text = "{\"a\": \"\u{9b}2J \u{202e} \u{e0041} ##[error]x ##\"}";
         let wanted = r#"{"a": "\u009b2J \u202e \udb40\udc41 #\u0023[error]x ##"}"#;
         assert_eq!(sanitize_json(text), wanted);

@@ -352,7 +352,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn grammar() {
+    fn valid_expressions_parse() {
         for (name, expression, aggregate, op, value) in [
             ("detection.all", "p(99) < 20s", "p(99)", "<", 20e9),
             ("detection.all", " p(99.95)<=1m30.5s ", "p(99.95)", "<=", 90.5e9),
@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_place_and_what_to_write() {
+    fn errors_name_the_threshold_and_suggest_a_fix() {
         for (name, expression, wanted) in [
             (
                 "detection.al",
@@ -433,7 +433,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_that_is_exactly_the_limit_is_equal_to_it() {
+    fn a_fraction_at_the_limit_compares_as_equal() {
         for (expression, part, wanted) in [
             ("share <= 0.7%", 7.0, true),
             ("share < 1.1%", 11.0, false),
@@ -446,7 +446,7 @@ mod tests {
     }
 
     #[test]
-    fn infinity_fails_any_less() {
+    fn infinity_compares_greater_than_any_limit() {
         let wanted = [false, false, true, true, false, true];
         for ((_, op), wanted) in Op::ALL.into_iter().zip(wanted) {
             assert_eq!(op.holds(f64::INFINITY, 1.0), wanted, "{op}");

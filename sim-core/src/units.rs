@@ -346,7 +346,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn go_durations() {
+    fn durations_use_go_syntax() {
         for (text, nanos) in [
             ("0", 0),
             ("0s", 0),
@@ -375,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn shares_rates_sizes_and_drifts() {
+    fn percentages_rates_sizes_and_drifts_parse() {
         assert_eq!(share("5%"), Ok(0.05));
         assert_eq!(share("0.05"), Ok(0.05));
         assert_eq!(share("0"), Ok(0.0));
@@ -395,7 +395,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn written_quantities_read_back_equal(
+        fn quantities_round_trip_through_text(
             nanos in 0..MAX_DURATION, part in 0.0..=1.0f64, bytes in 1..1u64 << 50, parts in -500_000_000i64..=500_000_000,
         ) {
             prop_assert_eq!(duration(&write_duration(nanos)), Ok(nanos));

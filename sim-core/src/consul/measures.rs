@@ -473,9 +473,18 @@ mod tests {
     fn each_safety_check_catches_its_violation() {
         let mut safety = Safety::default();
         assert!(safety.elected(2, &log(&[1])) && safety.committed(3, &log(&[1, 2, 2])));
-        assert!(!safety.elected(2, &log(&[1, 2, 2])), "two leaders in one term");
-        assert!(!safety.elected(3, &log(&[1, 2])), "a leader without a committed entry");
+        assert!(
+            !safety.elected(2, &log(&[1, 2, 2])),
+            "a second leader in one term must be rejected"
+        );
+        assert!(
+            !safety.elected(3, &log(&[1, 2])),
+            "a leader that lacks a committed entry must be rejected"
+        );
         assert!(safety.committed(2, &log(&[1, 2, 3])));
-        assert!(!safety.committed(3, &log(&[1, 2, 3])), "two entries committed at one index");
+        assert!(
+            !safety.committed(3, &log(&[1, 2, 3])),
+            "a second committed entry at one index must be rejected"
+        );
     }
 }

@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn long_run_losses_follow_from_the_balance_of_flows() {
+    fn long_run_loss_matches_the_balance_equations() {
         check(&Loss::None, 0.0);
         check(&Loss::Independent(p(0.25)), 0.25);
         check(&gilbert(0.01, 0.25, 0.0, 1.0), 0.01 / 0.26);
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn consecutive_draws_have_the_correlation_asked_for() {
+    fn consecutive_draws_have_the_requested_correlation() {
         let keys = RngKeys::new(3);
         for weight in [0.0, 0.25, 0.5, 0.9] {
             let mut previous = keys.draw(1, 0);
@@ -284,14 +284,14 @@ mod tests {
             let covariance: f64 = draws.windows(2).map(|w| (w[0] - mean) * (w[1] - mean)).sum();
             assert!((mean - 0.5).abs() < 0.01, "{mean}");
             assert!((covariance / var - weight).abs() < 0.01, "{covariance} / {var} for {weight}");
-            // The variance of a first-order autoregression of uniforms.
+            // The variance of a first-order autoregressive process with uniform noise.
             let expected = (1.0 - weight) / (1.0 + weight) / 12.0;
             assert!((var / draws.len() as f64 / expected - 1.0).abs() < 0.03);
         }
     }
 
     #[test]
-    fn correlated_draws_lose_the_share_that_they_are_said_to() {
+    fn correlated_draws_match_the_predicted_loss_rate() {
         let keys = RngKeys::new(7);
         for (probability, correlation) in [(0.1, 0.3), (0.3, 0.5), (0.5, 0.25), (0.9, 0.3)] {
             let event =

@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn slots_share_a_class_exactly_when_no_set_tells_them_apart() {
+    fn slots_share_a_class_only_if_they_are_in_the_same_sets() {
         let set = SlotSet::range;
         check(4, &[], &[0, 0, 0, 0]);
         check(5, &[set(1, 3), set(2, 5)], &[0, 1, 2, 3, 3]);
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn no_slots_are_one_empty_class() {
+    fn zero_slots_form_one_empty_class() {
         let (classes, memberships) = Classes::new(0, &[]);
         assert_eq!((classes.sizes(1), memberships.len()), (vec![0], 1));
     }

@@ -243,11 +243,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn at_least_one_is_the_opposite_of_none() {
+    fn at_least_one_is_the_complement_of_none() {
         for (share, n) in [(0.01, 1), (0.01, 2), (0.3, 5), (0.001, 700), (0.5, 0)] {
             let got = at_least_one(Probability::from_share(share), n).share();
             let expected = 1.0 - libm::pow(1.0 - share, f64::from(n));
-            assert!((got - expected).abs() < 1e-12, "{share} {n}: {got}, not {expected}");
+            assert!((got - expected).abs() < 1e-12, "{share} {n}: expected {expected}, got {got}");
         }
     }
 }

@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     const MS: Nanos = 1_000_000;
-    /// (share, its standard normal quantile).
+    /// Pairs of a probability and its standard normal quantile.
     const NORMAL: [(f64, f64); 7] = [
         (0.0001, -3.719_016_485_455_709),
         (0.01, -2.326_347_874_040_841),
@@ -276,11 +276,14 @@ mod tests {
 
     fn check(shape: &LatencyShape, share: f64, expected: f64) {
         let got = sampler(1, shape.clone()).sample(|| word(share)) as f64;
-        assert!((got / expected - 1.0).abs() < 1e-3, "{shape:?} at {share}: {got}, not {expected}");
+        assert!(
+            (got / expected - 1.0).abs() < 1e-3,
+            "{shape:?} at {share}: expected {expected}, got {got}"
+        );
     }
 
     #[test]
-    fn quantiles_are_within_a_thousandth() {
+    fn quantiles_are_accurate_to_one_part_in_a_thousand() {
         for (share, z) in NORMAL {
             let normal = LatencyShape::Normal { mean: 10 * MS, sd: 2 * MS };
             check(&normal, share, 1e7 + 2e6 * z);
@@ -314,14 +317,14 @@ mod tests {
             let curve = InverseCdf::new(distribution);
             let mut last = i64::MIN;
             for i in 1..20_000u64 {
-                // Shares from 0.005 % to 99.995 %.
+                // Probabilities from 0.005% to 99.995%.
                 let word = i * (u64::MAX / 20_000);
                 let got = curve.quantile(word);
                 let upper = word >> 63 == 1;
                 let truth = distribution.quantile(upper, share(if upper { !word } else { word }));
                 assert!(
                     (got as f64 / truth - 1.0).abs() < 1e-3,
-                    "{distribution:?} {i}: {got}, not {truth}"
+                    "{distribution:?} {i}: expected {truth}, got {got}"
                 );
                 assert!(got >= last);
                 last = got;
@@ -345,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn every_latency_keeps_its_minimum() {
+    fn every_latency_distribution_respects_its_minimum() {
         let shapes = [
             (LatencyShape::Fixed(3), 100),
             (LatencyShape::Fixed(300), 300),
@@ -366,13 +369,13 @@ mod tests {
     }
 
     #[test]
-    fn uniform_latencies_reach_both_ends() {
+    fn uniform_latencies_include_both_endpoints() {
         let sampler = sampler(1, LatencyShape::Uniform { min: 10, max: 12 });
         assert_eq!([0, u64::MAX / 2, u64::MAX].map(|w| sampler.sample(|| w)), [10, 11, 12]);
     }
 
     #[test]
-    fn a_table_is_linear_between_its_points() {
+    fn a_latency_table_interpolates_linearly() {
         let points = [(0.5, 100), (0.75, 200), (1.0, 1000)];
         let points = points.map(|(share, at)| (Probability::from_share(share), at)).to_vec();
         let sampler = sampler(1, LatencyShape::Table(points));
@@ -382,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn jitter_has_the_distributions_of_netem() {
+    fn jitter_distributions_match_netem() {
         let cases = [
             (JitterShape::Uniform, 0.5, 0.0),
             (JitterShape::Uniform, 0.75, 0.5),
@@ -394,7 +397,10 @@ mod tests {
         ];
         for (shape, share, expected) in cases {
             let got = InverseCdf::jitter(shape, 1_000_000).quantile(word(share)) as f64 / 1e6;
-            assert!((got - expected).abs() < 1e-3, "{shape:?} at {share}: {got}, not {expected}");
+            assert!(
+                (got - expected).abs() < 1e-3,
+                "{shape:?} at {share}: expected {expected}, got {got}"
+            );
         }
     }
 }

@@ -102,8 +102,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn datagrams_leave_one_after_another_until_the_queue_is_full() {
-        // 1000 bytes take a millisecond; two may wait.
+    fn datagrams_are_sent_in_sequence_until_the_queue_is_full() {
+        // Sending 1,000 bytes takes 1ms, and the queue holds two such datagrams.
         let mut limiter = RateLimiter::new(Bandwidth { rate: 1_000_000, limit: 2000 });
         let ms = 1_000_000;
         let fates: Vec<_> = (0..4).map(|_| limiter.send_datagram(Time::ZERO, 1000)).collect();
@@ -111,18 +111,22 @@ mod tests {
         assert_eq!(
             limiter.send_datagram(Time(ms / 2), 500),
             Some(Time(5 * ms / 2)),
-            "half a datagram has left"
+            "half a datagram has been sent, which frees space"
         );
         assert_eq!(
             limiter.send_leg(Time::ZERO, 3000),
             Time(3 * ms),
-            "streams have a queue of their own"
+            "streams must have a separate queue"
         );
-        assert_eq!(limiter.send_leg(Time(ms), 1000), Time(4 * ms), "streams wait without limit");
+        assert_eq!(
+            limiter.send_leg(Time(ms), 1000),
+            Time(4 * ms),
+            "the stream queue must be unbounded"
+        );
         assert_eq!(
             limiter.send_datagram(Time(9 * ms), 5000),
             Some(Time(14 * ms)),
-            "an idle line takes anything"
+            "an idle link must accept a datagram of any size"
         );
     }
 }

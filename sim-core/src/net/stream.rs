@@ -181,14 +181,14 @@ mod tests {
     }
 
     #[test]
-    fn time_outs_double_up_to_two_minutes() {
+    fn timeouts_double_up_to_two_minutes() {
         assert_eq!([0, 1, 2, 3].map(|n| backoff_time(SECOND, n)), [0, 1, 3, 7].map(|n| n * SECOND));
         assert_eq!(backoff_time(SECOND, 9), (127 + 2 * 120) * SECOND);
         assert_eq!(backoff_time(u64::MAX, 2), 240 * SECOND);
     }
 
     #[test]
-    fn retransmissions_are_the_maximum_of_geometric_numbers() {
+    fn retransmissions_are_the_maximum_of_geometric_variables() {
         let (keys, n) = (RngKeys::new(2), 100_000u32);
         for (share, segments) in [(0.1, 1), (0.5, 1), (0.02, 40), (0.3, 5)] {
             let loss = Probability::from_share(share);
@@ -204,7 +204,7 @@ mod tests {
                 let got = f64::from(count) / f64::from(n);
                 assert!(
                     (got - expected).abs() < 0.005,
-                    "{share} {segments}: {got}, not {expected}"
+                    "{share} {segments}: expected {expected}, got {got}"
                 );
             }
         }

@@ -256,15 +256,15 @@ mod tests {
         Coverage::new(Time::ZERO, DEADLINE, Some(Slot(0)), waiting, &Reachability::default())
     }
 
-    /// Returns met, missed, excused and pending, and the time to reach all recipients.
+    /// Returns the met, missed, excused and pending counts, and the time to reach all recipients.
     fn outcome(coverage: Coverage, why: Ending, now: u64) -> ([u64; 4], Option<Nanos>) {
         let CoverageResult { tally: t, times, .. } = coverage.finish(why, Time(now));
         assert_eq!(t.decided() + t.excused() + t.pending, t.expected);
-        ([t.met, t.missed, t.excused(), t.pending], times.expect("a sample")[4])
+        ([t.met, t.missed, t.excused(), t.pending], times.expect("the sample exists")[4])
     }
 
     #[test]
-    fn the_deadline_and_the_ending_decide_the_state() {
+    fn the_deadline_and_the_ending_determine_the_expectation_state() {
         for (why, now, states) in [
             (Ending::RunEnded, 100, [1, 0, 0, 1]),
             (Ending::RunEnded, 101, [1, 1, 0, 0]),
@@ -279,13 +279,16 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_erases_neither_an_arrival_nor_a_wait() {
+    fn stopping_a_node_erases_neither_a_delivery_nor_a_miss() {
         for (stop, wanted) in [(50, ([1, 0, 1, 0], Some(50))), (500, ([1, 1, 0, 0], None))] {
             let mut coverage = message(2);
             coverage.mark_reached(Slot(1), Time(10));
             coverage.stopped(Slot(1), Time(20));
             coverage.stopped(Slot(2), Time(stop));
-            assert!(!coverage.mark_reached(Slot(2), Time(600)), "the next process does not count");
+            assert!(
+                !coverage.mark_reached(Slot(2), Time(600)),
+                "a delivery to the restarted process must not count"
+            );
             assert_eq!(outcome(coverage, Ending::RunEnded, 900), wanted);
         }
     }

@@ -250,7 +250,7 @@ mod tests {
     const M: MemberId = MemberId(3);
 
     #[test]
-    fn an_incident_lasts_until_the_last_observer_gives_it_up() {
+    fn an_incident_lasts_until_its_last_observer_is_removed() {
         let mut incidents = Incidents::new("m", 8);
         assert!(
             incidents.add_observer(M, Slot(1), Time(100), 9)
@@ -259,7 +259,7 @@ mod tests {
         incidents.remove_observer(M, Slot(1), Time(130));
         incidents.remove_observer(M, Slot(7), Time(135));
         incidents.stopped(Slot(2), Time(150));
-        assert!(incidents.add_observer(M, Slot(1), Time(200), 9), "a new one");
+        assert!(incidents.add_observer(M, Slot(1), Time(200), 9), "this must start a new incident");
         incidents.add_observer(MemberId(5), Slot(8), Time(210), 9);
         incidents.close(MemberId(5), Time(215));
         let (all, more) = incidents.finish(Time(300));
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn the_worst_of_many_are_listed() {
+    fn only_the_worst_incidents_are_listed() {
         let mut incidents = Incidents::new("m", 4);
         for i in 0..100 {
             incidents.add_observer(MemberId(i), Slot(0), Time::ZERO, 1);

@@ -304,7 +304,7 @@ pub fn gauge(metric: &'static str, levels: impl Iterator<Item = (f64, Nanos)>) -
 mod tests {
     use super::*;
 
-    /// Levels of one slot in bins of a second.
+    /// Returns the levels for one slot, with one-second bins.
     fn levels() -> Levels {
         let level = || SlotLevels::new(1, 2 * SECOND);
         Levels {
@@ -318,11 +318,11 @@ mod tests {
 
     fn points(levels: &Levels, name: &str) -> Vec<(Nanos, f64)> {
         let curve = levels.curves().into_iter().find(|curve| curve.curve == name);
-        curve.expect("a curve").points
+        curve.expect("the curve exists").points
     }
 
     #[test]
-    fn a_rate_begins_when_the_bytes_are_sent() {
+    fn bandwidth_is_recorded_in_the_bin_in_which_the_bytes_are_sent() {
         let mut levels = levels();
         levels.record_sent(Time(SECOND + 5), Traffic::Gossip, 1000);
         levels.close_bins_until(Time(2 * SECOND));
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn trouble_that_is_over_before_the_next_point_is_in_it() {
+    fn a_spike_between_two_points_appears_in_the_next_point() {
         let mut levels = levels();
         levels.status_changed(Time(5), None, Some(Status::Suspect));
         levels.status_changed(Time(6), Some(Status::Suspect), Some(Status::Dead));

@@ -172,23 +172,23 @@ mod tests {
     }
 
     #[test]
-    fn changes_are_found_by_member_and_by_slot_from_the_oldest_on() {
+    fn changes_are_found_by_member_and_by_slot_oldest_first() {
         let mut open = OpenChanges::default();
-        // The second member is the first one's successor on the slot, by a new name.
+        // The second member replaces the first on the same slot, under a new name.
         let ids = [(0, 1, 1), (0, 9, 1), (1, 1, 1), (1, 2, 2)]
             .map(|(entry, member, slot)| open.begin(change(entry, member, Slot(slot))));
         assert_eq!(of_member(&mut open, 1), [ids[0], ids[2]]);
         assert_eq!(open.of_slot(Slot(1), |_| true), [ids[0], ids[1], ids[2]]);
         assert_eq!((open.count_of_entry(0), open.count_of_entry(7), open.len()), (2, 0, 4));
         assert_eq!(open.end(ids[0]).map(|(nth, _)| nth), Some(0));
-        assert!(open.end(ids[0]).is_none(), "once");
-        // Its place is used again, for the youngest.
+        assert!(open.end(ids[0]).is_none(), "a change must end only once");
+        // The freed ID is reused, and its new change sorts last.
         assert_eq!(open.begin(change(2, 1, Slot(1))), ids[0]);
         assert_eq!(of_member(&mut open, 1), [ids[2], ids[0]]);
         assert_eq!(open.of_slot(Slot(1), |c| c.member == MemberId(1)), [ids[2], ids[0]]);
         assert_eq!(open.select(|c| c.slot == Slot(1)), [ids[1], ids[2], ids[0]]);
         for id in [ids[2], ids[0], ids[1]] {
-            open.end(id).expect("open");
+            open.end(id).expect("the change is open");
         }
         assert!(of_member(&mut open, 1).is_empty() && open.of_slot(Slot(1), |_| true).is_empty());
         assert_eq!((open.count_of_entry(0), open.len()), (0, 1));

@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_times_of_all_processes_on_a_slot_are_added() {
+    fn uptime_is_summed_over_all_processes_on_a_slot() {
         let mut processes = ProcessTable::new(3);
         processes.started(Slot(0), Time::ZERO);
         processes.started(Slot(1), Time(10));

@@ -412,7 +412,8 @@ impl Reachability {
 mod tests {
     use super::*;
 
-    /// Four slots on a side each, of which these pairs exchange datagrams.
+    /// Builds an epoch with four slots, each on its own side. The pairs in `open` can exchange
+    /// datagrams.
     fn epoch(from: Time, open: &[(usize, usize)], runs: [u32; 4]) -> Epoch {
         let mut pairs = Pairs::new(4);
         for &(a, b) in open {
@@ -430,12 +431,16 @@ mod tests {
         let cut = |runs| {
             epoch(Time::ZERO, &open, runs).cut.iter().filter(|(a, b)| a != b).collect::<Vec<_>>()
         };
-        assert_eq!(cut([1; 4]), [(0, 3)], "a fourth is one too many");
-        assert_eq!(cut([1, 0, 1, 1]), [(0, 2), (0, 3)], "who does not run joins nobody");
+        assert_eq!(cut([1; 4]), [(0, 3)], "a path through two intermediate nodes must not count");
+        assert_eq!(
+            cut([1, 0, 1, 1]),
+            [(0, 2), (0, 3)],
+            "a stopped node must not connect other nodes"
+        );
     }
 
     #[test]
-    fn a_side_without_processes_connects_nobody() {
+    fn a_side_without_processes_does_not_connect_other_sides() {
         let mut reach = Reachability {
             epochs: vec![epoch(Time::ZERO, &[(0, 1), (1, 2), (2, 3)], [1; 4])],
             ..Default::default()
@@ -451,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_counts_if_it_lasted_and_ended_late_enough() {
+    fn a_partition_counts_only_if_it_is_long_and_recent_enough() {
         let all = [(0, 1), (0, 2), (0, 3), (1, 2), (1, 3), (2, 3)];
         let epochs = [(0, &all[..]), (100, &all[3..]), (130, &all[5..]), (160, &all[..])];
         let reach = Reachability {
@@ -460,14 +465,17 @@ mod tests {
         };
         let since =
             |since, least| reach.was_cut_since(Slot(0), Slot(1), Time(since), Time(200), least);
-        assert!(since(120, 60) && !since(120, 61), "its length counts from its beginning");
+        assert!(
+            since(120, 60) && !since(120, 61),
+            "the duration must be measured from the start of the partition"
+        );
         assert!(since(159, 60) && !since(161, 1) && since(0, 60));
         let was_cut = |least| reach.was_cut_since(Slot(1), Slot(2), Time::ZERO, Time(200), least);
         assert!(was_cut(30) && !was_cut(31));
     }
 
     #[test]
-    fn the_durations_of_all_cuts_are_added() {
+    fn partition_durations_are_summed() {
         let all = [(0, 1), (0, 2), (0, 3), (1, 2), (1, 3), (2, 3)];
         let epochs = [(0, &all[..]), (100, &all[3..]), (130, &all[..]), (160, &all[5..])];
         let reach = Reachability {

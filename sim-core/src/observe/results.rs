@@ -312,7 +312,8 @@ mod tests {
     use crate::expectation::Deadline;
     use crate::observe::{coverage::Coverage, reachability::Reachability, slot_bits::SlotBits};
 
-    /// A change of an entry that reaches one of two members, or both.
+    /// Builds a change for a timeline event. It reaches both recipients if `all` is set, and
+    /// otherwise only one.
     fn change(results: &mut Results, entry: EntryIndex, began: Time, all: bool) -> Change {
         let (index_in_entry, wants_curve) = results.begin(entry);
         let mut waiting = SlotBits::new(4);
@@ -347,11 +348,11 @@ mod tests {
     }
 
     #[test]
-    fn of_many_changes_an_even_selection_has_curves() {
+    fn curves_are_sampled_evenly_when_there_are_many_changes() {
         let large = true;
         let mut results = Results::new(large);
         let mut samples = Samples::new(large);
-        // The measurements end in another order than they began, and one entry hides no other.
+        // The measurements end out of order, and one timeline event must not crowd out another.
         for turn in 0..500 {
             let pair = [0, 1].map(|i| change(&mut results, 0, Time(2 * turn + i), turn >= 10));
             for (i, change) in pair.into_iter().enumerate().rev() {

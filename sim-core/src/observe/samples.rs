@@ -237,14 +237,14 @@ mod tests {
         assert_eq!(expanded.len(), values.len());
         assert_eq!((expanded.first(), expanded.last()), (values.first(), values.last()));
         for (about, exact) in expanded.iter().zip(&values) {
-            assert!(about.abs_diff(*exact) <= exact / 256, "{about} for {exact}");
+            assert!(about.abs_diff(*exact) <= exact / 256, "expected about {exact}, got {about}");
         }
-        // Values below 2^44 have at most 36 places for their first nine digits.
+        // In a value below 2^44, the nine leading bits have at most 36 possible positions.
         assert!(histogram.values.len() <= 256 * 37 + 2);
     }
 
     #[test]
-    fn a_single_value_is_listed_once() {
+    fn a_histogram_counts_each_value_exactly_once() {
         let histogram_of = |values: &[u64]| {
             let buckets = Buckets::of(values.iter().copied().map(Some));
             buckets.histogram("heal").values
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn samples_with_names_do_not_pile_up() {
+    fn many_named_samples_become_a_histogram() {
         let (mut samples, mut outcome) = (NamedSamples::default(), Outcome::default());
         for time in 0..70_000 {
             let (occurrence, subject, observer) = Default::default();
@@ -281,7 +281,7 @@ mod tests {
             );
         }
         let Trend { raw, buckets, .. } = &samples.trends[0];
-        let buckets = buckets.as_ref().expect("too many to list");
+        let buckets = buckets.as_ref().expect("the samples are bucketed");
         assert!(raw.is_empty());
         assert_eq!((buckets.missing, buckets.min_max), (300, Some((1, 2999))));
     }

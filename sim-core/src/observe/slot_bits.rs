@@ -113,11 +113,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bits_and_lists_hold_the_same() {
+    fn bitmap_and_list_representations_match_a_reference_set() {
         for slots in [50, 4096, 100_000] {
             let mut rng = chacha(7, u64::from(slots));
             let (mut bits, mut plain) = (SlotBits::new(slots as usize), BTreeSet::new());
-            // Filled, emptied and filled again, to and fro around the change of form.
+            // Grow and shrink the set repeatedly so that it switches representation in both
+            // directions.
             for (steps, wanted) in [(200, 70), (60, 20), (900, 600), (1200, 0), (80, 50)] {
                 for _ in 0..steps {
                     let grows = plain.len() < wanted;
@@ -132,7 +133,10 @@ mod tests {
                     }
                     assert_eq!(bits.len() as usize, plain.len());
                 }
-                assert!(bits.iter().eq(plain.iter().copied()), "{slots} slots, {wanted} wanted");
+                assert!(
+                    bits.iter().eq(plain.iter().copied()),
+                    "{slots} slots, target size {wanted}"
+                );
             }
         }
     }

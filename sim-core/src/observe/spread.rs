@@ -371,11 +371,11 @@ mod tests {
 
     fn value(spreads: &Spreads<Event>, metric: &str, nth: usize) -> Option<Nanos> {
         let mut samples = spreads.samples.list.iter().filter(|s| s.metric == metric);
-        samples.nth(nth).expect("a sample").value
+        samples.nth(nth).expect("the sample exists").value
     }
 
     #[test]
-    fn a_spread_is_complete_when_all_running_receivers_have_heard_it() {
+    fn a_spread_completes_when_all_running_recipients_have_received_it() {
         let mut spreads = Spreads::default();
         let what = Event(5);
         spreads.begin(spread(0, Slot(0), Time(100), what, &[1, 2, 3, 4]));
@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_event_from_two_senders_is_heard_once() {
+    fn one_delivery_counts_for_the_same_event_from_two_senders() {
         let mut spreads = Spreads::default();
         let what = Event(5);
         spreads.begin(spread(0, Slot(0), Time(100), what, &[1, 2]));
@@ -410,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn one_node_can_be_the_last_to_hear_two_spreads_of_the_same_event() {
+    fn one_delivery_can_complete_two_spreads_of_the_same_event() {
         let mut spreads = Spreads::default();
         let what = Event(5);
         spreads.begin(spread(0, Slot(0), Time(100), what, &[1, 2]));
@@ -422,7 +422,7 @@ mod tests {
     }
 
     #[test]
-    fn each_entry_keeps_some_curves_and_the_others_are_counted() {
+    fn each_timeline_event_keeps_some_curves_and_counts_the_rest() {
         let mut spreads = Spreads::default();
         for (entry, count) in [(0, 300), (1, 20)] {
             for i in 0..count {

@@ -370,7 +370,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slot_sets_merge_neighbours_and_answer_membership() {
+    fn slot_sets_merge_adjacent_slots_and_support_set_operations() {
         let set = SlotSet::from_slots([5, 1, 2, 2, 9].map(Slot));
         assert_eq!(set.iter().collect::<Vec<_>>(), [1, 2, 5, 9].map(Slot));
         assert_eq!(set.len(), 4);

@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_slot_can_take_a_given_up_address() {
+    fn another_slot_can_take_a_released_address() {
         let mut addresses = Addresses::new(3);
         let (dead, newcomer) = (AddressId(1), AddressId(2));
         let sent = addresses.endpoint(dead);
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_reaches_a_slot_at_a_former_address() {
+    fn packets_to_a_former_address_do_not_reach_the_slot() {
         let mut addresses = Addresses::new(3);
         let mut own = AddressId(2);
         let mut sent = vec![addresses.endpoint(own)];
@@ -154,7 +154,7 @@ mod tests {
             );
             let here = addresses.endpoint(own);
             assert_eq!((here.slot(), addresses.endpoint(AddressId(1)).slot()), (Slot(2), Slot(1)));
-            // Neither what is sent there now nor what was on its way.
+            // This holds both for new packets and for packets that were already in flight.
             assert!(addresses.endpoint(old) != here && addresses.endpoint(AddressId(2)) != here);
             assert!(sent.iter().rev().take(2000).all(|&endpoint| endpoint != here));
             sent.push(here);

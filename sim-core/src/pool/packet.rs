@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn packets_survive_the_arena() {
+    fn packets_round_trip_through_the_arena_encoding() {
         let primaries = [
             Primary::None,
             Primary::Ping { seq: 7, target: MemberId(900_000), reply_to: AddressId(u32::MAX - 1) },

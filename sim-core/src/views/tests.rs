@@ -1,4 +1,4 @@
-//! Shared views say the same as a table for each node.
+//! Tests that shared views behave like a separate table for each node.
 
 use wavetank_protocol::{
     belief::Attributes,
@@ -9,8 +9,8 @@ use wavetank_protocol::{
 
 use super::*;
 
-/// The same beliefs three times: in shared views, in views with a private table for each node, and
-/// in plain tables without [`Views`].
+/// Three stores of the same member states: shared views, views with a private table for each node,
+/// and plain tables without [`Views`].
 struct Stores {
     views: [Views; 2],
     tables: Vec<PlainTable>,
@@ -24,7 +24,7 @@ impl Stores {
         Self { views, tables, lists: PushPullStates::default() }
     }
 
-    /// Calls the view of a slot in each store.
+    /// Calls `act` on the slot's view in each store.
     fn each<R>(&mut self, slot: Slot, mut act: impl FnMut(usize, &mut dyn View) -> R) -> [R; 3] {
         let [shared, private] = &mut self.views;
         [
@@ -35,7 +35,7 @@ impl Stores {
     }
 }
 
-/// An interner in which each number up to `n` is a belief.
+/// Returns an interner in which every ID below `n` is a valid member state.
 fn interner(n: u32) -> Interner {
     let mut interner = Interner::new(4);
     for number in 0..n {
@@ -53,7 +53,8 @@ fn interner(n: u32) -> Interner {
     interner
 }
 
-/// Processes start, stop, learn, forget and exchange member lists at random: all stores agree.
+/// All stores must agree while processes randomly start, stop, update and remove members, and
+/// exchange member lists.
 #[test]
 fn views_agree_with_tables() {
     let interner = interner(6000);
@@ -73,8 +74,8 @@ fn views_agree_with_tables() {
             runs.fill(true);
         }
         let mut lists: Vec<[PushPullStateId; 3]> = Vec::new();
-        // Three steps of four are about the first `hot_members`, and a member has few beliefs: so
-        // all nodes come to hold some of them, and few nodes hold others.
+        // Three steps in four affect the first `hot_members`, and each member has few states. As a
+        // result, some states spread to all nodes and others to only a few.
         let (beliefs_per_member, hot_members) = (1 + rng.below(4), 1 + rng.below(members));
         for step in 0..4000 {
             let slot = Slot(rng.below(slots));
@@ -137,9 +138,9 @@ fn views_agree_with_tables() {
     }
 }
 
-/// A belief that all nodes have come to hold takes no column any more.
+/// A member state that all nodes share no longer needs a column.
 #[test]
-fn columns_are_used_again() {
+fn columns_are_reused() {
     let interner = interner(2000);
     let always_private = false;
     let mut views = Views::new(100, always_private);

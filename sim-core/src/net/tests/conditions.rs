@@ -1,4 +1,4 @@
-//! Faults, partitions and blocks.
+//! Tests for faults, partitions and blocks.
 
 use super::*;
 use crate::plan::{
@@ -27,7 +27,7 @@ fn faults_compose() {
 }
 
 #[test]
-fn occurrences_of_one_entry_at_once_are_independent_too() {
+fn concurrent_occurrences_of_one_fault_are_independent() {
     let mut net = net(spec());
     net.apply(0, &fault(loss(0.5)));
     net.apply(0, &fault(loss(0.5)));
@@ -35,7 +35,7 @@ fn occurrences_of_one_entry_at_once_are_independent_too() {
 }
 
 #[test]
-fn a_fault_changes_no_draw_of_another() {
+fn a_fault_does_not_change_the_draws_of_another_fault() {
     let latency = lognormal();
     let before = {
         let mut net = net(LinkSpec { latency: latency.clone(), ..spec() });
@@ -68,7 +68,7 @@ fn a_fault_changes_no_draw_of_another() {
         let after = flights(&mut net, Slot(9), 3000);
         let mut both = 0;
         for (before, after) in before.iter().zip(&after) {
-            assert!(before.is_some() || after.is_none(), "what was lost stays lost");
+            assert!(before.is_some() || after.is_none(), "a lost datagram must still be lost");
             if let (Some(before), Some(after)) = (before, after) {
                 assert_eq!(before, after);
                 both += 1;
@@ -79,14 +79,14 @@ fn a_fault_changes_no_draw_of_another() {
         let rest = |net: &mut Net| net.send_datagram(Time::ZERO, Slot(9), Slot(1), 5000, 10);
         let mut fresh = super::net(LinkSpec { latency: latency.clone(), ..spec() });
         fresh.apply(5, &fault(loss(0.2)));
-        // The delay: the second condition that was applied.
+        // Remove the delay, which was the second condition applied.
         net.remove(ConditionId(1));
         assert_eq!(rest(&mut net), rest(&mut fresh));
     }
 }
 
 #[test]
-fn a_cut_datagram_still_advances_the_markov_losses() {
+fn a_blocked_datagram_still_advances_the_markov_loss_chain() {
     let markov = Loss::GilbertElliott { p: p(0.1), r: p(0.1), h: p(0.0), k: p(1.0) };
     let whole = deliveries(&mut net(LinkSpec { loss: markov, ..spec() }), Slot(2), 600);
     let mut net = net(LinkSpec { loss: markov, ..spec() });
@@ -123,7 +123,7 @@ fn a_fault_applies_to_its_path_and_direction_only() {
 }
 
 #[test]
-fn reordering_needs_no_delay_of_its_own() {
+fn reordering_works_with_or_without_a_delay_fault() {
     let reorder = || fault(PathFault::Reorder(Reorder { probability: uncorrelated(1.0), gap: 0 }));
     let mut delayed = net(spec());
     delayed.apply(0, &fault(delay(5 * MS, MS)));
@@ -147,7 +147,7 @@ fn reordering_needs_no_delay_of_its_own() {
 }
 
 #[test]
-fn rate_limits_are_passed_in_series_one_per_direction() {
+fn rate_limits_apply_in_series_and_per_direction() {
     let limit = |rate| fault_between(Bandwidth { rate, limit: 0 });
     let mut net = net(spec());
     net.apply(0, &limit(128_000));
@@ -160,12 +160,12 @@ fn rate_limits_are_passed_in_series_one_per_direction() {
 }
 
 #[test]
-fn who_passes_one_rate_limit_does_not_wait_for_those_held_up_at_another() {
+fn a_backlog_at_one_rate_limit_does_not_delay_traffic_at_another() {
     let mut net = net(spec());
     net.apply(0, &fault_between(Bandwidth { rate: 1280, limit: 0 }));
     net.apply(1, &fault(PathFault::Bandwidth(Bandwidth { rate: 128_000, limit: 1000 })));
-    // 128 bytes with their headers take 100 ms at the first limit and one at the second, and then
-    // one to arrive.
+    // A datagram is 128 bytes with headers. It takes 100ms at the first limit, 1ms at the second,
+    // and 1ms to arrive.
     let cases = [(0, 3, 102), (0, 50, 2), (0, 51, 3), (100 * MS, 52, 103)];
     for (now, from, ms) in cases {
         let arrives = Delivery::Arrives { at: Time(ms * MS), duplicate: None };
@@ -178,9 +178,11 @@ fn fault_between(limits: Bandwidth) -> Condition {
     Condition::Fault { from: slots(0..10), to: slots(20..30), both: true, fault }
 }
 
-/// A sign for each of some pairs of a, b and c, which are in three groups, and x, which is in none:
-/// `.` all passes, `u` no datagrams, `t` no streams, `#` nothing, `<` all but dialling, `-` only
-/// what belongs to a stream that is open.
+/// Returns one character per tested pair of nodes. Nodes a, b and c are in three groups, and x is
+/// in none.
+///
+/// `.` allows everything, `u` blocks datagrams, `t` blocks streams, and `#` blocks everything. `<`
+/// blocks only dialing, and `-` allows only streams that are already open.
 fn cuts(condition: &Condition) -> String {
     let mut net = net(spec());
     let id = net.apply(0, condition);
@@ -199,7 +201,7 @@ fn cuts(condition: &Condition) -> String {
             (false, true, true) => 'u',
             (true, false, false) => 't',
             (false, false, false) => '#',
-            // The way back of a stream is missing, or its dialled port is closed.
+            // The stream's return path is blocked, or the dialed port is closed.
             (true, true, false) => '<',
             (false, true, false) => '-',
             other => panic!("{other:?}"),
@@ -211,13 +213,13 @@ fn cuts(condition: &Condition) -> String {
 }
 
 #[test]
-fn partitions_cut_in_the_direction_seen_from_the_first_group() {
+fn partition_direction_is_relative_to_the_first_group() {
     let partition = |direction, streams_open| Condition::Partition {
         groups: vec![slots(0..10), slots(10..20), slots(20..30)],
         direction,
         streams_open,
     };
-    // a to b, b to a, a to x, x to a, b to c, c to b, within a.
+    // The pairs are a to b, b to a, a to x, x to a, b to c, c to b, and within a.
     assert_eq!(cuts(&partition(Direction::Both, false)), "##..##.");
     assert_eq!(cuts(&partition(Direction::Both, true)), "uu..uu.");
     assert_eq!(cuts(&partition(Direction::To, false)), "<#.....");
@@ -242,7 +244,7 @@ fn a_bridge_reaches_both_of_its_groups() {
 }
 
 #[test]
-fn any_number_of_groups_is_kept_apart() {
+fn a_partition_separates_any_number_of_groups() {
     let groups = (0..100).map(|slot| slots(slot..slot + 1)).collect();
     let mut net = net(spec());
     net.apply(0, &Condition::Partition { groups, direction: Direction::Both, streams_open: false });
@@ -250,7 +252,7 @@ fn any_number_of_groups_is_kept_apart() {
 }
 
 #[test]
-fn a_fault_that_returns_finds_its_chains_in_another_state() {
+fn a_reapplied_fault_draws_a_new_initial_chain_state() {
     let markov = Loss::GilbertElliott { p: p(0.001), r: p(0.001), h: p(0.0), k: p(1.0) };
     let mut net = net(spec());
     let mut lost = 0;
@@ -266,14 +268,14 @@ fn a_fault_that_returns_finds_its_chains_in_another_state() {
 }
 
 #[test]
-fn blocks_stop_a_transport_in_the_direction_seen_from_the_nodes() {
+fn block_direction_is_relative_to_the_blocked_nodes() {
     let block = |transport, direction| Condition::Block { who: slots(0..1), transport, direction };
     assert_eq!(cuts(&block(None, Direction::Both)), "####..#");
     assert_eq!(cuts(&block(Some(Transport::Udp), Direction::Both)), "uuuu..u");
     assert_eq!(cuts(&block(Some(Transport::Tcp), Direction::Both)), "tttt..t");
     assert_eq!(cuts(&block(Some(Transport::Udp), Direction::To)), ".u.u...");
     assert_eq!(cuts(&block(Some(Transport::Udp), Direction::From)), "u.u...u");
-    // Who may not be dialled can still dial, and the other way round.
+    // A node that cannot be dialed can still dial, and vice versa.
     assert_eq!(cuts(&block(Some(Transport::Tcp), Direction::To)), ".<.<...");
     assert_eq!(cuts(&block(Some(Transport::Tcp), Direction::From)), "<.<...<");
     assert_eq!(cuts(&block(None, Direction::From)), "-.-...-");

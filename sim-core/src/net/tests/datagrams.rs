@@ -1,11 +1,11 @@
-//! Links: latency, loss and its bursts, duplication, reordering, rate limits, fragments.
+//! Tests for datagram latency, loss, duplication, reordering, rate limits and fragmentation.
 
 use super::*;
 use crate::plan::{Bandwidth, Delay, JitterShape, Reorder};
 
 const MANY: u64 = 200_000;
 
-/// The lengths of runs of losses.
+/// Returns the length of each burst of consecutive losses.
 fn bursts(flights: &[Option<Nanos>]) -> Vec<usize> {
     flights.split(Option::is_some).map(<[_]>::len).filter(|&length| length > 0).collect()
 }
@@ -20,7 +20,7 @@ fn delay(latency: Nanos, jitter: Nanos, correlation: f64) -> Delay {
 }
 
 #[test]
-fn latencies_have_the_median_and_the_tail_asked_for() {
+fn latencies_have_the_requested_median_and_p99() {
     let mut net = net(LinkSpec { latency: lognormal(), ..spec() });
     let mut all: Vec<Nanos> = flights(&mut net, Slot(0), MANY).into_iter().flatten().collect();
     all.sort_unstable();
@@ -53,9 +53,10 @@ fn draws_are_the_same_on_every_platform() {
 }
 
 #[test]
-fn losses_have_their_rates_and_bursts() {
-    // A burst ends with probability 1 - (1 - h) (1 - r) if only the bad state loses datagrams. In
-    // the four-state model state 3 is left with p31 + p32; a loss in state 4 is a burst of its own.
+fn loss_models_have_the_expected_rates_and_burst_lengths() {
+    // If only the bad state loses datagrams, a burst ends with probability 1 - (1 - h) (1 - r). In
+    // the four-state model, the chain leaves state 3 with probability p31 + p32, and each loss in
+    // state 4 is a separate burst.
     let cases = [
         (Loss::Independent(p(0.03)), 0.03, 1.0 / 0.97),
         (Loss::GilbertElliott { p: p(0.01), r: p(0.2), h: p(0.0), k: p(1.0) }, 0.01 / 0.21, 5.0),
@@ -95,7 +96,7 @@ fn correlated_losses_come_in_bursts_and_change_their_rate_as_in_netem() {
     let (independent_rate, independent_burst) = rate_and_mean_burst(0.0);
     assert_close(independent_rate, 0.3, 0.005);
     assert_close(independent_burst, 1.0 / 0.7, 0.02);
-    // The mean of the previous draw and a new one is nearer to the middle than either.
+    // Averaging with the previous draw moves values toward 0.5, which lowers the loss rate.
     let (correlated_rate, correlated_burst) = rate_and_mean_burst(0.5);
     assert!(
         correlated_rate < 0.2 && correlated_burst > independent_burst,
@@ -104,7 +105,7 @@ fn correlated_losses_come_in_bursts_and_change_their_rate_as_in_netem() {
 }
 
 #[test]
-fn short_chains_lose_as_much_as_long_ones() {
+fn short_markov_chains_have_the_long_run_loss_rate() {
     let loss = Loss::GilbertElliott { p: p(0.002), r: p(0.02), h: p(0.0), k: p(1.0) };
     let network = network(LinkSpec { loss, ..spec() }, Vec::new());
     let mut net = Net::new(&network, 50_000, RngKeys::new(4));
@@ -116,7 +117,7 @@ fn short_chains_lose_as_much_as_long_ones() {
 }
 
 #[test]
-fn loss_and_other_impairments_change_no_latency() {
+fn loss_and_other_impairments_do_not_change_latencies() {
     let plain = flights(&mut net(LinkSpec { latency: lognormal(), ..spec() }), Slot(3), 2000);
     let markov = Loss::GilbertElliott { p: p(0.1), r: p(0.2), h: p(0.1), k: p(0.9) };
     let specs = [
@@ -130,7 +131,7 @@ fn loss_and_other_impairments_change_no_latency() {
     ];
     for spec in specs {
         let spec = LinkSpec { latency: lognormal(), ..spec };
-        // A rate limit of u64::MAX still takes the nanosecond it is rounded up to.
+        // Even at a rate of `u64::MAX`, the transmission time rounds up to 1ns.
         let slack = Nanos::from(spec.bandwidth.is_some());
         let other = flights(&mut net(spec.clone()), Slot(3), 2000);
         let arrived =
@@ -141,7 +142,7 @@ fn loss_and_other_impairments_change_no_latency() {
 }
 
 #[test]
-fn the_traffic_of_one_node_changes_no_draw_of_another() {
+fn traffic_from_one_node_does_not_change_the_draws_of_another() {
     let loss = Loss::GilbertElliott { p: p(0.1), r: p(0.2), h: p(0.1), k: p(0.9) };
     let spec = LinkSpec { loss, delay: Some(delay(MS, MS, 0.5)), ..spec() };
     let alone = deliveries(&mut net(spec.clone()), Slot(7), 500);
@@ -151,7 +152,7 @@ fn the_traffic_of_one_node_changes_no_draw_of_another() {
 }
 
 #[test]
-fn duplicates_and_corruption_have_their_shares() {
+fn duplication_and_corruption_occur_at_the_requested_rates() {
     let spec = LinkSpec {
         latency: lognormal(),
         duplicate: uncorrelated(0.1),
@@ -174,7 +175,7 @@ fn duplicates_and_corruption_have_their_shares() {
 }
 
 #[test]
-fn a_delay_adds_its_jitter_with_the_correlation_asked_for() {
+fn a_delay_adds_jitter_with_the_requested_correlation() {
     for correlation in [0.0, 0.75] {
         let spec = LinkSpec { delay: Some(delay(10 * MS, 4 * MS, correlation)), ..spec() };
         let extras: Vec<f64> = flights(&mut net(spec), Slot(0), MANY)
@@ -189,14 +190,14 @@ fn a_delay_adds_its_jitter_with_the_correlation_asked_for() {
         let covariance: f64 = extras.windows(2).map(|w| (w[0] - mean) * (w[1] - mean)).sum();
         assert_close(covariance / var, correlation, 0.01);
     }
-    // More jitter than delay is cut off at none.
+    // If the jitter exceeds the delay, a negative total is clamped to zero.
     let spec = LinkSpec { delay: Some(delay(MS, 4 * MS, 0.0)), ..spec() };
     let none = flights(&mut net(spec), Slot(0), 10_000).iter().filter(|&&f| f == Some(MS)).count();
     assert_close(none as f64 / 1e4, 3.0 / 8.0, 0.02);
 }
 
 #[test]
-fn a_reordered_datagram_skips_the_extra_delay_or_takes_the_least_latency() {
+fn a_reordered_datagram_skips_the_extra_delay_or_takes_the_minimum_latency() {
     let reorder = Some(Reorder { probability: uncorrelated(0.25), gap: 0 });
     for (delay, fast, slow) in [(Some(delay(10 * MS, 0, 0.0)), MS, 11 * MS), (None, MS / 10, MS)] {
         let flights = flights(&mut net(LinkSpec { reorder, delay, ..spec() }), Slot(0), 20_000);
@@ -207,7 +208,7 @@ fn a_reordered_datagram_skips_the_extra_delay_or_takes_the_least_latency() {
 }
 
 #[test]
-fn at_most_one_datagram_in_gap_is_reordered() {
+fn at_most_one_datagram_per_gap_is_reordered() {
     for (share, gap, period) in [(1.0, 5, 5.0), (1.0, 1, 1.0), (0.25, 5, 4.0 + 4.0)] {
         let reorder = Some(Reorder { probability: uncorrelated(share), gap });
         let flights = flights(&mut net(LinkSpec { reorder, ..spec() }), Slot(0), 50_000);
@@ -223,8 +224,9 @@ fn at_most_one_datagram_in_gap_is_reordered() {
 }
 
 #[test]
-fn a_rate_limit_spaces_datagrams_and_drops_what_does_not_fit() {
-    // 128 bytes with headers take a millisecond, and two may wait behind the one on the line.
+fn a_rate_limit_spaces_datagrams_and_drops_the_overflow() {
+    // A datagram is 128 bytes with headers and takes 1ms. Two more can wait while one is being
+    // sent.
     let bandwidth = Some(Bandwidth { rate: 128_000, limit: 3 * 128 });
     let mut net = net(LinkSpec { bandwidth, ..spec() });
     let mut send = |from| net.send_datagram(Time(SECOND), Slot(from), Slot(1), 0, 100);
@@ -244,7 +246,7 @@ fn a_rate_limit_spaces_datagrams_and_drops_what_does_not_fit() {
 }
 
 #[test]
-fn the_directions_and_links_have_rate_limits_of_their_own() {
+fn each_link_and_direction_has_its_own_rate_limit() {
     let bandwidth = Some(Bandwidth { rate: 128_000, limit: 0 });
     let link = Link {
         from: slots(0..50),
@@ -252,7 +254,8 @@ fn the_directions_and_links_have_rate_limits_of_their_own() {
         both: true,
         spec: LinkSpec { bandwidth, ..spec() },
     };
-    // Another link splits the first end into two zones; they still share the first link's line.
+    // A second link splits the source side into two zones, which still share the first link's rate
+    // limit.
     let other = Link { from: slots(0..10), to: slots(10..20), both: true, spec: spec() };
     let mut net = Net::new(&network(spec(), vec![link, other]), 100, RngKeys::new(1));
     let full = Delivery::Lost(DropReason::QueueFull);
@@ -261,13 +264,17 @@ fn the_directions_and_links_have_rate_limits_of_their_own() {
     assert_ne!(
         net.send_datagram(Time::ZERO, Slot(60), Slot(1), 0, 100),
         full,
-        "the other direction"
+        "the reverse direction must have its own limit"
     );
-    assert_ne!(net.send_datagram(Time::ZERO, Slot(1), Slot(2), 0, 100), full, "no limit here");
+    assert_ne!(
+        net.send_datagram(Time::ZERO, Slot(1), Slot(2), 0, 100),
+        full,
+        "this path has no rate limit"
+    );
 }
 
 #[test]
-fn the_default_rate_limit_holds_for_each_pair_of_zones() {
+fn the_default_rate_limit_applies_to_each_pair_of_zones() {
     let bandwidth = Some(Bandwidth { rate: 128_000, limit: 0 });
     let link = Link { from: slots(0..50), to: slots(90..91), both: false, spec: spec() };
     let default = LinkSpec { bandwidth, ..spec() };
@@ -291,7 +298,7 @@ fn thousands_of_links_between_single_nodes_compile() {
 }
 
 #[test]
-fn a_datagram_is_lost_with_any_of_its_fragments() {
+fn a_datagram_is_lost_if_any_fragment_is_lost() {
     const ARRIVES: Delivery = Delivery::Arrives { at: Time(MS), duplicate: None };
     let rate = |loss, bytes| {
         let mut net = net(LinkSpec { mtu: Some(1400), loss, ..spec() });
@@ -304,13 +311,13 @@ fn a_datagram_is_lost_with_any_of_its_fragments() {
     assert_close(rate(independent, 1400), 0.1, 0.004);
     assert_close(rate(independent, 1401), 0.19, 0.004);
     assert_close(rate(independent, 14_000), 1.0 - libm::pow(0.9, 10.0), 0.004);
-    // Two fragments are two steps of the chain: both delivered needs good, and good again.
+    // Two fragments take two steps of the chain. Both arrive only if it is in the good state twice.
     let markov = Loss::GilbertElliott { p: p(0.1), r: p(0.3), h: p(0.0), k: p(1.0) };
     assert_close(rate(markov, 2800), 1.0 - 0.75 * 0.9, 0.006);
 }
 
 #[test]
-fn later_links_win_and_zones_have_equal_links() {
+fn later_links_take_precedence_and_split_slots_into_zones() {
     let link = |from, to, both, ms| {
         let latency = Latency { min: 1, shape: LatencyShape::Fixed(ms * MS) };
         Link { from, to, both, spec: LinkSpec { latency, ..spec() } }
@@ -335,7 +342,7 @@ fn later_links_win_and_zones_have_equal_links() {
 }
 
 #[test]
-fn a_link_between_all_holds_everywhere() {
+fn a_link_between_all_nodes_applies_to_every_path() {
     let latency = Latency { min: 1, shape: LatencyShape::Fixed(10 * MS) };
     let spec_of_link = LinkSpec { latency, ..spec() };
     let all = Link { from: slots(0..100), to: slots(0..100), both: true, spec: spec_of_link };
@@ -345,7 +352,7 @@ fn a_link_between_all_holds_everywhere() {
 }
 
 #[test]
-fn the_least_latency_allows_for_reordering() {
+fn the_minimum_latency_accounts_for_reordering() {
     let least = |spec| net(spec).least_latency(&[]);
     let reorder = Some(Reorder { probability: uncorrelated(0.1), gap: 0 });
     assert_eq!(least(spec()), MS);

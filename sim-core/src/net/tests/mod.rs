@@ -1,4 +1,4 @@
-//! The network as its callers see it.
+//! Tests the network through its public interface.
 
 mod conditions;
 mod datagrams;
@@ -21,7 +21,7 @@ fn uncorrelated(share: f64) -> CorrelatedProbability {
     CorrelatedProbability { probability: p(share), correlation: Probability::ZERO }
 }
 
-/// Always a millisecond. Only reordered datagrams take the least latency, a tenth of that.
+/// A fixed latency of 1ms. Only reordered datagrams take the minimum latency of 100us.
 fn fixed() -> Latency {
     Latency { min: 100 * US, shape: LatencyShape::Fixed(MS) }
 }
@@ -48,7 +48,7 @@ fn network(default: LinkSpec, links: Vec<Link>) -> Network {
     Network { default, links, streams }
 }
 
-/// A hundred slots under one setting.
+/// Builds a network of 100 slots that all use `spec`.
 fn net(spec: LinkSpec) -> Net {
     Net::new(&network(spec, Vec::new()), 100, RngKeys::new(11))
 }
@@ -61,12 +61,12 @@ fn fault(fault: PathFault) -> Condition {
     Condition::Fault { from: slots(0..100), to: slots(0..100), both: false, fault }
 }
 
-/// The fates of a source's first datagrams of 100 bytes, one a second, to slot 1.
+/// Sends `count` 100-byte datagrams to slot 1, one per second, and returns the results.
 fn deliveries(net: &mut Net, from: Slot, count: u64) -> Vec<Delivery> {
     (0..count).map(|seq| net.send_datagram(Time(seq * SECOND), from, Slot(1), seq, 100)).collect()
 }
 
-/// The same as times of flight; none for those that did not arrive.
+/// Like `deliveries`, but returns each datagram's latency, or `None` if it was lost.
 fn flights(net: &mut Net, from: Slot, count: u64) -> Vec<Option<Nanos>> {
     let flight = |(seq, fate)| match fate {
         Delivery::Arrives { at, .. } => Some(at - Time(seq as u64 * SECOND)),
@@ -75,7 +75,7 @@ fn flights(net: &mut Net, from: Slot, count: u64) -> Vec<Option<Nanos>> {
     deliveries(net, from, count).into_iter().enumerate().map(flight).collect()
 }
 
-/// The share of fates that are this drop, over ten sources.
+/// Returns the fraction of datagrams from ten sources that are dropped for this reason.
 fn share(net: &mut Net, drop: DropReason, count: u64) -> f64 {
     let all: Vec<Delivery> =
         (20..30).flat_map(|from| deliveries(net, Slot(from), count / 10)).collect();
@@ -84,5 +84,5 @@ fn share(net: &mut Net, drop: DropReason, count: u64) -> f64 {
 
 #[track_caller]
 fn assert_close(got: f64, expected: f64, tolerance: f64) {
-    assert!((got - expected).abs() <= tolerance, "{got}, not {expected}");
+    assert!((got - expected).abs() <= tolerance, "expected {expected}, got {got}");
 }

@@ -1,10 +1,10 @@
-//! Legs of streams.
+//! Tests for the legs of a stream: dial, answer and data.
 
 use super::*;
 use crate::plan::{Bandwidth, Delay, JitterShape};
 
-/// The number of time-outs that add up to `waited`, if the first is `rto` and each is twice the one
-/// before.
+/// Returns the number of timeouts that add up to `waited`. The first is `rto`, and each later one
+/// doubles.
 fn resent(waited: Nanos, rto: Nanos) -> u32 {
     (waited / rto + 1).ilog2()
 }
@@ -30,7 +30,7 @@ fn long_transfers_take_the_round_trips_of_slow_start() {
 }
 
 #[test]
-fn lost_segments_cost_time_outs_that_double() {
+fn lost_segments_back_off_exponentially() {
     let mut lossy = net(LinkSpec { loss: Loss::Independent(p(0.3)), ..spec() });
     let n = 20_000u32;
     for (leg, rto) in [(Leg::Dial, SECOND), (Leg::Data(10), SECOND / 5)] {
@@ -38,7 +38,7 @@ fn lost_segments_cost_time_outs_that_double() {
         for seq in 0..u64::from(n) {
             let Some(at) = lossy.send_leg(Time::ZERO, Slot(4), Slot(5), seq, leg) else { continue };
             let resent = resent(at - Time(MS), rto);
-            // Beyond, Linux's two minutes cap them.
+            // As in Linux, later timeouts are capped at two minutes.
             assert!(resent > 6 || at == Time(MS) + ((1 << resent) - 1) * rto, "{leg:?}: {at}");
             counts[resent.min(7) as usize] += 1;
         }
@@ -51,7 +51,7 @@ fn lost_segments_cost_time_outs_that_double() {
 }
 
 #[test]
-fn streams_have_the_long_run_loss_or_their_own() {
+fn streams_use_the_long_run_loss_unless_stream_loss_is_set() {
     let markov = Loss::GilbertElliott { p: p(0.1), r: p(0.4), h: p(0.0), k: p(1.0) };
     let share_resent = |own: Option<f64>| {
         let mut network = network(LinkSpec { loss: markov, ..spec() }, Vec::new());
@@ -69,19 +69,20 @@ fn streams_have_the_long_run_loss_or_their_own() {
 }
 
 #[test]
-fn a_path_that_loses_everything_is_cut() {
+fn a_path_with_total_loss_blocks_streams() {
     let mut net = net(LinkSpec { loss: Loss::Independent(p(1.0)), ..spec() });
     assert_eq!(net.send_leg(Time::ZERO, Slot(0), Slot(1), 0, Leg::Dial), None);
     assert_eq!(net.send_leg(Time::ZERO, Slot(0), Slot(1), 0, Leg::Data(1)), None);
 }
 
 #[test]
-fn loss_changes_no_latency_of_a_stream() {
+fn loss_does_not_change_the_base_latency_of_a_stream() {
     let run = |loss| {
         let mut net = net(LinkSpec { latency: lognormal(), loss, ..spec() });
         (0..500)
             .map(|seq| {
-                net.send_leg(Time::ZERO, Slot(0), Slot(1), seq, Leg::Data(1)).expect("it arrives")
+                net.send_leg(Time::ZERO, Slot(0), Slot(1), seq, Leg::Data(1))
+                    .expect("the leg arrives")
             })
             .collect::<Vec<_>>()
     };
@@ -107,7 +108,7 @@ fn streams_and_datagrams_have_separate_queues_at_a_rate_limit() {
         Some(Time(15 * MS))
     );
     net.apply(1, &fault(PathFault::Bandwidth(Bandwidth { rate: 1_000_000, limit: 0 })));
-    // 1000 bytes and the headers of a segment at a byte a microsecond.
+    // 1,000 bytes plus 40 bytes of segment headers, at one byte per microsecond.
     assert_eq!(
         net.send_leg(Time::ZERO, Slot(0), Slot(1), 0, Leg::Data(1000)),
         Some(Time(5 * MS + 1040 * US))

@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_node_that_holds_a_member_alive_ends_its_reconnection() {
+    fn a_reconnection_ends_when_the_first_node_marks_the_member_alive() {
         let mut members = Members::new(8);
         failed_at(&mut members, &[Slot(0), Slot(1)]);
         members.cut_ended("cut", Time(100), |_, _| Some(Slot(3)));
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn no_later_event_erases_a_reconnection_that_did_not_happen() {
+    fn later_events_do_not_erase_a_missed_reconnection() {
         for (what, missing) in [(0, 1), (1, 1), (2, 1), (3, 1), (4, 1), (5, 0)] {
             let mut members = Members::new(8);
             failed_at(&mut members, &[Slot(0)]);
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flap_counts_once_while_a_node_holds_the_member_failed() {
+    fn a_flap_counts_once_while_any_node_sees_the_member_as_failed() {
         let mut members = Members::new(8);
         failed_at(&mut members, &[Slot(0), Slot(1)]);
         assert!(members.flap(M, Time(20)));
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_is_held_leaving_until_the_last_observer_changes_or_stops() {
+    fn a_member_counts_as_leaving_until_its_last_observer_updates_or_stops() {
         let mut members = Members::new(8);
         for slot in [Slot(0), Slot(1)] {
             members.change_status(

@@ -257,7 +257,8 @@ impl PeriodicSamples {
 mod tests {
     use super::*;
 
-    /// Coordinates at one position, whose distances follow from their heights.
+    /// Returns coordinates that share one position, so their distances depend only on their
+    /// heights.
     fn coordinates(heights: &'static [f64]) -> impl Fn(Slot) -> Option<Coordinate> {
         |slot| {
             let height = heights.get(slot.index()).copied().filter(|height| *height > 0.0)?;
@@ -266,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn coordinates_are_those_of_nodes_that_run() {
+    fn coordinate_errors_include_only_running_nodes() {
         let mut samples = PeriodicSamples::new(700, 1000);
         Slot::all(2).for_each(|slot| samples.update(slot, Time::ZERO, [0; 3], [1; 3]));
         samples.sample(Time::ZERO, [0; 3], &coordinates(&[0.001, 0.001]), |_, _| 2_000_000);
@@ -274,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn points_of_long_runs_have_the_greatest_of_several_samples() {
+    fn each_point_of_a_long_run_is_the_maximum_of_several_samples() {
         let mut samples = PeriodicSamples::new(1, 1000);
         for i in 1..=1000 {
             samples.update(Slot(0), Time(i), [u32::from(i == 501), 0, 0], [i, 1, 1]);
@@ -283,10 +284,13 @@ mod tests {
         let curve = samples.curves().remove(0).points;
         assert!(curve.len() <= MAX_POINTS, "{}", curve.len());
         assert_eq!(curve.iter().filter(|p| p.1 == 1.0).count(), 1);
-        assert_eq!(curve.last().expect("a point").0, 1000);
+        assert_eq!(curve.last().expect("the curve has a point").0, 1000);
         assert!(curve.windows(2).all(|w| w[0].0 < w[1].0));
-        let flaps =
-            samples.curves().into_iter().find(|c| c.curve == "member.flap").expect("a curve");
+        let flaps = samples
+            .curves()
+            .into_iter()
+            .find(|c| c.curve == "member.flap")
+            .expect("the curve exists");
         assert_eq!(flaps.points.iter().map(|p| p.1).collect::<Vec<_>>(), [0.0, 1.0, 2.0]);
     }
 
@@ -308,12 +312,12 @@ mod tests {
         samples.sample(Time(3000), [0; 3], &coordinates(&[0.001]), |_, _| 2_000_000);
         let curve = |name: &str| {
             let curves = samples.curves();
-            curves.into_iter().find(|c| c.curve == name).expect("a curve").points
+            curves.into_iter().find(|c| c.curve == name).expect("the curve exists").points
         };
         assert_eq!(curve("clock.member.skew"), [(1000, 3.0), (2000, 0.0), (3000, 1.0)]);
-        // A message that stays queued is part of each sample.
+        // A message that stays queued appears in every sample.
         assert_eq!(curve("queue.intent"), [(1000, 9.0), (2000, 2.0), (3000, 0.0)]);
-        // The estimates are 1 ms, and 1.5 ms for the pairs with the third node; the truth is 2 ms.
+        // The estimate is 1ms, or 1.5ms for pairs with the third node. The true RTT is 2ms.
         assert_eq!(curve("coordinate.error"), [(1000, 0.25), (2000, 0.0)]);
         assert_eq!(curve("coordinate.error.p90"), [(1000, 0.5), (2000, 0.0)]);
     }

@@ -1,7 +1,7 @@
-//! A warm cluster allocates nothing per event: not at rest, with its push/pulls, and not while news
-//! spreads.
+//! A warmed-up cluster allocates nothing per event, either when idle (including push/pull syncs) or
+//! while updates spread.
 
-#![allow(clippy::unwrap_used, reason = "a test says so by panicking")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 #[path = "all/common/mod.rs"]
 mod common;
@@ -16,8 +16,8 @@ use wavetank_sim_core::{cluster::Simulation, plan::Plan, watch::NoWatch};
 #[global_allocator]
 static COUNTER: Counter = Counter;
 
-/// Allocations and effects (steps that others can observe, such as packets sent) of each second
-/// between two times, after the seconds before have warmed the cluster up.
+/// Returns the allocations and effects (observable steps, such as packets sent) in each second
+/// between `from` and `to`. The time before `from` is the warm-up.
 fn per_second(plan: &Plan, from: u64, to: u64) -> Vec<(u64, u64)> {
     let mut sim = Simulation::new(plan, 1, NoWatch);
     sim.set_audits(false);
@@ -52,9 +52,9 @@ fn cluster(nodes: u32) -> String {
     format!("preset: memberlist-lan, nodes: {nodes}, config: {{push_pull_interval: 10s}}")
 }
 
-/// A window of the queue that is fullest late in the run may still grow, a few times in a minute.
+/// A queue window may still grow a few times per minute if it peaks late in the run.
 #[test]
-fn a_cluster_at_rest_allocates_nothing() {
+fn an_idle_cluster_allocates_nothing() {
     const GROWTH: u64 = 8;
     let plan = plan_of(&cluster(256), NETWORK, "200s", &[]);
     check("at rest", &per_second(&plan, 100, 160), GROWTH);
@@ -65,17 +65,18 @@ fn serf(nodes: u64, timeline: &[&str]) -> Plan {
     plan_of(&cluster, NETWORK, "1000s", timeline)
 }
 
-/// With Serf, once everybody has probed everybody: a first contact makes room for its round trips.
+/// The warm-up lasts until all nodes have probed each other, because a first contact allocates
+/// space for round-trip times.
 #[test]
-fn a_serf_cluster_at_rest_allocates_nothing() {
+fn an_idle_serf_cluster_allocates_nothing() {
     const GROWTH: u64 = 8;
     const NODES: u64 = 256;
     let warm = 3 * NODES;
     check("Serf at rest", &per_second(&serf(NODES, &[]), warm, warm + 60), GROWTH);
 }
 
-/// User events cost what their measurement keeps, as other news does, and the compressed length of
-/// a push/pull of a size that there was not before; not what the nodes do with them.
+/// User events allocate only for their measurements, and to compute the compressed length of each
+/// new push/pull size. Handling them on the nodes allocates nothing.
 #[test]
 fn spreading_events_allocates_nothing_per_event() {
     const EVENTS: u64 = 30;
@@ -89,10 +90,10 @@ fn spreading_events_allocates_nothing_per_event() {
     }
 }
 
-/// News costs what the measurement of each change keeps (its curve, its samples) and the texts of
-/// the report; what the nodes do with it costs nothing.
+/// Updates allocate only for their measurements (curves and samples) and for report text. Handling
+/// them on the nodes allocates nothing.
 #[test]
-fn spreading_news_allocates_nothing_per_event() {
+fn spreading_updates_allocates_nothing_per_event() {
     const UPDATES: u64 = 30;
     for nodes in [64, 256] {
         let timeline =

@@ -16,8 +16,8 @@ use wavetank_tests::recount::campaign::Campaign;
 
 use crate::common::{plan, text};
 
-/// Returns `rounds` random scenarios of each application, and four times as many of memberlist or Serf.
-/// Twice as many have Consul services and locks. Set `ACCOUNTING_SCALE` to multiply their number.
+/// Returns `rounds` random scenarios per application, four times as many for memberlist or Serf,
+/// and twice as many with Consul services and locks. `ACCOUNTING_SCALE` multiplies these counts.
 fn scenarios(seed: u64, rounds: u64) -> Vec<String> {
     let campaign = Campaign { scenarios: 0, seed };
     let pair = |number| [campaign.scenario(number), campaign.application(number)];
@@ -41,12 +41,12 @@ fn run(text: &str) -> Outcome {
     Simulation::run(&plan, plan.seed, NoWatch).0
 }
 
-/// Adds an event to the end of the timeline, which keeps the random draws of the other events.
+/// Appends an event to the timeline, so that the random draws of the other events do not change.
 fn with_event(text: &str, event: &str) -> String {
     format!("{text}  - {{{event}}}\n")
 }
 
-/// The families of services and locks. Their expectations do not expire.
+/// The expectation families for services and locks. These expectations do not expire.
 const CONSUL_FAMILIES: [&str; 3] = ["dns", "dns queries", "failovers"];
 
 /// Two runs that a property compares.
@@ -167,7 +167,7 @@ fn later_repairs_never_erase_an_expired_message() {
 }
 
 #[test]
-fn recovering_or_stopping_never_erases_a_miss_of_dns_or_locks() {
+fn recovering_or_stopping_never_erases_a_dns_or_lock_miss() {
     const ENDINGS: [&str; 3] = [
         "recover-service: {service: web}}\n  - {at: 75s, recover-service: {service: db}",
         "release-lock: {lock: job, nodes: all}",
@@ -191,7 +191,7 @@ fn recovering_or_stopping_never_erases_a_miss_of_dns_or_locks() {
         ["dns.missed", "locks.missed"].map(|metric| count(&before, metric))
     };
     let missed: Vec<[u64; 2]> = consul_scenarios(8, 3).into_par_iter().map(check).collect();
-    assert!((0..2).all(|i| missed.iter().any(|counts| counts[i] > 0)), "nothing to erase");
+    assert!((0..2).all(|i| missed.iter().any(|counts| counts[i] > 0)), "no run has a miss");
 }
 
 #[test]
@@ -275,14 +275,14 @@ fn a_node_that_never_starts_changes_nothing() {
 }
 
 #[test]
-fn an_equal_offset_of_all_wall_clocks_changes_nothing() {
+fn the_same_offset_on_all_wall_clocks_changes_nothing() {
     let pair = |(index, text): (usize, String)| {
         let offset = ["1h", "-1h"][index / 8 % 2];
         let before = run(&text);
         let text = with_event(&text, &format!("at: 0s, clock: {{nodes: all, offset: {offset}}}"));
         Pair { before, after: run(&text), text }
     };
-    // With a wall clock that stands still, no heartbeat is ever too old.
+    // If the wall clock is stopped, no heartbeat ever expires.
     let stop_clock = |outcome: &mut Outcome| {
         outcome
             .counters
@@ -326,7 +326,7 @@ fn run_of(cluster: &str, duration: &str, timeline: &[&str]) -> Outcome {
 }
 
 #[test]
-fn only_faults_that_stop_all_data_are_partitions() {
+fn only_faults_that_block_all_data_count_as_partitions() {
     for (preset, block, is_partition) in [
         ("alertmanager", "protocol: both", true),
         ("alertmanager", "protocol: udp, refused: true", false),
@@ -360,7 +360,7 @@ fn a_refutation_that_never_arrives_has_an_infinite_time() {
 }
 
 #[test]
-fn a_notification_is_due_by_the_settings_at_the_time_of_its_alert() {
+fn notification_deadlines_use_the_settings_at_alert_time() {
     let notifications = |duration, timeline: &[&str]| {
         let outcome = run_of("preset: alertmanager, nodes: 1", duration, timeline);
         let Tally { met, missed, pending, superseded, .. } = tally(&outcome, "notifications");

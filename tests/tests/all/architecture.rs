@@ -1,4 +1,4 @@
-//! What must hold of the sources themselves.
+//! Checks on the source tree: spec citations, module dependencies and file references.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,7 +13,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// All Rust sources of the workspace: path in the repository, and text.
+/// Returns the repository path and text of every Rust file in the workspace.
 fn sources() -> Vec<(String, String)> {
     let mut folders = vec![String::new()];
     let mut sources = Vec::new();
@@ -35,7 +35,7 @@ fn sources() -> Vec<(String, String)> {
     sources
 }
 
-/// Comments: the line where each begins, and its text in one line.
+/// Returns each comment's first line number and its text, joined into one line.
 fn comments(source: &str) -> Vec<(usize, String)> {
     let mut comments: Vec<(usize, String)> = Vec::new();
     let mut last = 0;
@@ -54,7 +54,7 @@ fn comments(source: &str) -> Vec<(usize, String)> {
     comments
 }
 
-/// Sections of `docs/spec`, each as comments cite it: `memberlist 6.3`, `serf S9`.
+/// Returns the sections of `docs/spec` in citation form: `memberlist 6.3`, `serf S9`.
 fn sections() -> BTreeSet<String> {
     let mut sections = BTreeSet::new();
     for document in ["memberlist", "serf"] {
@@ -73,15 +73,14 @@ static CITATIONS: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&list).unwrap()
 });
 
-/// Sections without a document.
+/// Citations that do not name a document.
 static NAMELESS: LazyLock<Regex> = LazyLock::new(|| {
     let number = r"\b[SB]\d+\b|(?:^| )\(\d+\.\d+(?:, \d+\.\d+)*\)";
     let words = r"\b[Ss]pecification,? \d|\b[Aa]ppendix [A-Z]";
     Regex::new(&format!("{number}|{words}")).unwrap()
 });
 
-/// What is wrong with the citations of a comment: sections that are not there, and those without a
-/// document.
+/// Returns the citations in a comment that refer to a missing section or do not name a document.
 fn wrong_citations(comment: &str, sections: &BTreeSet<String>) -> Vec<String> {
     let mut wrong = Vec::new();
     for citation in CITATIONS.captures_iter(comment) {
@@ -95,7 +94,7 @@ fn wrong_citations(comment: &str, sections: &BTreeSet<String>) -> Vec<String> {
 }
 
 #[test]
-fn sections_that_comments_cite_are_in_the_specification() {
+fn cited_sections_exist_in_the_specification() {
     let sections = sections();
     let mut wrong = Vec::new();
     for (path, source) in sources() {
@@ -108,7 +107,7 @@ fn sections_that_comments_cite_are_in_the_specification() {
 }
 
 #[test]
-fn a_citation_names_its_document_and_a_section_that_is_there() {
+fn citations_must_name_a_document_and_an_existing_section() {
     let sections = ["memberlist 6.3", "memberlist S16", "serf 3"].map(str::to_owned).into();
     let wrong = |comment| wrong_citations(comment, &sections);
     assert_eq!(wrong("Dead (memberlist 6.3, S16), as in 0.2.2; serf 3."), [""; 0]);
@@ -118,7 +117,8 @@ fn a_citation_names_its_document_and_a_section_that_is_there() {
     assert_eq!(wrong("The specification 9.3, or appendix C."), ["specification 9", "appendix C"]);
 }
 
-/// The first names of the paths that go on in a text: `a` of `a::b`, `a` and `d` of `{a::{b, c}, d}`.
+/// Returns the first segment of each path at the start of `text`: `a` for `a::b`, and `a` and `d`
+/// for `{a::{b, c}, d}`.
 fn first_names(text: &str) -> Vec<&str> {
     static TOKEN: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\w+|\S").unwrap());
     let (mut names, mut depth, mut last) = (Vec::new(), 0, ",");
@@ -137,11 +137,11 @@ fn first_names(text: &str) -> Vec<&str> {
     names
 }
 
-/// A file below a crate's `src`, its top-level module, and another one that it names.
+/// A file in a crate's `src`, its top-level module, and the top-level module that it imports.
 type Import<'a> = (&'a str, &'a str, &'a str);
 
-/// The imports between the top-level modules in `src`, comments and unit tests aside. What `lib.rs`
-/// re-exports counts for the module that it comes from.
+/// Returns the imports between the top-level modules in `src`, ignoring comments and unit tests. An
+/// item that `lib.rs` re-exports is attributed to the module that defines it.
 fn imports<'a>(sources: &'a [(String, String)], src: &str) -> BTreeSet<Import<'a>> {
     let [comment, export, word, start] = [
         r#"("(?:\\.|[^"\\\n])*")|//.*"#,
@@ -184,7 +184,7 @@ fn imports<'a>(sources: &'a [(String, String)], src: &str) -> BTreeSet<Import<'a
     imports
 }
 
-/// The imports of all circles that join two folders in `src`, each as `file -> module`.
+/// Returns the imports of every cycle that spans two directories in `src`, as `file -> module`.
 fn circles(sources: &[(String, String)], src: &str) -> Vec<String> {
     let imports = imports(sources, src);
     let mut reaches: BTreeSet<_> = imports.iter().map(|&(_, from, to)| (from, to)).collect();
@@ -206,17 +206,17 @@ fn circles(sources: &[(String, String)], src: &str) -> Vec<String> {
 }
 
 #[test]
-fn no_circle_of_imports_joins_two_folders() {
+fn no_import_cycle_spans_two_directories() {
     let sources = sources();
     let paths = sources.iter().map(|(path, _)| path).filter(|path| path.contains("/src/"));
     let folders: BTreeSet<_> = paths.filter_map(|path| Some(&path[..=path.rfind('/')?])).collect();
     assert!(folders.contains("reports/src/") && folders.contains("sim-core/src/pool/"));
     let circles: Vec<_> = folders.into_iter().flat_map(|src| circles(&sources, src)).collect();
-    assert!(circles.is_empty(), "in a circle:\n{}", circles.join("\n"));
+    assert!(circles.is_empty(), "import cycle:\n{}", circles.join("\n"));
 }
 
 #[test]
-fn a_circle_is_found_through_files_trees_and_exports() {
+fn import_cycles_are_found_through_files_use_trees_and_re_exports() {
     let with = |last: &str| {
         let sources = [
             ("lib.rs", "pub use c::{inner::Thing, Other};"),
@@ -238,7 +238,7 @@ fn a_circle_is_found_through_files_trees_and_exports() {
 }
 
 #[test]
-fn memberlist_names_nothing_above_it_and_no_protocol_names_the_simulator() {
+fn protocol_layers_do_not_import_higher_layers_or_the_simulator() {
     let sources = sources();
     let imports = imports(&sources, "protocol/src/");
     assert!(imports.iter().any(|&(_, from, to)| (from, to) == ("serf", "swim")));
@@ -255,7 +255,7 @@ fn memberlist_names_nothing_above_it_and_no_protocol_names_the_simulator() {
 }
 
 #[test]
-fn the_pools_and_the_layers_below_them_do_not_know_consul_or_the_timeline() {
+fn pools_and_lower_layers_do_not_depend_on_consul_or_the_timeline() {
     let sources = sources();
     let is_low = |module| matches!(module, "pool" | "net" | "views" | "queue" | "arena" | "host");
     let imports = imports(&sources, "sim-core/src/");
@@ -284,7 +284,7 @@ fn all_workflows_use_the_same_release_of_an_action() {
 }
 
 #[test]
-fn files_that_the_architecture_names_are_there() {
+fn files_named_in_the_architecture_docs_exist() {
     let read = |name| fs::read_to_string(root().join(name)).unwrap();
     let text = read("ARCHITECTURE.md") + &read("CONTRIBUTING.md");
     let sources = sources();

@@ -1,5 +1,5 @@
-//! Consul and Nomad servers: comparisons with measurements of the real programs, public bug reports,
-//! and Raft's safety properties. `docs/accuracy.md` describes the measurements.
+//! Tests Consul and Nomad servers against measurements of real agents, public bug reports and
+//! Raft's safety properties. `docs/accuracy.md` describes the measurements.
 
 use rayon::prelude::*;
 use wavetank_protocol::{
@@ -10,7 +10,8 @@ use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, watch::NoWatch};
 
 use crate::common::plan_of;
 
-/// The cluster section for a product, such as `consul 1.7.3`, with more keys for its own section.
+/// Returns the cluster section for a product such as `consul 1.7.3`. `keys` are added to the
+/// product's section.
 fn cluster(product: &str, servers: u32, clients: u32, keys: &str) -> String {
     let (product, version) = product.split_once(' ').expect("a product and a version");
     let (preset, nodes) =
@@ -32,7 +33,7 @@ fn three(product: &str, keys: &str, duration: &str, timeline: &[&str]) -> Runs {
     runs(&cluster(product, 3, 0, keys), duration, timeline, 12)
 }
 
-/// Returns a metric's samples in seconds. A missing one is infinite.
+/// Returns a metric's samples in seconds. A missing sample is infinite.
 pub fn seconds(run: &Outcome, metric: &str) -> Vec<f64> {
     let samples = run.samples.iter().filter(|sample| sample.metric == metric);
     samples.map(|sample| sample.value.map_or(f64::INFINITY, |ns| ns as f64 / 1e9)).collect()
@@ -164,7 +165,7 @@ fn a_graceful_leave_takes_as_long_as_measured() {
 }
 
 #[test]
-fn a_restarted_leader_costs_less_than_a_dead_one() {
+fn a_leader_restart_causes_less_downtime_than_a_crash() {
     let roll =
         "at: 5s, rolling-restart: {nodes: servers, down: 1s, order: leader-last, wait: healthy}";
     let runs = three("consul 1.7.3", "", "90s", &[roll]);
@@ -189,7 +190,7 @@ fn peers_json_recovers_from_a_lost_majority() {
 }
 
 #[test]
-fn replacing_a_follower_causes_no_gap_but_two_on_new_addresses_end_the_cluster() {
+fn replacing_one_follower_is_safe_but_two_with_new_addresses_lose_quorum() {
     let replace = |count, address| {
         let event = format!(
             "at: {{from: 5s, to: 15s}}, restart: {{nodes: {{nodes: followers, pick: {count}}}, delay: 1s, data: wiped, address: {address}}}"
@@ -241,7 +242,7 @@ fn a_nomad_client_is_down_after_its_ttl_or_five_minutes_after_a_failover() {
 
 /// hashicorp/consul#8118: a rolling reboot that waits only for writes to work again.
 #[test]
-fn report_autopilot_removes_a_rebooting_server_from_1_7() {
+fn bug_report_autopilot_removes_a_rebooting_server_since_1_7() {
     let roll = |wait| {
         format!(
             "at: 5s, rolling-restart: {{nodes: servers, down: 30s, wait: {wait}, order: leader-last}}"
@@ -261,7 +262,7 @@ fn report_autopilot_removes_a_rebooting_server_from_1_7() {
 
 /// hashicorp/consul-k8s#1929: a server with a new address loses its vote.
 #[test]
-fn report_a_new_address_makes_a_server_a_nonvoter() {
+fn bug_report_a_new_address_makes_a_server_a_nonvoter() {
     let timeline = [
         "at: 5s, restart: {nodes: {nodes: leader, pick: 1}, delay: 100s, address: new}",
         "at: 106.4s, crash: leader",
@@ -271,7 +272,7 @@ fn report_a_new_address_makes_a_server_a_nonvoter() {
 
 /// hashicorp/consul#15940: only a leader can add a removed server again.
 #[test]
-fn report_a_removed_server_cannot_restore_the_quorum() {
+fn bug_report_a_removed_server_cannot_restore_the_quorum() {
     let timeline = [
         "at: 5s, crash: {nodes: {nodes: followers, pick: 1, as: b}}",
         "at: 40s, crash: leader",
@@ -282,7 +283,7 @@ fn report_a_removed_server_cannot_restore_the_quorum() {
 
 /// hashicorp/consul-k8s#3000: pods keep their IDs and get new addresses.
 #[test]
-fn report_leaving_on_terminate_makes_a_statefulset_rollout_safe() {
+fn bug_report_leave_on_terminate_makes_a_statefulset_rollout_safe() {
     let roll = |leave| {
         format!(
             "at: 5s, rolling-restart: {{nodes: servers, down: 5s, address: new, leave: {leave}, wait: voter}}"
@@ -300,7 +301,7 @@ fn report_leaving_on_terminate_makes_a_statefulset_rollout_safe() {
 
 /// hashicorp/consul#3846: an instance group replaces all servers, new ones first.
 #[test]
-fn report_old_servers_must_outlast_the_promotion_of_new_ones() {
+fn bug_report_old_servers_must_run_until_new_ones_are_promoted() {
     let cluster = "preset: consul-lan, consul: {version: \"1.0.3\", servers: [old, new]}, \
                    groups: [{name: old, nodes: 3}, {name: new, nodes: 3, start: stopped}]";
     let survives = |pace: &str| {
@@ -319,7 +320,7 @@ fn report_old_servers_must_outlast_the_promotion_of_new_ones() {
 
 /// hashicorp/nomad#12926: Nomad dials the configured addresses, whereas Consul asks gossip.
 #[test]
-fn report_nomad_does_not_survive_new_addresses() {
+fn bug_report_nomad_does_not_survive_new_addresses() {
     let restart = "at: 5s, restart: {nodes: servers, delay: 2s, address: new}";
     assert_eq!(three("nomad 1.2.6", "", "3m", &[restart]).fraction(has_leader), 0.0);
     assert_eq!(three("consul 1.7.3", "", "3m", &[restart]).fraction(has_leader), 1.0);
@@ -327,7 +328,7 @@ fn report_nomad_does_not_survive_new_addresses() {
 
 /// Measured in five trials: 36s to 42s without a leader, over five terms.
 #[test]
-fn consul_1_7_has_several_gaps_after_all_addresses_change() {
+fn consul_1_7_loses_its_leader_repeatedly_after_all_addresses_change() {
     let runs = three(
         "consul 1.7.3",
         "",
@@ -339,7 +340,7 @@ fn consul_1_7_has_several_gaps_after_all_addresses_change() {
 
 /// hashicorp/consul#1674: the leader's heartbeats back off for longer than a follower waits.
 #[test]
-fn report_a_follower_that_was_down_for_long_deposes_the_leader() {
+fn bug_report_a_follower_deposes_the_leader_after_a_long_outage() {
     let after = |delay| {
         let restart =
             format!("at: 5s, restart: {{nodes: {{nodes: followers, pick: 1}}, delay: {delay}}}");
@@ -350,7 +351,7 @@ fn report_a_follower_that_was_down_for_long_deposes_the_leader() {
 
 /// hashicorp/raft#524: a removed server with a high term deposes one leader after another.
 #[test]
-fn report_a_returning_server_deposes_repeatedly_in_1_13() {
+fn bug_report_a_returning_server_repeatedly_deposes_leaders_in_1_13() {
     let isolate = "at: 5s, for: 2m, partition: {nodes: {nodes: followers, pick: 1}}";
     let elections = |product| {
         let runs = three(product, "", "8m", &[isolate]);
@@ -364,7 +365,7 @@ fn report_a_returning_server_deposes_repeatedly_in_1_13() {
 
 /// hashicorp/consul#6113: a leaving follower may campaign in its last seconds. Measured: 5 of 12.
 #[test]
-fn report_a_follower_that_left_sometimes_deposes_the_leader() {
+fn bug_report_a_follower_that_left_sometimes_deposes_the_leader() {
     let roll = "at: {from: 5s, to: 15s}, rolling-restart: {nodes: {nodes: followers, pick: 1}, leave: true, down: 1s, every: 1s}";
     assert_within(
         runs(&cluster("consul 1.7.3", 3, 0, "writers: 0"), "60s", &[roll], 40).disrupted(),
@@ -375,7 +376,7 @@ fn report_a_follower_that_left_sometimes_deposes_the_leader() {
 
 /// hashicorp/consul#1212: short stalls on burstable machines.
 #[test]
-fn report_a_higher_multiplier_outlasts_stalls() {
+fn bug_report_a_higher_raft_multiplier_tolerates_stalls() {
     let stall = "at: 5s, for: 1.5s, every: 10s, pause: {nodes: {pick: 1, repick: true}}";
     let disrupted =
         |keys| runs(&cluster("consul 1.0.0", 5, 0, keys), "2m", &[stall], 10).disrupted();
@@ -384,14 +385,14 @@ fn report_a_higher_multiplier_outlasts_stalls() {
 
 /// hashicorp/consul#22064: heartbeats do not touch the disk.
 #[test]
-fn report_a_leader_with_a_frozen_disk_stays_leader() {
+fn bug_report_a_leader_with_a_frozen_disk_stays_leader() {
     let runs = three("consul 1.20.2", "", "2m", &["at: 5s, disk: leader"]);
     assert_eq!((runs.disrupted(), runs.sorted("writes.outage")[0]), (0.0, f64::INFINITY));
 }
 
 /// hashicorp/consul#9609: the leader compacts its log faster than a follower restores a snapshot.
 #[test]
-fn report_a_follower_never_catches_up_without_enough_trailing_logs() {
+fn bug_report_a_follower_never_catches_up_without_enough_trailing_logs() {
     let restart = "at: 40s, restart: {nodes: {nodes: followers, pick: 1}, delay: 60s}";
     let snapshots = |trailing: u32| {
         let keys = format!(
@@ -407,7 +408,7 @@ fn report_a_follower_never_catches_up_without_enough_trailing_logs() {
 
 /// hashicorp/consul#4664: a write to a silent server hangs until the keep-alive fails.
 #[test]
-fn report_only_the_clients_of_a_silent_server_hang() {
+fn bug_report_only_the_clients_of_a_silent_server_hang() {
     let crash = "at: {from: 5s, to: 35s}, crash: {nodes: {nodes: followers, pick: 1}, kind: host}";
     let outages =
         runs(&cluster("consul 1.2.3", 3, 1, ""), "90s", &[crash], 60).sorted("writes.outage");
@@ -418,7 +419,7 @@ fn report_only_the_clients_of_a_silent_server_hang() {
 
 /// hashicorp/nomad#17973: the leader's own connections keep its lease.
 #[test]
-fn report_blocking_the_leaders_port_takes_down_the_clients() {
+fn bug_report_blocking_the_leaders_port_takes_down_the_clients() {
     let block = "at: 30s, block: {nodes: leader, port: rpc, direction: in}";
     let blocked = runs(&cluster("nomad 1.5.6", 3, 2, ""), "90s", &[block], 10);
     assert_eq!(
@@ -485,7 +486,7 @@ fn merges_are_refused_for_a_foreign_datacenter_or_a_duplicate_id() {
 }
 
 #[test]
-fn two_servers_that_each_expect_one_stay_two_clusters() {
+fn two_servers_with_bootstrap_expect_1_stay_separate_clusters() {
     let cluster = cluster("consul 1.4.0", 2, 0, "bootstrap_expect: 1") + ", start: empty";
     for run in runs(&cluster, "60s", &["at: 20s, join: {nodes: node-1, via: node-0}"], 3).0 {
         let roles = run.curves.iter().filter(|curve| curve.curve == "raft.role");
@@ -528,7 +529,7 @@ fn discovery_can_lag_or_fail() {
 }
 
 #[test]
-fn nothing_is_left_out_of_the_results() {
+fn results_include_outages_and_skipped_or_unfinished_events() {
     let single = runs(
         &cluster("consul 1.7.3", 1, 0, ""),
         "60s",
@@ -582,8 +583,8 @@ fn wiping_all_disks_loses_committed_writes() {
     );
 }
 
-/// Checks safety under random faults, and that a leader emerges after them. With cleanup or leaves,
-/// the configuration changes. `RAFT_CASES` sets the number of scenarios.
+/// Checks safety under random faults, and that a leader is elected afterward. Dead server cleanup
+/// and leaves also change the Raft configuration. `RAFT_CASES` sets the number of scenarios.
 #[test]
 fn raft_is_safe_under_random_faults() {
     let cases = std::env::var("RAFT_CASES").map_or(60, |cases| cases.parse().expect("a number"));

@@ -9,7 +9,7 @@ use crate::{
     consul::{Runs, assert_within, count, seconds},
 };
 
-/// Runs three servers, one client that is never harmed (`c-0`), and `others` more clients.
+/// Runs three servers, one client without faults (`c-0`), and `others` more clients.
 fn runs(others: u32, sections: &str, duration: &str, timeline: &[&str], seeds: u64) -> Runs {
     let cluster = format!(
         "preset: consul-lan, coordinates: false, consul: {{version: \"1.7.3\", servers: s, writers: 0}}, \
@@ -19,7 +19,7 @@ fn runs(others: u32, sections: &str, duration: &str, timeline: &[&str], seeds: u
     Runs((1..=seeds).into_par_iter().map(|seed| Simulation::run(&plan, seed, NoWatch).0).collect())
 }
 
-/// The sections for a service with this check on all `app` nodes, which `c-0` looks up.
+/// Returns the sections for a service with this check on all `app` nodes. `c-0` queries it.
 fn web(check: &str) -> String {
     format!(
         "services: {{web: {{nodes: {{group: app}}, check: {{{check}}}}}}}\n\
@@ -27,7 +27,7 @@ fn web(check: &str) -> String {
     )
 }
 
-/// The section for a lock that `app-0` holds and `c-0` waits for.
+/// Returns the section for a lock that `app-0` holds and `c-0` waits for.
 fn job(keys: &str) -> String {
     format!("locks: {{job: {{{keys}}}}}\n")
 }
@@ -40,8 +40,8 @@ fn lock_runs(keys: &str, duration: &str, fault: &str, seeds: u64) -> Runs {
     runs(6, &job(keys), duration, &[CONTEND[0], CONTEND[1], fault], seeds)
 }
 
-/// Asserts that the median of `trials` measurements is within three standard errors plus 0.3s, the
-/// noise of the measurements, of the simulated median.
+/// Asserts that the median of `trials` measurements matches the simulated median within three
+/// standard errors plus 0.3s of measurement noise.
 #[track_caller]
 fn assert_median(name: &str, simulated: &[f64], trials: u32, measured: f64) {
     let n = simulated.len() as f64;
@@ -128,7 +128,7 @@ fn a_dead_follower_keeps_dead_services_in_dns_longer_than_a_dead_leader() {
     let leader = server_fault(&["at: {from: 1s, to: 11s}, id: fault, crash: leader"], "45s", 24);
     assert_median("leader", &leader.sorted("dns.stale_time"), 12, 15.4);
 
-    // The third of the clients that use the dead follower are late.
+    // One third of the clients use the dead follower, so their updates are late.
     let kill = "id: fault, crash: {nodes: {nodes: followers, pick: 1}}";
     let all = server_fault(&[&format!("at: 1s, {kill}")], "5s", 40).sorted("dns.stale_time");
     assert_within(all.partition_point(|time| *time < 3.0) as f64 / all.len() as f64, 0.58, 0.75);
@@ -169,7 +169,7 @@ fn a_temporary_fault_does_not_revive_a_dead_service() {
 }
 
 #[test]
-fn an_unfinished_stale_period_is_infinite_in_the_stage_that_it_has_reached() {
+fn an_unfinished_stale_period_is_infinite_in_its_current_stage() {
     let sections = "services: {web: {nodes: {group: app}, check: {interval: 1s}}}\n\
                     dns: {nodes: c-0, ttl: 1000h}\n";
     let runs = runs(1, sections, "10s", &["at: 1s, fail-service: {service: web}"], 1);
@@ -196,7 +196,7 @@ fn queries_fail_and_hang_after_a_server_fault_as_measured() {
     assert_median("failed queries without allow_stale", &failed(&consistent), 12, 26.0);
     assert_median("longest held query", &consistent.sorted("dns.query_time"), 12, 7.1);
 
-    // A client that also watches and renews locks keeps turning back to the dead leader.
+    // A client that also watches and renews locks keeps switching back to the dead leader.
     let keys = "nodes: c-0, monitor_retries: 1000, monitor_retry_time: 200ms";
     let locked = sections(true) + &format!("locks: {{a: {{{keys}, ttl: 0s}}, b: {{{keys}}}}}\n");
     assert_median(
@@ -324,7 +324,7 @@ fn vault_fails_over_after_the_lock_delay_and_twice_the_ttl() {
 
 /// zalando/patroni#2070 and #879.
 #[test]
-fn a_patroni_primary_outlives_the_session_that_its_leaving_agent_ends() {
+fn a_patroni_primary_outlives_its_session_when_its_agent_leaves() {
     let leave = "at: {from: 20s, to: 30s}, leave: app-0";
     for run in lock_runs("preset: patroni", "60s", leave, 12).0 {
         assert_within(only(&run, "locks.release_time"), 0.0, 1.5);

@@ -1,5 +1,5 @@
-//! A run is a function of its scenario and its seed: not of repetition, threads, watchers or build
-//! profile; and what touches one part of a history leaves the rest as it was.
+//! A run depends only on its scenario and seed, not on repetition, threads, watchers or the build
+//! profile. A fault in one part of the cluster does not change the history of unrelated nodes.
 
 use crate::common;
 
@@ -16,7 +16,7 @@ use wavetank_sim_core::{
     watch::{EventContext, NoWatch, StreamStep, Transit, Watch},
 };
 
-/// Busy scenarios: something of everything.
+/// Returns scenarios that together exercise most features.
 fn busy() -> Vec<(&'static str, Plan)> {
     vec![
         (
@@ -86,7 +86,7 @@ fn run(plan: &Plan, seed: u64) -> Outcome {
     Simulation::run(plan, seed, NoWatch).0
 }
 
-/// Which parts of two outcomes differ.
+/// Lists the fields in which two outcomes differ.
 fn differing(a: &Outcome, b: &Outcome) -> String {
     let mut out = Vec::new();
     let mut part = |name: &str, same: bool| {
@@ -125,11 +125,11 @@ fn json(outcomes: Vec<Outcome>) -> String {
 }
 
 #[test]
-fn a_run_repeats_itself_on_any_number_of_threads() {
+fn runs_are_identical_on_any_number_of_threads() {
     for (name, plan) in busy() {
         let seeds: Vec<u64> = (1..=4).collect();
         let alone: Vec<Outcome> = seeds.iter().map(|seed| run(&plan, *seed)).collect();
-        assert!(alone.windows(2).all(|w| w[0].digest != w[1].digest), "{name}: seeds differ");
+        assert!(alone.windows(2).all(|w| w[0].digest != w[1].digest), "{name}: equal digests");
         for threads in [1, 2, 5] {
             let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build().unwrap();
             let again: Vec<Outcome> =
@@ -143,9 +143,9 @@ fn a_run_repeats_itself_on_any_number_of_threads() {
     }
 }
 
-/// Where it is interrupted to look at it changes nothing, nor does a watcher.
+/// Advancing in small steps or attaching a watcher does not change the outcome.
 #[test]
-fn a_run_does_not_notice_that_it_is_watched() {
+fn stepping_or_watching_does_not_change_a_run() {
     for (name, plan) in busy() {
         let whole = run(&plan, 3);
         let mut sim = Simulation::new(&plan, 3, NoWatch);
@@ -160,7 +160,7 @@ fn a_run_does_not_notice_that_it_is_watched() {
     }
 }
 
-/// What each slot did, in its own order.
+/// The effects of each slot, in order.
 #[derive(Debug, Default)]
 struct SlotHistories {
     effects: Vec<Vec<String>>,
@@ -176,8 +176,8 @@ impl SlotHistories {
     }
 }
 
-/// The content of a packet without the ids of interned beliefs, which depend on all other nodes. A
-/// user message has its length in place of the member.
+/// Formats a packet without interned IDs, which depend on all other nodes. For a user message, the
+/// length replaces the member.
 fn content(context: EventContext<'_>, packet: &Packet<'_>) -> String {
     let belief = |m: &wavetank_protocol::message::Message| {
         if m.kind() == wavetank_protocol::message::MessageKind::User {
@@ -248,9 +248,9 @@ fn first_difference(a: &[String], b: &[String]) -> Option<String> {
     }
 }
 
-/// Two groups that never hear of each other. Whatever is done to the second, the first is the same.
+/// The two groups are partitioned throughout, so no fault in group `b` may affect group `a`.
 #[test]
-fn a_fault_among_others_moves_nobody_else() {
+fn a_fault_does_not_affect_unconnected_nodes() {
     let cluster = "preset: memberlist-lan, config: {push_pull_interval: 5s}, start: joining, \
          join: {via: [a-0, b-0], every: 30ms}, groups: [{name: a, nodes: 8}, {name: b, nodes: 8}]";
     let network = "latency: {distribution: lognormal, median: 1ms, p99: 20ms}, loss: 3%";
@@ -264,7 +264,7 @@ fn a_fault_among_others_moves_nobody_else() {
     };
     let without = watched(None);
     let busy: Vec<usize> = without[..8].iter().map(Vec::len).collect();
-    assert!(busy.iter().filter(|n| **n > 300).count() >= 7, "the first group is busy: {busy:?}");
+    assert!(busy.iter().filter(|n| **n > 300).count() >= 7, "too few effects in a: {busy:?}");
     for fault in [
         "at: 6s, crash: {nodes: {group: b, pick: 3}}",
         "at: 6s, for: 10s, pause: {nodes: {group: b, pick: 3}}",
@@ -284,11 +284,11 @@ fn a_fault_among_others_moves_nobody_else() {
             let difference = first_difference(&without[slot], &with[slot]);
             assert_eq!(difference, None, "{fault} changes a-{slot}");
         }
-        assert!((8..16).any(|slot| without[slot] != with[slot]), "{fault} does nothing");
+        assert!((8..16).any(|slot| without[slot] != with[slot]), "{fault} has no effect");
     }
 }
 
-/// The latency of each of `many` datagrams to slot 4; nothing for lost ones.
+/// Returns the latency of each of `many` packets sent to slot 4, or `None` if it was lost.
 fn latencies(plan: &Plan, many: u64) -> Vec<Option<u64>> {
     let mut net = Net::new(&plan.network, plan.cluster.slots(), RngKeys::new(9));
     let fate = |nth| match net.send_datagram(Time(1_000), Slot((nth % 4) as u32), Slot(4), nth, 100)
@@ -299,10 +299,10 @@ fn latencies(plan: &Plan, many: u64) -> Vec<Option<u64>> {
     (0..many).map(fate).collect()
 }
 
-/// Loss, duplication and their like, switched on, have their own random draws: what still arrives
-/// takes as long as it did.
+/// Loss, duplication and corruption use separate random draws, so enabling them does not change the
+/// latency of the packets that still arrive.
 #[test]
-fn loss_moves_no_latency() {
+fn packet_loss_does_not_change_latencies() {
     let latency = "latency: {distribution: lognormal, median: 1ms, p99: 20ms}";
     let cluster = "preset: memberlist-lan, nodes: 5";
     let without = latencies(&plan_of(cluster, latency, "9s", &[]), 20_000);
@@ -322,7 +322,7 @@ fn loss_moves_no_latency() {
     }
 }
 
-/// What the entries of the timeline did.
+/// Records the actions that the timeline runs.
 #[derive(Debug, Default)]
 struct Verbs(Vec<&'static str>);
 
@@ -333,7 +333,7 @@ impl Watch for Verbs {
 }
 
 #[test]
-fn entries_of_one_time_are_in_the_same_order_each_time() {
+fn simultaneous_events_run_in_the_same_order_each_time() {
     let loss = "at: 10s, every: 10s, for: 5s, loss: 50%";
     let update = "at: 10s, every: 10s, update: {nodes: node-3, meta_bytes: 64}";
     let plan = plan_of("nodes: 6", "latency: 1ms", "36s", &[loss, update]);
@@ -341,7 +341,7 @@ fn entries_of_one_time_are_in_the_same_order_each_time() {
     assert_eq!(verbs, ["loss", "update", "end"].repeat(3));
 }
 
-/// The comparison above sees a difference where there is one.
+/// Checks the `first_difference` helper itself.
 #[test]
 fn a_planted_difference_is_found() {
     let a: Vec<String> = ["1 x", "2 y", "3 z"].map(str::to_owned).to_vec();

@@ -1,7 +1,8 @@
-//! Fast and plain implementations give the same histories: shared rows or a table for each node,
-//! time-outs in a FIFO or in the queue, probes done by the simulation or by the nodes.
+//! Optimized and reference implementations produce the same histories: shared rows or one table per
+//! node, timeouts in a FIFO or in the event queue, and probes run by the simulation or by the
+//! nodes.
 //!
-//! `make exactness` sets `EXACTNESS_NODES` and looks at larger clusters.
+//! `make exactness` sets `EXACTNESS_NODES` to test larger clusters.
 
 use crate::common;
 use crate::settings;
@@ -20,14 +21,14 @@ use wavetank_sim_core::{
     watch::{NoWatch, Watch},
 };
 
-/// The reference implementations, one by one and together.
+/// The reference implementations, separately and combined.
 const REFERENCE: [ReferenceModes; 3] = [
     ReferenceModes { plain_views: true, plain_queue: false },
     ReferenceModes { plain_views: false, plain_queue: true },
     ReferenceModes { plain_views: true, plain_queue: true },
 ];
 
-/// Sizes of clusters: `EXACTNESS_NODES=1024,4096`, or a small one.
+/// Returns the cluster sizes to test: 64, or a list such as `EXACTNESS_NODES=1024,4096`.
 fn sizes() -> Vec<u32> {
     let wanted = std::env::var("EXACTNESS_NODES").unwrap_or_else(|_| "64".to_owned());
     wanted
@@ -36,8 +37,7 @@ fn sizes() -> Vec<u32> {
         .collect()
 }
 
-/// Ends the run of a large cluster after a minute: everything that its timeline does begins by
-/// then.
+/// Limits a large cluster's run to one minute. All its timeline events have started by then.
 fn shorten(plan: &mut Plan, nodes: u32) {
     if nodes > 256 {
         plan.duration = plan.duration.min(60_000_000_000);
@@ -57,8 +57,8 @@ impl Watch for PacketWatcher {
     const DETAILED: bool = true;
 }
 
-/// Why a run has another history when it is watched or uses reference implementations; nothing if
-/// it has the same.
+/// Describes how the history changes with a watcher or a reference implementation. Returns `None`
+/// if it does not change.
 fn difference(plan: &Plan, seed: u64) -> Option<String> {
     let (watched, _) = Simulation::run(plan, seed, PacketWatcher);
     let (alone, _) = Simulation::run(plan, seed, NoWatch);
@@ -68,20 +68,20 @@ fn difference(plan: &Plan, seed: u64) -> Option<String> {
     differing(plan, seed).map(|modes| format!("{modes:?}"))
 }
 
-/// The reference modes that give another history than the default ones, if there are any.
+/// Returns the first reference modes whose history differs from the default.
 fn differing(plan: &Plan, seed: u64) -> Option<ReferenceModes> {
     let usual = digest(ReferenceModes::default(), plan, seed);
     REFERENCE.into_iter().find(|&modes| digest(modes, plan, seed) != usual)
 }
 
 #[test]
-fn all_modes_give_the_same_histories_of_the_built_in_scenarios() {
+fn built_in_scenarios_have_the_same_history_in_all_modes() {
     let all: Vec<_> = sizes()
         .into_iter()
         .flat_map(|nodes| library::list().iter().map(move |b| (nodes, b)))
         .collect();
     let compared = all.par_iter().filter(|(nodes, builtin)| {
-        // A scenario that names its nodes cannot have another size, and is skipped.
+        // Skip scenarios that name their nodes, because they cannot be resized.
         let overrides = Overrides { nodes: Some(*nodes), ..Overrides::default() };
         let Ok(scenario) = load(Source::new(builtin.name, builtin.text), &overrides) else {
             return false;
@@ -109,9 +109,9 @@ proptest! {
     }
 }
 
-/// Each setting in turn is given all its values while the nodes run and other things happen.
+/// Applies each sample value of each setting to running nodes while faults occur.
 #[test]
-fn settings_that_change_live_leave_histories_the_same() {
+fn live_config_changes_have_the_same_history_in_all_modes() {
     let all = ["memberlist-local", "serf-local"].into_iter().flat_map(|preset| {
         settings::all(preset).into_iter().map(move |(name, values)| (preset, name, values))
     });
@@ -140,9 +140,9 @@ fn settings_that_change_live_leave_histories_the_same() {
     });
 }
 
-/// Random faults in clusters of these sizes, with memberlist alone and with Serf above it.
+/// Runs random faults at each configured cluster size, with memberlist, Serf and Consul.
 #[test]
-fn random_scenarios_of_these_sizes_have_the_same_histories() {
+fn random_faults_have_the_same_history_at_each_cluster_size() {
     let cases: Vec<_> = sizes()
         .into_iter()
         .flat_map(|nodes| {

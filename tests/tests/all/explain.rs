@@ -1,7 +1,7 @@
 //! `wavetank explain` on scenarios with planted causes, and on random scenarios.
 //!
-//! Each file in `tests/data/causes` has the name of its cause as its `description`. The event `planted`,
-//! if there is one, is responsible. The event `distraction` is an unrelated fault.
+//! Each file in `tests/data/causes` names the expected cause in its `description`. The event
+//! `planted`, if present, causes the problem. The event `distraction` is an unrelated fault.
 
 use std::{env, fmt::Write, fs, path::Path};
 

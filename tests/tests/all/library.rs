@@ -1,17 +1,17 @@
-//! The built-in scenarios pass as they are, and each is turned by the setting that it teaches.
+//! Each built-in scenario passes unchanged, and fails when the setting that it teaches is changed.
 //!
-//! If a setting does not flip its scenario's verdict any more, either the simulator or the lesson
-//! is wrong.
+//! If a setting no longer flips its scenario's verdict, either the simulator or the lesson is
+//! wrong.
 
 use wavetank::{Scenario, ScenarioReport, scenarios::library};
 
-/// What turns a scenario's verdict.
+/// A change that makes a scenario fail.
 struct VerdictFlip {
     scenario: &'static str,
-    /// As for `--set`.
+    /// The setting, in the syntax of `--set`.
     path: &'static str,
     value: &'static str,
-    /// The metrics whose thresholds fail then.
+    /// The metrics whose thresholds fail after the change.
     fails: &'static [&'static str],
 }
 
@@ -113,7 +113,8 @@ const FLIPS: &[VerdictFlip] = &[
     flip("million", "cluster.config.suspicion_mult", "20", &["detection.all"]),
 ];
 
-/// Sizes at which large clusters teach the same in seconds. `make scale` runs them as they are.
+/// Smaller sizes at which the large scenarios show the same effect within seconds. `make scale`
+/// runs them at full size.
 const SMALLER: &[(&str, u32)] =
     &[("queue-runaway", 500), ("ten-thousand", 300), ("hundred-thousand", 2500), ("million", 1000)];
 
@@ -125,7 +126,7 @@ fn builtin(name: &str) -> Scenario {
     }
 }
 
-/// The scenario, with half of its seeds, but five at least where it has them.
+/// Returns the scenario with half of its seeds, but no fewer than five if it has that many.
 fn scenario(name: &str) -> Scenario {
     let scenario = builtin(name);
     let plan = scenario.check().unwrap_or_else(|e| panic!("{e}")).plan;
@@ -145,9 +146,9 @@ fn built_in_scenarios_pass() {
 }
 
 #[test]
-fn the_setting_that_a_scenario_teaches_turns_its_verdict() {
+fn changing_the_taught_setting_fails_each_scenario() {
     let mut wrong = Vec::new();
-    // That it passes as it is, the test above says.
+    // `built_in_scenarios_pass` checks that the unchanged scenarios pass.
     for VerdictFlip { scenario: name, path, value, fails } in FLIPS {
         let turned = scenario(name).set(path, value).run().expect(name);
         let failed = failed(&turned);
@@ -162,7 +163,7 @@ fn the_setting_that_a_scenario_teaches_turns_its_verdict() {
 fn every_built_in_scenario_has_a_lesson() {
     for builtin in library::list() {
         let name = builtin.name;
-        assert!(FLIPS.iter().any(|t| t.scenario == name), "{name}: nothing turns it");
+        assert!(FLIPS.iter().any(|t| t.scenario == name), "{name}: missing from FLIPS");
         let scenario = Scenario::builtin(name).expect(name).check().expect(name);
         assert_eq!(scenario.plan.name, name);
         assert!(!scenario.thresholds.is_empty(), "{name}");

@@ -1,6 +1,6 @@
-//! What spans crates, in one program: tests of all files share the processors, and are linked once.
+//! Cross-crate integration tests. They form one binary, so they link once and run in parallel.
 
-#![allow(clippy::unwrap_used, reason = "a test says so by panicking")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod accounting;
 mod architecture;

@@ -1,5 +1,5 @@
-//! Every metric of random scenarios, counted again from the trace alone. `make recount` does so for
-//! 2000.
+//! Recomputes every metric of random scenarios from the trace alone. `make recount` runs 2,000
+//! scenarios.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,19 +14,18 @@ use wavetank_tests::recount::{
     differences,
 };
 
-/// Number of random scenarios: few enough for a quarter of a minute in a build that is not
-/// optimised.
+/// Number of random scenarios, chosen to take about 15s in an unoptimized build.
 const SCENARIOS: u64 = 40;
 
-/// Number of random scenarios with an application above memberlist. In so many, each of their
-/// metrics occurs at least once.
+/// Number of random scenarios with an application on top of memberlist. This is enough for each
+/// application metric to occur at least once.
 const APPLICATIONS: u64 = 8;
 
 /// Number of random scenarios with services and locks.
 const CONSULS: u64 = 10;
 
-/// Metrics that have incidents, but for `event.missed`, which is rare and made as `query.missed`
-/// is.
+/// Metrics that have incidents. `event.missed` is omitted because it is rare and is computed like
+/// `query.missed`.
 const INCIDENTS: [&str; 11] = [
     "false_positives.episodes",
     "stale_deaths.records",
@@ -41,7 +40,7 @@ const INCIDENTS: [&str; 11] = [
     "endpoints.lost",
 ];
 
-/// Curves, but for some that are made like others here.
+/// The curves to check. Curves that are computed like one of these are omitted.
 const CURVES: [&str; 14] = [
     "dissemination",
     "detection",
@@ -60,12 +59,12 @@ const CURVES: [&str; 14] = [
 ];
 
 #[test]
-fn all_metrics_are_what_the_trace_says() {
+fn all_metrics_match_the_trace() {
     let verdict = Campaign { scenarios: SCENARIOS, seed: 1 }.run();
     assert!(verdict.is_good(), "{verdict}");
 }
 
-/// Makes the last number of a metric wrong by the least that can be; false if there is none.
+/// Changes a metric's last value by the smallest amount. Returns false if it has no value.
 fn falsify(outcome: &mut Outcome, metric: &str) -> bool {
     if let Some(sample) = outcome.samples.iter_mut().rfind(|s| s.metric == metric) {
         sample.value = sample.value.map_or(Some(0), |value| Some(value + 1));
@@ -79,7 +78,7 @@ fn falsify(outcome: &mut Outcome, metric: &str) -> bool {
     true
 }
 
-/// The same for an incident.
+/// Like `falsify`, for an incident.
 fn falsify_incident(outcome: &mut Outcome, metric: &str) -> bool {
     let incident = outcome.troubles.iter_mut().rfind(|incident| incident.metric == metric);
     incident.is_some_and(|incident| {
@@ -88,7 +87,7 @@ fn falsify_incident(outcome: &mut Outcome, metric: &str) -> bool {
     })
 }
 
-/// The same for a curve.
+/// Like `falsify`, for a curve.
 fn falsify_curve(outcome: &mut Outcome, name: &str) -> bool {
     let curve = outcome.curves.iter_mut().rfind(|curve| curve.curve == name);
     curve.and_then(|curve| curve.points.last_mut()).is_some_and(|point| {
@@ -104,7 +103,7 @@ fn falsify_expectations(outcome: &mut Outcome, _: &str) -> bool {
 }
 
 #[test]
-fn a_wrong_number_of_any_metric_incident_or_curve_is_caught() {
+fn a_wrong_value_in_any_metric_incident_or_curve_is_caught() {
     type Falsify = fn(&mut Outcome, &str) -> bool;
     let metrics =
         wavetank_tests::recount::campaign::metrics().map(|metric| (metric, falsify as Falsify));
@@ -131,14 +130,14 @@ fn a_wrong_number_of_any_metric_incident_or_curve_is_caught() {
             return;
         }
     }
-    panic!("never there: {:?}", left.iter().map(|(name, _)| name).collect::<Vec<_>>());
+    panic!("never occurred: {:?}", left.iter().map(|(name, _)| name).collect::<Vec<_>>());
 }
 
-/// In the first cluster encryption is switched on node by node, though nobody can read both: the
-/// second, third and fourth node join those before them. The second cluster has two labels from the
-/// start.
+/// The first cluster enables encryption one node at a time, and no node accepts both encrypted and
+/// plaintext traffic. The second, third and fourth nodes each join the nodes before them. The
+/// second cluster has two labels from the start.
 #[test]
-fn members_that_settings_cut_apart_are_no_converged_cluster() {
+fn incompatible_settings_count_as_a_partition() {
     let rollout = [10, 30, 50, 70].into_iter().enumerate().map(|(i, at)| {
         format!("  - {{at: {at}s, set-config: {{nodes: node-{i}, config: {{encryption: v1}}}}}}\n")
     });
@@ -170,13 +169,13 @@ fn an_outage_excuses_a_node_although_another_node_has_the_message() {
     assert_eq!((updates.met, updates.missed, updates.partitioned), (1, 0, 1));
 }
 
-/// The words between backticks of a document.
+/// Returns the code spans of a Markdown document.
 fn words(document: &str) -> BTreeSet<&str> {
     document.lines().flat_map(|line| line.split('`').skip(1).step_by(2)).collect()
 }
 
 #[test]
-fn the_document_has_every_kind_of_line_and_every_key() {
+fn the_trace_docs_cover_every_line_kind_and_key() {
     let trace = words(include_str!("../../../docs/trace.md"));
     let verbs = include_str!("../../../docs/scenario-reference.md");
     let campaign = Campaign { scenarios: SCENARIOS, seed: 2 };

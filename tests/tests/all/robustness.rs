@@ -1,5 +1,5 @@
-//! Random scenarios: whatever is done to a cluster, each change of a record is a possible one and
-//! every datagram is accounted for; and a cluster that is left alone converges.
+//! Property tests on random scenarios: every member state transition is valid, every packet is
+//! accounted for, and the cluster converges after the faults end.
 
 use crate::common;
 
@@ -19,14 +19,14 @@ use wavetank_tests::checkers::{HistoryChecker, check_counters, converged};
 const QUIET_UNTIL: u32 = 1_000;
 const FAULTS_END: u32 = 15_000;
 
-/// `PROPTEST_CASES`, or so many.
+/// Returns a config with `PROPTEST_CASES` cases, or `usual` if it is not set.
 fn cases(usual: u32) -> ProptestConfig {
     let default = ProptestConfig::default();
     let cases = if default.cases == 256 { usual } else { default.cases };
     ProptestConfig { cases, failure_persistence: None, max_shrink_iters: 400, ..default }
 }
 
-/// A case: a scenario text and a seed. Its `Debug` form is what reproduces it.
+/// A scenario text and a seed. The `Debug` output is enough to reproduce the case.
 #[derive(Clone)]
 struct Case {
     text: String,
@@ -52,8 +52,9 @@ fn span() -> impl Strategy<Value = (u32, u32)> {
         .prop_map(|(at, lasts)| (at, lasts.min(FAULTS_END - at)))
 }
 
-/// Faults that end, after which the cluster has to converge: pauses end before any suspicion can,
-/// and a partition heals as long as the sides are not dead to each other (memberlist S17).
+/// Generates faults after which the cluster must converge. Pauses end before any suspicion can
+/// expire. A partition would heal only if its sides have not marked each other dead (memberlist
+/// S17).
 fn gentle_fault() -> impl Strategy<Value = String> {
     (span(), who(), 0u8..12, 1u32..=100).prop_map(|((at, lasts), who, kind, n)| {
         let during = |verb: String| format!("at: {at}ms, for: {lasts}ms, {verb}");
@@ -73,7 +74,7 @@ fn gentle_fault() -> impl Strategy<Value = String> {
     })
 }
 
-/// Any fault, also one after which a cluster need not converge.
+/// Generates any fault, including those after which the cluster may not converge.
 fn rough_fault() -> impl Strategy<Value = String> {
     let rough = (span(), who(), 0u8..14, 1u32..=100).prop_map(|((at, lasts), who, kind, n)| {
         let during = |verb: String| format!("at: {at}ms, for: {lasts}ms, {verb}");
@@ -128,12 +129,12 @@ fn config() -> impl Strategy<Value = String> {
         })
 }
 
-/// Nodes at the start, and three more for joins.
+/// Returns a group of initial nodes and a group of three stopped nodes that can join.
 fn groups(nodes: u32) -> String {
     format!("groups: [{{name: a, nodes: {nodes}}}, {{name: b, nodes: 3, start: stopped}}]")
 }
 
-/// The name of the first node, and faults that call it `a-0` with that name instead.
+/// Returns the first node's zero-padded name, and the faults with `a-0` replaced by that name.
 fn named(nodes: u32, faults: &[String]) -> (String, Vec<String>) {
     let width = (nodes - 1).to_string().len();
     let name = format!("a-{:0width$}", 0);
@@ -190,11 +191,11 @@ fn run_checked(plan: &Plan, seed: u64) -> Result<BTreeSet<String>, String> {
     let copies = plan.timeline.iter().any(|e| format!("{:?}", e.action).contains("Duplicate"));
     let sent = checker.counts.sent;
     if accounted_for < sent || accounted_for > sent && !copies {
-        return Err(format!("{sent} datagrams were sent, {accounted_for} accounted for"));
+        return Err(format!("{sent} packets were sent, {accounted_for} accounted for"));
     }
     let again = Simulation::run(plan, seed, NoWatch).0;
     if again != outcome {
-        return Err("the run without a watcher is another".to_owned());
+        return Err("the outcome differs without a watcher".to_owned());
     }
     Ok(checker.kinds)
 }
@@ -203,10 +204,10 @@ proptest! {
     #![proptest_config(cases(300))]
 
     #[test]
-    fn no_scenario_makes_a_wrong_history(case in rough_case()) {
+    fn random_scenarios_have_valid_histories(case in rough_case()) {
         let plan = plan(&case.text);
         run_checked(&plan, case.seed).map_err(TestCaseError::fail)?;
-        // Nor do the reference implementations make a difference.
+        // The reference implementations must produce the same history.
         let history = |modes| {
             let mut sim = Simulation::with(modes, &plan, case.seed, NoWatch);
             sim.advance(Time(plan.duration));
@@ -217,9 +218,9 @@ proptest! {
     }
 }
 
-/// The random scenarios do what they claim to do.
+/// Checks that the generator exercises every expected transition and fault.
 #[test]
-fn scenarios_reach_every_corner() {
+fn random_scenarios_cover_all_transitions() {
     use proptest::{strategy::ValueTree, test_runner::TestRunner};
     let mut runner = TestRunner::deterministic();
     let mut kinds = BTreeSet::new();
@@ -253,19 +254,19 @@ fn scenarios_reach_every_corner() {
         "process started",
         "process stopped",
     ] {
-        assert!(kinds.contains(wanted), "none saw {wanted}: {kinds:#?}");
+        assert!(kinds.contains(wanted), "no scenario produced {wanted}: {kinds:#?}");
     }
 }
 
-/// How long a cluster of so many members may take to converge.
+/// Returns the time within which a cluster of this size must converge.
 fn recovery(config: &Config, members: u32) -> u64 {
     // A crashed member is probed within two rounds, in which each failing probe costs its scaled
     // interval.
     let rounds = 2 * u64::from(members) * config.probe_interval;
     let scaled = u64::from(config.awareness_max_multiplier) * config.probe_interval;
-    // A second suspicion follows where the first dead message got lost.
+    // If the first dead message is lost, a second suspicion follows.
     let suspicion = formulas::suspicion_limits(config, members).max;
-    // Whoever missed news learns it in a few push/pulls.
+    // A node that missed an update learns it within a few push/pull syncs.
     let push_pull = config.push_pull_interval * formulas::push_pull_scale(members);
     let spread = u64::from(members.ilog2() + 1);
     rounds + 4 * scaled + 2 * suspicion + 2 * (spread + 2) * push_pull + config.tcp_timeout * 3
@@ -286,8 +287,8 @@ fn gentle_case() -> impl Strategy<Value = Case> {
     })
 }
 
-/// How long after the faults a cluster converged, or why it did not; nothing if a process never got
-/// in touch with anybody.
+/// Returns the time from the end of the faults to convergence, or the reason why the cluster did
+/// not converge. Returns `None` if a process never joined.
 fn recovers(plan: &Plan, seed: u64) -> Option<Result<u64, String>> {
     let slots = plan.cluster.slots();
     let end = Time(u64::from(FAULTS_END) * 1_000_000);
@@ -314,25 +315,25 @@ proptest! {
     #![proptest_config(cases(200))]
 
     #[test]
-    fn a_cluster_left_alone_converges(case in gentle_case()) {
+    fn a_cluster_converges_after_faults_end(case in gentle_case()) {
         match recovers(&plan(&case.text), case.seed) {
-            None => return Err(TestCaseError::reject("a process found nobody")),
+            None => return Err(TestCaseError::reject("a process never joined")),
             Some(Ok(_)) => {}
             Some(Err(why)) => return Err(TestCaseError::fail(why)),
         }
     }
 }
 
-/// The check finds a cluster that cannot converge: one without gossip and push/pull.
+/// A cluster without gossip and push/pull cannot converge, and the check must detect that.
 #[test]
-fn a_planted_silence_is_found() {
+fn the_convergence_check_fails_without_gossip() {
     let cluster = format!("preset: memberlist-local, {GENTLE}, {}", groups(6))
         .replace("gossip_nodes: 3", "gossip_nodes: 0")
         .replace("push_pull_interval: 2s", "push_pull_interval: 0s");
-    // An update travels on probes alone, as often as a message is sent.
+    // The update spreads only by piggybacking on probes, up to the retransmit limit.
     let text =
         text(&cluster, "latency: 1ms", "900s", &["at: 2s, update: {nodes: a-0, meta_bytes: 9}"]);
     let text = text.replace("retransmit_mult: 3", "retransmit_mult: 1");
     let found = (1..6).filter(|seed| matches!(recovers(&plan(&text), *seed), Some(Err(_)))).count();
-    assert!(found > 0, "nobody notices that news does not travel");
+    assert!(found > 0, "the check missed an update that did not spread");
 }

@@ -1,6 +1,6 @@
-//! Surprises of Serf that take a whole cluster (serf 14), and random scenarios with Serf.
+//! Surprising Serf behaviors that need a whole cluster (serf 14), and random Serf scenarios.
 //!
-//! The others are in the protocol crate: `protocol/tests/serf` has a table.
+//! The protocol crate tests the other behaviors. See the table in `protocol/tests/serf`.
 
 use crate::common;
 
@@ -25,7 +25,7 @@ use wavetank_sim_core::{
     watch::{EventContext, NoWatch, SerfStep, Watch},
 };
 
-/// All that Serf nodes tell.
+/// Records all events that Serf nodes emit.
 #[derive(Debug, Default)]
 struct SerfEvents(Vec<Event>);
 
@@ -43,7 +43,7 @@ impl SerfEvents {
     }
 }
 
-/// When the node on each slot first looked whether to try a failed member again.
+/// Records when each node first considered reconnecting to a failed member.
 #[derive(Debug, Default)]
 struct FirstReconnects(BTreeMap<Slot, u64>);
 
@@ -79,12 +79,12 @@ impl Watch for Accused {
     }
 }
 
-/// A node whose host refuses to send: memberlist 0.2.2 ends each of its probes without a word, so
-/// that it accuses nobody; the newest release takes it for silence and suspects the others.
+/// The node's host refuses to send. memberlist 0.2.2 silently aborts each probe, so the node
+/// suspects no peers. The latest release treats the error as a missing ack and suspects them.
 #[test]
-fn surprise_27_a_cut_off_node_keeps_its_peers_alive() {
+fn surprise_27_an_isolated_node_keeps_its_peers_alive() {
     for (compat, accuses) in [("\"0.2\"", false), ("head", true)] {
-        // Streams get through, and would save the others.
+        // TCP still works, so fallback pings would succeed.
         let config = "config: {disable_tcp_pings: true}";
         let cluster = format!("preset: serf-lan, nodes: 8, compat: {compat}, {config}");
         let down = "at: 5s, for: 20s, block: {nodes: node-0, protocol: udp, refused: true}";
@@ -95,9 +95,9 @@ fn surprise_27_a_cut_off_node_keeps_its_peers_alive() {
     }
 }
 
-/// All do it at the same seconds of each half minute, and these are others in each run.
+/// All nodes reconnect at the same offset in each 30s interval. The offset varies by seed.
 #[test]
-fn members_that_were_started_together_try_the_failed_together() {
+fn nodes_started_together_reconnect_at_the_same_time() {
     let plan = plan_of(
         "preset: serf-lan, nodes: 8, started: together",
         "latency: 1ms",
@@ -118,9 +118,9 @@ fn members_that_were_started_together_try_the_failed_together() {
     assert!((3..=17).contains(&in_later_half), "{in_later_half}");
 }
 
-/// A random operator is at none of the members that are down.
+/// A randomly picked node that issues a force-leave is never one that is down.
 #[test]
-fn a_member_that_runs_is_picked_to_force_a_leave() {
+fn force_leave_is_issued_by_a_running_node() {
     let crash = "at: 1s, crash: node-3";
     let force = "at: 2s, force-leave: {nodes: node-3, by: {pick: 1}}";
     let plan = plan_of("preset: serf-lan, nodes: 4", "latency: 1ms", "3s", &[crash, force]);
@@ -130,9 +130,9 @@ fn a_member_that_runs_is_picked_to_force_a_leave() {
     }
 }
 
-/// Nor does an operator ask one that is frozen, which would tell the others only after its thaw.
+/// A paused node would broadcast the force-leave only after it resumes.
 #[test]
-fn a_member_that_is_not_frozen_forces_a_leave() {
+fn force_leave_is_not_issued_by_a_paused_node() {
     let freeze = "at: 14s, for: 5s, pause: node-0";
     let force = "at: 15s, force-leave: node-3";
     let timeline = ["at: 1s, crash: node-3", freeze, force];
@@ -142,9 +142,9 @@ fn a_member_that_is_not_frozen_forces_a_leave() {
     assert_eq!(sim.serf_members(Slot(2))[3].1.status, Status::Left);
 }
 
-/// A process that comes back under a new name leaves a failed member behind, which is meant.
+/// A process that restarts under a new name leaves its old name behind as a failed member.
 #[test]
-fn a_force_leave_means_the_name_that_has_failed() {
+fn force_leave_targets_the_failed_name_after_a_rename() {
     let restart = "at: 1s, restart: {nodes: node-3, name: new}";
     let force = "at: 20s, force-leave: node-3";
     let plan = plan_of("preset: serf-lan, nodes: 4", "latency: 1ms", "25s", &[restart, force]);
@@ -155,21 +155,21 @@ fn a_force_leave_means_the_name_that_has_failed() {
     assert_eq!(held[3..], [Status::Left, Status::Alive]);
 }
 
-/// Whether another member restarts from its snapshot makes no difference to one that joins again.
+/// A node that joins again ignores its snapshot, even if another node restarts from one.
 #[test]
-fn who_joins_again_does_not_read_its_snapshot() {
+fn a_join_does_not_read_the_snapshot() {
     let away = ["at: 1s, crash: node-3", "at: 9s, join: node-3"];
     let other = "at: 20s, restart: {nodes: node-1, state: snapshot}";
     let cluster = "preset: serf-lan, nodes: 5, config: {snapshot: true}";
     let plan = plan_of(cluster, "latency: 1ms", "30s", &[away[0], away[1], other]);
     let (_, events) = Simulation::run(&plan, 1, SerfEvents::default());
-    assert_eq!(events.count(|e| matches!(e, Event::Rejoined { .. })), 1, "that of node-1");
+    assert_eq!(events.count(|e| matches!(e, Event::Rejoined { .. })), 1, "only node-1");
 }
 
-/// Tags are encoded in whatever order a map gives: set as they were, they may be other bytes, and
-/// other bytes are an update everywhere. With one tag, or with an order, there is none.
+/// Tags are encoded in map iteration order. Setting the same tags again can produce different
+/// bytes, which all nodes report as an update. This cannot happen with one tag or a fixed order.
 #[test]
-fn surprise_26_the_same_tags_may_be_other_bytes() {
+fn surprise_26_the_same_tags_may_encode_differently() {
     let updates = |tags: &str, order: bool, seed| {
         let cluster =
             format!("preset: serf-lan, nodes: 6, tags: {{{tags}}}, quirks: {{tag_order: {order}}}");
@@ -188,10 +188,10 @@ fn surprise_26_the_same_tags_may_be_other_bytes() {
     assert!(spurious.contains(&0) && spurious.contains(&6), "{spurious:?}");
 }
 
-/// After a restart too the tags may be encoded in another order. The agent then learns that others
-/// hold it with other bytes, and refutes with its own.
+/// A restart can also change the order of the encoded tags. The agent then learns that its peers
+/// have different metadata for it, and refutes with its own.
 #[test]
-fn surprise_26_a_restart_may_change_the_bytes_of_the_tags() {
+fn surprise_26_a_restart_may_change_the_tag_encoding() {
     let updates = |order: bool, seed| {
         let tags = "role: web, dc: east, version: \"2\"";
         let cluster =
@@ -207,9 +207,9 @@ fn surprise_26_a_restart_may_change_the_bytes_of_the_tags() {
     assert!(spurious.contains(&0) && spurious.iter().any(|n| *n >= 5), "{spurious:?}");
 }
 
-/// Metadata that are given by their length are a tag like others.
+/// Metadata that is specified by size is stored as an ordinary tag named `meta`.
 #[test]
-fn an_update_leaves_the_tag_meta() {
+fn set_tags_keeps_the_meta_tag_of_an_update() {
     let update = "at: 1s, update: {nodes: node-0, meta_bytes: 60}";
     let set = "at: 2s, set-tags: {nodes: node-0, tags: {x: y}}";
     let plan = plan_of("preset: serf-lan, nodes: 4", "latency: 1ms", "9s", &[update, set]);
@@ -241,9 +241,9 @@ fn an_update_without_a_size_keeps_the_current_size() {
     }
 }
 
-/// With protocol 2 a member says the value of its tag `role` and nothing else (serf 8).
+/// With protocol 2, a member advertises only the value of its `role` tag (serf 8).
 #[test]
-fn protocol_2_knows_roles_alone() {
+fn protocol_2_sends_only_the_role_tag() {
     for (version, tag, everybody) in [(2, "role", 4), (2, "disk", 0), (4, "disk", 4)] {
         let config = format!("{{serf_protocol_version: {version}, coalesce_period: 0s}}");
         let cluster = format!("preset: serf-lan, nodes: 4, tags: {{role: web}}, config: {config}");
@@ -256,7 +256,7 @@ fn protocol_2_knows_roles_alone() {
     }
 }
 
-/// Keyrings that changed, by slot: bits of all keys, and the one in use.
+/// Records each changed keyring by slot, as a bitmask of its keys and the primary key.
 #[derive(Debug, Default)]
 struct Keyrings(BTreeMap<Slot, (u64, u8)>);
 
@@ -268,10 +268,10 @@ impl Watch for Keyrings {
     }
 }
 
-/// A second rotation begins when the first is over, and removes the key that the first installed
+/// The second rotation starts when the first ends, and removes the key that the first installed
 /// (serf 11).
 #[test]
-fn rotations_follow_one_another() {
+fn key_rotations_run_in_sequence() {
     let to = |key| format!("at: 1s, rotate-key: {{nodes: node-0, key: {key}}}");
     let cluster = "preset: serf-lan, nodes: 4, encryption: v1";
     let plan = plan_of(cluster, "latency: 1ms", "60s", &[&to(1), &to(2)]);
@@ -279,9 +279,10 @@ fn rotations_follow_one_another() {
     assert_eq!(rings.0.into_values().collect::<Vec<_>>(), [(1 << 2, 2); 4]);
 }
 
-/// Two of one name: with nobody else both quit; one witness saves the first.
+/// Two nodes have the same name. On their own, both shut down. With a third node to vote, the first
+/// one stays.
 #[test]
-fn surprise_23_two_of_one_name() {
+fn surprise_23_a_name_conflict_is_resolved_by_majority() {
     for (nodes, first_stays) in [(1, false), (2, true), (5, true)] {
         let cluster = format!(
             "preset: serf-lan, groups: [{{name: a, nodes: {nodes}}}, \
@@ -299,21 +300,21 @@ fn surprise_23_two_of_one_name() {
     }
 }
 
-/// The newcomer has quit after the vote about the name, and starts again.
+/// The new node shuts down after it loses the name conflict vote, and then starts again.
 #[test]
-fn who_joins_again_without_a_borrowed_name_has_its_own() {
+fn a_rejoin_without_name_of_uses_the_nodes_own_name() {
     let cluster =
         "preset: serf-lan, groups: [{name: a, nodes: 4}, {name: c, nodes: 1, start: stopped}]";
     let joins = ["at: 1s, join: {nodes: c-0, name_of: a-0}", "at: 10s, join: c-0"];
     let plan = plan_of(cluster, "latency: 1ms", "20s", &joins);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
     sim.advance(Time(20 * SECOND));
-    let newcomer = sim.node(Slot(4)).expect("nobody has its name").identity().me;
+    let newcomer = sim.node(Slot(4)).expect("its name is unique").identity().me;
     assert_eq!(sim.interner().name(newcomer), "c-0");
 }
 
-/// Below ten agents of the local profile each sends an event twice: some are missed, and heard by
-/// push/pull.
+/// With the local profile and fewer than ten agents, each agent sends an event only twice. Some
+/// agents miss events and receive them only through push/pull.
 #[test]
 fn surprise_21_small_local_clusters_miss_events() {
     let fire = "at: 5s, every: 1s, times: 200, user-event: {nodes: {pick: 1, repick: true}, \
@@ -325,14 +326,15 @@ fn surprise_21_small_local_clusters_miss_events() {
         200 * 8 - events.count(|e| matches!(e, Event::User { .. }))
     };
     let [local, lan] = ["serf-local", "serf-lan"].map(missed);
-    // Two copies of each who heard it: a share x = 1 - exp(-2 x) hears it, and 0.2 do not. (The
-    // estimate exp(-2) = 0.14 takes it that all others send theirs: serf 4.4.)
+    // Each recipient sends two copies, so a fraction x = 1 - exp(-2x) receives the event and 0.2
+    // miss it. The estimate exp(-2) = 0.14 assumes that all other nodes send their copies (serf
+    // 4.4).
     assert!((220..=420).contains(&local), "{local} of 1600");
     assert!(lan < local / 4, "{lan} and {local} of 1600");
 }
 
-/// Checks the events of each process of a Serf node: nothing is accepted or handled twice, and each
-/// change of a status begins with the last one. The keys of its sets begin with the slot.
+/// Checks the events of each Serf process: no event is accepted or handled twice, and each status
+/// change starts from the previous status. All keys start with the slot.
 #[derive(Debug, Default)]
 struct AgentChecker {
     heard: BTreeSet<(Slot, u64, MessageBodyId)>,
@@ -344,7 +346,7 @@ struct AgentChecker {
 }
 
 impl Watch for AgentChecker {
-    // Starts and stops are told to those who watch packets.
+    // Only detailed watchers receive process starts and stops.
     const DETAILED: bool = true;
 
     fn process(&mut self, context: EventContext<'_>, _name: MemberId, _what: &'static str) {
@@ -378,7 +380,7 @@ impl Watch for AgentChecker {
     }
 }
 
-/// One entry of a random timeline.
+/// Generates one event of a random timeline.
 fn entry() -> impl Strategy<Value = String> {
     (1u32..50, 1u32..20, 0u32..8, 0u8..15, any::<bool>())
     .prop_map(|(at, lasts, n, kind, flip)| match kind {
@@ -402,7 +404,7 @@ fn entry() -> impl Strategy<Value = String> {
     })
 }
 
-/// `PROPTEST_CASES`, or so many.
+/// Returns a config with `PROPTEST_CASES` cases, or `usual` if it is not set.
 fn cases(usual: u32) -> ProptestConfig {
     let default = ProptestConfig::default();
     let cases = if default.cases == 256 { usual } else { default.cases };
@@ -412,11 +414,10 @@ fn cases(usual: u32) -> ProptestConfig {
 proptest! {
     #![proptest_config(cases(60))]
 
-    /// Whatever is done to agents: their clocks do not go back, no process handles anything twice,
-    /// what they say of statuses fits together, and the lists of the failed and the left are those
-    /// of the statuses.
+    /// Under any faults, Lamport clocks never go backward, no process handles an event twice,
+    /// status changes are consistent, and the failed and left lists match the member statuses.
     #[test]
-    fn no_scenario_makes_an_agent_contradict_itself(
+    fn agents_stay_consistent_in_random_scenarios(
         entries in prop::collection::vec(entry(), 1..14),
         (freeze, id_reset, slow, old) in any::<(bool, bool, bool, bool)>(),
         seed in 0u64..1000,

@@ -1,5 +1,5 @@
-//! Shards of a sweep, in any number, made in any order and by any number of threads, merge to what
-//! one machine writes. (That they also survive being killed is shown on the program itself.)
+//! Merging the shards of a sweep gives the same files as an unsharded run, for any shard count,
+//! order and thread count. The CLI tests cover shards that are killed.
 
 use std::{
     collections::BTreeMap,
@@ -31,14 +31,14 @@ fn sweep() -> Sweep {
     Sweep::new(&base, &knobs).unwrap()
 }
 
-/// Makes a shard of the sweep in a folder.
+/// Runs one shard of the sweep in a directory.
 fn make(sweep: &Sweep, folder: &Path, shard: Shard, jobs: usize) {
     let folder = SweepFolder::claim(folder, sweep).unwrap();
     folder.set_shard(Some(shard), "wavetank sweep x.yaml").unwrap();
     sweep.run(shard, Options { threads: jobs, ..Options::default() }, Some(&folder)).unwrap();
 }
 
-/// All files below a folder by their path in it.
+/// Returns the contents of all files in a directory, keyed by relative path.
 fn tree(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut files = BTreeMap::new();
     let mut open = vec![folder.to_owned()];
@@ -56,7 +56,7 @@ fn tree(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     files
 }
 
-/// What one machine writes.
+/// Returns the files that an unsharded run writes.
 fn whole(sweep: &Sweep, at: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let folder = SweepFolder::claim(at, sweep).unwrap();
     let sweep_runs = sweep.run(Shard::WHOLE, Options::default(), Some(&folder)).unwrap();
@@ -85,7 +85,7 @@ proptest! {
             make(&sweep, &folder, Shard::new(index, count).unwrap(), jobs);
             folders.push(folder);
         }
-        // One of them twice, as when a batch system runs a task again elsewhere.
+        // Run one shard twice, as when a batch system retries a task on another machine.
         let again = here.join("again");
         make(&sweep, &again, Shard::new(*twice.get(&order), count).unwrap(), 1);
         folders.insert(twice.index(folders.len()), again);

@@ -1,4 +1,4 @@
-//! Small clusters against numbers that the original has, by the sections of
+//! Compares small clusters with the behavior of Go memberlist. Section numbers refer to
 //! `docs/spec/memberlist.md`.
 
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ use wavetank_sim_core::{
     watch::{EventContext, NoWatch, Watch},
 };
 
-/// How long each suspicion that expired had run, with its confirmations.
+/// Records the duration and confirmation count of each expired suspicion.
 #[derive(Debug, Default)]
 struct Expiries(Vec<(u64, u32)>);
 
@@ -33,7 +33,7 @@ impl Watch for Expiries {
     }
 }
 
-/// What each slot believes about each member: status, or nothing.
+/// Returns each member's status in each slot's view, or `None` if the member is unknown.
 fn statuses<W: Watch>(sim: &Simulation<'_, W>, slots: u32) -> Vec<Vec<Option<Status>>> {
     let of = |slot| move |m| sim.belief(Slot(slot), MemberId(m)).map(|b| b.status);
     (0..slots).map(|slot| (0..slots).map(of(slot)).collect()).collect()
@@ -43,10 +43,10 @@ fn lan(nodes: u32, duration: &str, timeline: &[&str]) -> Plan {
     plan_of(&format!("preset: memberlist-lan, nodes: {nodes}"), "latency: 1ms", duration, timeline)
 }
 
-/// Four nodes, cut in the middle: one confirmation is all there can be on a side, so timers run
-/// 11.38 s; when the cut ends, nobody speaks to the other side any more.
+/// Four nodes are split in half. Each side can supply only one confirmation, so suspicion timers
+/// run for 11.38s. When the partition ends, neither side contacts the other.
 #[test]
-fn s17_a_partition_of_two_and_two_never_heals() {
+fn s17_an_even_split_of_four_nodes_never_heals() {
     let timeline = ["at: 5s, for: 20s, partition: {groups: [[node-0, node-1], rest]}"];
     let plan = lan(4, "120s", &timeline);
     let limits = formulas::suspicion_limits(&Config::lan(), 4);
@@ -76,11 +76,11 @@ fn s17_a_partition_of_two_and_two_never_heals() {
             assert!(ran >= timer && ran < timer + 2 * SECOND || confirmations == 0, "{ran}");
         }
     }
-    // The original, once: 14.7 s after the cut.
+    // One measured run of Go memberlist split 14.7s after the partition started.
     assert!((15 * SECOND..24 * SECOND).contains(&last), "{last}");
 }
 
-/// The same cut, but one of five can speak to both sides: through it all is well soon.
+/// The same partition, but a fifth node can reach both sides, so the cluster recovers.
 #[test]
 fn s17_a_bridge_keeps_the_sides_together() {
     let cut = "at: 5s, for: 40s, partition: {groups: [[node-0, node-1], [node-2, node-3]]}";
@@ -93,9 +93,9 @@ fn s17_a_bridge_keeps_the_sides_together() {
     }
 }
 
-/// A leave takes as long as its messages: 0.30 s among three in the original.
+/// A leave lasts until its broadcasts are sent: 0.30s for three nodes in Go memberlist.
 #[test]
-fn s10_2_a_leaver_is_gone_and_stays_gone() {
+fn s10_2_a_node_that_leaves_stays_left() {
     let leave = "at: {from: 5s, to: 6s}, leave: {nodes: node-1, timeout: 5s, stop_after: 30s}";
     let plan = lan(3, "30s", &[leave]);
     let mut took = Vec::new();
@@ -117,9 +117,9 @@ fn s10_2_a_leaver_is_gone_and_stays_gone() {
     assert!(took.iter().all(|t| *t <= 400 * MILLISECOND), "{took:?}");
 }
 
-/// A member of a ring first looks every 250 ms whether its other messages are out.
+/// Before it leaves, a ring member checks every 250ms whether its other broadcasts have been sent.
 #[test]
-fn a_member_of_a_ring_waits_for_its_leave_as_long_as_the_entry_says() {
+fn a_ring_member_uses_the_leave_timeout_of_the_event() {
     let took = |timeout| {
         let leave = format!("at: 5s, leave: {{nodes: node-1{timeout}}}");
         let plan = plan_of("preset: dskit, nodes: 6", "latency: 1ms", "30s", &[&leave]);
@@ -130,9 +130,9 @@ fn a_member_of_a_ring_waits_for_its_leave_as_long_as_the_entry_says() {
     assert!(took("") > took(", timeout: 1ms") + 9 * MILLISECOND);
 }
 
-/// A process that has left does not come back (memberlist S19), so the next one has to.
+/// A process that has left cannot rejoin (memberlist S19), so a new process must start.
 #[test]
-fn a_node_that_is_leaving_comes_back_if_it_is_asked_to() {
+fn join_or_scale_restarts_a_leaving_node() {
     let leave = "at: 5s, leave: {nodes: node-3, stop_after: 5s}";
     for (entry, comes_back) in [
         ("at: 6s, scale: {group: node, to: 4}", true),
@@ -148,7 +148,7 @@ fn a_node_that_is_leaving_comes_back_if_it_is_asked_to() {
     }
 }
 
-/// A restart at a new address: conflicts, until the old record is dead and reaped (memberlist 9.6).
+/// A restart at a new address conflicts until the old record is dead and reaped (memberlist 9.6).
 #[test]
 fn s9_6_a_new_address_waits_for_the_old_record_to_be_reaped() {
     let restart = "at: 5s, restart: {nodes: node-1, address: new, delay: 1s}";
@@ -173,7 +173,7 @@ fn s9_6_a_new_address_waits_for_the_old_record_to_be_reaped() {
     assert!(conflicts.count > 0);
 }
 
-/// Whether each of two nodes holds the other alive after a minute.
+/// Returns whether each of two nodes sees the other as alive after one minute.
 fn find_each_other(preset: &str, network: &str, timeline: &[&str]) -> [bool; 2] {
     let cluster = format!("preset: {preset}, nodes: 2");
     let plan = plan_of(&cluster, network, "60s", timeline);
@@ -184,11 +184,11 @@ fn find_each_other(preset: &str, network: &str, timeline: &[&str]) -> [bool; 2] 
     })
 }
 
-/// Two nodes restart at the same time. If both have new addresses, those in their snapshots lead
-/// nowhere; they find each other only where the entry names the node to join through (`via`), which
-/// is found wherever it is.
+/// Two nodes restart at the same time. If both get new addresses, the addresses in their snapshots
+/// are stale. They find each other only if the event names a node in `via`, which resolves to that
+/// node's current address.
 #[test]
-fn two_that_move_at_once_find_each_other_by_name_alone() {
+fn two_nodes_that_both_change_address_rejoin_only_through_via() {
     let serf = "serf-lan, config: {snapshot: true}";
     let restart = |how: &str| format!("at: 5s, restart: {{nodes: all, delay: 9s, {how}}}");
     for (preset, how, expected) in [
@@ -202,9 +202,9 @@ fn two_that_move_at_once_find_each_other_by_name_alone() {
     }
 }
 
-/// What its own host refuses to send is only a part of what is blocked at a node.
+/// `refused` affects only outgoing traffic. Incoming traffic is still blocked.
 #[test]
-fn a_node_that_is_cut_off_is_buried_although_its_own_host_refuses() {
+fn a_blocked_node_is_marked_dead_even_if_its_sends_are_refused() {
     let block = "at: 5s, block: {nodes: node-1, protocol: both, refused: true}";
     let plan = lan(5, "35s", &[block]);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
@@ -212,9 +212,9 @@ fn a_node_that_is_cut_off_is_buried_although_its_own_host_refuses() {
     assert_eq!(sim.belief(Slot(0), MemberId(1)).map(|b| b.status), Some(Status::Dead));
 }
 
-/// Not even the first one, whose time is drawn or depends on another entry.
+/// This includes the first occurrence, if its time is random or depends on another event.
 #[test]
-fn no_occurrence_of_an_entry_comes_after_its_until() {
+fn an_event_never_occurs_after_its_until_time() {
     let update = "every: 5s, until: 9s, update: {nodes: node-1, meta_bytes: 9}";
     let timeline = [
         "at: 5s, id: first, update: {nodes: node-0, meta_bytes: 9}",
@@ -228,7 +228,7 @@ fn no_occurrence_of_an_entry_comes_after_its_until() {
     }
 }
 
-/// The times at which datagrams were delivered to slot 1.
+/// Records when packets were delivered to slot 1.
 #[derive(Debug, Default)]
 struct Deliveries(Vec<u64>);
 
@@ -243,7 +243,7 @@ impl Watch for Deliveries {
 }
 
 #[test]
-fn a_datagram_does_not_follow_a_process_to_its_new_address() {
+fn a_packet_does_not_follow_a_process_to_its_new_address() {
     for (address, follows) in [("new", false), ("same", true)] {
         let restart = format!("at: 5s, restart: {{nodes: node-1, address: {address}}}");
         let cluster = "preset: memberlist-lan, nodes: 9, config: {push_pull_interval: 0s}";
@@ -268,7 +268,7 @@ impl Watch for Refusals {
 }
 
 #[test]
-fn what_no_datagram_can_hold_is_not_sent() {
+fn an_oversized_udp_packet_is_not_sent() {
     for (bytes, refused) in [(65_000, 0), (66_000, 1)] {
         let send = format!("at: 1s, send: {{nodes: node-0, to: node-1, bytes: {bytes}}}");
         let refusals = Simulation::run(&lan(2, "2s", &[&send]), 1, Refusals::default()).1.0;
@@ -276,9 +276,10 @@ fn what_no_datagram_can_hold_is_not_sent() {
     }
 }
 
-/// It gets 7 MB in 10 s, more than its socket buffer holds, so all depends on what it has read.
+/// The node receives 7 MB in 10s, more than its socket buffer holds, so loss depends on how fast it
+/// reads.
 #[test]
-fn a_slow_process_makes_room_in_its_socket_by_reading() {
+fn a_slow_process_frees_socket_buffer_space_by_reading() {
     let send = "at: 1s, every: 80ms, send: {nodes: node-0, to: node-1, bytes: 60000}";
     for (service, loses) in [("100ms", false), ("1s", true)] {
         let slow = format!("at: 1s, slow: {{nodes: node-1, service: {service}}}");
@@ -288,10 +289,10 @@ fn a_slow_process_makes_room_in_its_socket_by_reading() {
     }
 }
 
-/// What a slow process had not read goes with its socket. The next one takes its time over the
-/// first datagram of its own.
+/// A slow process's unread packets are discarded with its socket. The next process needs the full
+/// service time for its first packet.
 #[test]
-fn a_process_does_not_read_what_waited_for_the_one_before() {
+fn a_restart_discards_unread_packets() {
     let slow = "at: 1s, slow: {nodes: node-1, service: 100ms}";
     let send = "at: 1s, every: 10ms, until: 2s, send: {nodes: node-0, to: node-1}";
     let restart = "at: 5s, restart: {nodes: node-1}";
@@ -301,18 +302,18 @@ fn a_process_does_not_read_what_waited_for_the_one_before() {
     assert_eq!(within(5 * SECOND, 5 * SECOND + 100 * MILLISECOND), 0);
 }
 
-/// Twenty datagrams wait for it, of which it would read one a second.
+/// Twenty packets are queued, and the slow process reads only one per second.
 #[test]
-fn a_process_that_is_no_longer_slow_reads_at_once_what_waits() {
+fn a_process_reads_its_backlog_as_soon_as_a_slowdown_ends() {
     let slow = "at: 1s, for: 2s, slow: {nodes: node-1, service: 1s}";
     let send = "at: 1s, every: 100ms, until: 2900ms, send: {nodes: node-0, to: node-1}";
     let read = Simulation::run(&lan(2, "4s", &[slow, send]), 1, Deliveries::default()).1.0;
     assert!(read.iter().filter(|t| **t == 3 * SECOND).count() >= 19, "{read:?}");
 }
 
-/// The first datagram takes a second, and that is over during the pause.
+/// The first packet takes one second, which elapses during the pause.
 #[test]
-fn a_slow_process_does_not_begin_anew_when_it_thaws() {
+fn resuming_a_slow_process_does_not_reset_its_service_time() {
     let slow = "at: 1s, slow: {nodes: node-1, service: 1s}";
     let pause = "at: 1500ms, for: 1s, pause: node-1";
     let send = "at: 1s, send: {nodes: node-0, to: node-1}";
@@ -331,9 +332,9 @@ fn a_host_can_go_down_after_its_process() {
     assert_eq!(sim.host(Slot(1)).presence(), Presence::Silent);
 }
 
-/// Half a second after it is back, nothing that was sent to it has been read.
+/// Half a second after the restart, the process has not read any packet.
 #[test]
-fn a_process_is_slow_that_starts_on_a_slow_node() {
+fn a_process_that_restarts_on_a_slow_node_is_slow() {
     let restart = "at: 1s, restart: {nodes: node-1, delay: 2s}";
     let slow = "at: 2s, slow: {nodes: node-1, service: 1s}";
     let send = "at: 3s, send: {nodes: node-0, to: node-1}";
@@ -342,9 +343,9 @@ fn a_process_is_slow_that_starts_on_a_slow_node() {
     assert!(read.iter().all(|t| *t < SECOND), "{read:?}");
 }
 
-/// A spare, and the second node of a joining cluster, read nothing within nine seconds.
+/// Neither a spare nor the second node of a joining cluster reads a packet within nine seconds.
 #[test]
-fn a_process_is_slow_that_starts_for_the_first_time_on_a_slow_node() {
+fn a_process_that_first_starts_on_a_slow_node_is_slow() {
     let spare = "preset: memberlist-lan, groups: [{name: node, nodes: 1}, \
                  {name: spare, nodes: 1, start: stopped, names: node-1}]";
     let joining = "preset: memberlist-lan, nodes: 2, start: joining";
@@ -357,9 +358,10 @@ fn a_process_is_slow_that_starts_for_the_first_time_on_a_slow_node() {
     }
 }
 
-/// Neither spares nor who has crashed, but also those of a joining cluster that are yet to start.
+/// Spares and crashed nodes are excluded. Nodes of a joining cluster that have not started yet are
+/// included.
 #[test]
-fn a_condition_picks_nodes_that_run() {
+fn a_condition_picks_only_running_nodes() {
     let spares = "groups: [{name: a, nodes: 3}, {name: b, nodes: 9, start: stopped}]";
     for cluster in [spares, "groups: [{name: a, nodes: 3}], start: joining"] {
         for verb in ["block: {", "loss: {probability: 5%, ", "slow: {service: 1ms, "] {
@@ -376,9 +378,9 @@ fn a_condition_picks_nodes_that_run() {
     }
 }
 
-/// None of its nodes is on both sides, so each of the eight knows four in the end.
+/// No node is on both sides, so each of the eight nodes ends up with four alive members.
 #[test]
-fn a_partition_between_random_nodes_is_one() {
+fn randomly_picked_partition_groups_are_disjoint() {
     let cut = "at: 1s, partition: {groups: [{pick: 4}, {pick: 4}]}";
     for seed in 1..=9 {
         let plan = lan(8, "90s", &[cut]);
@@ -400,7 +402,7 @@ fn a_random_node_does_not_send_to_itself() {
 }
 
 #[test]
-fn a_new_name_begins_with_the_whole_old_one() {
+fn a_new_name_has_the_full_old_name_as_its_prefix() {
     let restart = "at: 1s, restart: {nodes: all, name: new}";
     let plan = plan_of("groups: [{name: still-life, nodes: 2}]", "latency: 1ms", "2s", &[restart]);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
@@ -408,9 +410,9 @@ fn a_new_name_begins_with_the_whole_old_one() {
     assert_eq!(sim.interner().name(sim.host(Slot(1)).member()), "still-life-1-life1");
 }
 
-/// An offset has no effect on anything.
+/// The offset itself does not affect memberlist, so the digests must be equal.
 #[test]
-fn a_clock_that_jumps_drifts_as_before() {
+fn a_clock_jump_keeps_the_drift() {
     let drift = "at: 1s, clock: {nodes: node-1, drift: 50%}";
     let jump = "at: 2s, clock: {nodes: node-1, offset: 1s}";
     let digest = |timeline: &[&str]| Simulation::run(&lan(2, "9s", timeline), 1, NoWatch).0.digest;
@@ -418,7 +420,7 @@ fn a_clock_that_jumps_drifts_as_before() {
 }
 
 #[test]
-fn a_datagram_that_the_network_doubles_is_lost_once() {
+fn a_duplicated_packet_counts_as_lost_only_once() {
     let cluster = "preset: memberlist-lan, nodes: 2";
     let crash = "at: 0s, crash: node-1";
     let plan = plan_of(cluster, "latency: 1ms, duplicate: 100%", "9s", &[crash]);
@@ -427,8 +429,8 @@ fn a_datagram_that_the_network_doubles_is_lost_once() {
     assert!((1..=count("packets.sent")).contains(&count("packets.unheard")));
 }
 
-/// A connection ends with the process that accepted it; the next process on the host knows nothing
-/// of it.
+/// A connection closes with the process that accepted it. The next process on the host does not
+/// inherit it.
 #[test]
 fn a_request_does_not_reach_the_next_process() {
     let join = "at: 0s, join: {nodes: node-0, via: node-1}";
@@ -439,10 +441,9 @@ fn a_request_does_not_reach_the_next_process() {
     assert_eq!(find_each_other(lone, "latency: 1s", &[join, crash, again]), [false; 2]);
 }
 
-/// The machine of a dialler sends its attempt again after 1, 3 and 7 s, and the dialler waits for
-/// ten.
+/// The dialing host retransmits its SYN after 1s, 3s and 7s. The dial times out after 10s.
 #[test]
-fn a_dial_into_a_cut_succeeds_once_the_cut_has_ended() {
+fn a_dial_succeeds_if_the_partition_ends_before_the_last_retry() {
     let join = "at: 1s, join: {nodes: node-0, via: node-1}";
     for (lasts, met) in [("3s", true), ("9s", false)] {
         let cut = format!("at: 0s, for: {lasts}, partition: node-0");
@@ -451,10 +452,10 @@ fn a_dial_into_a_cut_succeeds_once_the_cut_has_ended() {
     }
 }
 
-/// A frozen process has accepted a join and reads nothing. Its host says so when the process dies,
-/// and who joins need not wait for ten seconds.
+/// A paused process has accepted a join but reads nothing. When the process dies, its host resets
+/// the connection, so the joining node does not wait for the 10s timeout.
 #[test]
-fn a_frozen_process_that_dies_breaks_off_its_connections() {
+fn killing_a_paused_process_resets_its_connections() {
     let cluster = "preset: memberlist-lan, nodes: 2, config: {push_pull_interval: 0s}";
     for (kind, failed) in [("process", 1), ("host", 0)] {
         let crash = format!("at: 2s, crash: {{nodes: node-1, kind: {kind}}}");
@@ -466,9 +467,9 @@ fn a_frozen_process_that_dies_breaks_off_its_connections() {
     }
 }
 
-/// News that a node missed reaches it by push/pull or not at all (memberlist S30).
+/// A node that missed an update can only learn it through push/pull (memberlist S30).
 #[test]
-fn s30_missed_news_waits_for_a_push_pull() {
+fn s30_a_missed_update_arrives_only_by_push_pull() {
     for (interval, learns) in [("0s", false), ("10s", true)] {
         let cluster =
             format!("preset: memberlist-lan, nodes: 6, config: {{push_pull_interval: {interval}}}");
@@ -485,10 +486,10 @@ fn s30_missed_news_waits_for_a_push_pull() {
     }
 }
 
-/// A node probes at whole intervals after its creation while it lives (memberlist 3.2, S1), and no
-/// two nodes do so at the same times.
+/// A process probes at whole intervals after its start (memberlist 3.2, S1), and no two processes
+/// share a phase.
 #[test]
-fn s1_a_life_has_one_grid() {
+fn s1_each_process_has_a_fixed_probe_phase() {
     #[derive(Debug, Default)]
     struct Probes(Vec<u64>);
     impl Watch for Probes {
@@ -518,10 +519,10 @@ fn s1_a_life_has_one_grid() {
     assert_eq!(phases("converged", "at: 15s, restart: {nodes: all}"), 16);
 }
 
-/// A process that restarts says the same about itself as before, so peers who held it at
-/// incarnation 1 take it for never gone, and peers who held more make it refute (memberlist 9.6).
+/// A restarted process advertises the same metadata as before. Peers that have it at incarnation 1
+/// do not notice the restart, and a higher incarnation makes it refute (memberlist 9.6).
 #[test]
-fn s9_6_a_restarted_process_has_the_metadata_it_had() {
+fn s9_6_a_restarted_process_keeps_its_metadata() {
     let cluster = "preset: memberlist-lan, nodes: 5, meta_bytes: 64";
     let restart = "at: 5s, restart: {nodes: node-2, delay: 50ms}";
     let update = "at: 2s, update: {nodes: node-2, meta_bytes: 70}";
@@ -542,9 +543,9 @@ fn s9_6_a_restarted_process_has_the_metadata_it_had() {
     }
 }
 
-/// A rolling restart that leaves first is down from the stop, not from the call of leave.
+/// With `leave: true`, the downtime starts when the process stops, not when it starts to leave.
 #[test]
-fn a_rolling_restart_is_down_after_its_leave() {
+fn rolling_restart_downtime_starts_after_the_leave() {
     let roll = "at: 5s, rolling-restart: {nodes: node-2, every: 9s, down: 2s, leave: true}";
     let plan = lan(8, "20s", &[roll]);
     let mut sim = Simulation::new(&plan, 1, NoWatch);
@@ -558,14 +559,14 @@ fn a_rolling_restart_is_down_after_its_leave() {
         }
     }
     assert_eq!(down, 2 * SECOND, "until {last}");
-    // The leave itself took its transmissions.
+    // The leave itself took time to broadcast.
     assert!(last > 7 * SECOND + 100 * MILLISECOND, "until {last}");
 }
 
-/// For each batch of a rolling restart; also for the second who crashes where all hold the first
-/// dead already, and for the second who sends where the first reaches nobody.
+/// The event waits for every batch of a rolling restart, for a second crash when the first node is
+/// already marked dead, and for a second sender when the first reaches no node.
 #[test]
-fn what_waits_for_news_to_be_known_waits_for_all_of_it() {
+fn after_known_waits_for_every_update_of_an_event() {
     let next = "after: {event: news, known: all}, id: next, crash: node-2";
     for (before, news, later_than) in [
         ("update: {nodes: node-2, meta_bytes: 9}", "rolling-restart: {nodes: all, every: 1s}", 66),
@@ -582,7 +583,7 @@ fn what_waits_for_news_to_be_known_waits_for_all_of_it() {
 }
 
 #[test]
-fn nobody_waits_for_news_of_a_change_that_changes_nobody() {
+fn after_known_does_not_wait_for_an_event_that_changes_nothing() {
     let next = "after: {event: news, known: all}, id: next, crash: node-2";
     for news in ["scale: {group: node, to: 3}", "crash: node-3"] {
         let news = format!("at: 9s, id: news, {news}");
@@ -593,9 +594,9 @@ fn nobody_waits_for_news_of_a_change_that_changes_nobody() {
     }
 }
 
-/// Nodes that are scaled away, spares, and those that crashed while they waited for their start.
+/// This covers scaled-down nodes, spares, and nodes that crashed while a restart was pending.
 #[test]
-fn restarts_start_nobody_who_is_meant_to_be_down() {
+fn restarts_skip_nodes_that_should_stay_down() {
     let cluster = "preset: memberlist-lan, groups: [{name: a, nodes: 4}, \
                    {name: b, nodes: 1, start: stopped}]";
     let delayed = "at: 1s, restart: {nodes: a-3, delay: 9s}";
@@ -619,10 +620,9 @@ fn restarts_start_nobody_who_is_meant_to_be_down() {
     }
 }
 
-/// Members that start together know nobody yet, and those that are frozen or behind a cut do not
-/// answer.
+/// Nodes that start together know no members yet, and paused or partitioned nodes do not respond.
 #[test]
-fn who_is_told_nobody_joins_through_members_that_ran_before_and_answer() {
+fn a_join_without_via_uses_established_reachable_members() {
     let cluster = "preset: memberlist-lan, groups: [{name: a, nodes: 4}, {name: b, nodes: 4}], \
                    config: {probe_interval: 0s, gossip_interval: 0s, push_pull_interval: 0s}";
     for timeline in [
@@ -642,9 +642,9 @@ fn who_is_told_nobody_joins_through_members_that_ran_before_and_answer() {
     }
 }
 
-/// One half of the cluster gets the label first, and cannot read the other half.
+/// One half of the cluster gets the label first, and cannot read packets from the other half.
 #[test]
-fn who_is_told_nobody_joins_through_members_that_have_its_label() {
+fn a_join_without_via_uses_members_with_the_same_label() {
     let cluster = "preset: memberlist-lan, groups: [{name: a, nodes: 8}, {name: b, nodes: 8}]";
     let label = |at: u32, group: &str| {
         format!("at: {at}s, set-config: {{nodes: {{group: {group}}}, config: {{label: blue}}}}")
@@ -656,10 +656,10 @@ fn who_is_told_nobody_joins_through_members_that_have_its_label() {
     assert_eq!(known.collect::<Vec<_>>(), [16; 16]);
 }
 
-/// memberlist's own counters count what was news: of one crash, a suspicion and a death at each
-/// survivor.
+/// memberlist's counters count only messages that change state. After one crash, each survivor
+/// counts one dead message and at most one suspect message.
 #[test]
-fn counters_of_the_original_count_news() {
+fn memberlist_counters_count_only_state_changes() {
     let plan = lan(16, "60s", &["at: 5s, crash: node-03"]);
     let (outcome, _) = Simulation::run(&plan, 1, NoWatch);
     let count = |name| outcome.counters.iter().find(|c| c.metric == name).unwrap().count;
@@ -669,7 +669,7 @@ fn counters_of_the_original_count_news() {
     // A node whose probe failed has a health score above 0 for a while, in which its probes count
     // as degraded.
     assert!((1..100).contains(&count("memberlist.degraded.probe")));
-    // Push/pulls: each of the sixteen nodes starts one every 30 s, the crashed one until its crash.
+    // Each of the 16 nodes starts a push/pull every 30s until it crashes.
     assert!(
         (24..=32).contains(&count("memberlist.tcp.connect")),
         "{}",
@@ -677,9 +677,9 @@ fn counters_of_the_original_count_news() {
     );
 }
 
-/// All that a node sends is lost, also its answers to dials.
+/// Everything that the node sends is lost, including its TCP handshake replies.
 #[test]
-fn a_stream_without_a_handshake_was_not_accepted() {
+fn a_connection_without_a_handshake_is_not_counted_as_accepted() {
     let loss = "at: 1s, loss: {probability: 100%, from: node-1}";
     let join = "at: 1s, join: {nodes: node-0, via: node-1}";
     let cluster = "preset: memberlist-lan, nodes: 2, config: {push_pull_interval: 0s}";
@@ -689,9 +689,10 @@ fn a_stream_without_a_handshake_was_not_accepted() {
     assert_eq!(count.count, 0);
 }
 
-/// A round trip of 600 ms ends a probe before its stream ping, dialled after 500 ms, is connected.
+/// With a 600ms round trip, the probe ends before its TCP fallback ping, dialed after 500ms,
+/// connects.
 #[test]
-fn a_stream_whose_dialler_gave_up_was_not_accepted() {
+fn an_abandoned_dial_is_not_counted_as_accepted() {
     let cluster = "preset: memberlist-lan, nodes: 2, config: {push_pull_interval: 0s}";
     let plan = plan_of(cluster, "latency: 300ms", "20s", &[]);
     let outcome = Simulation::run(&plan, 1, NoWatch).0;
@@ -700,10 +701,9 @@ fn a_stream_whose_dialler_gave_up_was_not_accepted() {
     assert_eq!(count("memberlist.tcp.accept"), 0);
 }
 
-/// What crosses zones follows the members' labels and not the links, which may tell more apart, or
-/// less.
+/// Cross-zone traffic is defined by node labels. Links may group the nodes differently.
 #[test]
-fn bytes_to_other_zones_go_by_the_label_and_not_by_the_link() {
+fn cross_zone_bandwidth_depends_on_labels_not_links() {
     let group = |name: &str, label: &str| format!("{{name: {name}, nodes: 5{label}}}");
     let zone = |name: &str, zone: &str| group(name, &format!(", labels: {{zone: {zone}}}"));
     let level = |groups: &[String], links: &str| {
@@ -723,5 +723,5 @@ fn bytes_to_other_zones_go_by_the_label_and_not_by_the_link() {
         assert!((found / plain - 1.0).abs() < 0.05, "{links}: {found}, not {plain}");
     }
     let one = [zone("a", "x"), zone("b", "x"), group("c", "")];
-    assert_eq!(level(&one, by_group), None, "who has no label is in no zone");
+    assert_eq!(level(&one, by_group), None, "a node without a label is in no zone");
 }

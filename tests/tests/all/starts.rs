@@ -1,4 +1,4 @@
-//! Processes that the script starts tick at times of their own, whatever the script's times are.
+//! Processes that the timeline starts get random ticker phases, regardless of the event's time.
 
 use crate::common;
 
@@ -16,12 +16,12 @@ use wavetank_sim_core::{
 
 const PROBE: u64 = 1000 * MILLISECOND;
 const GOSSIP: u64 = 200 * MILLISECOND;
-/// When the entry of the timeline starts processes: a common multiple of both intervals.
+/// The time of the event that starts the processes. It is a multiple of both intervals.
 const BEGIN: u64 = 2 * PROBE;
-/// The slots on which it starts them.
+/// The slots of the started processes.
 const STARTED: [Slot; 2] = [Slot(4), Slot(5)];
 
-/// The first probe and the first gossip of each who was started.
+/// Records the first probe and first gossip of each started process.
 #[derive(Debug, Default)]
 struct FirstSends {
     probe: [Option<u64>; 2],
@@ -45,7 +45,7 @@ impl Watch for FirstSends {
     }
 }
 
-/// Where in their intervals the two first probe and gossip, over seeds.
+/// Returns, per seed, the offsets of both processes' first probe and gossip within their intervals.
 fn offsets(start: &str, entry: &str, stopped: &str) -> Vec<[(u64, u64); 2]> {
     let cluster =
         format!("{start}, groups: [{{name: a, nodes: 4}}, {{name: b, nodes: 2{stopped}}}]");
@@ -69,8 +69,8 @@ fn offsets(start: &str, entry: &str, stopped: &str) -> Vec<[(u64, u64); 2]> {
     (1..=200u64).into_par_iter().map(offset).collect()
 }
 
-/// Values lie in all quarters of `0..interval` alike: of 200, each has 50 within four standard
-/// deviations.
+/// Asserts that 200 values are uniform in `0..interval`: each quarter must contain 50, within four
+/// standard deviations.
 fn assert_uniform(what: &str, interval: u64, values: impl Iterator<Item = u64>) {
     let mut quarters = [0; 4];
     for value in values {
@@ -80,7 +80,7 @@ fn assert_uniform(what: &str, interval: u64, values: impl Iterator<Item = u64>) 
 }
 
 #[test]
-fn started_processes_tick_at_times_of_their_own() {
+fn started_processes_have_independent_uniform_phases() {
     let (memberlist, serf) = ("preset: memberlist-lan", "preset: serf-lan");
     let empty = "preset: memberlist-lan, start: empty";
     let joining = "preset: memberlist-lan, start: joining, join: {via: [b-0, b-1], every: 100ms}";

@@ -1,4 +1,5 @@
-//! The search for settings: known answers, the guard, determinism and the cases without an answer.
+//! Tests the settings search: known answers, the regression guard, determinism and requests that
+//! have no answer.
 
 use std::{
     path::Path,

@@ -1,6 +1,6 @@
-//! An allocator that counts, and remembers where the first allocations came from.
+//! An allocator that counts allocations and records backtraces for the first few.
 
-#![expect(unsafe_code, reason = "an allocator cannot be written without it; this one only counts")]
+#![expect(unsafe_code, reason = "`GlobalAlloc` is an unsafe trait")]
 
 use std::{
     alloc::{GlobalAlloc, Layout, System},
@@ -8,7 +8,7 @@ use std::{
     cell::{Cell, RefCell},
 };
 
-/// The system's allocator with a counter per thread.
+/// Wraps the system allocator with per-thread counters.
 pub struct Counter;
 
 thread_local! {
@@ -20,7 +20,7 @@ thread_local! {
 }
 
 fn note() {
-    // While a trace is taken nothing is counted, or it would count itself.
+    // Do not count the allocations that capturing a backtrace makes.
     let left = TO_TRACE.replace(0);
     if left > 0 {
         let count = COUNT.get();
@@ -30,7 +30,7 @@ fn note() {
     }
 }
 
-/// Allocations of this thread so far.
+/// Returns this thread's allocation count.
 pub fn count() -> u64 {
     COUNT.get()
 }
@@ -50,7 +50,7 @@ fn resize(old: usize, new: usize) {
     BYTES.set((bytes, BYTES.get().1.max(bytes)));
 }
 
-/// Records a backtrace for each of the next `many` allocations, and forgets the backtraces so far.
+/// Clears the recorded backtraces and records one for each of the next `many` allocations.
 pub fn trace_next(many: u32) {
     TO_TRACE.set(0);
     TRACES.take();
@@ -62,7 +62,7 @@ pub fn trace_no_more() {
     TO_TRACE.set(0);
 }
 
-/// The recorded backtraces: our own functions, innermost first, each place once.
+/// Returns the distinct recorded backtraces, with only Wavetank's frames, innermost first.
 pub fn traces() -> String {
     let mut places: Vec<String> = Vec::new();
     for trace in TRACES.take() {
@@ -78,20 +78,20 @@ pub fn traces() -> String {
     places.join("\n--\n")
 }
 
-// SAFETY: every call goes to the system's allocator as it is; beside it only thread-local counters
-// change.
+// SAFETY: every call is forwarded unchanged to the system allocator. Only thread-local counters are
+// modified.
 unsafe impl GlobalAlloc for Counter {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         resize(0, layout.size());
         COUNT.set(COUNT.get() + 1);
         note();
-        // SAFETY: the caller's promise is passed on.
+        // SAFETY: the caller upholds the same contract.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         resize(layout.size(), 0);
-        // SAFETY: the caller's promise is passed on.
+        // SAFETY: the caller upholds the same contract.
         unsafe { System.dealloc(block, layout) }
     }
 
@@ -99,7 +99,7 @@ unsafe impl GlobalAlloc for Counter {
         resize(layout.size(), size);
         COUNT.set(COUNT.get() + 1);
         note();
-        // SAFETY: the caller's promise is passed on.
+        // SAFETY: the caller upholds the same contract.
         unsafe { System.realloc(block, layout, size) }
     }
 }

@@ -37,8 +37,8 @@ fn serf(options: Options, now: Instant) -> Serf {
     Serf::new(options, SerfConfig::library(), &Tags::new(), now).unwrap()
 }
 
-/// Sends a quarter of the inputs to a node, which is replaced whenever extreme values have had time
-/// to silence it.
+/// Sends a quarter of the inputs to a node. The node is replaced periodically, because extreme
+/// values can make it ignore later input.
 fn attack<N: Node>(create: fn(Options, Instant) -> N, is_encrypted: bool) {
     let key = is_encrypted.then(|| Key::new(&[1; 32]).unwrap());
     let mut options = options(0);
@@ -140,8 +140,8 @@ fn join_and_leave(number: usize) -> [Vec<u8>; 2] {
     [alive, leave]
 }
 
-/// Lets 20 new members per second join and leave, and compares the peak memory of the last third
-/// with that of the first.
+/// Joins and removes 20 new members per second, and compares peak memory in the first and last
+/// thirds of the run.
 fn churn<N: Node>(create: fn(Options, Instant) -> N, is_leave: fn(&N::Event) -> bool) {
     let (mut now, before, mut options) = (Instant::now(), counting::bytes(), options(0));
     options.max_departed = 1000;
@@ -165,11 +165,11 @@ fn churn<N: Node>(create: fn(Options, Instant) -> N, is_leave: fn(&N::Event) -> 
 }
 
 #[test]
-fn churn_leaves_memberlist_memory_flat() {
+fn memberlist_memory_stays_flat_under_churn() {
     churn(memberlist, |event| matches!(event, MemberlistEvent::Left(_)));
 }
 
 #[test]
-fn churn_leaves_serf_memory_flat() {
+fn serf_memory_stays_flat_under_churn() {
     churn(serf, |event| matches!(event, SerfEvent::Member(MemberEvent::Leave, _)));
 }

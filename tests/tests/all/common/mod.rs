@@ -1,13 +1,13 @@
-//! Scenarios as text, for all integration tests.
+//! Helpers that build scenarios from text, shared by all integration tests.
 
-#![allow(dead_code, reason = "each test binary uses its own part")]
+#![allow(dead_code, reason = "each test binary uses only some of the helpers")]
 
 use std::fmt::Write as _;
 
 use wavetank_scenarios::{Overrides, Source, load};
 use wavetank_sim_core::plan::Plan;
 
-/// The plan of a scenario text; the test fails with the text where it is wrong.
+/// Parses a scenario into a plan. Panics with the errors and the text if it is invalid.
 pub fn plan(text: &str) -> Plan {
     match load(Source::new("test", text), &Overrides::default()) {
         Ok(scenario) => scenario.plan,
@@ -15,12 +15,12 @@ pub fn plan(text: &str) -> Plan {
     }
 }
 
-/// A plan from the cluster, the network, the length and the timeline, in flow style.
+/// Builds a plan from a cluster, network, duration and timeline in YAML flow style.
 pub fn plan_of(cluster: &str, network: &str, duration: &str, timeline: &[&str]) -> Plan {
     plan(&text(cluster, network, duration, timeline))
 }
 
-/// The text of such a scenario.
+/// Returns the scenario text for [`plan_of`].
 pub fn text(cluster: &str, network: &str, duration: &str, timeline: &[impl AsRef<str>]) -> String {
     let mut text = format!(
         "version: 1\nname: test\nduration: {duration}\ncluster: {{{cluster}}}\n\

@@ -1,9 +1,9 @@
-//! Every setting of a node, as the schema lists them, with values that a scenario may give it.
+//! Lists every node setting in the schema, with valid sample values.
 
 use serde_json::Value;
 use wavetank_scenarios::{Overrides, Source, load};
 
-/// The settings under a preset by name, each with values in YAML.
+/// Returns the name of each setting that a preset supports, with sample values in YAML.
 pub fn all(preset: &str) -> Vec<(String, Vec<String>)> {
     let schema: Value = serde_json::from_str(&wavetank_scenarios::schema()).expect("JSON");
     let settings = schema["definitions"]["config"]["properties"].as_object().expect("settings");
@@ -26,7 +26,7 @@ fn values(name: &str, about: &Value) -> Vec<String> {
             texts(&["none", "probe", "{probe: interval-and-timeout, confirmations: 1}", "all"])
         }
         "compat" => texts(&["head", "'0.2'"]),
-        // The original's loops would never rest at 0.
+        // Serf's background loops would spin with an interval of 0.
         "reap_interval" | "reconnect_interval" | "queue_check_interval" => texts(&["1s", "7s"]),
         _ if about["type"] == "boolean" => texts(&["true", "false"]),
         _ if about["type"] == "integer" => {

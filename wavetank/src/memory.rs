@@ -441,7 +441,7 @@ mod tests {
     const GB: u64 = 1_000_000_000;
 
     #[test]
-    fn a_million_idle_nodes_fit_and_each_observer_of_a_change_takes_memory() {
+    fn a_million_idle_nodes_fit_and_changes_cost_memory_per_observer() {
         let million = "nodes: 1000000";
         assert!((GB..2 * GB).contains(&estimate(million, "")));
         let one = estimate(million, "{at: 1s, update: {nodes: {pick: 1}, meta_bytes: 64}}");
@@ -451,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_costs_both_sides() {
+    fn a_partition_costs_memory_on_both_sides() {
         let half = "{at: 1s, partition: {groups: [{pick: 50%}, rest]}}";
         let scenario = scenario("nodes: 100000", half);
         let plan = scenario.check().expect("a plan").plan;
@@ -468,7 +468,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repeated_pick_counts_once_and_what_happens_at_the_same_time_is_added() {
+    fn a_repeated_pick_counts_once_and_simultaneous_events_add_up() {
         let failures = |cluster: &str, timeline: &str| {
             let plan = scenario(cluster, timeline).check().expect("a plan").plan;
             let parts = super::plan_memory(&plan);
@@ -476,7 +476,7 @@ mod tests {
         };
         let pause =
             |lasts: &str| format!("{{at: 5s, every: 20s, for: {lasts}, pause: {{nodes: all}}}}");
-        assert_eq!(failures("nodes: 6000", &pause("100ms")), 0, "nobody notices");
+        assert_eq!(failures("nodes: 6000", &pause("100ms")), 0, "too short to detect");
         assert_eq!(failures("nodes: 6000", &pause("10s")), 6000 * 6000);
         let crash = |repeat: &str| format!("{{at: 5s, {repeat}crash: {{nodes: {{pick: 60}}}}}}");
         let both = format!("{}, {}", crash("every: 1s, times: 10, "), crash(""));
@@ -486,7 +486,7 @@ mod tests {
     }
 
     #[test]
-    fn packets_in_flight_count() {
+    fn packets_in_flight_are_included() {
         let of = |network: &str, entry: &str| {
             let text = format!(
                 "version: 1\nname: x\nduration: 40m\ncluster: {{nodes: 2000}}\nnetwork: {{{network}}}\n\
@@ -512,14 +512,14 @@ mod tests {
     }
 
     #[test]
-    fn without_probes_nothing_waits_for_an_answer() {
+    fn disabled_probes_keep_the_estimate_small() {
         let quiet = estimate("nodes: 1000, config: {probe_interval: 0s}", "");
         assert!(quiet < 16_000_000, "{quiet}");
     }
 
     #[test]
     fn heavy_loss_fills_the_queues() {
-        // Runs of a minute take 80 MB and 2 MB.
+        // One-minute runs use 80 MB and 2 MB.
         let loss = |share: &str| {
             estimate("nodes: 1000", &format!("{{at: 1s, loss: {{probability: {share}}}}}"))
         };
@@ -529,7 +529,7 @@ mod tests {
     }
 
     #[test]
-    fn applications_keep_what_all_announce() {
+    fn application_state_is_included() {
         let swarm = estimate("preset: docker-networkdb, nodes: 10000", "");
         assert!((GB..4 * GB).contains(&swarm), "{swarm}");
         let all = "{at: 1s, every: 1s, until: 90s, broadcast: {nodes: {pick: 10}}}";
@@ -538,7 +538,7 @@ mod tests {
     }
 
     #[test]
-    fn newcomers_learn_of_each_other() {
+    fn a_join_storm_is_included() {
         let storm = "groups: [{name: seed, nodes: 3}, {name: node, nodes: 9997}], start: joining, \
                      join: {via: {group: seed}, every: 6ms}";
         assert!((3 * GB..6 * GB).contains(&estimate(storm, "")));

@@ -128,9 +128,9 @@ fn batches(plan: &Plan, entry: &Entry) -> u64 {
 mod tests {
     use crate::Scenario;
 
-    /// What runs took, in seconds, each by itself on one processor.
+    /// The expected times are in seconds, measured for one run at a time on one CPU.
     #[test]
-    fn within_a_factor_of_two_of_what_runs_took() {
+    fn estimates_are_within_a_factor_of_two_of_measured_times() {
         let cut = "timeline: [{at: 10s, for: 30s, partition: {groups: [{pick: 30%}, rest]}}]";
         let crash = "timeline: [{at: 10s, crash: {nodes: {pick: 1%}}}]";
         let restart = "timeline: [{at: {from: 10s, to: 20s}, restart: {nodes: all}}]";
@@ -143,7 +143,7 @@ mod tests {
             (2000, cut, 9.3),
             (1000, "network: {latency: 500us, loss: 25%}", 4.7),
             (1000, loss, 4.2),
-            // No answer comes before the next probe.
+            // No ack arrives before the next probe.
             (500, "network: {latency: 600ms}", 4.1),
             (1000, restart, 1.4),
             (1000, rolling, 1.0),
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ring_takes_the_time_of_its_heartbeats() {
+    fn ring_estimates_include_heartbeats() {
         for (nodes, duration, took) in [(100, "10m", 0.64), (200, "5m", 0.96), (1000, "1m", 12.4)] {
             let text = format!(
                 "version: 1\nname: x\nduration: {duration}\ncluster: {{preset: dskit, nodes: {nodes}}}\n"

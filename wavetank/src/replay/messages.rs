@@ -303,7 +303,7 @@ mod tests {
     use crate::{Scenario, replay::Recorder};
 
     #[test]
-    fn holders_of_a_message_are_recorded_and_watching_changes_no_run() {
+    fn message_holders_are_recorded_without_changing_the_run() {
         for (preset, act, holders) in [
             ("alertmanager", "silence: {nodes: node-0}", 5),
             ("serf-lan", "user-event: {nodes: node-0, name: deploy}", 5),
@@ -326,7 +326,7 @@ mod tests {
         }
     }
 
-    /// The recording of a run of three members.
+    /// Records a run with three members.
     fn record(preset: &str, duration: &str, timeline: &str) -> Recorder {
         let text = format!(
             "version: 1\nname: a\nduration: {duration}\ncluster: {{preset: {preset}, nodes: 3}}\n\
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn dns_no_longer_has_a_container_whose_node_is_cut_off() {
+    fn a_partitioned_nodes_container_is_removed_from_dns() {
         let timeline =
             "{at: 2s, start-container: {nodes: node-1}}, {at: 9s, partition: {nodes: node-1}}";
         let messages = record("docker-networkdb", "40s", timeline).messages;
@@ -346,22 +346,22 @@ mod tests {
     }
 
     #[test]
-    fn a_docker_node_that_restarts_has_lost_its_containers_and_their_networks() {
+    fn a_docker_restart_drops_containers_and_their_networks() {
         let timeline = "{at: 2s, start-container: {nodes: node-1, network: web}}, \
                         {at: 9s, restart: {nodes: node-1}}";
         let messages = record("docker-networkdb", "40s", timeline).messages;
         assert!(messages.spreads.is_empty());
-        // All are in Docker's own network.
+        // All nodes are in Docker's default network.
         assert_eq!(Vec::from_iter(messages.attached), [(0, Slot(0)), (0, Slot(1)), (0, Slot(2))]);
     }
 
     #[test]
-    fn an_alertmanager_that_restarts_in_a_cut_lacks_the_silence() {
+    fn an_alertmanager_restarted_during_a_partition_lacks_the_silence() {
         let restart = "{at: 10s, partition: {nodes: node-1}}, {at: 10s, restart: {nodes: node-1}}";
         let changes = |silence: &str| {
             record("alertmanager", "10500ms", &format!("{silence}{restart}")).changes.count
         };
-        // It is sent, three have it, and the new process needs it.
+        // One change for the send, three for the recipients, and one for the new process.
         assert_eq!(changes("{at: 1s, silence: {nodes: node-0}}, ") - changes(""), 1 + 3 + 1);
     }
 

@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_and_ranges() {
+    fn lists_and_ranges_are_parsed() {
         for (text, wanted) in [
             ("a=1,2", &["1", "2"] as &[&str]),
             ("a= 5% , 0.1 ", &["5%", "0.1"]),
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said() {
+    fn invalid_values_report_an_error() {
         for (text, wanted) in [
             ("gossip_nodes", "expected KEY=V1,V2"),
             ("=1", "missing key"),

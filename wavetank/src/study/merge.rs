@@ -212,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_that_makes_missing_runs_survives_a_shell() {
+    fn the_command_for_missing_runs_is_shell_quoted() {
         let folder = std::env::temp_dir().join(format!("wavetank merge {}", std::process::id()));
         let text = "version: 1\nname: t\nduration: 5s\ncluster: {nodes: 3}\n";
         let sweep = Sweep::new(&Scenario::raw("t", text), &[]).expect("a sweep");

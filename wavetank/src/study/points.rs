@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn every_problem_is_told_once_and_points_at_the_value() {
+    fn each_error_is_reported_once_and_points_at_the_value() {
         let knobs = [
             knob("preset=memberlist-lan,consul-len"),
             knob("nodes=8,none"),

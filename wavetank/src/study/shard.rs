@@ -218,7 +218,7 @@ impl fmt::Display for Shard {
 mod tests {
     use super::*;
 
-    /// What variables such as `A=1 B=2` come to.
+    /// Detects the shard from environment variables written as `A=1 B=2`.
     fn detect(variables: &str, total: Option<u32>) -> Result<Option<String>, String> {
         let variable = |name: &str| {
             variables
@@ -232,11 +232,11 @@ mod tests {
     }
 
     #[test]
-    fn every_batch_system_is_understood() {
+    fn every_batch_system_is_detected() {
         for (variables, total, wanted) in [
             ("", None, None),
             ("", Some(3), None),
-            // An allocation that is no array.
+            // A Slurm allocation that is not an array.
             ("SLURM_JOB_ID=7 SLURM_NTASKS=4", None, None),
             ("LSB_JOBINDEX=0", None, None),
             ("SGE_TASK_ID=undefined", None, None),
@@ -256,7 +256,7 @@ mod tests {
                 None,
                 Some("3/4 SLURM_ARRAY_TASK_ID"),
             ),
-            // Tasks 3 and 7 of eight, submitted again.
+            // Tasks 3 and 7 of eight are resubmitted.
             (
                 "SLURM_ARRAY_TASK_ID=7 SLURM_ARRAY_TASK_COUNT=2 SLURM_ARRAY_TASK_MIN=3",
                 Some(8),
@@ -281,7 +281,7 @@ mod tests {
                 None,
                 Some("2/4 SGE_TASK_ID"),
             ),
-            // The first in the list counts.
+            // The first batch system in the list takes precedence.
             (
                 "JOB_COMPLETION_INDEX=1 SLURM_ARRAY_TASK_ID=0",
                 Some(2),
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn an_index_without_a_total_or_out_of_it_is_an_error_with_a_remedy() {
+    fn an_invalid_index_or_missing_total_reports_an_error_with_a_fix() {
         for (variables, total, wanted) in [
             ("JOB_COMPLETION_INDEX=3", None, "--shards N"),
             ("NOMAD_ALLOC_INDEX=3", None, "WAVETANK_SHARDS"),
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn shards_are_read_and_part_the_runs() {
+    fn shards_are_parsed_and_each_run_belongs_to_one() {
         for bad in ["", "3", "a/b", "-1/2", "2/2", "0/0", "1/2/3"] {
             assert!(Shard::parse(bad).is_err(), "{bad}");
         }

@@ -186,7 +186,7 @@ mod tests {
     use crate::Scenario;
 
     #[test]
-    fn threads_that_write_one_file_do_not_disturb_each_other() {
+    fn concurrent_writes_to_one_file_do_not_conflict() {
         let path = std::env::temp_dir().join(format!("wavetank-whole-{}", std::process::id()));
         let write = || (0..200).try_for_each(|_| write_file(&path, b"the same", true));
         std::thread::scope(|scope| {
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_read_back_is_the_run_or_an_error_that_names_the_file() {
+    fn reading_returns_the_stored_run_or_an_error_that_names_the_file() {
         let folder = std::env::temp_dir().join(format!("wavetank-store-{}", std::process::id()));
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir(&folder).expect("a folder");
@@ -228,7 +228,7 @@ mod tests {
             (whole.replace("\"effects\":", "\"effects\":1"), "h", "checksum"),
             (whole.clone(), "other", "its scenario hash is h, not other"),
             (whole.replace("run/1", "run/9"), "h", "schema"),
-            // Another build of this version.
+            // A different build of the same version.
             (whole.replace(VERSION, env!("CARGO_PKG_VERSION")), "h", "created by Wavetank"),
             (whole.replace("\"seed\":1", "\"seed\":2"), "h", "seed is 2, not 1"),
         ] {

@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn wherever_a_sweep_is_stopped_its_points_have_the_same_seeds() {
+    fn the_points_of_a_stopped_sweep_have_the_same_seeds() {
         let text = "version: 1\nname: t\nduration: 5s\nseeds: 9\ncluster: {nodes: 3}\n";
         let sweep = Sweep::new(&Scenario::raw("t", text), &[Knob::new("nodes", [3, 4, 5, 6])])
             .expect("a sweep");

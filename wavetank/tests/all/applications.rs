@@ -1,18 +1,18 @@
-//! Applications above memberlist, on whole runs.
+//! End-to-end tests of the applications that run on top of memberlist.
 
 use wavetank::ScenarioReport;
 
 use crate::serf_metrics::run;
 
 #[test]
-fn an_instance_of_a_ring_is_its_host_whatever_the_process_is_called() {
+fn a_ring_instance_keeps_its_id_when_its_node_is_renamed() {
     let restart = "  - {at: 20s, restart: {nodes: node-1, name: new}}\n";
     let report = run("{preset: dskit, nodes: 5}", "3m", restart);
     report.assert("ring.gone", "count == 0");
 }
 
 #[test]
-fn a_running_instance_is_unhealthy_once_until_its_heartbeats_are_fresh_again() {
+fn a_running_instance_counts_as_unhealthy_once_per_period() {
     for (event, count) in [
         ("{at: 30s, partition: {nodes: node-3}}", 6),
         ("{at: 30s, for: 3m, pause: {nodes: node-3}}", 6),
@@ -29,23 +29,23 @@ fn a_running_instance_is_unhealthy_once_until_its_heartbeats_are_fresh_again() {
     }
 }
 
-/// Each side of the cut is unhealthy for the other after a minute, and forgotten after two.
+/// Each side of the partition sees the other as unhealthy after 1m and forgets it after 2m.
 #[test]
-fn an_instance_that_is_forgotten_was_unhealthy_before() {
+fn an_auto_forgotten_instance_counts_as_unhealthy_first() {
     let cluster = "{preset: dskit, nodes: 4, config: {auto_forget: 2m}}";
     let report = run(cluster, "220s", "  - {at: 1m, partition: {nodes: node-3}}\n");
     report.assert("ring.unhealthy", "count == 6");
 }
 
 #[test]
-fn an_instance_whose_wall_clock_is_late_is_unhealthy_for_all_others() {
+fn an_instance_whose_clock_is_behind_is_unhealthy_for_all_others() {
     let clock = "  - {at: 30s, for: 90s, clock: {nodes: node-3, offset: -2m}}\n";
     let report = run("{preset: dskit, nodes: 4}", "3m", clock);
     report.assert("ring.unhealthy", "count == 3");
 }
 
 #[test]
-fn an_instance_that_a_member_with_a_slow_clock_forgets_is_gone_for_all() {
+fn a_forget_from_a_node_with_a_slow_clock_reaches_all_nodes() {
     let timeline = "  - {at: 10s, clock: {nodes: node-0, drift: -10ppm}}
   - {at: 20s, crash: {nodes: node-3}}
   - {at: 1m, forget: {nodes: node-3}}
@@ -58,14 +58,14 @@ fn an_instance_that_a_member_with_a_slow_clock_forgets_is_gone_for_all() {
 fn an_instance_is_in_the_ring_as_soon_as_it_has_joined() {
     let cluster =
         "{preset: dskit, groups: [{name: a, nodes: 3}, {name: b, nodes: 8, start: stopped}]}";
-    // A heartbeat comes every 15 s.
+    // The heartbeat period is 15s.
     let timeline =
         "  - {at: 10s, join: {nodes: {group: b}}}\n  - {at: 12s, crash: {nodes: {group: b}}}\n";
     run(cluster, "13s", timeline).assert("ring.gone", "count == 8");
 }
 
 #[test]
-fn who_is_forgotten_already_is_not_forgotten_again() {
+fn forgetting_an_instance_twice_has_no_effect() {
     let timeline = "  - {at: 10s, crash: {nodes: node-3}}
   - {at: 20s, every: 10s, times: 3, forget: {nodes: node-3}}
 ";
@@ -73,7 +73,7 @@ fn who_is_forgotten_already_is_not_forgotten_again() {
 }
 
 #[test]
-fn what_waits_for_a_forget_that_changes_nothing_comes_at_once() {
+fn after_known_does_not_wait_for_a_forget_that_changes_nothing() {
     let timeline = "  - {at: 10s, leave: {nodes: node-3}}
   - {at: 20s, id: none, forget: {nodes: node-3}}
   - {after: {event: none, known: all}, ring-change: {nodes: node-1}}
@@ -82,7 +82,7 @@ fn what_waits_for_a_forget_that_changes_nothing_comes_at_once() {
 }
 
 #[test]
-fn an_instance_is_forgotten_at_a_member_that_has_it_and_can_tell_others() {
+fn a_forget_is_issued_by_a_reachable_node_that_has_the_instance() {
     let forget = "  - {at: 50s, crash: {nodes: node-3}}\n  - {at: 1m, forget: {nodes: node-3}}\n";
     for trouble in ["pause", "partition"] {
         let timeline = format!("  - {{at: 40s, for: 40s, {trouble}: {{nodes: node-0}}}}\n{forget}");
@@ -100,7 +100,7 @@ fn an_instance_is_forgotten_at_a_member_that_has_it_and_can_tell_others() {
 }
 
 #[test]
-fn zones_do_not_count_while_one_has_no_bridge() {
+fn zone_aware_routing_is_off_while_a_zone_has_no_bridge() {
     let cluster = "{preset: dskit, config: {zone_aware: true}, groups: [\
                    {name: a, nodes: 5, labels: {zone: a}}, {name: b, nodes: 5, labels: {zone: b}}, \
                    {name: bridge, nodes: 1, labels: {zone: a}, config: {bridge: true}}]}";
@@ -111,19 +111,19 @@ fn zones_do_not_count_while_one_has_no_bridge() {
 }
 
 #[test]
-fn an_instance_that_restarts_while_it_is_cut_off_joins_after_the_cut() {
+fn an_instance_restarted_during_a_partition_joins_afterward() {
     let timeline = "  - {at: 20s, for: 2m, partition: {nodes: node-3}}
   - {at: 1m, restart: {nodes: node-3}}
   - {at: 4m, ring-change: {nodes: node-3}}
 ";
-    // The last attempt during the cut is followed by another within a minute.
+    // The instance retries within a minute of its last attempt during the partition.
     run("{preset: dskit, nodes: 4}", "5m", timeline).assert("ring.missed", "count == 0");
     let once = "{preset: dskit, nodes: 4, config: {max_join_retries: 1}}";
     run(once, "5m", timeline).assert("ring.missed", "count == 3");
 }
 
 #[test]
-fn the_last_instance_of_a_ring_waits_for_nobody_when_it_leaves() {
+fn the_last_ring_instance_leaves_without_waiting() {
     let timeline = "  - {at: 10s, leave: {nodes: node-0}}\n  - {at: 20s, leave: {nodes: node-1}}\n";
     let report = run("{preset: dskit, nodes: 2}", "40s", timeline);
     report.assert("leave.time", "count == 2");
@@ -131,15 +131,15 @@ fn the_last_instance_of_a_ring_waits_for_nobody_when_it_leaves() {
 }
 
 #[test]
-fn an_instance_that_leaves_is_not_brought_back_by_a_change() {
+fn a_ring_change_does_not_bring_back_a_leaving_instance() {
     let timeline =
         "  - {at: 20s, leave: {nodes: node-3}}\n  - {at: 20.3s, ring-change: {nodes: node-3}}\n";
     run("{preset: dskit, nodes: 4}", "40s", timeline).assert("ring.gone", "count == 0");
 }
 
-/// For each of its two messages, to the ring and to memberlist, it needs two rounds of gossip.
+/// The ring update and the memberlist leave each take two gossip rounds.
 #[test]
-fn an_instance_that_stays_in_the_ring_tells_others_that_it_leaves() {
+fn an_instance_that_does_not_unregister_still_announces_its_leave() {
     let cluster = "{preset: dskit, nodes: 4, config: {unregister: false}}";
     let report = run(cluster, "40s", "  - {at: 20s, leave: {nodes: node-3}}\n");
     report.assert("leave.time", "min > 500ms");
@@ -147,7 +147,7 @@ fn an_instance_that_stays_in_the_ring_tells_others_that_it_leaves() {
 }
 
 #[test]
-fn an_instance_that_left_is_gone_also_where_the_clock_is_far_ahead() {
+fn an_instance_that_left_is_removed_on_a_node_whose_clock_is_ahead() {
     let timeline = "  - {at: 10s, clock: {nodes: node-1, offset: 6m}}
   - {at: 30s, leave: {nodes: node-2}}
 ";
@@ -155,16 +155,16 @@ fn an_instance_that_left_is_gone_also_where_the_clock_is_far_ahead() {
 }
 
 #[test]
-fn entries_of_the_ha_tracker_are_written_as_often_at_the_start_as_later() {
+fn ha_tracker_entries_are_written_at_a_steady_rate_from_the_start() {
     let cluster = "{preset: dskit, nodes: 60, config: \
                    {ha_pairs: 5, heartbeat_period: 1h, tokens: 0, push_pull_interval: 0s}}";
-    // Five entries of some 130 bytes in 15 s, each sent eight times by all: 350 bytes a second.
+    // Five entries of about 130 bytes per 15s, each sent eight times per node: 350 B/s.
     run(cluster, "15s", "").assert("bandwidth.node.gossip", "avg < 700");
 }
 
-/// Each of three members joins the two others five times in the last 50 s.
+/// Each of the three members joins the other two five times in the last 50s.
 #[test]
-fn live_settings_switch_loops_of_a_ring_on_and_off() {
+fn live_config_changes_start_and_stop_ring_loops() {
     let cluster = "{preset: dskit, nodes: 3, config: {ha_pairs: 5, push_pull_interval: 0s}}";
     let live = "  - {at: 10s, set-config: {nodes: all, by: live, \
                 config: {ha_pairs: 0, rejoin_all_interval: 10s}}}\n";
@@ -172,30 +172,30 @@ fn live_settings_switch_loops_of_a_ring_on_and_off() {
 }
 
 #[test]
-fn a_bridge_exchanges_state_with_two_members_a_round_also_where_it_is_the_only_one() {
+fn a_lone_bridge_syncs_with_two_members_per_round() {
     let cluster = "{preset: dskit, config: {zone_aware: true}, groups: [\
                    {name: a, nodes: 2, labels: {zone: a}}, \
                    {name: bridge, nodes: 1, labels: {zone: a}, config: {bridge: true}}, \
                    {name: b, nodes: 1, labels: {zone: b}, start: stopped}]}";
-    // Ten rounds of 30 s: two exchanges of the bridge in each, and one of each other member.
+    // Ten rounds of 30s. In each, the bridge starts two syncs and each other member starts one.
     run(cluster, "5m", "").assert("memberlist.tcp.connect", "count == 40");
 }
 
 #[test]
-fn messages_by_stream_count_as_gossip_and_not_as_exchanges_of_state() {
+fn tcp_user_messages_count_as_gossip_not_push_pull() {
     let cluster = "{nodes: 2, config: {push_pull_interval: 0s}}";
     let send = "  - {at: 1s, every: 1s, times: 5, send: {nodes: node-0, to: node-1, by: stream}}\n";
     let report = run(cluster, "10s", send);
     report.assert("memberlist.tcp.connect", "count == 0");
     report.assert("bandwidth.node.pushpull", "max < 1");
-    // Five messages of 100 bytes and more in 10 s.
+    // Five messages of at least 100 bytes in 10s.
     report.assert("bandwidth.node.gossip", "max > 50");
 }
 
-/// It has handled none of five messages when it is frozen. The first is done at 25.5 s, when it
-/// goes on, and the last at 29.5 s.
+/// The process is paused before it has handled any of five messages. It finishes the first when it
+/// resumes at 25.5s, and the last at 29.5s.
 #[test]
-fn a_program_handles_no_messages_while_it_is_frozen() {
+fn a_paused_process_handles_no_messages() {
     let timeline = "  - {at: 10s, every: 1ms, times: 5, send: {nodes: node-0, to: node-1}}
   - {at: 10.5s, for: 15s, pause: {nodes: node-1}}
 ";
@@ -206,7 +206,7 @@ fn a_program_handles_no_messages_while_it_is_frozen() {
 }
 
 #[test]
-fn a_large_broadcast_is_sent_where_none_may_wait() {
+fn a_large_broadcast_is_sent_even_with_a_zero_length_queue() {
     let cluster =
         "{preset: memberlist-lan, nodes: 3, config: {stream_above: 500, stream_queue: 0}}";
     let broadcasts =
@@ -217,7 +217,7 @@ fn a_large_broadcast_is_sent_where_none_may_wait() {
 }
 
 #[test]
-fn spares_that_never_run_hide_no_missed_notification() {
+fn stopped_spares_do_not_hide_missed_notifications() {
     let cluster = "{preset: alertmanager, groups: [\
                    {name: a, nodes: 3}, {name: b, nodes: 60, start: stopped}]}";
     let timeline = "  - {at: 1s, receiver: {fails: 100%}}
@@ -226,9 +226,9 @@ fn spares_that_never_run_hide_no_missed_notification() {
     run(cluster, "15m", timeline).assert("notifications.missed", "count == 5");
 }
 
-/// That they are resolved is told five minutes after the first notification.
+/// The resolved notification is sent five minutes after the first one.
 #[test]
-fn the_time_of_a_notification_is_that_of_alerts_which_fire() {
+fn notification_time_counts_only_firing_alerts() {
     let alerts = "  - {at: 10s, for: 100s, alert: {groups: 2}}\n";
     let report = run("{preset: alertmanager, nodes: 3}", "10m", alerts);
     report.assert("notifications", "count == 4");
@@ -236,7 +236,7 @@ fn the_time_of_a_notification_is_that_of_alerts_which_fire() {
     report.assert("notifications.time", "max == 30s");
 }
 
-/// The third and last peer's turn is a minute after the alert: half a minute, and twice 15 s.
+/// The last of three peers notifies one minute after the alert: 30s plus two peer timeouts of 15s.
 #[test]
 fn a_notification_is_missed_once_the_last_peer_could_have_sent_it() {
     let timeline = "  - {at: 1s, crash: all}\n  - {at: 10s, alert: {groups: 2}}\n";
@@ -245,7 +245,7 @@ fn a_notification_is_missed_once_the_last_peer_could_have_sent_it() {
 }
 
 #[test]
-fn a_receiver_is_well_again_after_faults_that_overlap() {
+fn a_receiver_recovers_after_overlapping_faults() {
     let timeline = "  - {at: 10s, for: 20s, receiver: {fails: 100%}}
   - {at: 20s, for: 20s, receiver: {fails: 100%}}
   - {at: 32s, alert: {}}
@@ -258,7 +258,7 @@ fn a_receiver_is_well_again_after_faults_that_overlap() {
 }
 
 #[test]
-fn a_notification_that_is_answered_late_is_still_the_first() {
+fn a_notification_with_a_slow_response_still_counts_as_the_first() {
     let timeline = "  - {at: 10s, alert: {}}
   - {at: 35s, for: 10s, receiver: {takes: 20s}}
 ";
@@ -268,7 +268,7 @@ fn a_notification_that_is_answered_late_is_still_the_first() {
 }
 
 #[test]
-fn no_share_of_notifications_is_above_all_of_them() {
+fn notification_fractions_never_exceed_100_percent() {
     for (fault, metric) in [
         ("takes: 40s", "notifications.duplicates"), // All three peers send it.
         ("fails: 100%", "notifications.missed"),
@@ -281,7 +281,7 @@ fn no_share_of_notifications_is_above_all_of_them() {
 }
 
 #[test]
-fn alertmanagers_are_judged_by_the_settings_of_their_group() {
+fn alertmanager_deadlines_use_the_settings_of_their_group() {
     let cluster =
         |config| format!("{{preset: alertmanager, groups: [{{name: a, nodes: 3, {config}}}]}}");
     let config =
@@ -297,7 +297,7 @@ fn alertmanagers_are_judged_by_the_settings_of_their_group() {
 }
 
 #[test]
-fn alerts_that_are_resolved_before_any_peer_looks_need_no_notification() {
+fn alerts_resolved_before_the_first_flush_need_no_notification() {
     let timeline = "  - {at: 5s, receiver: {fails: 100%}}
   - {at: 10s, for: 4s, alert: {}}
   - {at: 20s, for: 6s, alert: {}}
@@ -309,7 +309,7 @@ fn alerts_that_are_resolved_before_any_peer_looks_need_no_notification() {
 }
 
 #[test]
-fn nobody_misses_a_notification_before_prometheus_has_looked_at_its_rules() {
+fn a_notification_is_pending_until_prometheus_evaluates_its_rules() {
     let config = "{group_wait: 1s, group_interval: 10s, peer_timeout: 1s}";
     let cluster = format!("{{preset: alertmanager, nodes: 3, config: {config}}}");
     let alerts = "  - {at: 10s, alert: {evaluation_interval: 10h}}\n";
@@ -317,10 +317,10 @@ fn nobody_misses_a_notification_before_prometheus_has_looked_at_its_rules() {
     assert_eq!((tally.missed, tally.pending), (0, 1));
 }
 
-/// Alerts begin at every even second of a minute, and the only Alertmanager waits for 30 s. One
-/// server would tell it half a minute later on average, and the slowest time would be 90 s.
+/// Alerts start at every even second of a minute, and the only Alertmanager waits 30s. A single
+/// Prometheus server would add 30s on average, for a maximum of 90s.
 #[test]
-fn every_prometheus_server_tells_every_alertmanager() {
+fn every_prometheus_server_sends_to_every_alertmanager() {
     let alerts =
         "  - {at: 1m, alert: {groups: 30, over: 7m, servers: 8, evaluation_interval: 1m}}\n";
     let report = run("{preset: alertmanager, nodes: 1}", "10m", alerts);
@@ -328,10 +328,11 @@ fn every_prometheus_server_tells_every_alertmanager() {
     report.assert("notifications.time", "max < 50s");
 }
 
-/// Two servers evaluate up to 10 s apart. If each tells its own Alertmanager, the second peer is
-/// often so much earlier that its turn comes while the first still waits for its receiver.
+/// Two Prometheus servers evaluate up to 10s apart. If each sends only to its own Alertmanager, the
+/// second peer often gets the alert so early that it notifies while the first is still waiting for
+/// its receiver.
 #[test]
-fn pages_come_twice_where_each_alertmanager_has_its_own_prometheus() {
+fn one_prometheus_per_alertmanager_causes_duplicate_notifications() {
     let cluster = "{preset: alertmanager, nodes: 2, config: {peer_timeout: 5s}}";
     for (paired, duplicates) in [(false, "count == 0"), (true, "count > 0")] {
         let mut timeline = "  - {at: 0s, receiver: {takes: 4s}}\n".to_owned();
@@ -351,9 +352,10 @@ fn pages_come_twice_where_each_alertmanager_has_its_own_prometheus() {
     }
 }
 
-/// More than packets can carry: the queue grows without end, unless each state replaces the last.
+/// The broadcast rate exceeds packet capacity, so the queue grows without bound unless each
+/// broadcast replaces the previous one.
 #[test]
-fn a_broadcast_that_replaces_leaves_one_for_each_node_in_a_queue() {
+fn replacing_broadcasts_keep_one_queue_entry_per_node() {
     let cluster = "{nodes: 4, config: {pass_on: true}}";
     let timeline = |replaces| {
         format!(
@@ -373,14 +375,14 @@ fn alerts_are_not_lost_when_all_alertmanagers_restart() {
   - {at: 61s, rolling-restart: {nodes: all, every: 10s}}
 ";
     let report = run("{preset: alertmanager, nodes: 3}", "26m", timeline);
-    // Prometheus tells them again after a minute, and they look at the group at 2m, 7m, ... 22m.
+    // Prometheus resends the alert after one minute, and the group is flushed at 2m, 7m, ... 22m.
     report.assert("notifications", "count == 2");
     report.assert("notifications.time", "min == 60s");
     report.assert("notifications.time", "max == 60s");
 }
 
 #[test]
-fn an_alertmanager_that_leaves_notifies_nobody() {
+fn a_leaving_alertmanager_sends_no_notifications() {
     let timeline = "  - {at: 10s, alert: {}}
   - {at: 30s, leave: {nodes: node-0, stop_after: 1m}}
 ";
@@ -391,7 +393,7 @@ fn an_alertmanager_that_leaves_notifies_nobody() {
 
 #[test]
 fn an_alertmanager_tries_all_peers_before_it_notifies() {
-    // Three peers do not answer, for 10 s each; the fourth knows the silence.
+    // Three peers time out after 10s each. The fourth has the silence.
     let timeline = "  - {at: 1s, silence: {nodes: node-0}}
   - {at: 5s, partition: {groups: [[node-0, node-1, node-2], rest]}}
   - {at: 10s, alert: {silenced: true}}
@@ -402,7 +404,7 @@ fn an_alertmanager_tries_all_peers_before_it_notifies() {
 }
 
 #[test]
-fn members_of_a_service_find_nobody_else_in_dns() {
+fn dns_discovery_finds_only_members_of_the_same_service() {
     for (other, meet) in [("", false), (", labels: {service: ring}", true)] {
         let groups = format!(
             "{{name: a, nodes: 1, labels: {{service: ring}}}}, {{name: b, nodes: 1{other}}}"
@@ -414,19 +416,19 @@ fn members_of_a_service_find_nobody_else_in_dns() {
 }
 
 #[test]
-fn a_container_waits_for_no_member_of_its_network_that_is_known_to_be_dead() {
+fn starting_a_container_does_not_wait_for_dead_members() {
     let timeline = "  - {at: 5s, join-network: {nodes: [node-5, node-6, node-7], network: web}}
   - {at: 5s, join-network: {nodes: [node-1, node-2, node-3], network: web}}
   - {at: 20s, crash: {nodes: [node-5, node-6, node-7], kind: host}}
   - {at: 21s, start-container: {nodes: node-0, network: web}}
 ";
-    // The first of the dead costs the 10 s of a dial. Then memberlist has declared them all dead.
+    // The first dial times out after 10s. By then, memberlist has marked all three nodes dead.
     let report = run("{preset: docker-networkdb, nodes: 8}", "1m", timeline);
     report.assert("endpoints.t100", "max < 12s");
 }
 
-/// Ten nodes sync in five minutes, so some two in the first: each by a message of 61 bytes and
-/// an answer.
+/// Ten nodes sync within five minutes, so about two sync in the first minute. Each sync is a
+/// 61-byte message and a reply.
 #[test]
 fn bulk_syncs_are_spread_over_their_whole_interval() {
     let cluster = "{preset: docker-networkdb, nodes: 10, config: {bulk_sync_interval: 5m}}";
@@ -434,7 +436,7 @@ fn bulk_syncs_are_spread_over_their_whole_interval() {
 }
 
 #[test]
-fn bulk_syncs_do_not_grow_by_compression() {
+fn compression_does_not_inflate_bulk_syncs() {
     let cluster =
         "{preset: docker-networkdb, nodes: 2, config: {push_pull_interval: 0s, managers: 0}}";
     let start = "  - {at: 1s, every: 100ms, times: 20, start-container: {nodes: node-0}}\n";
@@ -445,13 +447,13 @@ fn bulk_syncs_do_not_grow_by_compression() {
 }
 
 #[test]
-fn each_order_to_stop_a_container_stops_one_even_one_that_has_yet_to_start() {
+fn each_stop_container_stops_one_container_even_if_it_is_pending() {
     let two_at_once = "  - {at: 20s, start-container: {nodes: node-0}}
   - {at: 20s, start-container: {nodes: node-0}}
   - {at: 30s, stop-container: {nodes: node-0}}
   - {at: 30s, stop-container: {nodes: node-0}}
 ";
-    // It waits 10 s for node-3 before it starts.
+    // The container waits 10s for node-3 before it starts.
     let before_its_start = "  - {at: 5s, join-network: {nodes: [node-1, node-3], network: web}}
   - {at: 20s, crash: {nodes: node-3, kind: host}}
   - {at: 21s, start-container: {nodes: node-0, network: web}}
@@ -464,7 +466,7 @@ fn each_order_to_stop_a_container_stops_one_even_one_that_has_yet_to_start() {
     }
 }
 
-/// A swarm that keeps what is on failed nodes (`keep_failed`), and one of them cut off for long.
+/// Runs a swarm with `keep_failed` in which one node is partitioned for a long time.
 fn long_cut(duration: &str, cut: &str, meanwhile: &str) -> ScenarioReport {
     let settings = "{keep_failed: true, probe_interval: 5s}";
     let timeline = format!(
@@ -475,21 +477,21 @@ fn long_cut(duration: &str, cut: &str, meanwhile: &str) -> ScenarioReport {
 }
 
 #[test]
-fn what_stopped_during_a_short_cut_is_known_when_the_node_is_back() {
+fn a_container_stopped_during_a_short_partition_is_removed_on_heal() {
     let timeline = "  - {at: 5s, start-container: {nodes: node-3}}
   - {at: 20s, for: 1m, partition: {nodes: node-3}}
   - {at: 50s, stop-container: {nodes: node-3}}
 ";
     let config = "{keep_failed: true, bulk_sync_interval: 10m}";
     let cluster = format!("{{preset: docker-networkdb, nodes: 4, config: {config}}}");
-    // Stale first until the node is declared dead, and then for a moment at its return.
+    // The endpoint is stale until the node is marked dead, and again briefly when it returns.
     run(&cluster, "4m", timeline).assert("endpoints.stale.time", "max < 40s");
 }
 
-/// Who joins a node again that was frozen gets its containers at once, without periodic syncs.
-/// It is declared dead some 6 s after it froze.
+/// A node that rejoins a resumed node gets its containers immediately, without a periodic sync. The
+/// paused node is marked dead after about 6s.
 #[test]
-fn containers_of_a_frozen_node_are_in_dns_as_soon_as_it_goes_on() {
+fn containers_return_to_dns_as_soon_as_their_node_resumes() {
     let timeline = "  - {at: 5s, start-container: {nodes: all}}
   - {at: 20s, for: 40s, pause: {nodes: node-2}}
 ";
@@ -498,14 +500,14 @@ fn containers_of_a_frozen_node_are_in_dns_as_soon_as_it_goes_on() {
 }
 
 #[test]
-fn a_node_that_was_gone_for_a_day_is_in_its_networks_again() {
+fn a_node_rejoins_its_networks_after_a_day_long_partition() {
     let report = long_cut("25h6m", "25h", "{at: 25h5m, start-container: {nodes: node-0}}");
     report.assert("endpoints.lost.time", "max < 2m");
     report.assert("endpoints.t100", "max < 2s");
 }
 
 #[test]
-fn a_container_that_stopped_during_a_long_cut_does_not_come_back() {
+fn a_container_stopped_during_a_long_partition_does_not_come_back() {
     let report = long_cut("1h", "50m", "{at: 2m, stop-container: {nodes: node-2}}");
     report.assert("endpoints.stale.time", "max < 5m");
 }

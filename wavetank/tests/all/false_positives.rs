@@ -1,5 +1,5 @@
-//! Whether a death counts as false depends on what happened, not on the verb of the scenario that
-//! caused it.
+//! Whether a death is a false positive depends on what happened to the node, not on which scenario
+//! action caused it.
 
 use wavetank::{Format, RenderOptions, Scenario, ScenarioReport};
 
@@ -14,8 +14,8 @@ fn run(groups: &str, network: &str, timeline: &str) -> ScenarioReport {
 
 const GROUPS: &str = "[{name: a, nodes: 5}, {name: odd, nodes: 1}]";
 
-/// False deaths: episodes, records, and records at unimpaired observers; stale deaths; healed
-/// partitions.
+/// Returns false positive episodes, records and records at unimpaired observers, then
+/// post-partition false positives and healed partitions.
 fn counts(report: &ScenarioReport) -> [u64; 5] {
     [
         report.metric("false_positives.episodes").count(),
@@ -36,7 +36,7 @@ fn assert_equal_counts(ways: &[(&str, &str, &str)]) -> [u64; 5] {
 }
 
 #[test]
-fn a_member_that_reaches_one_other_is_not_cut_off_whatever_the_verb() {
+fn a_member_that_reaches_one_peer_is_not_isolated_by_any_action() {
     let found @ [episodes, records, _, stale, _] = assert_equal_counts(&[
         (GROUPS, "{}", "  - {at: 10s, partition: {groups: [[odd-0, a-0], {group: a}]}}"),
         (
@@ -54,7 +54,7 @@ fn a_member_that_reaches_one_other_is_not_cut_off_whatever_the_verb() {
 }
 
 #[test]
-fn deaths_of_a_member_cut_off_from_all_are_not_false_whatever_the_verb() {
+fn deaths_of_an_isolated_member_are_never_false_positives() {
     let found = assert_equal_counts(&[
         (GROUPS, "{}", "  - {at: 10s, for: 25s, partition: {groups: [odd-0, rest]}}"),
         (GROUPS, "{}", "  - {at: 10s, for: 25s, block: {nodes: odd-0, protocol: both}}"),
@@ -73,7 +73,7 @@ fn deaths_of_a_member_cut_off_from_all_are_not_false_whatever_the_verb() {
 }
 
 #[test]
-fn links_and_labels_cut_like_a_partition_that_never_ends() {
+fn lossy_links_and_labels_count_as_a_permanent_partition() {
     let found @ [episodes, _, unimpaired, ..] = assert_equal_counts(&[
         (
             GROUPS,
@@ -89,7 +89,7 @@ fn links_and_labels_cut_like_a_partition_that_never_ends() {
     assert_eq!(
         (episodes, unimpaired),
         (4, 0),
-        "one in each run: the frozen one, within its own side"
+        "one per run: the paused node, on its own side of the partition"
     );
     let label = "[{name: a, nodes: 5}, {name: odd, nodes: 1, config: {label: other}}]";
     let labelled = counts(&run(label, "{}", "  - {at: 90s, for: 20s, pause: a-3}"));
@@ -97,26 +97,26 @@ fn links_and_labels_cut_like_a_partition_that_never_ends() {
 }
 
 #[test]
-fn deaths_after_a_partition_has_healed_are_false() {
+fn deaths_after_a_partition_has_healed_are_false_positives() {
     for cut in ["1ms", "60s"] {
         let timeline = format!(
             "  - {{at: 10s, for: {cut}, partition: {{groups: [[a-0, a-1, odd-0], rest]}}}}
   - {{at: 100s, for: 30s, pause: a-4}}"
         );
         let found @ [episodes, ..] = counts(&run(GROUPS, "{}", &timeline));
-        assert_eq!(episodes, 4, "cut of {cut}: {found:?}");
+        assert_eq!(episodes, 4, "partition of {cut}: {found:?}");
     }
-    // Short cuts during the suspicion, none of which makes a probe fail, do not excuse the death.
+    // Brief partitions during the suspicion fail no probe, so they do not excuse the death.
     let blink = "  - {at: 100s, for: 30s, pause: a-4}
   - {at: 102s, for: 50ms, every: 500ms, until: 130s, partition: {groups: [a-4, rest]}}";
     let [episodes, ..] = counts(&run(GROUPS, "{}", blink));
     assert!(episodes >= 4);
 }
 
-/// Processes are down for as long as it takes to declare them dead. Who did so before they were
-/// back was right.
+/// Each process is down long enough to be marked dead. A death before the restart is correct, so it
+/// must not lead to a resurrection.
 #[test]
-fn a_restarted_member_comes_back_to_life_only_where_it_died_since() {
+fn a_restart_counts_as_a_resurrection_only_after_a_false_positive() {
     let restarts = "  - {at: 1s, rolling-restart: {nodes: all, every: 7s, down: 7s}}";
     let report = run("[{name: a, nodes: 24}]", "{}", restarts);
     let [_, false_positives, _, stale, _] = counts(&report);
@@ -127,9 +127,9 @@ fn a_restarted_member_comes_back_to_life_only_where_it_died_since() {
     );
 }
 
-/// They crashed long ago and came back with the incarnation that was accused then.
+/// The nodes crashed much earlier and rejoined with the incarnation that was suspected then.
 #[test]
-fn a_cut_excuses_deaths_also_of_those_who_had_crashed_before() {
+fn a_partition_excuses_deaths_of_nodes_that_crashed_earlier() {
     let groups = "[{name: a, nodes: 12, config: {push_pull_interval: 10s}}]";
     let timeline = "  - {at: 1s, crash: [a-00, a-01, a-02, a-04]}
   - {at: 100s, join: [a-00, a-01, a-02, a-04]}
@@ -157,16 +157,17 @@ fn blocked_udp_does_not_prevent_convergence() {
 }
 
 #[test]
-fn messages_do_not_begin_convergence_anew() {
+fn broadcasts_do_not_reset_convergence() {
     let timeline = "  - {at: 10s, crash: a-3}\n  - {at: 11s, every: 1s, broadcast: {nodes: a-1}}";
     let report = run(GROUPS, "{}", timeline);
     let [lists, crash] = ["convergence", "detection.all"].map(|name| report.metric(name));
     assert!(lists.min() > Some(1e9) && lists.sorted() == crash.sorted(), "{:?}", lists.sorted());
 }
 
-/// Whom it has lost, and not the first members of the file, which are on its own side.
+/// The nodes join the members that they lost, not the first members in the scenario, which are on
+/// their own side.
 #[test]
-fn who_joins_again_after_a_cut_joins_the_other_side() {
+fn a_join_after_a_partition_contacts_the_other_side() {
     let groups = "[{name: a, nodes: 5}, {name: b, nodes: 5}]";
     let timeline = "  - {at: 10s, for: 60s, partition: {nodes: {group: a}}}
   - {at: 2m, join: {nodes: {group: a}}}
@@ -174,25 +175,26 @@ fn who_joins_again_after_a_cut_joins_the_other_side() {
     run(groups, "{}", timeline).assert("heal", "max < 2m");
 }
 
-/// A minute after the first batch only the spare is left, which does not run.
+/// The second batch, one minute after the first, contains only the stopped spare.
 #[test]
-fn a_rolling_restart_that_finds_nobody_does_not_begin_convergence_anew() {
+fn an_empty_rolling_restart_batch_does_not_reset_convergence() {
     let groups = "[{name: a, nodes: 5}, {name: spare, nodes: 1, start: stopped}]";
     let roll = "  - {at: 10s, rolling-restart: {nodes: all, parallel: 5, every: 1m, down: 2s}}";
     run(groups, "{}", roll).assert("convergence", "min > 0s");
 }
 
-/// The others suspect the process before. The new one hears of that when it joins, after 2 ms.
+/// The other nodes suspect the previous process. The new process learns this when it joins, after
+/// 2ms.
 #[test]
-fn who_suspects_a_member_does_not_know_yet_that_it_is_back() {
+fn a_restart_has_not_reached_nodes_that_still_suspect_the_member() {
     let report = run(GROUPS, "{}", "  - {at: 10s, restart: {nodes: a-3, delay: 4s}}");
     report.assert("dissemination.t100", "min > 2ms");
     report.assert("dissemination.t100", "max < 2s");
 }
 
-/// The processes that know each start at once are those that stop then.
+/// The only processes that already know the restarted nodes stop at the same instant.
 #[test]
-fn a_restart_of_all_is_known_to_nobody_at_once() {
+fn restarting_all_nodes_records_no_dissemination_time() {
     for what in ["restart: all", "set-config: {nodes: all, config: {gossip_nodes: 2}}"] {
         let report = run(GROUPS, "{}", &format!("  - {{at: 10s, {what}}}"));
         assert_eq!(report.metric("dissemination.t100").count(), 0, "{what}");
@@ -207,9 +209,9 @@ fn a_crash_is_still_detected_when_the_process_is_back_under_a_new_name() {
     report.assert("detection.all", "max < 10s");
 }
 
-/// The others miss the member, and hold it dead some seconds later.
+/// The other nodes detect the failure and mark the member dead a few seconds later.
 #[test]
-fn a_leave_that_a_crash_cuts_short_is_known_to_all_in_the_end() {
+fn a_leave_interrupted_by_a_crash_eventually_reaches_all_nodes() {
     let timeline = "  - {at: 10s, leave: a-3}\n  - {at: 10.001s, crash: a-3}";
     let report = run(GROUPS, "{}", timeline);
     report.assert("dissemination.t100", "max < 1m");
@@ -217,22 +219,23 @@ fn a_leave_that_a_crash_cuts_short_is_known_to_all_in_the_end() {
 }
 
 #[test]
-fn a_crash_of_all_leaves_nobody_to_detect_it() {
+fn crashing_all_nodes_records_no_detection_time() {
     let report = run(GROUPS, "{}", "  - {at: 10s, crash: all}\n  - {at: 20s, restart: all}");
     assert_eq!(report.metric("detection.first").count(), 0);
 }
 
-/// No other member can read it from then on. It was said to be known to all at once.
+/// No other member can read the node's packets. Regression test: the restart was once reported as
+/// reaching all nodes instantly.
 #[test]
-fn nobody_learns_that_a_member_has_started_with_a_label_of_its_own() {
+fn a_restart_with_a_unique_label_records_no_dissemination_time() {
     let timeline = "  - {at: 10s, set-config: {nodes: a-3, config: {label: blue}}}";
     let report = run(GROUPS, "{}", timeline);
     assert_eq!(report.metric("dissemination.t100").count(), 0);
 }
 
-/// Between the cuts is a second, in which no failed member is tried again.
+/// The partitions are one second apart, and no node reconnects in that second.
 #[test]
-fn a_heal_does_not_go_on_through_the_next_cut() {
+fn a_heal_is_not_measured_across_the_next_partition() {
     let timeline = "  - {at: 10s, every: 26s, times: 2, for: 25s, partition: {nodes: node-1}}\n";
     let report = crate::serf_metrics::run("{preset: serf-lan, nodes: 6}", "2m", timeline);
     let heals: Vec<_> = report.metric("heal").samples().iter().map(|heal| heal.value).collect();
@@ -240,7 +243,7 @@ fn a_heal_does_not_go_on_through_the_next_cut() {
 }
 
 #[test]
-fn a_crash_of_a_member_believed_dead_is_detected_at_once() {
+fn a_crash_of_a_member_already_marked_dead_is_detected_instantly() {
     let frozen = "  - {at: 1s, for: 179s, pause: a-3}\n  - {at: 25s, crash: a-3}";
     let cut = "  - {at: 1s, partition: {groups: [a-3, rest]}}\n  - {at: 25s, crash: a-3}";
     for timeline in [frozen, cut] {
@@ -252,21 +255,21 @@ fn a_crash_of_a_member_believed_dead_is_detected_at_once() {
 }
 
 #[test]
-fn a_case_says_who_held_whom_dead_from_when_until_when() {
+fn an_incident_records_its_subject_observers_and_duration() {
     let report = run(GROUPS, "{}", "  - {at: 20s, for: 30s, pause: a-3}");
     for run in &report.runs {
         let case = run.troubles.iter().find(|t| t.metric == "false_positives.episodes");
-        let case = case.expect("a case for the count");
+        let case = case.expect("an incident");
         assert_eq!((case.subject.as_str(), case.count), ("a-3", 5));
         assert!(!case.observers.contains(&case.subject) && case.observers.len() == 5);
-        let (from, until) = (case.from / 1_000_000_000, case.until.expect("it thaws"));
+        let (from, until) = (case.from / 1_000_000_000, case.until.expect("an end time"));
         assert!((22..50).contains(&from) && until > 50_000_000_000, "{case:?}");
         assert!(case.held <= 5 * (until - case.from) && case.held > until - case.from);
     }
 }
 
 #[test]
-fn a_report_names_the_entries_that_never_came() {
+fn a_report_lists_events_that_never_occurred() {
     let timeline = "  - {at: 5s, pause: a-1}
   - {at: 10s, id: news, update: {nodes: a-0, meta_bytes: 9}}
   - {after: {event: news, known: all}, id: reboot, restart: {nodes: a-2}}
@@ -278,17 +281,17 @@ fn a_report_names_the_entries_that_never_came() {
 }
 
 #[test]
-fn a_case_names_its_observers_as_they_were_called_then() {
+fn an_incident_uses_the_observer_names_of_its_time() {
     let timeline = "  - {at: 5s, pause: a-1}\n  - {at: 10s, update: {nodes: a-0, meta_bytes: 9}}
   - {at: 20s, crash: a-0}\n  - {at: 30s, restart: {nodes: a-1, name: new}}";
     for run in &run(GROUPS, "{}", timeline).runs {
         let case = run.troubles.iter().find(|t| t.metric == "missed");
-        assert_eq!(case.expect("it was frozen").observers, ["a-1"]);
+        assert_eq!(case.expect("an incident").observers, ["a-1"]);
     }
 }
 
 #[test]
-fn who_stops_before_the_news_is_no_observer_of_it() {
+fn a_node_that_stops_before_an_update_is_not_an_observer() {
     let report = run(GROUPS, "{}", "  - {at: 10s, crash: a-3}\n  - {at: 11s, crash: a-1}");
     for run in &report.runs {
         let observers = run.beliefs[0].observers.iter().map(|(name, _)| name.as_str());
@@ -298,27 +301,27 @@ fn who_stops_before_the_news_is_no_observer_of_it() {
 }
 
 #[test]
-fn a_member_does_not_observe_the_clash_of_its_own_name() {
+fn a_member_is_not_an_observer_of_its_own_name_conflict() {
     let report = run(GROUPS, "{}", "  - {at: 20s, restart: {nodes: a-3, address: new}}");
     for run in &report.runs {
         let case = run.troubles.iter().find(|t| t.metric == "name_conflicts");
-        let case = case.expect("its new address is refused");
+        let case = case.expect("a name conflict");
         assert!(!case.observers.contains(&case.subject) && case.until.is_some(), "{case:?}");
     }
 }
 
 #[test]
-fn a_name_clash_ends_with_the_process_that_is_refused() {
+fn a_name_conflict_ends_when_the_refused_process_stops() {
     let timeline = "  - {at: 20s, restart: {nodes: a-3, address: new}}\n  - {at: 21s, crash: a-3}";
     for run in &run(GROUPS, "{}", timeline).runs {
         let case = run.troubles.iter().find(|t| t.metric == "name_conflicts");
-        assert_eq!(case.expect("its new address is refused").until, Some(21_000_000_000));
+        assert_eq!(case.expect("a name conflict").until, Some(21_000_000_000));
     }
 }
 
 #[test]
-fn a_cut_heals_also_where_another_begins_when_it_ends() {
-    // The thawed member is the last to hear of the update.
+fn a_partition_heals_even_if_another_starts_at_that_moment() {
+    // The resumed member is the last to receive the update.
     let timeline = "  - {at: 10s, for: 10s, partition: odd-0}
   - {at: 10s, for: 10s, pause: a-2}
   - {at: 12s, id: change, update: {nodes: a-0, meta_bytes: 64}}

@@ -1,4 +1,4 @@
-//! What an operator of one agent sees.
+//! Tests the operator view of one agent: its log, member list and info output.
 
 use wavetank::{
     Scenario, Slot,
@@ -31,7 +31,7 @@ fn view(text: &str, node: &str, at: u64, level: Level) -> OperatorView {
 }
 
 #[test]
-fn the_member_list_tells_a_leaver_from_a_crash() {
+fn the_member_list_distinguishes_left_from_failed() {
     let view = view(THREE, "n1", 60 * SECOND, Level::Info);
     assert_eq!(
         view.members,
@@ -55,7 +55,7 @@ fn the_member_list_tells_a_leaver_from_a_crash() {
     assert!(info("\tmembers = 3") && info("\tfailed = 1") && info("\tleft = 1"), "{view}");
 }
 
-/// Four nodes, the last of which is started late under the name of the second.
+/// Four nodes. The last one starts late, with the name of the second.
 const CONFLICT: &str = "version: 1
 name: conflict
 duration: 60s
@@ -71,7 +71,7 @@ timeline:
 ";
 
 #[test]
-fn each_side_of_a_conflict_of_names_tells_where_the_other_is() {
+fn a_name_conflict_logs_the_other_nodes_address() {
     let error = |address: &str| {
         format!(
             "[ERR] serf: Node name conflicts with another node at {address}. Names must be unique! \
@@ -93,7 +93,7 @@ fn each_side_of_a_conflict_of_names_tells_where_the_other_is() {
 }
 
 #[test]
-fn whoever_starts_again_elsewhere_is_named_with_the_new_address() {
+fn a_restart_at_a_new_address_logs_a_name_conflict() {
     let text =
         CONFLICT.replace("join: {nodes: late, name_of: n1}", "restart: {nodes: n1, address: new}");
     let view = view(&text, "n0", 60 * SECOND, Level::Warn);
@@ -112,7 +112,7 @@ timeline:
 ";
 
 #[test]
-fn a_key_operation_tells_how_many_refused_it_or_did_not_answer() {
+fn a_key_operation_logs_how_many_nodes_failed_or_did_not_respond() {
     let view = view(KEYS, "node-0", 20 * SECOND, Level::Info);
     let about = |l: &&wavetank::operator::Line| l.text.contains("key");
     let lines: Vec<&str> = view.log.iter().filter(about).map(|l| l.text.as_str()).collect();
@@ -131,7 +131,7 @@ fn a_key_operation_tells_how_many_refused_it_or_did_not_answer() {
     );
 }
 
-/// Two events, for each of which a handler takes three seconds.
+/// Two events. The handler takes three seconds for each.
 const BUSY: &str = "version: 1
 name: busy
 duration: 20s
@@ -142,20 +142,20 @@ timeline:
 ";
 
 #[test]
-fn an_event_is_in_the_log_when_its_handler_begins_and_each_copy_when_it_comes() {
+fn events_are_logged_when_handled_and_copies_when_received() {
     let view = view(BUSY, "node-0", 20 * SECOND, Level::Debug);
     let at = |text: &str| -> Vec<u64> {
         view.log.iter().filter(|l| l.text == text).map(|l| l.time.since_start() / SECOND).collect()
     };
     assert_eq!(at("agent: Received event: user-event: first"), [5], "{view}");
     assert_eq!(at("agent: Received event: user-event: second"), [8], "{view}");
-    // The sender has its own event from itself, and from the others only copies.
+    // The sender handles its own event directly, and receives only copies from the other nodes.
     let copies = at("serf: messageUserEventType: first");
     assert!(copies.len() > 1 && copies.iter().all(|&at| at == 5 || at == 6), "{view}");
 }
 
 #[test]
-fn what_the_operator_asks_for_is_in_the_log_of_the_agent_asked() {
+fn operator_commands_are_logged_by_the_agent_that_runs_them() {
     let said = |node: &str, text: &str| {
         let view = view(CONFLICT, node, 60 * SECOND, Level::Info);
         view.log.iter().filter(|l| l.text == text).count()
@@ -167,7 +167,7 @@ fn what_the_operator_asks_for_is_in_the_log_of_the_agent_asked() {
 }
 
 #[test]
-fn a_view_ends_at_its_time_and_keeps_to_its_level() {
+fn a_view_respects_its_end_time_and_log_level() {
     let early = view(THREE, "n3", 20 * SECOND, Level::Debug);
     assert!(early.log.iter().all(|l| l.time.since_start() <= 20 * SECOND));
     assert!(early.members[2].contains("leaving"), "{early}");
@@ -181,14 +181,14 @@ fn a_view_ends_at_its_time_and_keeps_to_its_level() {
 }
 
 #[test]
-fn after_its_end_no_agent_is_there_to_be_asked() {
+fn a_stopped_agent_has_no_members_or_info() {
     let gone = view(THREE, "n2", 40 * SECOND, Level::Info);
     assert!(!gone.is_running && gone.members.is_empty() && gone.info.is_empty());
     assert!(gone.to_string().ends_with("the agent is not running at this time\n"));
 }
 
 #[test]
-fn without_serf_the_list_is_that_of_memberlist() {
+fn without_serf_the_member_list_comes_from_memberlist() {
     let text = "version: 1
 name: plain
 duration: 10s
@@ -202,7 +202,7 @@ timeline: [{at: 1s, crash: {nodes: node-2}}]
 }
 
 #[test]
-fn a_name_that_nobody_has_is_answered_with_the_nearest() {
+fn an_unknown_node_name_suggests_the_closest_match() {
     let plan = Scenario::parse(THREE).and_then(|s| Ok(s.check()?)).expect("a scenario").plan;
     assert_eq!(slot_of(&plan, "n3"), Ok(Slot(2)));
     assert_eq!(slot_of(&plan, "m3"), Err("unknown node `m3`; did you mean `n3`?".into()));
@@ -210,7 +210,7 @@ fn a_name_that_nobody_has_is_answered_with_the_nearest() {
     assert_eq!(slot_of(&plan, "elsewhere"), Err(far.into()));
 }
 
-/// Four nodes `n0` to `n3`, of which the last is not there yet and has settings of its own.
+/// Returns a scenario with nodes `n0` to `n3`. `n3` starts stopped and has the settings in `last`.
 fn four(cluster: &str, last: &str, timeline: &[&str]) -> String {
     let entries: Vec<String> = timeline.iter().map(|entry| format!("  - {{{entry}}}\n")).collect();
     format!(
@@ -221,9 +221,9 @@ fn four(cluster: &str, last: &str, timeline: &[&str]) -> String {
     )
 }
 
-/// What people search for when something is wrong, at both of its sides.
+/// Covers the log lines that operators search for, on both sides of each problem.
 #[test]
-fn memberlist_says_what_is_wrong_in_its_own_words() {
+fn faults_produce_the_log_lines_of_go_memberlist() {
     let serf = "preset: serf-lan";
     let keys = "preset: serf-lan\n  encryption: v1";
     let join = "at: 5s, join: {nodes: n3, via: n0}";
@@ -236,7 +236,7 @@ fn memberlist_says_what_is_wrong_in_its_own_words() {
     let moved = "at: 5s, restart: {nodes: all, address: new, state: snapshot, delay: 1s}";
     let snapshot = "preset: serf-lan\n  config: {snapshot: true}";
     for (cluster, last, timeline, node, line) in [
-        // Somebody is slow, or gone.
+        // A node is slow or down.
         (serf, "", vec![pause], "n1", "[WARN] memberlist: Refuting a suspect message (from: n"),
         (serf, "", vec![pause], "n0", "[DEBUG] memberlist: Failed UDP ping: n1 (timeout reached)"),
         (serf, "", vec![pause], "n0", "->10.0.0.2:7946: i/o timeout"),
@@ -248,7 +248,7 @@ fn memberlist_says_what_is_wrong_in_its_own_words() {
             "n0",
             "[ERR] memberlist: Failed fallback ping: read tcp 10.0.0.1:",
         ),
-        // A wrong key, none, or one too many.
+        // A wrong, missing or unexpected key.
         (
             keys,
             other,
@@ -308,7 +308,7 @@ fn memberlist_says_what_is_wrong_in_its_own_words() {
             "n1",
             "[ERR] memberlist: Failed to decode indirect ping request: ",
         ),
-        // What cannot be decrypted is taken as it came, unless that is forbidden.
+        // With verification off, a packet that cannot be decrypted is parsed as plaintext.
         (
             "preset: serf-lan\n  encryption: v1\n  config: {gossip_verify_incoming: false}",
             "",
@@ -316,7 +316,7 @@ fn memberlist_says_what_is_wrong_in_its_own_words() {
             "n0",
             "[ERR] memberlist: Failed to decode indirect ping request: ",
         ),
-        // A foreign label.
+        // A different label.
         (
             serf,
             "",
@@ -332,7 +332,7 @@ fn memberlist_says_what_is_wrong_in_its_own_words() {
             "discarding stream with unacceptable label \"blue\": from=",
         ),
         (serf, "label: blue", vec![join], "n3", "* failed to join 10.0.0.1:7946: EOF"),
-        // The process has crashed, or its host.
+        // The process or its host has crashed.
         (
             serf,
             "",
@@ -415,7 +415,7 @@ fn memberlist_says_what_is_wrong_in_its_own_words() {
             "n1",
             "[WARN] memberlist: Refuting an alive message for 'n1' (10.0.0.2:7946) meta:([40 bytes] VS ",
         ),
-        // Too much at once.
+        // Overload.
         (
             "preset: memberlist-lan\n  config: {handoff_queue_depth: 1}",
             "",
@@ -426,13 +426,12 @@ fn memberlist_says_what_is_wrong_in_its_own_words() {
     ] {
         let view = view(&four(cluster, last, &timeline), node, 60 * SECOND, Level::Debug);
         let found = view.log.iter().any(|l| l.to_string().contains(line));
-        assert!(found, "{node} never says {line}\n{timeline:?}\n{view}");
+        assert!(found, "{node} never logs {line}\n{timeline:?}\n{view}");
     }
 }
 
-/// A healthy cluster has nothing to warn of.
 #[test]
-fn nothing_is_wrong_where_nothing_is() {
+fn a_healthy_cluster_logs_no_warnings() {
     for node in ["n0", "n3"] {
         let text =
             four("preset: serf-lan\n  encryption: v1", "", &["at: 5s, join: {nodes: n3, via: n0}"]);
@@ -463,7 +462,7 @@ fn members_listen_on_the_port_of_their_product() {
 }
 
 #[test]
-fn stopped_nodes_in_front_do_not_change_the_address_of_an_agent() {
+fn earlier_stopped_nodes_do_not_change_an_agents_address() {
     let text = "version: 1
 name: behind
 duration: 9s
@@ -482,9 +481,9 @@ const STOPPING: &str = "agent: requesting serf shutdown";
 const UNLEFT: &str = "serf: Shutdown without a Leave";
 const STOPPED: &str = "agent: shutdown complete";
 
-/// The expected lines with their times in milliseconds. A wait that was given up is not logged.
+/// Each case lists the expected lines with times in milliseconds. An abandoned wait is not logged.
 #[test]
-fn a_leave_tells_each_wait_that_runs_out_when_it_does() {
+fn a_leave_logs_each_timeout_when_it_expires() {
     let intent = "serf: timeout while waiting for graceful leave";
     let memberlist =
         "serf: timeout waiting for leave broadcast: timeout waiting for leave broadcast";
@@ -506,7 +505,7 @@ fn a_leave_tells_each_wait_that_runs_out_when_it_does() {
             "3s",
             vec![(20_000, LEAVING), (23_000, STOPPING), (23_000, UNLEFT), (23_000, STOPPED)],
         ),
-        // Serf v0.9.4 gives up at the first time-out and returns an error without logging it.
+        // Serf v0.9.4 gives up at the first timeout and returns an error without logging it.
         (
             &format!("{hasty}, compat: \"0.2\""),
             "0s",
@@ -534,7 +533,7 @@ fn a_leave_tells_each_wait_that_runs_out_when_it_does() {
 }
 
 #[test]
-fn whatever_makes_an_agent_leave_it_says_so_and_a_kill_says_nothing() {
+fn every_graceful_leave_is_logged_and_a_kill_is_not() {
     let entry = |verb: &str| {
         format!(
             "version: 1\nname: verbs\nduration: 30s\ncluster:\n  preset: serf-lan\n  groups: [{{name: a, nodes: \
@@ -558,18 +557,18 @@ fn whatever_makes_an_agent_leave_it_says_so_and_a_kill_says_nothing() {
 }
 
 #[test]
-fn whoever_loses_the_vote_about_its_name_shuts_down() {
+fn the_loser_of_a_name_conflict_vote_shuts_down() {
     let view = view(CONFLICT, "late", 60 * SECOND, Level::Info);
     let at = view.log.iter().position(|l| l.text.contains("minority in name conflict resolution"));
     let after: Vec<&str> =
-        view.log[at.expect("it loses") + 1..].iter().map(|l| l.text.as_str()).collect();
+        view.log[at.expect("a lost vote") + 1..].iter().map(|l| l.text.as_str()).collect();
     let detected = "agent: Serf shutdown detected, quitting";
     assert_eq!(after, [UNLEFT, detected, STOPPING, STOPPED], "{view}");
 }
 
-/// Consul and Nomad have the library alone.
+/// Consul and Nomad embed the Serf library, not the Serf agent.
 #[test]
-fn only_the_program_serf_speaks_as_its_agent() {
+fn only_serf_presets_log_agent_lines() {
     for (preset, agent) in
         [("serf-lan", true), ("serf-wan", true), ("consul-lan", false), ("nomad", false)]
     {
@@ -592,9 +591,9 @@ fn only_the_program_serf_speaks_as_its_agent() {
     }
 }
 
-/// Every kind of datagram that Serf itself sends, and not memberlist for it.
+/// Covers every kind of UDP packet that Serf sends directly rather than through gossip.
 #[test]
-fn what_the_host_does_not_send_is_told_by_whoever_sent_it() {
+fn a_refused_send_is_logged_by_the_component_that_sent_it() {
     let why = "write udp 10.0.0.2:7946->10.0.0.";
     let ask = "at: 9990ms, query: {nodes: n0, name: load, relay_factor: 2";
     let respond = "failed to respond to key query: ";
@@ -628,13 +627,13 @@ fn what_the_host_does_not_send_is_told_by_whoever_sent_it() {
         );
         let view = view(&text, "n1", 20 * SECOND, Level::Info);
         let said = view.log.iter().filter(|l| l.to_string().contains(&line)).count();
-        assert!(said > 0, "n1 never says {line}\n{view}");
+        assert!(said > 0, "n1 never logs {line}\n{view}");
     }
 }
 
-/// One answer brings several members at once.
+/// The join's push/pull reply adds several members at once.
 #[test]
-fn a_handler_gets_one_event_for_many_members_only_where_they_are_coalesced() {
+fn a_handler_gets_one_event_for_several_members_only_with_coalescing() {
     for (config, one) in [("{}", true), ("{coalesce_period: 0s}", false)] {
         let text = four(
             &format!("preset: serf-lan\n  config: {config}"),
@@ -649,7 +648,7 @@ fn a_handler_gets_one_event_for_many_members_only_where_they_are_coalesced() {
 }
 
 #[test]
-fn an_agent_has_the_settings_and_the_name_that_it_was_started_with_last() {
+fn an_agent_uses_the_settings_and_name_of_its_last_start() {
     let text = four(
         "preset: serf-lan",
         "",

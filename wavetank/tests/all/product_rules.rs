@@ -119,7 +119,7 @@ fn loki_never_forgets_all_other_instances() {
 }
 
 #[test]
-fn a_node_takes_the_address_at_which_another_stopped_or_is_refused() {
+fn address_of_takes_a_free_address_and_refuses_one_in_use() {
     for (address, is_refused) in [("new", false), ("same", true)] {
         let restart = format!("{{at: 5s, restart: {{nodes: node-1, address: {address}}}}}");
         let join = "{at: 9s, join: {nodes: node-2, address_of: node-1}}";
@@ -134,7 +134,7 @@ fn a_node_takes_the_address_at_which_another_stopped_or_is_refused() {
 }
 
 #[test]
-fn an_instance_with_a_heartbeat_in_the_future_is_named_with_its_timestamp() {
+fn a_future_heartbeat_is_reported_with_its_timestamp() {
     let timeline = [
         "{at: 10s, clock: {nodes: node-3, offset: 24h}}",
         "{at: 40s, crash: node-3}",

@@ -153,7 +153,7 @@ fn the_ring_page_lists_leftover_instances_until_they_are_forgotten() {
 }
 
 #[test]
-fn a_duplicate_notification_comes_with_its_cause() {
+fn a_duplicate_notification_is_listed_with_its_cause() {
     let cluster = "{preset: alertmanager, nodes: 2}";
     let alert = "{at: 10s, alert: {groups: 1}}";
     let once = view(cluster, &[alert], 100).notifications;

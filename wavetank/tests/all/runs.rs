@@ -1,4 +1,4 @@
-//! Runs are deterministic, and failures name the command that repeats them.
+//! Runs are deterministic, and a failure prints the command that reproduces it.
 
 use std::{
     fs,
@@ -40,9 +40,10 @@ fn the_number_of_threads_changes_nothing() {
     assert_eq!(one, json(7));
 }
 
-/// 4 s among the three that run at first, 16 s to 96 s among 100 with the later settings.
+/// The timeout is 4s for the three initial nodes, and 16s to 96s for 100 nodes with the new
+/// settings.
 #[test]
-fn plots_know_the_suspicion_times_of_a_cluster_that_grows_and_changes_its_settings() {
+fn the_plotted_suspicion_range_covers_growth_and_config_changes() {
     let text = "version: 1
 name: grows
 duration: 60s
@@ -68,7 +69,7 @@ fn watching_a_run_does_not_change_it() {
 }
 
 #[test]
-fn progress_reaches_the_end_and_a_stop_keeps_what_is_finished() {
+fn progress_is_reported_and_stopping_keeps_finished_runs() {
     let stop = AtomicBool::new(false);
     let show = |p: Progress| {
         assert!(p.simulated <= p.total && p.finished <= p.runs);
@@ -85,10 +86,10 @@ fn progress_reaches_the_end_and_a_stop_keeps_what_is_finished() {
     assert!(text.contains("incomplete results: 2 of 5 runs did not finish"), "{text}");
 }
 
-/// All members are in a burst for good: in the first case one that they receive, in the second one
-/// that they lose.
+/// The loss model ends up in a permanent burst: of delivered packets in the first case, and of lost
+/// packets in the second.
 #[test]
-fn the_loss_in_the_title_is_that_of_the_runs() {
+fn the_reported_loss_is_the_steady_state_loss() {
     for (keys, said) in [("p31: 25%, p32: 25%, p23: 0%", None), ("p31: 0%", Some("100%"))] {
         let loss = format!("{{model: four-state, p13: 50%, {keys}}}");
         let report = small().set("network.loss", loss).seed(1).run().expect("a report");
@@ -97,7 +98,7 @@ fn the_loss_in_the_title_is_that_of_the_runs() {
 }
 
 #[test]
-fn a_member_weighs_in_a_mean_as_long_as_it_ran() {
+fn means_weight_each_member_by_its_uptime() {
     let text = "{version: 1, name: few, duration: 30s, cluster: {nodes: 9}, timeline: [\
                 {at: 1s, crash: {nodes: {pick: 6}}}]}";
     let report = Scenario::parse(text).expect("a scenario").run().expect("a report");
@@ -106,10 +107,9 @@ fn a_member_weighs_in_a_mean_as_long_as_it_ran() {
     assert!((mean * 3600.0 / (sent[0] + sent[1]) - 1.0).abs() < 1e-9, "{mean} {sent:?}");
 }
 
-/// One partition after another without a gap is a cut of two seconds, and so is one that a block
-/// goes on with.
+/// Two back-to-back 1s partitions form one 2s partition. So does a partition followed by a block.
 #[test]
-fn the_page_tells_the_length_of_a_cut_only_where_one_entry_makes_it() {
+fn the_report_states_a_partition_length_only_if_one_event_defines_it() {
     let page = |repeats: &str, other: &str| {
         let text = format!(
             "{{version: 1, name: cut, duration: 9s, cluster: {{nodes: 4}}, timeline: [\
@@ -174,7 +174,7 @@ fn a_written_scenario_includes_its_tables() {
 }
 
 #[test]
-fn changes_are_checked_and_errors_say_what_to_write() {
+fn invalid_overrides_report_an_error_with_a_suggestion() {
     let error = |s: Scenario| s.run().expect_err("an error").to_string();
     assert!(
         error(small().set("cluster.config.gosip_nodes", 2)).contains("did you mean `gossip_nodes`")
@@ -187,7 +187,7 @@ fn changes_are_checked_and_errors_say_what_to_write() {
 }
 
 #[test]
-fn thresholds_know_their_lines() {
+fn thresholds_map_to_their_source_lines() {
     let checked = small().check().expect("a plan");
     assert_eq!(small().threshold_lines(&checked.thresholds), [10, 11, 12]);
     let builtin = Scenario::builtin("zone-cut").expect("a scenario");
@@ -197,7 +197,7 @@ fn thresholds_know_their_lines() {
 }
 
 #[test]
-fn a_threshold_is_not_on_the_line_of_a_longer_name() {
+fn a_threshold_line_does_not_match_a_longer_metric_name() {
     let (head, _) = SMALL.split_once("thresholds:").expect("its thresholds");
     let text = format!(
         "{head}thresholds:\n  false_positives.records.unimpaired: [\"count == 0\"]\n  \

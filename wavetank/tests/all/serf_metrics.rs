@@ -1,8 +1,8 @@
-//! Metrics of Serf, on whole runs.
+//! End-to-end tests of the Serf metrics.
 
 use wavetank::{Format, RenderOptions, Scenario, ScenarioReport};
 
-/// Runs a scenario of these parts.
+/// Builds a scenario from these parts and runs it.
 pub fn run(cluster: &str, duration: &str, timeline: &str) -> ScenarioReport {
     let text = format!(
         "version: 1\nname: t\nduration: {duration}\ncluster: {cluster}\ntimeline:\n{timeline}"
@@ -27,17 +27,17 @@ fn events_and_answers_are_counted_once_per_member() {
     report.assert("event.missed", "count == 0");
     report.assert("serf.events", "count == 32");
     report.assert("query.t100", "count == 2");
-    // The querying member acknowledges its own query; the second query wants no acks.
+    // The querying member acks its own query. The second query does not request acks.
     report.assert("query.acks", "count == 16");
     report.assert("query.ack.time", "count == 16");
     report.assert("query.responses", "count == 32");
     report.assert("query.response.time", "max < 5s");
-    assert!(report.metric("query.duplicates").count() > 0, "relays bring copies");
+    assert!(report.metric("query.duplicates").count() > 0, "relaying causes duplicates");
     report.assert("serf.handler.query", "count == 32");
 }
 
 #[test]
-fn a_report_tells_of_agents_that_quit_after_the_vote_about_their_names() {
+fn a_report_lists_agents_that_quit_after_a_name_conflict() {
     let quits = |agents: u32| {
         let cluster = format!(
             "{{preset: serf-lan, groups: [{{name: a, nodes: {agents}}}, \
@@ -46,14 +46,14 @@ fn a_report_tells_of_agents_that_quit_after_the_vote_about_their_names() {
         let join = "  - {at: 5s, join: {nodes: late-0, name_of: a-0}}\n";
         run(&cluster, "30s", join).render(Format::Json, &RenderOptions::default())
     };
-    // With nobody else both quit.
+    // Without a third node, both agents quit.
     let (both, newcomer) = (quits(1), quits(5));
     assert!(both.contains("\"2 (an agent lost a name conflict vote and quit)"), "{both}");
     assert!(newcomer.contains("\"1 (an agent lost a name conflict vote and quit)"), "{newcomer}");
 }
 
 #[test]
-fn oversized_answers_count_as_missing_also_at_the_querying_member() {
+fn oversized_answers_count_as_missing_even_at_the_querying_member() {
     let report = run(
         "{preset: serf-lan, nodes: 16, config: {query_response_size_limit: 20}}",
         "20s",
@@ -99,7 +99,7 @@ fn a_leave_counts_as_failed_once_when_its_intent_came_too_late() {
 }
 
 #[test]
-fn members_held_failed_come_back_by_the_reconnector() {
+fn the_reconnect_loop_recovers_failed_members() {
     let report = run(
         LAN,
         "400s",
@@ -109,19 +109,19 @@ fn members_held_failed_come_back_by_the_reconnector() {
 ",
     );
     report.assert("heal", "max < 60s");
-    assert_eq!(report.metric("reconnect.time").count(), 17, "sixteen of the cut and the restarted");
+    assert_eq!(report.metric("reconnect.time").count(), 17, "16 after the partition, 1 restart");
     report.assert("reconnect.time", "max < 60s");
     report.assert("clock.member.skew", "max < 20");
 }
 
 #[test]
-fn a_key_operation_fails_unless_all_members_do_all_of_it() {
+fn a_key_operation_fails_unless_all_members_complete_every_step() {
     let cluster = "{preset: serf-lan, nodes: 7, encryption: v1}";
     for (timeline, failed) in [
         ("  - {at: 2s, rotate-key: {nodes: node-0, key: 1}}\n", 0),
         // No member has the key.
         ("  - {at: 2s, rotate-key: {nodes: node-0, key: 5, operation: use}}\n", 1),
-        // One member does not hear of it, so the following steps are not taken.
+        // One member misses the query, so the remaining steps are skipped.
         (
             "  - {at: 1900ms, for: 6s, block: node-6}
   - {at: 2s, rotate-key: {nodes: node-0, key: 1}}\n",
@@ -139,9 +139,9 @@ fn a_key_operation_fails_unless_all_members_do_all_of_it() {
     }
 }
 
-/// Its host hands it over, and no network is in between.
+/// A reply to the node itself goes over loopback, not the network.
 #[test]
-fn who_asks_itself_hears_its_answer_whatever_the_network_does() {
+fn a_query_to_self_is_answered_despite_network_faults() {
     let ask = "query: {nodes: node-0, name: load, filters: {nodes: [node-0]}}";
     let timeline = format!(
         "  - {{at: 1s, for: 9s, loss: 50%}}
@@ -156,9 +156,9 @@ fn who_asks_itself_hears_its_answer_whatever_the_network_does() {
     report.assert("query.ack.time", "max < 1ms");
 }
 
-/// Two members relay each of the eight answers, after all have come.
+/// Two members relay each of the eight responses, and the copies arrive after the originals.
 #[test]
-fn relayed_answers_to_a_key_operation_are_copies() {
+fn relayed_key_responses_count_as_duplicates() {
     let cluster = "{preset: serf-lan, nodes: 8, encryption: v1}";
     let list = "  - {at: 2s, rotate-key: {nodes: node-0, operation: list, relay_factor: 2}}\n";
     let report = run(cluster, "20s", list);
@@ -167,7 +167,7 @@ fn relayed_answers_to_a_key_operation_are_copies() {
 }
 
 #[test]
-fn without_serf_nothing_of_serf_is_reported() {
+fn serf_metrics_are_absent_without_serf() {
     let report = run("{preset: memberlist-lan, nodes: 4}", "10s", "  - {at: 1s, crash: node-1}\n");
     let of_serf =
         |name: &&String| ["serf.", "event.", "clock."].iter().any(|start| name.starts_with(start));

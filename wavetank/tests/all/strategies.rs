@@ -1,4 +1,4 @@
-//! The strategies generate valid scenarios only, and every kind of fault.
+//! The strategies generate only valid scenarios, and cover every kind of fault.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ proptest! {
     #![proptest_config(quick(256))]
 
     #[test]
-    fn scenarios_are_valid_and_show_their_file(scenario in scenarios()) {
+    fn scenarios_are_valid_and_print_as_yaml(scenario in scenarios()) {
         prop_assert!(scenario.check().is_ok(), "{}", scenario.check().expect_err("invalid"));
         let shown = format!("{scenario:?}");
         let again = wavetank::Scenario::parse(&shown).map_err(|e| TestCaseError::fail(e.to_string()))?;
@@ -35,7 +35,7 @@ proptest! {
     #![proptest_config(quick(256))]
 
     #[test]
-    fn faults_fit_clusters_of_every_layer(
+    fn faults_are_valid_for_memberlist_serf_and_consul(
         scenario in proptest::sample::select(vec!["memberlist-lan", "serf-lan", "consul-lan"]).prop_flat_map(
             |preset| scenarios_on(Just(Cluster::new(format!("{{preset: {preset}, nodes: 2}}"))), &Fault::all()),
         ),
@@ -73,7 +73,7 @@ fn only_clusters_with_servers_get_faults_on_servers() {
 }
 
 #[test]
-fn every_verb_and_both_starts_are_made() {
+fn strategies_generate_every_action_and_both_start_modes() {
     let mut runner = TestRunner::new_with_rng(
         Config::default(),
         proptest::test_runner::TestRng::deterministic_rng(

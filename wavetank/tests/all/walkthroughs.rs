@@ -20,7 +20,7 @@ fn times(log: &[(u64, String)], text: &str) -> Vec<u64> {
 }
 
 #[test]
-fn two_servers_of_0_5_need_peers_json_after_a_leave() {
+fn two_consul_0_5_servers_need_peers_json_after_a_leave() {
     let scenario = Scenario::builtin("consul-two-servers").expect("built in");
     for seed in 1..=3 {
         let mut logs = ["n-0", "n-1"].map(|node| log(&scenario, seed, node));
@@ -43,7 +43,7 @@ fn two_servers_of_0_5_need_peers_json_after_a_leave() {
 }
 
 #[test]
-fn autopilot_of_1_4_promotes_at_its_ticks_and_keeps_three_voters() {
+fn consul_1_4_autopilot_promotes_on_ticks_and_keeps_three_voters() {
     let scenario = Scenario::builtin("consul-autopilot").expect("built in");
     let nodes = ["first-0", "later-0", "later-1", "later-2", "later-3"];
     let mut all = nodes.map(|node| log(&scenario, 1, node)).concat();

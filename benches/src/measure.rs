@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn medians_are_of_each_subject() {
+    fn medians_are_computed_per_subject() {
         let mut script = [[9.0, 1.0], [2.0, 7.0], [4.0, 3.0]].into_iter().flatten();
         assert_eq!(medians(2, 3, |_| script.next().unwrap_or(f64::NAN)), [4.0, 3.0]);
         assert_eq!(median(vec![1.0, 4.0, 2.0, 8.0]), 3.0);

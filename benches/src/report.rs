@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_was_measured_is_printed() {
+    fn only_measured_subjects_are_printed() {
         let alone = [figure("floor", 1000, 8e-5), figure("foca", 1000, 5e-3)];
         let text = table(&alone);
         assert!(text.contains("80.0        20.0"), "{text}");
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn ratios_are_of_the_listed_pairs() {
+    fn ratios_are_computed_for_the_listed_pairs() {
         let figures =
             [figure("floor", 10, 1.0), figure("foca", 10, 12.0), figure("wavetank", 10, 4.0)];
         let values: Vec<_> = ratios(&figures).into_iter().map(|r| (r.0, r.3)).collect();

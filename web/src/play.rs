@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scenario_cannot_leave_its_place() {
+    fn a_scenario_cannot_escape_its_script_tag() {
         let text = "# </script><script>alert(1)</script>\\\"\n".to_owned();
         let story = Story { name: "x".to_owned(), title: "{script}".to_owned(), text };
         let page = play(&[], &[story]);

@@ -204,13 +204,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_are_as_promised() {
+    fn events_and_records_have_the_documented_sizes() {
         assert_eq!((size_of::<Event>(), size_of::<Record>()), (16, 64));
     }
 
     /// Each node pings once a second and gets each ack in time, and each event draws one number.
     #[test]
-    fn each_node_does_its_four_events_a_second() {
+    fn each_node_handles_four_events_per_second() {
         let (nodes, seconds) = (50, 20);
         let mut floor = Floor::new(nodes, 7);
         floor.advance(seconds);
@@ -219,14 +219,13 @@ mod tests {
         assert_eq!(sum(|node| node.timeouts), 0);
         assert!(floor.nodes.iter().all(|node| node.pings_received > 0));
         let pending = u64::from(nodes) * EVENTS_PER_SECOND * seconds - floor.events();
-        assert!(pending < u64::from(nodes), "{pending} events are still to come");
+        assert!(pending < u64::from(nodes), "{pending} events are still pending");
         assert_eq!(floor.nodes.iter().map(|node| node.draws).sum::<u64>(), floor.events());
     }
 
-    /// A rumour reaches nearly all nodes, each of which sends it as often as the retransmit limit
-    /// says.
+    /// Each node that receives the rumor retransmits it up to the retransmit limit.
     #[test]
-    fn a_rumour_reaches_nearly_all() {
+    fn a_rumor_reaches_nearly_all_nodes() {
         let mut floor = Floor::new(2000, 3);
         for rumour in 1..=3 {
             floor.spread();
@@ -238,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn advancing_in_steps_is_advancing_at_once() {
+    fn advancing_in_steps_equals_advancing_at_once() {
         let (mut steps, mut once) = (Floor::new(9, 1), Floor::new(9, 1));
         (0..6).for_each(|_| steps.advance(1));
         once.advance(6);

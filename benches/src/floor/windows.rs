@@ -133,10 +133,9 @@ mod tests {
 
     use super::*;
 
-    /// Events that are pushed at random, also while a window is handled, are taken in the order of
-    /// a heap.
+    /// Pushes events at random times, including while a window is being handled.
     #[test]
-    fn the_order_is_that_of_a_heap() {
+    fn events_are_taken_in_the_same_order_as_from_a_heap() {
         for (seed, reach) in [(1, WINDOW), (2, 20 * WINDOW), (3, 70 * WINDOW), (4, 3000 * WINDOW)] {
             let mut rng = RngKeys::new(seed).stream(0);
             let mut heap = BinaryHeap::new();
@@ -190,7 +189,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "was taken")]
-    fn a_taken_window_is_closed() {
+    fn pushing_into_a_taken_window_panics() {
         let (mut queue, mut batch) = (Windows::new(), Vec::new());
         queue.push(Event { time: 0, what: 0 });
         queue.take(WINDOW, &mut batch);

@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_message_decodes_to_itself() {
+    fn every_message_round_trips() {
         let (third, probe_number) = (Id(0x0102_0304), 9);
         for message in [
             Message::Ping(7),
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn every_state_decodes_to_itself_and_a_full_buffer_is_unchanged() {
+    fn every_state_round_trips_and_a_full_buffer_is_unchanged() {
         for state in [State::Alive, State::Suspect, State::Down] {
             let member = Member::new(Id(0x0a0b_0c0d), 300, state);
             let mut bytes = Vec::new();

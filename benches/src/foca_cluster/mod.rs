@@ -273,21 +273,21 @@ impl Runtime<Id> for Effects<'_> {
 mod tests {
     use super::*;
 
-    /// How many members each running node knows.
+    /// Returns the number of members that each running node knows.
     fn member_counts(cluster: &FocaCluster) -> Vec<usize> {
         let alive = cluster.nodes.iter().zip(&cluster.down).filter(|(_, down)| !**down);
         alive.map(|(node, _)| node.num_members()).collect()
     }
 
-    /// No running node is suspected, and all nodes know of a killed one within the 40 s that are
-    /// measured.
+    /// No running node is removed, and all nodes detect a killed node within the 40s that the
+    /// benchmark measures.
     #[test]
     fn the_cluster_stays_whole_until_a_node_is_killed() {
         let mut cluster = FocaCluster::new(20, 3);
         assert_eq!(member_counts(&cluster), [19; 20]);
         cluster.advance(60);
         assert_eq!(member_counts(&cluster), [19; 20]);
-        // Per node and second: a ping and its ack, two timers of the probe, five gossip ticks.
+        // Per node per second: a ping, its ack, two probe timers and five gossip ticks.
         let packets_and_timers = cluster.queue.pushed;
         assert!(packets_and_timers >= 20 * 59 * (2 + 2 + 5), "{packets_and_timers}");
         cluster.kill();

@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn the_start_of_a_presets_name_suggests_the_first_one() {
+    fn a_preset_prefix_suggests_the_first_match() {
         for (typed, meant) in [
             ("consul", "consul-lan"),
             ("serf", "serf-lan"),

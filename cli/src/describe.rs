@@ -484,7 +484,7 @@ mod tests {
     }
 
     #[test]
-    fn all_that_a_link_does_to_datagrams_is_described() {
+    fn all_link_properties_are_described() {
         let text = "version: 1\nname: t\nduration: 60s\ncluster: {nodes: 3}\nnetwork: \
             {latency: 1ms, delay: 100ms, corrupt: 20%, bandwidth: 1mbit}\n";
         let scenario = load(Source::new("t", text), &Overrides::default());
@@ -494,7 +494,7 @@ mod tests {
     }
 
     #[test]
-    fn a_receiver_that_fails_is_described_so() {
+    fn a_failing_receiver_is_described() {
         let text = "version: 1\nname: t\nduration: 60s\ncluster: {preset: alertmanager, nodes: 3}\n\
             timeline: [{at: 1s, receiver: {takes: 2s, fails: 10%}}]\n";
         let scenario = load(Source::new("t", text), &Overrides::default());

@@ -166,20 +166,20 @@ mod tests {
     use super::cgroup_memory_left;
 
     #[test]
-    fn a_container_has_what_its_limits_leave() {
+    fn available_memory_respects_cgroup_limits() {
         let left = |files: &[(&str, &str)]| {
             cgroup_memory_left(|path| {
                 files.iter().find(|file| file.0 == path).map(|file| file.1.to_owned())
             })
         };
-        // Docker and Kubernetes show a container its own group as the root.
+        // In Docker and Kubernetes, the container's own cgroup is the root.
         let container = [
             ("/proc/self/cgroup", "0::/\n"),
             ("/sys/fs/cgroup//memory.max", "1000\n"),
             ("/sys/fs/cgroup//memory.stat", "anon 300\nfile 600\n"),
         ];
         assert_eq!(left(&container), Some(700));
-        // A batch job's limit is that of a group above.
+        // A batch job's limit is set on a parent cgroup.
         let job = [
             ("/proc/self/cgroup", "0::/job/step\n"),
             ("/sys/fs/cgroup/job/step/memory.max", "max\n"),

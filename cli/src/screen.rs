@@ -214,7 +214,7 @@ mod tests {
     use super::wrap_lines;
 
     #[test]
-    fn long_lines_are_wrapped_between_words_and_quoted_ones_are_not() {
+    fn long_lines_wrap_between_words_but_source_lines_do_not() {
         let long = ["seventeen letters"; 6].join(" ");
         let (help, shown) = (format!("  = help: {long}"), format!("4 | {long}"));
         for (text, indent) in [(&long, 2), (&help, 10)] {

@@ -2,7 +2,7 @@
 
 use crate::{pages, read, root};
 
-/// Targets of links and images outside of code blocks.
+/// Returns the targets of links and images outside code blocks.
 pub(crate) fn links(text: &str) -> Vec<&str> {
     let mut fenced = false;
     let prose = text.lines().filter(|line| {
@@ -50,7 +50,7 @@ fn the_book_lists_every_page_and_links_only_within_itself() {
     }
 }
 
-/// The anchors of a page's headings.
+/// Returns the anchors of a page's headings.
 fn headings(text: &str) -> impl Iterator<Item = String> {
     let headings = text.lines().filter(|line| line.starts_with('#'));
     headings.map(|line| {

@@ -1,11 +1,11 @@
 //! Checks that the `console` blocks and plots in the docs match the output of their commands.
 //!
-//! For each page a shell runs in a copy of the repository's documents. It saves the files that the
-//! page asks to save, and runs the commands behind `$ `. In the shown output a line `...` stands
-//! for omitted lines. Blocks of other languages are not run.
+//! Each page runs in its own shell, in a copy of the docs. The shell saves the files that the page
+//! tells the reader to save, and runs the commands that follow `$ `. In the expected output, a
+//! `...` line matches any number of lines. Blocks in other languages are not run.
 //!
-//! Two comments control this: `<!-- long -->` above a block that takes more than a second or two,
-//! and `<!-- plot: FILE -->` above an image that the commands of its page write as that file.
+//! Two comments control the test. `<!-- long -->` marks a block that takes more than a second or
+//! two. `<!-- plot: FILE -->` marks an image that the page's commands write to `FILE`.
 //!
 //! `make test` skips the long blocks, `make documents` runs all of them, and `make bless`
 //! writes the current output into the pages.
@@ -30,7 +30,7 @@ fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|e| panic!("{}: {e}", path.display()))
 }
 
-/// All pages, by their path in the repository: those at its root and those below `docs`.
+/// Returns the repository paths of all Markdown pages in the root directory and under `docs`.
 fn pages() -> Vec<String> {
     let mut folders = vec![String::new(), "docs/".to_owned()];
     let mut pages = Vec::new();
@@ -49,8 +49,8 @@ fn pages() -> Vec<String> {
     pages
 }
 
-/// `WAVETANK` is the path of an optimised build, with which the long blocks run too; `PAGE` selects
-/// pages by a part of their names.
+/// Set `WAVETANK` to the path of an optimized build to also run the long blocks. `PAGE` selects the
+/// pages whose names contain it.
 #[test]
 fn blocks_and_plots_match_the_output_of_their_commands() {
     let program = env::var_os("WAVETANK").map(PathBuf::from);
@@ -76,7 +76,7 @@ fn blocks_and_plots_match_the_output_of_their_commands() {
     }
 }
 
-/// A command of a page, and the lines below it that show what it prints.
+/// A command on a page, and the lines that show its output.
 struct Step {
     command: String,
     shown: Range<usize>,
@@ -110,11 +110,11 @@ fn check_page(name: &str, program: Option<&Path>, bless: bool) -> Vec<String> {
         .env("CARGO", "true")
         .env("CARGO_TARGET_DIR", "target")
         .env_remove("MAKEFLAGS")
-        // An outer make, as in `make test`, would have the inner one print its folder.
+        // Under an outer make, as in `make test`, the inner make would print its directory.
         .env_remove("MAKELEVEL")
         .stdin(Stdio::null())
         .status();
-    assert!(shell.expect("a shell").success(), "{name}: its commands end the shell");
+    assert!(shell.expect("a shell").success(), "{name}: a command exited the shell");
 
     let mut differences = Vec::new();
     let printed: Vec<String> =
@@ -157,7 +157,7 @@ fn check_page(name: &str, program: Option<&Path>, bless: bool) -> Vec<String> {
     differences
 }
 
-/// Copies the documents and the Makefile into the workspace, and links the program.
+/// Copies the docs and the Makefile into the workspace, and symlinks the binary.
 fn set_up(workspace: &Path, program: &Path) {
     let _ = fs::remove_dir_all(workspace);
     for build in ["demo", "debug", "release"] {
@@ -170,7 +170,7 @@ fn set_up(workspace: &Path, program: &Path) {
     assert!(copy.status().expect("cp").success());
 }
 
-/// The commands of a page, and the script that saves its files and runs the commands in order.
+/// Returns a page's commands, and a script that saves its files and runs the commands in order.
 fn steps(lines: &[&str], long: bool) -> (Vec<Step>, String) {
     let (mut steps, mut script, mut at) = (Vec::new(), String::new(), 0);
     while at < lines.len() {
@@ -195,7 +195,7 @@ fn steps(lines: &[&str], long: bool) -> (Vec<Step>, String) {
                 at += 1;
             }
             let from = at;
-            // With `--view` the program itself prints the prompts of `serf`.
+            // With `--view`, Wavetank's own output contains `serf` prompts.
             let prompt = |line: &&str| line.starts_with("$ ") && !line.starts_with("$ serf ");
             at = lines[from..end].iter().position(prompt).map_or(end, |next| from + next);
             let nth = steps.len();
@@ -208,7 +208,7 @@ fn steps(lines: &[&str], long: bool) -> (Vec<Step>, String) {
     (steps, script + "true\n")
 }
 
-/// Whether these lines are a complete command, or a shell would wait for more.
+/// Returns whether the command is complete, so that a shell would not wait for more input.
 fn is_whole(command: &str) -> bool {
     let parses = Command::new("sh").args(["-n", "-c", command]).stderr(Stdio::null()).status();
     let in_here_document = command.contains("<<'END'") && !command.ends_with("\nEND\n");

@@ -1,8 +1,8 @@
 //! Updates the output of a command that a page shows.
 
-/// The `shown` lines of a page, updated from the `printed` output. A line `...` stands for any
-/// number of omitted lines. Each piece between two such lines is replaced by as many lines of the
-/// output, where they are most similar.
+/// Returns the `shown` lines of a page, updated from the `printed` output. A `...` line matches any
+/// number of lines. Each section between two such lines is replaced by the most similar section of
+/// the output with the same length.
 pub(crate) fn updated<'a>(shown: &[&'a str], printed: &'a str) -> Vec<&'a str> {
     let gap = |line: &&str| line.trim() == "...";
     let printed: Vec<&str> = printed.trim_end().lines().map(str::trim_end).collect();
@@ -27,7 +27,7 @@ pub(crate) fn updated<'a>(shown: &[&'a str], printed: &'a str) -> Vec<&'a str> {
     now
 }
 
-/// How similar a piece is to the first of these lines: equal lines, then common words.
+/// Scores how well `piece` matches the start of `there`: equal lines first, then common words.
 fn similarity(piece: &[&str], there: &[&str]) -> (usize, usize) {
     let pairs = || piece.iter().zip(there);
     let words = |(a, b): (&&str, &&str)| {

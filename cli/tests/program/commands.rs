@@ -11,7 +11,7 @@ fn json(text: &str) -> Value {
 }
 
 #[test]
-fn check_describes_scenarios_and_simulates_nothing() {
+fn check_describes_scenarios_without_running_them() {
     let shell = Shell::new();
     let done = shell.run("check small.yaml zone-cut");
     assert_eq!((done.code, done.err.as_str()), (0, ""));
@@ -35,13 +35,13 @@ fn check_describes_scenarios_and_simulates_nothing() {
 }
 
 #[test]
-fn check_says_that_nobody_exchanges_state() {
+fn check_reports_that_push_pull_is_disabled() {
     let done = Shell::new().run("check small.yaml --set push_pull_interval=0s");
     assert!(done.out.contains("; no push/pull\n"), "{}", done.out);
 }
 
 #[test]
-fn check_derives_values_also_for_members_that_come_later() {
+fn check_derives_values_for_the_initial_and_full_cluster_size() {
     let shell = Shell::new();
     let groups = "{groups: [{name: a, nodes: 3}, {name: b, nodes: 97, start: stopped}]}";
     let text = format!("version: 1\nname: grows\nduration: 9s\ncluster: {groups}\n");
@@ -56,7 +56,7 @@ fn check_derives_values_also_for_members_that_come_later() {
 }
 
 #[test]
-fn check_fails_if_a_run_needs_more_than_the_memory_allowed() {
+fn check_fails_if_a_run_would_exceed_the_memory_limit() {
     let shell = Shell::new();
     for format in ["text", "json"] {
         let check = format!("check small.yaml zone-cut --nodes 100000 --format {format} --memory");
@@ -70,9 +70,9 @@ fn check_fails_if_a_run_needs_more_than_the_memory_allowed() {
 }
 
 #[test]
-fn check_wraps_long_entries() {
+fn check_wraps_long_timeline_events() {
     let shell = Shell::new();
-    // Ids of different lengths, so that some second lines just fit and others do not.
+    // IDs of different lengths, so that some continuation lines just fit and others do not.
     let ids: Vec<String> = (34..46).map(|len| "r".repeat(len)).collect();
     let entry = |id: &String| {
         format!(
@@ -88,7 +88,7 @@ fn check_wraps_long_entries() {
 }
 
 #[test]
-fn check_goes_on_after_an_invalid_scenario() {
+fn check_continues_after_an_invalid_scenario() {
     let shell = Shell::new();
     shell.write("bad.yaml", "version: 1\nname: x\nduration: 10\ncluster: {nodes: 0}\n");
     let done = shell.run("check bad.yaml small.yaml nowhere");
@@ -234,14 +234,14 @@ fn a_preset_means_the_same_in_a_file_and_on_the_command_line() {
 
 /// The values follow from memberlist 3.4 (push/pull), 5.1 (suspicion) and 8.2 (copies).
 #[test]
-fn formulas_have_the_values_of_memberlist() {
+fn formulas_match_go_memberlist() {
     let shell = Shell::new();
     let done = shell.run("formulas --nodes 200");
     assert_eq!((done.code, done.err.as_str()), (0, ""));
     assert_fits(&done.out);
     // Nodes, copies, suspicion in milliseconds, confirmations, push/pull in seconds, ticks.
     for (nodes, copies, min, max, confirmations, period, ticks) in [
-        // Nobody can confirm a suspicion among three, so that it ends after the least time.
+        // With three nodes, a suspicion cannot be confirmed, so it uses the minimum timeout.
         (3, 4, 4_000, 4_000, 0, 30, 2),
         (4, 4, 4_000, 24_000, 2, 30, 2),
         (99, 8, 7_980, 47_880, 2, 90, 3),
@@ -267,16 +267,16 @@ fn formulas_have_the_values_of_memberlist() {
     assert!(shell.run("formulas --format markdown").out.contains("| nodes | retransmits |"));
     assert_eq!(shell.run("formulas --preset nobody").code, 2);
     assert_eq!(shell.run("formulas --set cluster.config.suspicion_mul=6").code, 2);
-    // A setting without a path belongs to the cluster; so does a misspelt one.
+    // A setting without a path, even a misspelled one, is treated as a cluster setting.
     let long = shell.run("formulas --set cluster.config.suspicion_mult=6").out;
     assert_eq!(shell.run("formulas --set suspicion_mult=6").out, long);
     let near = shell.run("run small.yaml --set gosip_nodes=3").err;
     assert!(near.contains("did you mean `gossip_nodes`"), "{near}");
 }
 
-/// An alive message has 66 bytes and an accusation 47 (memberlist 14).
+/// An alive message is 66 bytes and a suspect message is 47 (memberlist 14).
 #[test]
-fn addresses_of_four_bytes_give_the_lengths_of_the_specification() {
+fn four_byte_addresses_give_the_message_sizes_in_the_specification() {
     let shell = Shell::new();
     let all =
         json(&shell.run("formulas --nodes 100 --set cluster.address_bytes=4 --format json").out);
@@ -286,7 +286,7 @@ fn addresses_of_four_bytes_give_the_lengths_of_the_specification() {
 }
 
 #[test]
-fn without_gossip_nothing_is_sent_in_no_time() {
+fn gossip_time_is_null_when_gossip_is_disabled() {
     let shell = Shell::new();
     for off in ["gossip_interval=0s", "gossip_nodes=0"] {
         let all = json(&shell.run(&format!("formulas --set {off} --format json")).out);
@@ -294,8 +294,8 @@ fn without_gossip_nothing_is_sent_in_no_time() {
     }
 }
 
-/// Runs of `serf-lan` with 1000 nodes take 2.9 s to leave in the median, of `serf-wan` with 100
-/// 3.7 s.
+/// In simulated runs, the median leave takes 2.9s for `serf-lan` with 1,000 nodes, and 3.7s for
+/// `serf-wan` with 100.
 #[test]
 fn formulas_and_runs_agree_on_how_long_a_leave_takes() {
     let shell = Shell::new();
@@ -311,7 +311,7 @@ fn formulas_and_runs_agree_on_how_long_a_leave_takes() {
 }
 
 #[test]
-fn keys_alone_do_not_lengthen_probes() {
+fn encryption_adds_probe_bytes_only_if_outgoing_traffic_is_encrypted() {
     let shell = Shell::new();
     let probe_bytes = |settings: &str| {
         let all = json(&shell.run(&format!("formulas --nodes 100 {settings} --format json")).out);
@@ -331,13 +331,13 @@ fn the_idle_load_counts_what_the_application_sends() {
         ["push_pull", "heartbeat", "join"]
             .map(|what| all[format!("{what}_bytes_per_second")].as_f64())
     };
-    // A run of 40 idle nodes sends 56.0 kB/s of gossip and 4.8 kB/s of push/pull a node.
+    // In a run of 40 idle nodes, each node sends 56.0 kB/s of gossip and 4.8 kB/s of push/pull.
     let [Some(push_pull), Some(heartbeats), None] = load("--preset dskit --nodes 40") else {
         panic!("a ring has heartbeats and no joins")
     };
     assert!((4_600.0..4_950.0).contains(&push_pull), "{push_pull}");
     assert!((54_000.0..58_000.0).contains(&heartbeats), "{heartbeats}");
-    // And with Docker 364 B/s of push/pull, joins included.
+    // With Docker, each node sends 364 B/s of push/pull, including joins.
     let [Some(push_pull), None, Some(joins)] = load("--preset docker-networkdb --nodes 40") else {
         panic!("NetworkDB has joins and no heartbeats")
     };
@@ -346,7 +346,7 @@ fn the_idle_load_counts_what_the_application_sends() {
 }
 
 #[test]
-fn the_table_of_other_sizes_has_the_settings_of_each_size() {
+fn the_size_table_derives_settings_for_each_size() {
     let shell = Shell::new();
     let small = json(&shell.run("formulas --preset alertmanager --nodes 3 --format json").out);
     let large = json(&shell.run("formulas --preset alertmanager --nodes 40 --format json").out);
@@ -390,11 +390,11 @@ fn help_has_examples() {
 }
 
 #[test]
-fn an_entry_after_the_end_is_an_error() {
+fn an_event_after_the_end_is_an_error() {
     let shell = Shell::new();
     shell.write("late.yaml", &SMALL.replace("at: 2s", "at: 31s"));
     let done = shell.run("check late.yaml");
-    assert_eq!(done.code, 2, "an entry after the end is an error: {}", done.err);
+    assert_eq!(done.code, 2, "an event after the end is an error: {}", done.err);
     assert!(done.err.contains("late.yaml:7"), "{}", done.err);
 }
 

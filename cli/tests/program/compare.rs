@@ -2,7 +2,7 @@
 
 use crate::{SMALL, Shell, assert_fits};
 
-/// A crash and an update in 32 nodes, which spread more slowly with fewer gossip_nodes.
+/// A crash and an update among 32 nodes. Both spread more slowly with a lower `gossip_nodes`.
 const CRASH: &str = "version: 1
 name: crash
 duration: 30s
@@ -44,8 +44,8 @@ fn a_known_effect_is_found_and_can_fail_the_command() {
         let done = shell.run(&format!("{base} --fail-if-worse {option}"));
         assert_eq!(done.code, code, "{option}: {}", done.out);
     }
-    // The folder has the comparison in several formats, and the report of each side, which can be
-    // compared again.
+    // The directory contains the comparison in several formats, and each side's report, which can
+    // be compared again.
     for name in [
         "compare.json",
         "compare.html",
@@ -86,7 +86,7 @@ fn a_scenario_compared_with_itself_has_no_difference() {
 }
 
 #[test]
-fn every_format_is_the_same_bytes_whatever_the_jobs() {
+fn output_does_not_depend_on_the_job_count() {
     let shell = Shell::new();
     for (format, start) in [
         ("text", ""),
@@ -110,7 +110,7 @@ fn every_format_is_the_same_bytes_whatever_the_jobs() {
 }
 
 #[test]
-fn products_files_are_compared_in_a_scenario() {
+fn product_config_files_are_compared_in_a_scenario() {
     let shell = Shell::new();
     shell.write("old.hcl", "gossip_lan { gossip_nodes = 3 }\n");
     shell.write("new.hcl", "gossip_lan { gossip_nodes = 5 }\n");
@@ -126,7 +126,7 @@ fn products_files_are_compared_in_a_scenario() {
 }
 
 #[test]
-fn an_ambiguous_file_is_taken_for_the_other_sides_product() {
+fn an_ambiguous_file_uses_the_product_of_the_other_side() {
     let shell = Shell::new();
     shell.write("plain.hcl", "datacenter = \"a\"\n");
     shell.write("new.hcl", "gossip_lan { gossip_nodes = 5 }\n");
@@ -144,7 +144,7 @@ fn an_ambiguous_file_is_taken_for_the_other_sides_product() {
 }
 
 #[test]
-fn impossible_comparisons_are_explained() {
+fn invalid_comparisons_report_an_error() {
     let shell = Shell::new();
     shell.write("other.json", "{\"schema\": \"wavetank.report/9\"}");
     shell.write("broken.json", "{\"schema\": ");
@@ -187,7 +187,7 @@ fn impossible_comparisons_are_explained() {
 }
 
 #[test]
-fn a_folder_whose_last_run_was_killed_draws_a_warning() {
+fn a_directory_whose_last_run_was_killed_causes_a_warning() {
     let shell = Shell::new();
     assert_eq!(shell.run("run small.yaml --out out").code, 0);
     shell.write("out/runs/0123456789abcdef/1.json", "");

@@ -15,7 +15,7 @@ thresholds:
 ";
 
 #[test]
-fn many_samples_in_few_runs_do_not_settle_a_percentile() {
+fn many_samples_from_few_runs_give_a_low_confidence_percentile() {
     let shell = Shell::new();
     shell.write("late.yaml", LATE_PEER);
     for format in ["text", "json", "markdown", "junit", "github"] {
@@ -34,7 +34,7 @@ fn strict_accepts_a_maximum_from_72_seeds() {
 }
 
 #[test]
-fn tune_says_when_the_budget_cannot_confirm_a_percentile() {
+fn tune_reports_when_the_budget_cannot_confirm_a_percentile() {
     let shell = Shell::new();
     let scenario = crate::SMALL.split("thresholds:").next().expect("a scenario");
     shell.write("tail.yaml", &format!("{scenario}thresholds:\n  detection.all: p(99) < 25s\n"));

@@ -17,7 +17,7 @@ fn shell(sections: &str, action: &str) -> Shell {
 }
 
 #[test]
-fn the_largest_stage_follows_the_settings() {
+fn the_largest_dns_stage_depends_on_the_settings() {
     let shell = shell(SERVICE, "fail-service: {service: web, nodes: node-2}");
     for (ttl, stage) in [("0s", "detection"), ("15s", "TTL")] {
         let done = shell.run(&format!("run apps.yaml --seeds 3 --set dns.ttl={ttl} --out run"));
@@ -39,7 +39,7 @@ fn the_largest_stage_follows_the_settings() {
 }
 
 #[test]
-fn the_stages_say_how_many_changes_are_pending() {
+fn the_stages_plot_reports_pending_changes() {
     let shell = shell(SERVICE, "fail-service: {service: web, nodes: node-2}");
     let done = shell.run("plot apps.yaml --kind dns-stages --vary dns.ttl=0s,30s");
     assert_fits(&done.out);
@@ -48,7 +48,7 @@ fn the_stages_say_how_many_changes_are_pending() {
 }
 
 #[test]
-fn two_holders_are_in_the_last_line_the_plot_the_story_and_the_view() {
+fn two_lock_holders_appear_in_the_verdict_plot_story_and_view() {
     let shell = shell(LOCK, "partition: {nodes: holder}");
     let done = shell.run("run apps.yaml --out run");
     assert_fits(&done.out);
@@ -67,7 +67,7 @@ fn two_holders_are_in_the_last_line_the_plot_the_story_and_the_view() {
 }
 
 #[test]
-fn a_lock_that_is_never_acquired_is_not_a_good_result() {
+fn a_lock_that_is_never_acquired_causes_a_warning() {
     let done =
         shell("duration: 5s\nlocks: {job: {}}\n", "update: {nodes: node-1}").run("run apps.yaml");
     assert!(done.out.ends_with("warning: no lock was acquired\n"), "{}{}", done.out, done.err);

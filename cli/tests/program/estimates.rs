@@ -71,7 +71,7 @@ fn an_absurd_number_of_prometheus_servers_is_an_error() {
 }
 
 #[test]
-fn a_run_that_sends_too_much_does_not_start() {
+fn a_run_estimated_to_exceed_the_memory_limit_does_not_start() {
     let done = with_scenario("10s", "nodes: 200", SEND).run("run x.yaml --memory 20MB");
     assert_eq!(done.code, 1);
     assert!(done.err.contains("exceeds the 20.0 MB allowed"), "{}", done.err);

@@ -1,4 +1,5 @@
-//! Tests of the run folder: its files, foreign folders, and rendering a report again.
+//! Tests of the results directory: its files, refusal of unrelated directories, and re-rendering a
+//! report.
 
 use std::fs;
 
@@ -24,7 +25,7 @@ const FILES: [&str; 8] = [
 ];
 
 #[test]
-fn a_run_folder_is_complete_and_reproducible() {
+fn a_results_directory_is_complete_and_reproducible() {
     let shell = Shell::new();
     let done = shell.run("run small.yaml --out deep/out");
     assert_eq!(done.code, 0, "{}", done.err);
@@ -37,8 +38,8 @@ fn a_run_folder_is_complete_and_reproducible() {
     let printed = shell.run("run small.yaml --format json").out;
     assert_eq!(shell.read("deep/out/report.json"), printed.replace("small.yaml", "scenario.yaml"));
 
-    // Written again into the same folder, with PNGs; from the resolved scenario; and rendered
-    // again.
+    // Rewrite the same directory with PNGs, rerun from the resolved scenario, and re-render the
+    // report.
     assert_eq!(shell.run("run small.yaml --out deep/out --png").code, 0);
     assert_eq!(names(&shell, "deep/out/plots").len(), 2 * plots.len());
     assert_eq!(shell.run("run deep/out/scenario.yaml --out second --quiet").code, 0);
@@ -58,7 +59,7 @@ fn a_run_folder_is_complete_and_reproducible() {
 }
 
 #[test]
-fn a_foreign_folder_is_refused_before_anything_runs() {
+fn an_unrelated_directory_is_refused_before_anything_runs() {
     let shell = Shell::new();
     fs::create_dir(shell.folder.join("mine")).expect("a folder");
     shell.write("mine/thesis.tex", "");
@@ -76,7 +77,7 @@ fn a_foreign_folder_is_refused_before_anything_runs() {
 }
 
 #[test]
-fn pictures_that_could_not_be_written_are_not_pointed_at() {
+fn the_report_path_is_not_printed_if_writing_fails() {
     let shell = Shell::new();
     assert_eq!(shell.run("run small.yaml --out out").code, 0);
     fs::remove_file(shell.folder.join("out/samples.csv")).expect("a file");
@@ -87,7 +88,7 @@ fn pictures_that_could_not_be_written_are_not_pointed_at() {
 }
 
 #[test]
-fn results_are_printed_also_where_their_folder_cannot_be_written() {
+fn results_are_printed_even_if_the_directory_cannot_be_written() {
     let shell = Shell::new();
     for (command, file) in [
         ("compare small.yaml --with gossip_nodes=2 --seeds 2", "compare.md"),
@@ -107,7 +108,7 @@ fn results_are_printed_also_where_their_folder_cannot_be_written() {
 }
 
 #[test]
-fn folders_of_other_commands_are_not_called_unfinished() {
+fn report_recognizes_the_directories_of_other_commands() {
     let shell = Shell::new();
     for (command, out, instead) in [
         ("sweep small.yaml --vary gossip_nodes=2,3", "all", "open all/sweep.html"),

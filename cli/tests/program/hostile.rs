@@ -1,9 +1,9 @@
-//! Runs the program on hostile files: real ones with random damage, a password, commands for CI
-//! runners and control sequences. The program must end, print neither active sequences nor secrets,
-//! and change no file outside the folder that it was given.
+//! Runs Wavetank on hostile files: valid files with random corruption, a password, CI runner
+//! commands and control sequences. Wavetank must terminate, print no control sequences or secrets,
+//! and change no file outside its output directory.
 //!
-//! An input is a function of its number. `make fuzz` tries ten thousand of each kind
-//! (`FUZZ_INPUTS`), beginning with number `FUZZ_FIRST`.
+//! Each input is derived from its number. `make fuzz` runs 10,000 of each kind (`FUZZ_INPUTS`),
+//! starting at `FUZZ_FIRST`.
 
 use std::{
     fs,
@@ -25,11 +25,10 @@ use crate::{Output, SMALL, Shell};
 /// An input that takes longer than this is a failure.
 const TIMEOUT: Duration = Duration::from_secs(60);
 const FORMATS: [&str; 7] = ["text", "json", "markdown", "csv", "junit", "github", "openmetrics"];
-/// Files that the program must not change: beside its output folder, and inside it under names that
-/// are not its own.
+/// Files that Wavetank must not change, both next to its output directory and inside it.
 const FOREIGN_FILES: [&str; 4] =
     ["pictures/wedding.png", "notes.md", "out/thesis.tex", "out/plots/mine.svg"];
-/// A scenario whose report has tags, incidents, views and curves. Its texts are quoted, so that
+/// A scenario whose report has tags, incidents, views and curves. Its strings are quoted so that
 /// they can be replaced.
 const RICH: &str = "version: 1
 name: \"rich\"
@@ -52,8 +51,8 @@ fn pick<T: Copy>(all: &[T], rng: &mut CounterRng) -> T {
     all[rng.below(all.len() as u32) as usize]
 }
 
-/// Tries `FUZZ_INPUTS` inputs, or `usual` ones, on all processors; each thread has its own
-/// [`Shell`]. `try_input` returns the exit code, or what is wrong.
+/// Runs `FUZZ_INPUTS` inputs (default: `usual`) on all CPUs, with one [`Shell`] per thread.
+/// `try_input` returns the exit code or a description of the failure.
 fn for_all_inputs(
     usual: u64,
     try_input: impl Fn(&Shell, &mut CounterRng) -> Result<i32, String> + Sync,
@@ -85,32 +84,32 @@ fn for_all_inputs(
     );
 }
 
-/// Runs the program to its end. Errors: it does not end, crashes, or prints something forbidden.
+/// Runs Wavetank to completion. Returns an error if it hangs, crashes or prints forbidden output.
 fn run_checked(shell: &Shell, arguments: &str) -> Result<Output, String> {
     let file = |name: &str| fs::File::create(shell.folder.join(name)).expect("a file");
     let mut command = shell.command(arguments);
     command.stdin(Stdio::null()).stdout(file("said.out")).stderr(file("said.err"));
-    let mut child = command.spawn().expect("the program");
+    let mut child = command.spawn().expect("the binary");
     let began = Instant::now();
     let code = loop {
-        if let Some(status) = child.try_wait().expect("its state") {
+        if let Some(status) = child.try_wait().expect("the exit status") {
             break status.code().unwrap_or(-1);
         }
         if began.elapsed() > TIMEOUT {
             let _ = child.kill();
-            return Err(format!("`{arguments}` does not end"));
+            return Err(format!("`{arguments}` timed out"));
         }
         std::thread::sleep(Duration::from_micros(500));
     };
-    let said = |name| String::from_utf8(fs::read(shell.folder.join(name)).expect("its words"));
+    let said = |name| String::from_utf8(fs::read(shell.folder.join(name)).expect("the output"));
     let (Ok(out), Ok(err)) = (said("said.out"), said("said.err")) else {
-        return Err(format!("`{arguments}` says what is no text"));
+        return Err(format!("`{arguments}` printed invalid UTF-8"));
     };
     if ![0, 1, 2, 99].contains(&code) {
-        return Err(format!("`{arguments}` ends with {code}: {err}"));
+        return Err(format!("`{arguments}` exited with {code}: {err}"));
     }
-    // Annotations that the program itself writes are allowed, but not the planted one
-    // (`::error file=x::planted`).
+    // Wavetank's own annotations are allowed, but the planted one (`::error file=x::planted`) is
+    // not.
     let is_checked = |line: &&str| {
         !(arguments.contains("github") && line.starts_with("::error ") && !line.contains("=x::"))
     };
@@ -127,7 +126,7 @@ fn run_checked(shell: &Shell, arguments: &str) -> Result<Output, String> {
 }
 
 #[test]
-fn hostile_scenarios_get_a_harmless_answer() {
+fn hostile_scenarios_produce_safe_output() {
     for_all_inputs(60, |shell, rng| {
         let text = match rng.below(4) {
             0 => plant(&fuzz::input(2, u64::from(rng.below(u32::MAX))), rng),
@@ -150,7 +149,7 @@ fn hostile_scenarios_get_a_harmless_answer() {
     });
 }
 
-/// A valid scenario with hostile texts.
+/// Returns a valid scenario with hostile strings.
 fn hostile_scenario(rng: &mut CounterRng) -> String {
     let mut text = RICH.to_owned();
     for word in ["rich", "what goes wrong", "role", "web", "deploy"] {
@@ -163,7 +162,7 @@ fn hostile_scenario(rng: &mut CounterRng) -> String {
 }
 
 #[test]
-fn hostile_reports_get_a_harmless_answer() {
+fn hostile_reports_produce_safe_output() {
     let reports = reports();
     for_all_inputs(60, |shell, rng| {
         let report = &reports[rng.below(reports.len() as u32) as usize];
@@ -190,14 +189,14 @@ fn hostile_reports_get_a_harmless_answer() {
     });
 }
 
-/// Reports that the program wrote.
+/// Returns genuine JSON reports to mutate.
 fn reports() -> Vec<String> {
     let shell = Shell::new();
     shell.write("rich.yaml", RICH);
     ["small", "rich"].map(|name| shell.run(&format!("run {name}.yaml --format json")).out).to_vec()
 }
 
-/// A report with some values replaced by hostile ones; still valid JSON.
+/// Replaces some values of a report with hostile ones. The result is still valid JSON.
 fn replanted(report: &str, rng: &mut CounterRng) -> String {
     let mut report: Value = serde_json::from_str(report).expect("JSON");
     for _ in 0..=rng.below(3) {
@@ -219,7 +218,7 @@ fn replanted(report: &str, rng: &mut CounterRng) -> String {
                 leaf => leaf,
             };
         }
-        // The program may show any text of a report, so passwords are planted only in other places.
+        // Wavetank may print any string in a report, so plant passwords only in other values.
         *at = match at {
             Value::String(text) => json!(format!("{text}{}", pick(&COMMANDS, rng))),
             Value::Object(fields) => {
@@ -237,7 +236,7 @@ fn replanted(report: &str, rng: &mut CounterRng) -> String {
 }
 
 #[test]
-fn hostile_folders_are_left_alone() {
+fn hostile_directories_do_not_cause_changes_to_other_files() {
     let whole = Shell::new();
     assert_eq!(whole.run("run small.yaml --out out --quiet").code, 0);
     for_all_inputs(40, |shell, rng| {
@@ -265,10 +264,7 @@ fn hostile_folders_are_left_alone() {
             },
         )?;
         if foreign(shell) != before {
-            return Err(format!(
-                "something else was touched: {before:?}, now {:?}",
-                foreign(shell)
-            ));
+            return Err(format!("an unrelated file changed: {before:?}, now {:?}", foreign(shell)));
         }
         check_harmless(&shell.folder.join("new"))?;
         Ok(done.code)
@@ -288,7 +284,7 @@ fn copy(from: &Path, to: &Path, rng: &mut CounterRng) {
     }
 }
 
-/// Damages a folder of results in some way.
+/// Applies random damage to a results directory.
 fn mutate_folder(shell: &Shell, rng: &mut CounterRng) {
     let out = shell.folder.join("out");
     let names = [
@@ -320,7 +316,7 @@ fn mutate_folder(shell: &Shell, rng: &mut CounterRng) {
     }
 }
 
-/// The files that must not change, with their content.
+/// Returns the files that must not change, with their contents.
 fn foreign(shell: &Shell) -> Vec<(PathBuf, Vec<u8>)> {
     let mut files = entries(&shell.folder.join("pictures"));
     files.extend(FOREIGN_FILES.map(|name| shell.folder.join(name)));

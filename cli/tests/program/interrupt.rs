@@ -10,8 +10,8 @@ use serde_json::Value;
 
 use crate::Shell;
 
-/// Interrupts a long run after its first output and `work` other short runs. Returns its output if
-/// at least one run was finished by then.
+/// Starts a long run, waits for its first output and for `work` short runs, then sends `signal`.
+/// Returns the output if at least one run had finished.
 fn interrupted(shell: &Shell, signal: &str, work: usize) -> Option<(String, String)> {
     // Standard output goes to a file, since the test reads only one pipe at a time.
     let out = File::create(shell.folder.join("out.json")).expect("a file");
@@ -19,8 +19,8 @@ fn interrupted(shell: &Shell, signal: &str, work: usize) -> Option<(String, Stri
         .command("run --nodes 8 --seeds 1000000 --jobs 1 --format json --out out")
         .stdout(out)
         .spawn()
-        .expect("the program");
-    let mut err = BufReader::new(child.stderr.take().expect("its words"));
+        .expect("the binary");
+    let mut err = BufReader::new(child.stderr.take().expect("stderr"));
     let mut first = String::new();
     err.read_line(&mut first).expect("a line");
     assert!(first.contains("using the default scenario"), "{first}");
@@ -30,8 +30,8 @@ fn interrupted(shell: &Shell, signal: &str, work: usize) -> Option<(String, Stri
     let pid = child.id().to_string();
     assert!(Command::new("kill").args([signal, &pid]).status().expect("kill").success());
     let mut rest = String::new();
-    err.read_to_string(&mut rest).expect("its words");
-    assert_eq!(child.wait().expect("its end").code(), Some(130), "{rest}");
+    err.read_to_string(&mut rest).expect("stderr");
+    assert_eq!(child.wait().expect("the exit status").code(), Some(130), "{rest}");
     assert!(rest.contains("interrupted after "), "{rest}");
     let out = shell.read("out.json");
     (!out.is_empty()).then_some((out, rest))
@@ -48,7 +48,7 @@ fn an_interrupt_keeps_the_finished_runs() {
 fn an_interrupted_suite_reports_its_remaining_scenarios_as_unfinished() {
     let shell = Shell::new();
     let command = "run first-crash small.yaml --seeds 1000000 --jobs 1 -o out";
-    let child = shell.command(command).spawn().expect("the program");
+    let child = shell.command(command).spawn().expect("the binary");
     // The signal handler is installed before the directory is created.
     for _ in 0..1000 {
         if shell.folder.join("out/suite.json").exists() {
@@ -73,6 +73,6 @@ fn keeps_the_finished_runs(signal: &str) {
     let runs = report["runs"].as_array().expect("runs");
     assert!(err.contains(&format!("interrupted after {} of 1000000 runs", runs.len())), "{err}");
     let seeds: Vec<u64> = runs.iter().filter_map(|r| r["seed"].as_u64()).collect();
-    assert_eq!(seeds, (1..=runs.len() as u64).collect::<Vec<_>>(), "the first ones");
+    assert_eq!(seeds, (1..=runs.len() as u64).collect::<Vec<_>>(), "the first seeds");
     assert_eq!(shell.read("out/report.json"), out);
 }

@@ -54,13 +54,13 @@ pub(crate) struct Output {
     pub(crate) err: String,
 }
 
-/// Runs the program in its own folder, which is removed at the end.
+/// Runs Wavetank in a temporary directory, which is removed on drop.
 pub(crate) struct Shell {
     pub(crate) folder: PathBuf,
 }
 
 impl Shell {
-    /// A new folder with `small.yaml` in it.
+    /// Creates a directory that contains `small.yaml`.
     pub(crate) fn new() -> Self {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let nth = NEXT.fetch_add(1, Ordering::Relaxed);
@@ -82,7 +82,7 @@ impl Shell {
         fs::read_to_string(self.folder.join(name)).unwrap_or_else(|e| panic!("{name}: {e}"))
     }
 
-    /// The command with these arguments, separated by spaces.
+    /// Builds a command from space-separated arguments.
     pub(crate) fn command(&self, arguments: &str) -> Command {
         self.command_of(arguments.split_whitespace())
     }
@@ -103,20 +103,20 @@ impl Shell {
         self.run_with(arguments, "")
     }
 
-    /// Runs the program with arguments that may contain spaces.
+    /// Runs Wavetank with arguments that may contain spaces.
     pub(crate) fn run_words(&self, words: &[String]) -> Output {
         finish(self.command_of(words), "")
     }
 
-    /// Runs the program with this standard input.
+    /// Runs Wavetank with this standard input.
     pub(crate) fn run_with(&self, arguments: &str, input: &str) -> Output {
         finish(self.command(arguments), input)
     }
 }
 
 fn finish(mut command: Command, input: &str) -> Output {
-    let mut child = command.spawn().expect("the program");
-    // A program that reads no input may have ended already.
+    let mut child = command.spawn().expect("the binary");
+    // A command that reads no input may have exited already.
     let _ = child.stdin.take().expect("its input").write_all(input.as_bytes());
     let output = child.wait_with_output().expect("its output");
     Output {

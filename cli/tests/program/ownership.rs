@@ -1,5 +1,6 @@
-//! Tests of output folders: foreign files stay, only one program writes at a time, and a killed one
-//! leaves either the old results or none, with stored runs from which the next one resumes.
+//! Tests of output directories. Unrelated files are preserved, and only one process writes at a
+//! time. A killed process leaves either the old results or none, plus stored runs from which the
+//! next process resumes.
 
 use std::{
     fs,
@@ -11,25 +12,25 @@ use serde_json::Value;
 
 use crate::{Shell, sweep::kept};
 
-/// A second or two of work.
+/// A command that takes a second or two.
 const LONG_RUN: &str = "run small.yaml --seeds 100 --jobs 1 --out out";
 
-/// Waits until a condition holds or the program has ended.
+/// Waits until a condition holds or the process exits.
 pub(crate) fn wait(child: &mut Child, until: impl Fn() -> bool) {
     let began = Instant::now();
-    while !until() && child.try_wait().expect("its state").is_none() {
-        assert!(began.elapsed() < Duration::from_secs(60), "nothing happens");
+    while !until() && child.try_wait().expect("the exit status").is_none() {
+        assert!(began.elapsed() < Duration::from_secs(60), "timed out");
         std::thread::sleep(Duration::from_micros(200));
     }
 }
 
 fn kill(mut child: Child) {
     let _ = child.kill();
-    child.wait().expect("its end");
+    child.wait().expect("the exit status");
 }
 
 #[test]
-fn foreign_pictures_stay_and_links_are_not_followed() {
+fn unrelated_images_are_preserved_and_symlinks_are_not_followed() {
     let shell = Shell::new();
     assert_eq!(shell.run("run small.yaml --out out").code, 0);
     let old = shell.read("out/plots/detection.svg");
@@ -41,7 +42,7 @@ fn foreign_pictures_stay_and_links_are_not_followed() {
     assert!(done.err.contains("detection.svg: it was not created by Wavetank"), "{}", done.err);
     assert_eq!(shell.read("out/plots/wedding.png"), "mine");
     assert_eq!(shell.read("out/plots/detection.svg"), "mine");
-    assert!(!shell.folder.join("out/plots/older.svg").exists(), "its own picture is old");
+    assert!(!shell.folder.join("out/plots/older.svg").exists(), "a stale plot was not removed");
 
     #[cfg(unix)]
     {
@@ -57,10 +58,10 @@ fn foreign_pictures_stay_and_links_are_not_followed() {
 }
 
 #[test]
-fn the_second_program_refuses() {
+fn a_second_process_refuses_a_directory_in_use() {
     let shell = Shell::new();
     let out = shell.folder.join("out");
-    let mut first = shell.command(LONG_RUN).spawn().expect("the program");
+    let mut first = shell.command(LONG_RUN).spawn().expect("the binary");
     wait(&mut first, || kept(&out) > 0);
     for command in [
         "run small.yaml",
@@ -79,7 +80,7 @@ fn the_second_program_refuses() {
 fn a_killed_run_resumes_with_the_same_result() {
     let shell = Shell::new();
     let out = shell.folder.join("out");
-    let mut child = shell.command(LONG_RUN).spawn().expect("the program");
+    let mut child = shell.command(LONG_RUN).spawn().expect("the binary");
     wait(&mut child, || kept(&out) > 3);
     kill(child);
     assert!(kept(&out) > 3 && !out.join("report.json").exists());
@@ -89,7 +90,7 @@ fn a_killed_run_resumes_with_the_same_result() {
 
     let done = shell.run(LONG_RUN);
     assert!(done.err.contains("resuming: "), "{}", done.err);
-    assert!(!out.join("runs").exists(), "the report has them");
+    assert!(!out.join("runs").exists(), "stored runs were not removed");
     assert_eq!(shell.run(&LONG_RUN.replace(" --out out", " --out new")).code, done.code);
     for file in ["report.json", "report.html", "samples.csv"] {
         assert!(shell.read(&format!("out/{file}")) == shell.read(&format!("new/{file}")), "{file}");
@@ -102,19 +103,19 @@ fn a_killed_rewrite_leaves_the_old_result_or_an_error() {
     let out = shell.folder.join("out");
     assert_eq!(shell.run("run small.yaml --out out").code, 0);
     let old = shell.read("out/report.json");
-    let mut child = shell.command(LONG_RUN).spawn().expect("the program");
+    let mut child = shell.command(LONG_RUN).spawn().expect("the binary");
     wait(&mut child, || kept(&out) > 0);
     kill(child);
     let done = shell.run("report out --format json");
     assert!(done.err.contains("this report is out of date"), "{}", done.err);
     assert_eq!(done.out, old);
 
-    // If it is killed while it replaces the files, old and new ones are never mixed.
+    // Killing the process while it replaces the files never leaves a mix of old and new files.
     for nth in 0..8_u64 {
         let seeds = 4 + nth;
         let command = format!("run small.yaml --seeds {seeds} --out out");
         let before = fs::metadata(out.join("report.html")).and_then(|file| file.modified()).ok();
-        let mut child = shell.command(&command).spawn().expect("the program");
+        let mut child = shell.command(&command).spawn().expect("the binary");
         wait(&mut child, || {
             fs::metadata(out.join("report.html")).and_then(|file| file.modified()).ok() != before
         });

@@ -3,7 +3,7 @@
 use crate::Shell;
 
 #[test]
-fn the_page_is_one_file_without_external_references() {
+fn the_playground_is_one_file_without_external_references() {
     let shell = Shell::new();
     let first = shell.run("play small.yaml --no-open");
     assert_eq!((first.code, first.err.as_str()), (0, ""), "{}", first.out);
@@ -16,7 +16,7 @@ fn the_page_is_one_file_without_external_references() {
 }
 
 #[test]
-fn foreign_files_stay_and_a_large_cluster_is_refused() {
+fn play_refuses_to_overwrite_other_files_or_embed_a_large_cluster() {
     let shell = Shell::new();
     shell.write("wavetank.html", "<p>mine</p>");
     let refused = shell.run("play --no-open");

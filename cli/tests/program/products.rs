@@ -38,7 +38,7 @@ fn import_shows_every_setting_and_where_it_came_from() {
     ] {
         assert!(done.out.contains(part), "{part}: {}", done.out);
     }
-    // A key with the opposite meaning is not shown beside the value.
+    // A config key with the opposite meaning is not shown next to the value.
     shell.write("serf.json", "{\"profile\": \"wan\", \"disable_name_resolution\": true}");
     let serf = shell.run("import serf.json").out;
     assert_fits(&serf);
@@ -63,7 +63,7 @@ fn import_shows_every_setting_and_where_it_came_from() {
 }
 
 #[test]
-fn an_imported_scenario_runs_and_says_where_its_values_came_from() {
+fn an_imported_scenario_is_valid_and_cites_the_source_of_its_values() {
     let shell = shell();
     let done = shell.run("import consul.hcl --nodes 12 --loss 1% --out mine.yaml");
     assert_eq!(done.code, 0, "{}", done.err);
@@ -117,11 +117,11 @@ fn export_writes_the_imported_settings_with_changes() {
     let block = "# wavetank export loki.yaml --set gossip_nodes=4\nmemberlist:\n  cluster_label: \"prod\"\n  \
                  gossip_interval: 1s  # default: 200ms\n  gossip_nodes: 4      # default: 3\n";
     assert_eq!((loki.out.as_str(), loki.err.as_str()), (block, ""));
-    // Tempo has other defaults than Mimir.
+    // Tempo's defaults differ from Mimir's.
     shell.write("tempo.yaml", "memberlist: {join_members: [a]}\nstorage: {trace: {}}\n");
     let tempo = shell.run("export tempo.yaml --set gossip_nodes=3").out;
     assert!(tempo.ends_with("memberlist:\n  gossip_nodes: 3  # default: 2\n"), "{tempo}");
-    // Alertmanager's configuration file is recognised, and has no gossip settings.
+    // Alertmanager's configuration file is recognized, but it has no gossip settings.
     shell.write("alertmanager.yml", "route: {receiver: x}\nreceivers:\n- name: x\n");
     let routes = shell.run("import alertmanager.yml");
     assert!(routes.code == 2 && routes.err.contains("`--cluster.*` flags"), "{}", routes.err);
@@ -158,7 +158,7 @@ fn run_and_formulas_take_a_products_settings() {
     for part in ["Consul's LAN pool, 3000 nodes", "suspicion_mult 5", "SERF", "6000"] {
         assert!(figures.out.contains(part), "{part}: {}", figures.out);
     }
-    // As many nodes as the peers that the flags name.
+    // The node count is the number of peers in the flags.
     shell.write("flags", "--cluster.peer=a:9094 --cluster.peer=b:9094 --cluster.peer=c:9094");
     let three = shell.run("formulas --config flags").out;
     assert!(three.starts_with("Alertmanager, 3 nodes\n"), "{three}");
@@ -168,7 +168,7 @@ fn run_and_formulas_take_a_products_settings() {
 }
 
 #[test]
-fn pools_of_servers_are_as_small_as_they_usually_are() {
+fn server_pools_default_to_their_typical_size() {
     let shell = shell();
     for (settings, title) in [
         ("--config consul.hcl --pool wan", "Consul's WAN pool, 6 nodes\n"),
@@ -181,7 +181,7 @@ fn pools_of_servers_are_as_small_as_they_usually_are() {
 
 /// Groups with different settings, as during a rollout.
 #[test]
-fn a_group_may_have_settings_of_its_own() {
+fn a_config_file_can_apply_to_one_group() {
     let shell = shell();
     shell.write(
         "rollout.yaml",
@@ -201,7 +201,7 @@ fn a_group_may_have_settings_of_its_own() {
 }
 
 #[test]
-fn a_group_of_other_members_than_the_files_is_one_error() {
+fn a_group_config_for_a_different_preset_is_an_error() {
     let shell = shell();
     let groups = "[{name: old, nodes: 3}, {name: new, nodes: 2}]";
     let text = format!("version: 1\nname: x\nduration: 9s\ncluster: {{groups: {groups}}}\n");
@@ -214,7 +214,7 @@ fn a_group_of_other_members_than_the_files_is_one_error() {
 }
 
 #[test]
-fn a_configuration_is_told_from_a_scenario() {
+fn config_files_are_distinguished_from_scenarios() {
     let shell = shell();
     let flags = "[--cluster.peer=b:9094, --cluster.gossip-interval=1s]";
     let compose = format!("version: '3.8'\nservices:\n  a:\n    command: {flags}\n");
@@ -232,7 +232,7 @@ fn a_configuration_is_told_from_a_scenario() {
     }
     let exported = shell.run("export compose.yml --set gossip_interval=2s");
     assert!(exported.out.ends_with("\n--cluster.gossip-interval=2s\n"), "{}", exported.err);
-    // Also in braces a scenario is one, whatever words of products it has.
+    // A flow-style scenario is still a scenario, even if it has keys that products also use.
     shell.write(
         "mine.yaml",
         "{name: x, version: 1, duration: 1s, cluster: {preset: serf-lan, nodes: 2, tags: {}}}",
@@ -241,7 +241,7 @@ fn a_configuration_is_told_from_a_scenario() {
 }
 
 #[test]
-fn results_are_taken_neither_for_a_configuration_nor_for_a_scenario() {
+fn results_are_rejected_as_a_config_file_or_scenario() {
     let shell = Shell::new();
     assert_eq!(shell.run("run small.yaml --out out").code, 0);
     for (command, wanted) in [
@@ -255,7 +255,7 @@ fn results_are_taken_neither_for_a_configuration_nor_for_a_scenario() {
         let done = shell.run(command);
         assert!(done.code == 2 && done.err.contains(wanted), "{command}: {}", done.err);
     }
-    // The answer of a search lies beside the configuration that it found.
+    // `tune` writes its answer next to the configuration that it found.
     shell.write("best/answer.json", "{\"schema\": \"wavetank.tuned/1\"}");
     shell.write("best/configuration.hcl", CONSUL);
     let best = shell.run("import best").out;
@@ -267,7 +267,7 @@ fn no_secret_is_ever_shown() {
     let shell = shell();
     shell.write("bad.hcl", "encrypt = \"CANARY\" gossip_lan { gossip_interval = 5 } x = \"");
     shell.write("serf.json", "{\"encrypt_key\": \"CANARY\", \"bogus\": 1}");
-    // Looks like a key of `consul keygen`, but contains the word.
+    // This looks like a key from `consul keygen`, but contains the canary.
     let key = "q83vCANARYjRWeJAm2V4dJ1aZr0Q5n7xwFhTkLs9Eb0=";
     shell.write("local.keyring", &format!("[\"{key}\"]"));
     shell.write("key", key);
@@ -304,7 +304,7 @@ fn no_secret_is_ever_shown() {
 }
 
 #[test]
-fn a_file_of_flags_may_stand_in_any_folder() {
+fn a_flags_file_is_recognized_in_any_directory() {
     let shell = shell();
     shell.write("dev/a.hcl", "gossip_lan { gossip_nodes = 5 }");
     shell.write("dev/flags", "-dev\n");
@@ -391,7 +391,7 @@ fn errors_in_a_file_are_shown_like_those_in_a_scenario() {
 }
 
 #[test]
-fn an_export_says_why_and_how() {
+fn export_includes_the_reason_and_the_command() {
     let shell = Shell::new();
     let words = [
         "export",
@@ -436,7 +436,7 @@ fn unknown_keys_are_reported_even_with_quiet() {
 }
 
 #[test]
-fn gossip_nodes_of_the_files_in_a_cluster_of_another_size_draw_a_warning() {
+fn imported_gossip_nodes_with_a_different_cluster_size_cause_a_warning() {
     let shell = Shell::new();
     let once = "--cluster.peer=a:1 --cluster.peer=b:1 --cluster.peer=c:1";
     shell.write("once.sh", once);

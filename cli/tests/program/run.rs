@@ -44,7 +44,7 @@ fn exit_codes_match_the_outcome() {
 }
 
 #[test]
-fn json_is_the_same_bytes_whatever_the_jobs() {
+fn json_output_does_not_depend_on_the_job_count() {
     let shell = Shell::new();
     let json = |arguments: &str| {
         let done = shell.run(&format!("run small.yaml --format json {arguments}"));
@@ -61,7 +61,7 @@ fn json_is_the_same_bytes_whatever_the_jobs() {
 }
 
 #[test]
-fn every_format_goes_to_standard_output_alone() {
+fn every_format_writes_only_to_stdout() {
     let shell = Shell::new();
     for (format, start) in [
         ("text", "small"),
@@ -117,19 +117,19 @@ fn the_action_runs_scenarios_of_all_subfolders() {
 }
 
 #[test]
-fn colours_only_where_wanted() {
+fn color_is_used_only_when_requested() {
     let shell = Shell::new();
     let colored = |arguments: &str, no_color: bool| {
         let mut command = shell.command(&format!("run small.yaml {arguments}"));
         if no_color {
             command.env("NO_COLOR", "1");
         }
-        let output = command.output().expect("the program");
+        let output = command.output().expect("the binary");
         output.stdout.contains(&0x1b)
     };
     assert!(!colored("", false), "not a terminal");
     assert!(colored("--color always", false));
-    assert!(colored("--color always", true), "the option is more than the environment");
+    assert!(colored("--color always", true), "the option overrides NO_COLOR");
     assert!(!colored("--color never", false));
     assert!(!colored("--color auto", true));
     assert!(!colored("--color always --format json", false));
@@ -170,7 +170,7 @@ fn every_command_that_a_report_suggests_works() {
 }
 
 #[test]
-fn a_scenario_may_come_from_anywhere() {
+fn run_accepts_stdin_a_file_or_only_flags() {
     let shell = Shell::new();
     let done = shell.run_with("run - --seed 2", SMALL);
     assert_eq!(done.code, 0, "{}", done.err);
@@ -180,7 +180,7 @@ fn a_scenario_may_come_from_anywhere() {
     assert!(done.err.contains("<stdin>:1:10"), "{}", done.err);
     shell.write("quiet", SMALL);
     let done = shell.run("run quiet");
-    assert!(done.out.starts_with("small"), "a file that exists");
+    assert!(done.out.starts_with("small"), "a local file takes precedence");
     assert!(done.err.contains("instead of the built-in scenario"), "{}", done.err);
     let done = shell.run("run --nodes 5 --preset memberlist-local --loss 1% --latency 1ms --seeds 1 --set duration=14m30s");
     assert_eq!(done.code, 0, "{}", done.err);
@@ -190,20 +190,20 @@ fn a_scenario_may_come_from_anywhere() {
 }
 
 #[test]
-fn a_closed_pipe_is_no_error() {
+fn a_closed_pipe_is_not_an_error() {
     let shell = Shell::new();
-    let mut child = shell.command("trace first-crash --seed 1").spawn().expect("the program");
+    let mut child = shell.command("trace first-crash --seed 1").spawn().expect("the binary");
     let mut out = child.stdout.take().expect("its output");
     let mut some = [0; 16];
     out.read_exact(&mut some).expect("a start");
     drop(out);
-    let output = child.wait_with_output().expect("its end");
+    let output = child.wait_with_output().expect("the exit status");
     assert_eq!(output.status.code(), Some(0));
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
 }
 
 #[test]
-fn a_run_ends_with_its_verdict_on_a_small_terminal() {
+fn the_summary_fits_a_small_terminal_and_ends_with_the_verdict() {
     let shell = Shell::new();
     for (arguments, last) in [
         ("run small.yaml", "PASS: 2 of 2 thresholds met"),
@@ -224,7 +224,7 @@ fn a_run_ends_with_its_verdict_on_a_small_terminal() {
     }
 }
 
-/// The words of a suggested command, with its lines joined as a shell does.
+/// Returns the arguments of a suggested command, after joining its continuation lines.
 fn suggested(text: &str, verb: &str) -> Vec<String> {
     let joined = text.replace(" \\\n ", "");
     let start = joined.find(&format!("wavetank {verb} ")).unwrap_or_else(|| panic!("{text}"));
@@ -235,7 +235,7 @@ fn suggested(text: &str, verb: &str) -> Vec<String> {
 #[test]
 fn the_suggested_explanation_is_about_the_same_incident() {
     let shell = Shell::new();
-    // A cluster with false deaths, from different sources.
+    // A cluster with false positives, configured from each kind of source.
     shell.write("serf.json", "{\"profile\": \"local\"}");
     for source in ["small.yaml", "--preset memberlist-local", "--config serf.json --product serf"] {
         let arguments = "--nodes 9 --loss 60% --set suspicion_mult=1";
@@ -262,7 +262,7 @@ fn the_suggested_explanation_is_about_the_same_incident() {
 }
 
 #[test]
-fn a_view_is_what_an_operator_would_see() {
+fn view_prints_serf_members_and_serf_info() {
     let shell = Shell::new();
     let serf = SMALL.replace("memberlist-local", "serf-local");
     shell.write("serf.yaml", &serf);

@@ -11,7 +11,7 @@ use crate::{Shell, assert_fits, finish};
 const KEY: &str = "c2VjcmV0LXNlY3JldC0xNg==";
 
 #[test]
-fn unsafe_or_impossible_requests_are_clear_errors() {
+fn unsafe_or_impossible_requests_report_a_clear_error() {
     let (shell, taken) = (Shell::new(), TcpListener::bind("127.0.0.1:0").expect("a port"));
     let in_use = format!("--listen {}", taken.local_addr().expect("an address"));
     for (arguments, code, text) in [
@@ -61,7 +61,7 @@ fn ctrl_c_prints_the_report() {
         let mut child = shell
             .command(&format!("serve {scenario} --listen 127.0.0.1:0"))
             .spawn()
-            .expect("the program");
+            .expect("the binary");
         let mut out = BufReader::new(child.stdout.take().expect("its output"));
         let mut lines = (&mut out).lines().map_while(Result::ok);
         let address = lines.find_map(|line| Some(line.strip_prefix("Join address: ")?.to_owned()));
@@ -75,7 +75,7 @@ fn ctrl_c_prints_the_report() {
         );
         let mut report = String::new();
         out.read_to_string(&mut report).expect("a report");
-        assert_eq!(child.wait().expect("its end").code(), Some(code), "{report}");
+        assert_eq!(child.wait().expect("the exit status").code(), Some(code), "{report}");
         assert!(report.contains("real time") && report.contains("none joined"), "{report}");
         assert_fits(&report);
     }

@@ -12,7 +12,7 @@ use crate::{Shell, assert_fits};
 const SWEEP: &str =
     "sweep small.yaml --vary cluster.config.gossip_nodes=2..4 --vary network.loss=0%,5%";
 
-/// All files below a folder by their path in it.
+/// Returns the contents of all files in a directory, keyed by relative path.
 fn tree(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut files = BTreeMap::new();
     let mut open = vec![folder.to_owned()];
@@ -41,7 +41,7 @@ fn assert_same_files(a: &Path, b: &Path) {
     }
 }
 
-/// The number of stored runs in a folder.
+/// Returns the number of stored runs in a directory.
 pub(crate) fn kept(folder: &Path) -> usize {
     let points = fs::read_dir(folder.join("runs")).into_iter().flatten().flatten();
     let files = points.flat_map(|p| fs::read_dir(p.path()).into_iter().flatten().flatten());
@@ -49,7 +49,7 @@ pub(crate) fn kept(folder: &Path) -> usize {
 }
 
 #[test]
-fn a_sweep_prints_a_table_and_writes_its_folder() {
+fn a_sweep_prints_a_table_and_writes_its_directory() {
     let shell = Shell::new();
     let done = shell.run(&format!("{SWEEP} --out a --metric detection.all:max --seeds 2"));
     assert_eq!(done.code, 0, "{}", done.err);
@@ -66,7 +66,7 @@ fn a_sweep_prints_a_table_and_writes_its_folder() {
         assert!(!shell.read(&format!("a/{name}")).is_empty());
     }
     assert_eq!(kept(&shell.folder.join("a")), 12);
-    // Neither the number of threads nor the name of the folder changes a byte.
+    // The output does not depend on the thread count or the directory name.
     let other =
         shell.run(&format!("{SWEEP} --out b --metric detection.all:max --seeds 2 --jobs 1"));
     assert_eq!(other.out.replace("b/sweep.html", "a/sweep.html"), done.out);
@@ -84,7 +84,7 @@ fn a_sweep_prints_a_table_and_writes_its_folder() {
 }
 
 #[test]
-fn a_scenario_that_only_the_varied_values_make_valid_keeps_its_first_seed() {
+fn a_scenario_that_is_valid_only_with_varied_values_keeps_its_first_seed() {
     let shell = Shell::new();
     let scenario = "version: 1\nname: late\nseed: 100\nduration: 5s\ncluster: {nodes: 3}\n\
                     timeline: [{at: 2s, crash: {nodes: node-5}}]\n";
@@ -95,7 +95,7 @@ fn a_scenario_that_only_the_varied_values_make_valid_keeps_its_first_seed() {
 }
 
 #[test]
-fn thresholds_decide_only_when_asked() {
+fn thresholds_affect_the_exit_code_only_with_strict() {
     let shell = Shell::new();
     let sweep = "sweep small.yaml --vary thresholds.detection.all=[max<1ms],[max<25s] --seeds 1";
     assert_eq!(shell.run(sweep).code, 0);
@@ -103,7 +103,7 @@ fn thresholds_decide_only_when_asked() {
 }
 
 #[test]
-fn thresholds_of_shards_are_judged_where_they_are_joined() {
+fn thresholds_of_shards_are_checked_by_merge() {
     let shell = Shell::new();
     let sweep = "sweep small.yaml --vary thresholds.detection.all=[max<1ms],[max<25s] --seeds 1";
     let refused = shell.run(&format!("{sweep} --strict --shard 0/2 --out a"));
@@ -150,7 +150,7 @@ fn invalid_sweeps_are_refused_before_anything_runs() {
 }
 
 #[test]
-fn a_warning_names_the_values_it_comes_from_and_stays_with_quiet() {
+fn a_warning_names_the_varied_value_and_is_shown_with_quiet() {
     let shell = Shell::new();
     let doubt = "suspicions never wait for confirmations";
     let loss = "--vary network.loss=0%,5% --seeds 1";
@@ -165,7 +165,7 @@ fn a_warning_names_the_values_it_comes_from_and_stays_with_quiet() {
 }
 
 #[test]
-fn a_folder_belongs_to_one_sweep() {
+fn a_directory_belongs_to_one_sweep() {
     let shell = Shell::new();
     shell.write("notes/readme", "mine");
     let run = |arguments: &str| shell.run(&format!("{SWEEP} --seeds 1 {arguments}"));
@@ -181,7 +181,7 @@ fn a_folder_belongs_to_one_sweep() {
         assert_eq!(done.code, 2, "{}", done.err);
         assert!(done.err.contains(wanted) && done.err.contains("--out"), "{}", done.err);
     }
-    // The run of a damaged file is reported and made again; a file of another point is refused.
+    // A damaged run file is reported and rerun. A run file from another point is refused.
     let whole = shell.read("a/runs/0001/1.json");
     shell.write("a/runs/0001/1.json", &whole[..whole.len() - 9]);
     let done = run("--out a");
@@ -206,12 +206,12 @@ fn next(state: &mut u64) -> u64 {
 /// still running.
 fn run_and_kill(shell: &Shell, arguments: &str, folder: &Path, runs: usize) -> bool {
     let before = kept(folder);
-    let mut child = shell.command(arguments).spawn().expect("the program");
-    while kept(folder) < before + runs && child.try_wait().expect("a state").is_none() {
+    let mut child = shell.command(arguments).spawn().expect("the binary");
+    while kept(folder) < before + runs && child.try_wait().expect("the exit status").is_none() {
         std::thread::yield_now();
     }
     child.kill().expect("killed");
-    !child.wait().expect("its end").success()
+    !child.wait().expect("the exit status").success()
 }
 
 #[test]
@@ -239,12 +239,12 @@ fn killed_resumed_and_merged_shards_equal_a_sweep_on_one_machine() {
         let at = next(&mut state) as usize % names.len();
         names.rotate_left(at);
         if count > 1 {
-            // The missing runs are reported with the command that makes them.
+            // The error lists the missing runs and the command that produces them.
             let gap = shell.run(&format!("merge {} --out gap", names[1..].join(" ")));
             assert_eq!(gap.code, 1, "{}", gap.err);
             assert!(gap.err.contains(" runs are missing"), "{}", gap.err);
             let command = gap.err.lines().find_map(|l| l.trim().strip_prefix("wavetank "));
-            let command = command.expect("a command").split("   #").next().expect("its words");
+            let command = command.expect("a command").split("   #").next().expect("its arguments");
             let command = command.replace('\'', "");
             let lost = names[0].clone();
             names[0] = command.rsplit_once(' ').expect("a folder").1.to_owned();
@@ -268,8 +268,7 @@ fn runs_that_disagree_are_not_merged() {
     for name in ["a", "b"] {
         assert_eq!(shell.run(&format!("{sweep} --out {name}")).code, 0);
     }
-    // A run with another digest, as a different program would have written it, with a valid
-    // checksum.
+    // Forge a run with a different digest and a valid checksum, as another build might write it.
     let text = shell.read("b/runs/0004/1.json");
     let mut file: serde_json::Value = serde_json::from_str(&text).expect("JSON");
     let (head, run) = text.split_once("\"run\":").expect("a run");
@@ -289,12 +288,12 @@ fn runs_that_disagree_are_not_merged() {
 }
 
 #[test]
-fn a_batch_system_says_which_shard_it_is() {
+fn the_shard_is_detected_from_batch_system_variables() {
     let shell = Shell::new();
     let with = |variables: &[(&str, &str)], arguments: &str| {
         let mut command = shell.command(&format!("{SWEEP} --seeds 1 {arguments}"));
         command.envs(variables.iter().copied());
-        let output = command.output().expect("the program");
+        let output = command.output().expect("the binary");
         (output.status.code(), String::from_utf8(output.stderr).expect("UTF-8"))
     };
     let slurm = [
@@ -313,7 +312,7 @@ fn a_batch_system_says_which_shard_it_is() {
     let (code, err) = with(&indexed, "--out k");
     assert!(code == Some(0) && err.contains("JOB_COMPLETION_INDEX"), "{err}");
     assert_eq!(kept(&shell.folder.join("k")), 1);
-    // `--shard` overrides the variables, and a Slurm job that is no array is no shard.
+    // `--shard` overrides the variables, and a Slurm job that is not an array is not a shard.
     let (code, _) = with(&slurm, "--out all --shard 0/1");
     assert_eq!((code, kept(&shell.folder.join("all"))), (Some(0), 6));
     let (code, _) = with(&[("SLURM_JOB_ID", "7")], "--out plain");
@@ -321,7 +320,7 @@ fn a_batch_system_says_which_shard_it_is() {
 }
 
 #[test]
-fn a_search_has_its_folder_for_itself() {
+fn tune_locks_its_output_directory() {
     let shell = Shell::new();
     let search = "tune small.yaml --vary gossip_nodes=2,3 --seeds 4 --fp-rate 5 --quiet --out t";
     // Runs of eight nodes have too few node-hours to rule out rarer events.
@@ -342,11 +341,11 @@ fn a_search_has_its_folder_for_itself() {
 }
 
 #[test]
-fn a_small_cluster_gets_the_rate_that_3000_runs_can_show() {
+fn tune_uses_the_false_positive_rate_that_3000_runs_can_confirm() {
     let done = Shell::new().run("tune small.yaml --nodes 3 --vary gossip_nodes=2,3 --seeds 4");
     assert_eq!(done.code, 0, "{}", done.err);
     let said = done.out.split_whitespace().collect::<Vec<_>>().join(" ");
-    // 3000 runs of half a minute, with two nodes at the end; the upper bound for no event is 3.69.
+    // 3,000 runs of 30s that end with two nodes. The upper bound for zero events is 3.69.
     assert!(
         said.contains("0 false positives in 51.7 node-hours: at most 0.0714 per node-hour"),
         "{said}"
@@ -354,18 +353,18 @@ fn a_small_cluster_gets_the_rate_that_3000_runs_can_show() {
 }
 
 #[test]
-fn two_programs_do_not_write_into_one_folder() {
+fn two_processes_cannot_write_to_one_directory() {
     let shell = Shell::new();
     let endless = "sweep small.yaml --vary nodes=8,9 --seeds 40000 --jobs 1 --quiet --out a";
-    let mut child = shell.command(endless).spawn().expect("the program");
+    let mut child = shell.command(endless).spawn().expect("the binary");
     while kept(&shell.folder.join("a")) == 0 {
-        assert!(child.try_wait().expect("a state").is_none(), "it ended early");
+        assert!(child.try_wait().expect("the exit status").is_none(), "the sweep exited early");
         std::thread::yield_now();
     }
     let done = shell.run(endless);
     assert!(done.code == 1 && done.err.contains("another process is writing to a"), "{}", done.err);
     child.kill().expect("killed");
-    child.wait().expect("its end");
+    child.wait().expect("the exit status");
 }
 
 #[cfg(unix)]
@@ -373,7 +372,7 @@ fn two_programs_do_not_write_into_one_folder() {
 fn an_interrupted_sweep_keeps_finished_runs_and_names_the_command_to_resume() {
     let shell = Shell::new();
     let sweep = "sweep small.yaml --vary nodes=8,9 --seeds 40000 --jobs 1 --out a";
-    let child = shell.command(sweep).spawn().expect("the program");
+    let child = shell.command(sweep).spawn().expect("the binary");
     while kept(&shell.folder.join("a")) == 0 {
         std::thread::yield_now();
     }
@@ -381,7 +380,7 @@ fn an_interrupted_sweep_keeps_finished_runs_and_names_the_command_to_resume() {
     assert!(
         std::process::Command::new("kill").args(["-INT", &pid]).status().expect("kill").success()
     );
-    let output = child.wait_with_output().expect("its end");
+    let output = child.wait_with_output().expect("the exit status");
     let err = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(130), "{err}");
     let runs = kept(&shell.folder.join("a"));

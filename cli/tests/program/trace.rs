@@ -14,7 +14,7 @@ fn lines(shell: &Shell, arguments: &str) -> Vec<Value> {
 }
 
 #[test]
-fn a_trace_is_json_lines_in_the_order_of_time() {
+fn a_trace_is_json_lines_in_time_order() {
     let shell = Shell::new();
     let all = lines(&shell, "--seed 2");
     let time = |l: &Value| l["time_ns"].as_u64().expect("a time");
@@ -27,13 +27,13 @@ fn a_trace_is_json_lines_in_the_order_of_time() {
     let victim = crash["nodes"][0].as_str().expect("a name");
     let dead = |l: &&Value| l["kind"] == "state" && l["new"] == "dead";
     let deaths: Vec<&Value> = all.iter().filter(dead).collect();
-    assert_eq!(deaths.len(), 7, "everybody else");
+    assert_eq!(deaths.len(), 7, "all other nodes");
     assert!(deaths.iter().all(|l| l["about"] == victim && time(l) > 2_000_000_000));
     assert!(all.iter().any(|l| l["head"] == "ping" && l["to"] == victim && l["bytes"].is_u64()));
 }
 
 #[test]
-fn tracing_does_not_change_the_run_and_is_the_same_again() {
+fn a_trace_depends_only_on_the_seed() {
     let shell = Shell::new();
     assert_eq!(
         shell.run("trace small.yaml --seed 2").out,
@@ -63,7 +63,7 @@ fn filters_select_the_right_lines() {
 }
 
 #[test]
-fn a_node_may_have_the_name_of_its_next_process() {
+fn the_node_filter_accepts_the_name_of_a_restarted_process() {
     let shell = Shell::new();
     let cluster = "cluster: {groups: [{name: still-life, nodes: 2}]}";
     shell.write("life.yaml", &format!("version: 1\nname: life\nduration: 1s\n{cluster}\n"));
@@ -88,7 +88,7 @@ fn bad_filters_are_refused() {
 }
 
 #[test]
-fn serf_has_lines_of_its_own() {
+fn serf_events_are_traced() {
     let shell = Shell::new();
     let serf = crate::SMALL.replace("memberlist-local", "serf-lan").replace(
         "thresholds:",
@@ -97,14 +97,14 @@ fn serf_has_lines_of_its_own() {
     shell.write("small.yaml", &serf);
     let all = lines(&shell, "--seed 2 --kinds serf");
     let count = |what: &str| all.iter().filter(|l| l["what"] == what).count();
-    assert_eq!(count("member-failed"), 7, "everybody else");
+    assert_eq!(count("member-failed"), 7, "all other nodes");
     assert_eq!((count("asked"), count("responded"), count("query closed")), (1, 7, 1));
     let acked = |l: &&Value| l["what"] == "ack" && l["receipt"] == "in time";
     assert_eq!(all.iter().filter(acked).count(), 7);
 }
 
 #[test]
-fn a_keyring_is_a_list_of_numbers_of_keys() {
+fn a_keyring_is_traced_as_a_list_of_key_numbers() {
     let shell = Shell::new();
     let rotated = crate::SMALL.replace("memberlist-local", "serf-lan, encryption: v1").replace(
         "thresholds:",

@@ -1,4 +1,4 @@
-//! Tests of `wavetank tune`: its answer, and the one after an interrupt.
+//! Tests of `wavetank tune`: its answer, including after an interrupt.
 
 use std::process::Command;
 
@@ -10,7 +10,7 @@ use crate::{Shell, assert_fits, ownership::wait, sweep::kept};
 const SEARCH: &str = "tune --preset memberlist-lan --nodes 8 --vary probe_interval=900ms,1s,1250ms \
                       --require detection.all:max<60s --runs 40 --quiet";
 
-/// A text in one line.
+/// Collapses all whitespace into single spaces.
 fn one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -67,7 +67,7 @@ fn an_interrupted_search_prints_the_best_settings_so_far() {
     let search = "tune small.yaml --vary suspicion_mult=3..6 --vary probe_interval=1s..2s --seeds 8 \
                   --fp-rate 0.0005 --jobs 1 --out t";
     for signal in ["-INT", "-TERM"] {
-        let mut child = shell.command(search).spawn().expect("the program");
+        let mut child = shell.command(search).spawn().expect("the binary");
         let before = kept(&shell.folder.join("t"));
         wait(&mut child, || kept(&shell.folder.join("t")) > before + 100);
         let pid = child.id().to_string();
@@ -110,7 +110,7 @@ fn one_seed_is_too_few_for_a_search() {
 }
 
 #[test]
-fn settings_whose_runs_end_early_are_not_recommended_and_named_in_sweeps_and_comparisons() {
+fn runs_that_end_early_fail_tune_and_are_reported_by_sweep_and_compare() {
     let shell = Shell::new();
     shell.write("queues.yaml", QUEUES);
     let tuned = shell.run("tune queues.yaml --vary gossip_nodes=1..4 --quiet");
@@ -154,7 +154,7 @@ fn a_large_regression_is_rejected_unless_the_guard_is_off() {
 }
 
 #[test]
-fn a_search_without_budget_gets_no_check_mark() {
+fn a_search_that_runs_out_of_budget_gets_no_check_mark() {
     let done = Shell::new().run("tune --preset consul-lan --nodes 10 --runs 1 --quiet");
     assert!(done.out.contains("○ the search ran out of budget"), "{}", done.out);
 }

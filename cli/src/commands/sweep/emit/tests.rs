@@ -55,7 +55,7 @@ fn value<'a>(event: Event<'a>, events: &mut dyn Iterator<Item = Event<'a>>) -> V
                         let event = events.next().expect("a value");
                         let old = map
                             .insert(key.as_str().expect("a key").to_owned(), value(event, events));
-                        assert_eq!(old, None, "a key twice");
+                        assert_eq!(old, None, "duplicate key");
                     }
                 }
             }
@@ -64,14 +64,14 @@ fn value<'a>(event: Event<'a>, events: &mut dyn Iterator<Item = Event<'a>>) -> V
     }
 }
 
-/// The string at a path such as `/spec/completions`.
+/// Returns the string at a path such as `/spec/completions`.
 #[track_caller]
 fn at<'a>(value: &'a Value, path: &str) -> &'a str {
     let found = value.pointer(path).unwrap_or_else(|| panic!("no {path} in {value:#}"));
     found.as_str().unwrap_or_else(|| panic!("{path} is {found}"))
 }
 
-/// The words of a command line as a POSIX shell splits them, with these variables set.
+/// Splits a command line into words with a POSIX shell, with these variables set.
 fn words(line: &str, variables: &[(&str, &str)]) -> Vec<String> {
     let mut command = std::process::Command::new("/bin/sh");
     command.args(["-c", &format!("wavetank() {{ printf '%s\\n' wavetank \"$@\"; }}\n{line}")]);
@@ -92,7 +92,7 @@ fn third_shard(scenario: &str, out: &str, more: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn slurm_gets_an_array_of_few_long_tasks() {
+fn slurm_output_is_a_job_array() {
     let text = job(Some(SCENARIO), 8).text(BatchSystem::Slurm);
     // sbatch reads its options only before the first command.
     let (head, body) = text.split_once("\nexec ").expect("a command");
@@ -108,7 +108,7 @@ fn slurm_gets_an_array_of_few_long_tasks() {
 }
 
 #[test]
-fn kubernetes_gets_an_indexed_job_that_knows_its_total() {
+fn kubernetes_output_is_an_indexed_job_with_the_shard_count() {
     let documents = read(&job(Some(SCENARIO), 8).text(BatchSystem::Kubernetes));
     let [map, job_object] = &documents[..] else { panic!("two documents") };
     assert_eq!((at(map, "/apiVersion"), at(map, "/kind")), ("v1", "ConfigMap"));
@@ -143,7 +143,7 @@ fn a_built_in_scenario_needs_no_file() {
 }
 
 #[test]
-fn nomad_gets_a_batch_job_with_an_allocation_for_each_shard() {
+fn nomad_output_is_a_batch_job_with_one_allocation_per_shard() {
     let text = job(Some(SCENARIO), 8).text(BatchSystem::Nomad);
     let whole: Value = serde_json::from_str(&text).expect("JSON");
     let job_object = &whole["Job"];
@@ -162,7 +162,7 @@ fn nomad_gets_a_batch_job_with_an_allocation_for_each_shard() {
 }
 
 #[test]
-fn github_gets_a_matrix_and_a_merge_that_waits_for_it() {
+fn github_output_is_a_matrix_with_a_dependent_merge_job() {
     let documents = read(&job(Some(SCENARIO), 8).text(BatchSystem::Github));
     let [workflow] = &documents[..] else { panic!("one document") };
     assert_eq!(at(workflow, "/on"), "workflow_dispatch");
@@ -195,19 +195,21 @@ fn gitlab_provides_index_and_total() {
 }
 
 #[test]
-fn parallel_gets_a_line_that_resumes() {
+fn parallel_output_is_a_resumable_command() {
     let text = job(Some(SCENARIO), 8).text(BatchSystem::Parallel);
     let line = text.lines().find(|l| l.starts_with("seq ")).expect("a line");
     assert!(line.starts_with("seq 0 7 | parallel --joblog 'out put'/joblog --resume "), "{line}");
     // The command that parallel passes to its shell.
-    let inner =
-        &words(&format!("wavetank{}", &line[line.find(" --resume-failed").expect("it")..]), &[])[2];
+    let inner = &words(
+        &format!("wavetank{}", &line[line.find(" --resume-failed").expect("the option")..]),
+        &[],
+    )[2];
     let wanted = third_shard("my.yaml", "out put", &["--shard", "3/8", "--jobs", "1"]);
     assert_eq!(words(&inner.replace("{}", "3"), &[]), wanted);
 }
 
 #[test]
-fn names_suit_every_system() {
+fn job_names_are_valid_on_every_system() {
     for (name, wanted) in [
         ("zone-cut", "zone-cut"),
         ("  Über Zone__3 ", "ber-zone-3"),

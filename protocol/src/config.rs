@@ -343,7 +343,7 @@ impl Default for Config {
 mod tests {
     use super::*;
 
-    /// Label and key of a packet against those of its receiver (memberlist 11.1, 12.8).
+    /// Checks a packet's label and key against the receiver's (memberlist 11.1, 12.8).
     #[test]
     fn packets_are_accepted_by_label_and_key() {
         let keys = Some(Encryption { version: 1, primary: 0, keys: 0b101 });
@@ -364,7 +364,7 @@ mod tests {
             (node(0, false, keys, false), 0, 0, true),
             (node(0, false, keys, true), 0, 3, true),
             (node(0, false, keys, false), 0, 2, false),
-            // The missing label is taken for the node's own, with which decryption fails.
+            // The node substitutes its own label for the missing one, so decryption fails.
             (node(3, true, keys, true), 0, 1, false),
             (node(0, true, keys, true), 0, 1, true),
             (node(3, true, keys, false), 0, 0, true),

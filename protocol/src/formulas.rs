@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn push_pull_slows_down_with_size() {
+    fn the_push_pull_interval_scales_with_cluster_size() {
         for (n, scale) in
             [(1, 1), (32, 1), (33, 2), (64, 2), (65, 3), (128, 3), (129, 4), (8192, 9), (8193, 10)]
         {
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn suspicion_limits_match_the_original() {
+    fn suspicion_limits_match_go() {
         let min = |config: &Config, n| suspicion_limits(config, n).min;
         for (n, ns) in [
             (5, 4_000_000_000),

@@ -329,9 +329,9 @@ mod tests {
         }
     }
 
-    /// Over all keys, a member's position is uniform, and so is who follows whom.
+    /// Across random keys, both a member's position and its successor are uniformly distributed.
     #[test]
-    fn over_all_keys_positions_and_successors_are_uniform() {
+    fn positions_and_successors_are_uniform_across_keys() {
         let n = 256;
         let keys = RngKeys::new(11);
         let mut position = vec![0u32; n as usize];
@@ -349,8 +349,8 @@ mod tests {
                 .map(|&c| (f64::from(c) - expected) * (f64::from(c) - expected) / expected)
                 .sum::<f64>()
         };
-        // Chi-squared with 255 and 254 degrees of freedom has a standard deviation of 22.6: five of
-        // them are allowed.
+        // Chi-squared with 255 or 254 degrees of freedom has a standard deviation of 22.6. Allow
+        // five standard deviations.
         assert!(chi(&position, 256.0) < 255.0 + 113.0, "{}", chi(&position, 256.0));
         assert_eq!(step[0], 0);
         assert!(chi(&step[1..], 255.0) < 254.0 + 113.0, "{}", chi(&step[1..], 255.0));
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newcomer_never_takes_the_last_position() {
+    fn a_new_member_never_takes_the_last_position() {
         let mut rng = RngKeys::new(5).stream(2);
         let mut order = MemberOrder::default();
         order.insert(MemberId(0), &mut rng);

@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn words_of_neighbouring_streams_and_counters_are_unrelated() {
+    fn adjacent_streams_and_counters_give_uncorrelated_words() {
         let keys = RngKeys::new(7);
         let mut flips = 0;
         for stream in 0..64u64 {

@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_list_is_exhausted_and_a_long_one_sampled() {
+    fn a_short_list_is_searched_exhaustively_and_a_long_one_is_sampled() {
         let mut rng = RngKeys::new(2).stream(1);
         for (n, k, exhaustive, least) in
             [(8, 3, true, 3), (4, 3, true, 3), (300, 3, true, 3), (4, 3, false, 1)]
@@ -87,7 +87,7 @@ mod tests {
             k_random_nodes(&order, 1, true, &mut rng, &mut Vec::new(), |m| m.0 == 7, &mut selected);
             short += usize::from(selected.is_empty());
         }
-        // (1 - 1/300)^900 = 4.95 %
+        // The probability of a miss is (1 - 1/300)^900 = 4.95%.
         assert!((10..45).contains(&short), "{short} of 500");
     }
 }

@@ -176,12 +176,12 @@ mod tests {
     }
 
     #[test]
-    fn it_equals_a_map() {
+    fn the_table_behaves_like_a_map() {
         let mut rng = RngKeys::new(3).stream(0);
         let (mut table, mut map) = (Table::default(), BTreeMap::new());
         let mut forms = BTreeSet::new();
         for step in 0..27_000 {
-            // It is filled and emptied in turn, with keys that lie close together or far apart.
+            // Alternately fill and empty the table, with dense or sparse keys.
             let spacing = [1, 1, 1, 1, 3, 3, 50, 50][step as usize / 3000 % 8];
             let key = rng.below(500) * spacing;
             if step / 3000 % 2 == 1 || rng.below(3) == 0 {
@@ -194,7 +194,7 @@ mod tests {
             assert_eq!(table.get(key).map(|record| record.1), map.get(&key).copied());
             assert_eq!(table.len() as usize, map.len());
         }
-        assert_eq!(forms.len(), 4, "both forms, small and large");
+        assert_eq!(forms.len(), 4, "both representations must occur at small and large sizes");
         let mut all: Vec<_> = table.iter().copied().collect();
         all.sort_unstable();
         assert_eq!(all, map.into_iter().collect::<Vec<_>>());

@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_keeps_beliefs_and_finds_the_differences_of_others() {
+    fn a_table_stores_member_states_and_finds_differences_from_another() {
         let mut rng = RngKeys::new(4).stream(0);
         for round in 0..50 {
             let mut tables = [(); 3].map(|()| PlainTable::of(beliefs(40)));

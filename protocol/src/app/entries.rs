@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn unused_messages_are_released_and_their_numbers_used_again() {
+    fn unused_messages_are_released_and_their_ids_are_reused() {
         let (mut interner, mut messages) = (Interner::new(4), Messages::default());
         let foreign = interner.add_user_message(9);
         let entry = |key| Entry { key, version: 1, value: 0, len: 50 };

@@ -75,10 +75,10 @@ impl Writers {
 mod tests {
     use super::*;
 
-    /// Nobody answers, so the first packets occupy all writers for 2 s. Each further one keeps the
-    /// loop for 250 ms, and so 7 are dropped meanwhile; without that it were 3 every 200 ms.
+    /// No peer responds, so the first packets occupy all writers for 2s. Each later packet blocks
+    /// the loop for 250ms, so 7 are dropped. Without blocking, 3 would be dropped every 200ms.
     #[test]
-    fn the_gossip_loop_waits_with_its_packet_for_a_writer() {
+    fn the_gossip_loop_blocks_while_it_waits_for_a_writer() {
         let config = Config::ring();
         let (mut writers, mut dropped) = (Writers::default(), 0);
         for tick in 0..9 {
@@ -109,7 +109,7 @@ mod tests {
         assert_eq!(writers.acquire(Time(2 * SECOND - wait), &config), Some(wait));
         writers.occupy(Time(5 * SECOND));
         assert_eq!(writers.acquire(Time(2 * SECOND), &config), None);
-        // There is always one.
+        // There is always at least one writer.
         let (none, mut writers) =
             (Config { max_concurrent_writes: 0, ..config }, Writers::default());
         assert_eq!(writers.acquire(Time::ZERO, &none), Some(0));

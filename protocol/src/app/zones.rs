@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_keep_to_their_zone_as_long_as_each_has_a_bridge() {
+    fn members_route_by_zone_while_every_zone_has_a_bridge() {
         let mut zones = Zones::default();
         // 0 and 1 are the bridges.
         (0..6).for_each(|i| zones.set_member(MemberId(i), 1 + i as u16 % 2, i < 2));

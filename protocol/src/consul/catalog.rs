@@ -264,7 +264,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_survive_encoding() {
+    fn commands_round_trip_through_their_encoding() {
         let node = MemberId((1 << 24) - 1);
         let session = Session { node, lock: u16::MAX, nonce: Session::NONCES - 1 };
         let of_sessions = [Command::Create, Command::Destroy, Command::Acquire, Command::Release];

@@ -25,14 +25,14 @@ fn fill(queue: &mut BroadcastQueue, limit: u32, transmit_limit: u32) -> Vec<Mess
 }
 
 #[test]
-fn fewest_transmits_then_longest_then_newest() {
+fn broadcasts_are_ordered_by_fewest_transmits_then_longest_then_newest() {
     let mut queue = BroadcastQueue::default();
     for (member, len) in [(1, 2), (2, 999), (3, 2), (4, 50)] {
         push(&mut queue, suspect(member, 9), len);
     }
     let order: Vec<_> = queue.items().map(|(_, i)| i.message.belief().0).collect();
     assert_eq!(order, [2, 4, 3, 1]);
-    // A broadcast that does not fit does not hold up the others.
+    // A broadcast that does not fit does not block the others.
     let sent: Vec<_> = fill(&mut queue, 58, 4).iter().map(|m| m.belief().0).collect();
     assert_eq!(sent, [4, 3]);
     let order: Vec<_> = queue.items().map(|(t, i)| (t, i.message.belief().0)).collect();
@@ -40,7 +40,7 @@ fn fewest_transmits_then_longest_then_newest() {
 }
 
 #[test]
-fn broadcasts_above_64_kib_take_the_room_of_their_whole_length() {
+fn broadcasts_above_64_kib_count_at_their_full_length() {
     let mut queue = BroadcastQueue::default();
     push(&mut queue, suspect(1, 9), 100_000);
     push(&mut queue, suspect(2, 9), 70_000);
@@ -48,7 +48,7 @@ fn broadcasts_above_64_kib_take_the_room_of_their_whole_length() {
 }
 
 #[test]
-fn an_item_is_sent_exactly_its_limit() {
+fn a_broadcast_is_sent_exactly_up_to_the_transmit_limit() {
     let mut queue = BroadcastQueue::default();
     push(&mut queue, suspect(1, 9), 31);
     let sent = (0..10).map(|_| fill(&mut queue, 1398, 8).len()).sum::<usize>();
@@ -56,7 +56,7 @@ fn an_item_is_sent_exactly_its_limit() {
 }
 
 #[test]
-fn a_newer_broadcast_of_the_name_invalidates_the_older() {
+fn a_new_broadcast_invalidates_an_older_one_with_the_same_name() {
     let mut queue = BroadcastQueue::default();
     push(&mut queue, suspect(1, 8), 31);
     push(&mut queue, suspect(2, 8), 31);
@@ -79,12 +79,12 @@ fn a_broadcast_is_removed_from_a_long_queue_once() {
 }
 
 #[test]
-fn b1_the_id_counter_restarts_and_an_equal_key_replaces() {
+fn b1_an_id_counter_reset_lets_a_broadcast_replace_an_unrelated_one() {
     let mut queue = BroadcastQueue::default();
     push(&mut queue, suspect(1, 8), 31);
-    push(&mut queue, suspect(1, 9), 31); // id 2, and the counter is 0 again
-    push(&mut queue, suspect(2, 9), 31); // id 1
-    push(&mut queue, suspect(3, 9), 31); // id 2: replaces the item about 1
+    push(&mut queue, suspect(1, 9), 31); // ID 2, and the counter resets to 0
+    push(&mut queue, suspect(2, 9), 31); // ID 1
+    push(&mut queue, suspect(3, 9), 31); // ID 2, which replaces the broadcast about member 1
     let left: Vec<_> = queue.items().map(|(_, i)| i.message.belief().0).collect();
     assert_eq!(left, [3, 2]);
     assert_eq!(queue.take_replaced(), 1);
@@ -95,18 +95,18 @@ fn b1_the_id_counter_restarts_and_an_equal_key_replaces() {
 }
 
 #[test]
-fn b1_second_path_a_sent_item_is_replaced_when_another_catches_up() {
+fn b1_a_sent_broadcast_is_replaced_when_another_reaches_its_transmit_count() {
     let mut queue = BroadcastQueue::default();
     push(&mut queue, suspect(1, 8), 31);
-    fill(&mut queue, 1398, 8); // sent once as the only item: id 1 at one transmit, counter 0
-    push(&mut queue, suspect(2, 8), 31); // id 1
-    fill(&mut queue, 33, 8); // room for one: the unsent one
+    fill(&mut queue, 1398, 8); // only item: ID 1, one transmit, and the counter resets to 0
+    push(&mut queue, suspect(2, 8), 31); // ID 1
+    fill(&mut queue, 33, 8); // only the unsent broadcast fits
     let left: Vec<_> = queue.items().map(|(t, i)| (t, i.message.belief().0)).collect();
     assert_eq!(left, [(1, 2)]);
 }
 
 #[test]
-fn without_the_defect_nothing_is_lost() {
+fn no_broadcast_is_lost_without_the_id_reset_bug() {
     let mut queue = BroadcastQueue::default();
     for (member, from) in [(1, 8), (1, 9), (2, 9), (3, 9)] {
         let (name, message) = suspect(member, from);
@@ -129,10 +129,10 @@ fn a_call_is_notified_of_the_last_transmission_and_of_invalidation() {
     assert_eq!(queue.take_finished_call(), Some(4));
 }
 
-/// The original's key: transmits, length, id. The least is sent first.
+/// Go's sort key: transmits, length and ID. The smallest key is sent first.
 type TreeKey = (u32, Reverse<u32>, Reverse<u32>);
 
-/// The original's algorithm: an ordered map and an index by name.
+/// A reference implementation of Go's algorithm: an ordered map and an index by name.
 #[derive(Default)]
 struct Original {
     tree: BTreeMap<TreeKey, (BroadcastName, Message, Notify)>,
@@ -181,7 +181,7 @@ impl Original {
     }
 
     fn take_out(&mut self, key: TreeKey, id_reset: bool) -> (BroadcastName, Message, Notify) {
-        let item = self.tree.remove(&key).expect("a key that was found");
+        let item = self.tree.remove(&key).expect("the key is in the tree");
         if item.0 != BroadcastName::Unique {
             self.names.remove(&item.0.number());
         }
@@ -215,17 +215,17 @@ impl Original {
 
     fn prune(&mut self, keep: u32, id_reset: bool) {
         while self.tree.len() as u32 > keep {
-            let key = *self.tree.keys().next_back().expect("more than nothing");
+            let key = *self.tree.keys().next_back().expect("the tree is not empty");
             let item = self.take_out(key, id_reset);
             self.finished.push(item.2);
         }
     }
 }
 
-/// After random pushes, fills and prunes, in short and long queues: the same broadcasts are queued
-/// in the same order, the same ones were replaced, and the same calls notified.
+/// Applies random pushes, fills and prunes to short and long queues. Both implementations must keep
+/// the same order, replace the same broadcasts and notify the same calls.
 #[test]
-fn it_equals_the_original() {
+fn the_queue_matches_the_reference_implementation() {
     let calls = |waiters: &mut Vec<Notify>| {
         let mut calls: Vec<u32> = waiters
             .drain(..)
@@ -256,7 +256,7 @@ fn it_equals_the_original() {
                 original.push(name, message, len, notify, id_reset);
             }
             if rng.below(3) > 0 {
-                // Over connections all broadcasts fit, so that ids restart in long queues too.
+                // With a TCP transport all broadcasts fit, so IDs also reset in long queues.
                 let limit = [20, 34, 200, 1398, 1 << 20][rng.below(4 + seed as u32 % 2) as usize];
                 let budget = Budget { overhead: 2, limit, transmit_limit };
                 let mut sent = Vec::new();
@@ -285,5 +285,5 @@ fn it_equals_the_original() {
             assert_eq!(calls(&mut finished), calls(&mut original.finished));
         }
     }
-    assert!(lost > 100, "the defect did not show: {lost}");
+    assert!(lost > 100, "the ID reset bug replaced only {lost} broadcasts");
 }

@@ -210,7 +210,7 @@ mod tests {
         users.handle(now, AGENT, ltime, MessageBodyId(body), |other| other.0 / 10 == body / 10);
     }
 
-    /// One window of member events, flushed at its end.
+    /// Handles one window of member events and returns the flushed events.
     fn window(
         members: &mut MemberCoalescer,
         events: &[(MemberEvent, u32)],
@@ -238,7 +238,7 @@ mod tests {
 
     #[test]
     fn a_window_closes_after_the_quiescent_or_the_coalesce_period() {
-        // Times of events in milliseconds, and when the window closes.
+        // Each case has the event times and the time at which the window closes, in milliseconds.
         let cases: [(&[u64], u64); 4] = [
             (&[0], 1000),
             (&[0, 900], 1900),
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_window_has_a_whole_period_again() {
+    fn the_next_window_gets_a_full_coalesce_period() {
         let mut members = MemberCoalescer::default();
         members.handle(Time::ZERO, AGENT, Join, MemberId(1));
         members.flush(|_| {});
@@ -280,14 +280,14 @@ mod tests {
     }
 
     #[test]
-    fn member_events_are_delivered_by_type_and_member() {
+    fn member_events_are_delivered_in_order_of_type_and_member() {
         let events = [(Reap, 9), (Update, 8), (Join, 7), (Failed, 2), (Join, 1), (Leave, 5)];
         let sorted = [(Join, 1), (Join, 7), (Leave, 5), (Failed, 2), (Update, 8), (Reap, 9)];
         assert_eq!(window(&mut MemberCoalescer::default(), &events), sorted);
     }
 
     #[test]
-    fn surprise_9_an_update_hides_the_join_before_it() {
+    fn surprise_9_an_update_hides_the_preceding_join() {
         let mut members = MemberCoalescer::default();
         assert_eq!(window(&mut members, &[(Join, 1), (Update, 1)]), [(Update, 1)]);
     }
@@ -297,7 +297,7 @@ mod tests {
         let mut members = MemberCoalescer::default();
         assert_eq!(window(&mut members, &[(Join, 1)]), [(Join, 1)]);
         assert_eq!(window(&mut members, &[(Failed, 1), (Join, 1)]), []);
-        // Over two windows it is seen.
+        // A flap that spans two windows is delivered.
         assert_eq!(window(&mut members, &[(Failed, 1)]), [(Failed, 1)]);
         assert_eq!(window(&mut members, &[(Join, 1)]), [(Join, 1)]);
     }
@@ -324,9 +324,9 @@ mod tests {
     }
 
     #[test]
-    fn all_histories_of_two_members_agree_with_the_rule_of_the_original() {
-        // The original has two maps, which it iterates over at each flush. A history is a number of
-        // five digits in base 11; each digit is an event about one of two members, or a flush.
+    fn all_histories_of_two_members_match_the_go_algorithm() {
+        // Go keeps two maps and iterates over them at each flush. A history is a five-digit number
+        // in base 11. Each digit is an event about one of two members, or a flush.
         const KINDS: [MemberEvent; 5] = [Join, Leave, Failed, Update, Reap];
         for history in 0..11u32.pow(5) {
             let mut members = MemberCoalescer::default();
@@ -361,7 +361,7 @@ mod tests {
 
     #[test]
     fn a_name_keeps_all_events_of_its_highest_ltime() {
-        // Lamport time, body; what comes out.
+        // Each case has the input and output events, as pairs of Lamport time and body.
         type Case<'a> = (&'a [(LTime, u32)], &'a [(LTime, u32)]);
         let cases: [Case; 5] = [
             (&[(1, 10), (2, 11)], &[(2, 11)]),
@@ -376,12 +376,12 @@ mod tests {
                 handle(&mut users, Time::ZERO, ltime, body);
             }
             assert_eq!(flushed(&mut users), out, "{events:?}");
-            assert_eq!(flushed(&mut users), [], "forgotten");
+            assert_eq!(flushed(&mut users), [], "a flush must clear the events");
         }
     }
 
     #[test]
-    fn an_older_ltime_is_new_in_the_next_window() {
+    fn an_older_ltime_is_accepted_in_the_next_window() {
         let mut users = UserCoalescer::default();
         handle(&mut users, Time::ZERO, 9, 1);
         assert_eq!(flushed(&mut users), [(9, 1)]);

@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_witnessed_time_is_passed_and_an_old_one_ignored() {
+    fn witnessing_advances_the_clock_past_newer_times_only() {
         for (clock, witnessed, then) in [(5, 4, 5), (5, 5, 6), (5, 9, 10), (3, u64::MAX, 0)] {
             let mut c = Clock::at(clock);
             c.witness(witnessed);

@@ -255,7 +255,7 @@ mod tests {
     use super::*;
     use crate::rng::RngKeys;
 
-    /// With the index and without it, a list is in the order of the original's slice.
+    /// With or without its index, the list has the same order as Go's slice.
     #[test]
     fn the_last_entry_takes_the_position_of_a_removed_one() {
         let mut rng = RngKeys::new(3).stream(1);
@@ -265,7 +265,7 @@ mod tests {
             let member = MemberId(rng.below(200));
             let position = plain.iter().position(|entry| entry.member == member);
             assert_eq!(list.get(member), position.map(|i| plain[i]));
-            // The list becomes long for a while, then short again.
+            // The list alternately grows and shrinks.
             let grows = step % 2_000 < 1_000;
             match position {
                 Some(i) if !grows || rng.below(4) == 0 => {
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_records_have_one_id() {
+    fn equal_records_share_an_id() {
         let mut records = RecordInterner::default();
         let record =
             |ltime, status| Record { ltime, attributes: AttributesId(ltime as u32), status };

@@ -176,9 +176,9 @@ mod tests {
         out.iter().map(|m| m.belief().0).collect()
     }
 
-    /// Which messages go into which packet (serf 6.2); messages are numbered by their lengths.
+    /// Checks which messages go into each packet (serf 6.2). Each message's ID is its length.
     #[test]
-    fn packets_are_filled_as_by_the_original() {
+    fn packets_are_filled_in_the_same_way_as_in_go() {
         let mut queues = Queues::new(Time::ZERO);
         for len in [600, 400, 900, 1396] {
             queues.push(QueueName::Event, len, len, Notify::Call(len), true);
@@ -202,7 +202,7 @@ mod tests {
             }
         }
         assert_eq!(finished, [(3, 400), (6, 900), (7, 600)]);
-        assert_eq!(queues.depth(QueueName::Event), 1, "what never fits stays for ever");
+        assert_eq!(queues.depth(QueueName::Event), 1, "a message that never fits must stay queued");
     }
 
     #[test]
@@ -216,8 +216,8 @@ mod tests {
         assert_eq!(fill(&mut queues, 100, 4), [3, 2]);
     }
 
-    /// Of two messages of equal length one is lost when a packet has room for one only (memberlist
-    /// B1, serf S30).
+    /// If a packet has room for only one of two messages of equal length, one of them is lost
+    /// (memberlist B1, serf S30).
     #[test]
     fn surprise_30_a_new_message_replaces_one_of_equal_length() {
         for (id_reset, left) in [(true, 1), (false, 2)] {
@@ -235,22 +235,22 @@ mod tests {
             assert_eq!(
                 queues.take_finished_call(),
                 None,
-                "whoever waits for it waits for its time-out"
+                "a call that waits for the replaced message must not be notified"
             );
         }
     }
 
-    /// The limit is enforced every 30 s only. The messages that were sent most are dropped first,
-    /// and calls that wait for them succeed (serf S16).
+    /// The limit is enforced only every 30s. The most transmitted messages are dropped first, and
+    /// calls that wait for them succeed (serf S16).
     #[test]
-    fn surprise_16_the_limit_is_enforced_at_checks_only() {
+    fn surprise_16_the_queue_limit_is_enforced_only_at_periodic_checks() {
         let config = Config { max_queue_depth: 130, ..Config::agent() };
         let mut queues = Queues::new(Time(30));
         for message_id in 0..127 {
             queues.push(QueueName::Intent, message_id, 20, Notify::Call(message_id), true);
         }
         queues.arm(Time(1), &config);
-        assert_eq!(queues.deadline(), NEVER, "nothing to find");
+        assert_eq!(queues.deadline(), NEVER, "a short queue needs no check");
         for message_id in 127..200 {
             let len = 20 + message_id;
             queues.push(QueueName::Intent, message_id, len, Notify::Call(message_id), true);
@@ -268,8 +268,12 @@ mod tests {
             released.push(call);
         }
         released.sort_unstable();
-        assert_eq!(released, (0..70).collect::<Vec<_>>(), "shortest and oldest first");
-        // With `min_queue_depth` the limit follows the number of members.
+        assert_eq!(
+            released,
+            (0..70).collect::<Vec<_>>(),
+            "the shortest and oldest messages must be dropped first"
+        );
+        // With `min_queue_depth`, the limit scales with the number of members.
         let config = Config { min_queue_depth: 10, ..config };
         queues.check(Time(60), &config, 50, true, |name, depth, pruned| {
             found.push((name, depth, pruned));

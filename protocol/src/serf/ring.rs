@@ -106,9 +106,9 @@ impl<T: Clone + Copy + PartialEq> RingBuffer<T> {
 mod tests {
     use super::*;
 
-    /// The window has exactly `B` times (serf 4.2).
+    /// The window covers exactly `B` Lamport times (serf 4.2).
     #[test]
-    fn a_ring_accepts_as_many_times_as_it_has_slots() {
+    fn the_window_covers_one_lamport_time_per_slot() {
         let mut ring = RingBuffer::default();
         let mut insert = |clock, ltime, item| ring.insert(512, clock, ltime, item);
         assert_eq!(insert(6, 5, 'a'), RingInsertion::New);
@@ -121,12 +121,12 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_time_takes_over_its_slot() {
+    fn a_newer_lamport_time_overwrites_its_slot() {
         let mut ring = RingBuffer::default();
         for (clock, ltime, item) in [(2, 1, 'a'), (2, 1, 'b'), (10, 9, 'c'), (10, 2, 'd')] {
             ring.insert(8, clock, ltime, item);
         }
         let order: Vec<_> = ring.entries().iter().map(|entry| (entry.slot, entry.item)).collect();
-        assert_eq!(order, [(1, 'c'), (2, 'd')], "the order of slots is not that of times");
+        assert_eq!(order, [(1, 'c'), (2, 'd')], "entries must be ordered by slot, not by time");
     }
 }

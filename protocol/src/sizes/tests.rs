@@ -1,4 +1,4 @@
-//! Estimated lengths against what is really encoded, and against what was measured.
+//! Compares estimated lengths with encoded lengths and with measurements of a real cluster.
 
 use super::*;
 use crate::{
@@ -18,9 +18,9 @@ pub(crate) enum Names {
     Regular,
     /// `node-00000`.
     Long,
-    /// `web-3.eu-west-1.example.com`, of several roles and places.
+    /// `web-3.eu-west-1.example.com`, with various roles and regions.
     Hosts,
-    /// Letters and digits, of 3 to 40 characters.
+    /// 3 to 40 random letters and digits.
     Random,
 }
 
@@ -151,7 +151,7 @@ pub(crate) fn encoded<D: MessageData>(
     packet
 }
 
-/// A random packet, like those after crashes, joins and freezes.
+/// Returns a random packet that is typical of crashes, joins and pauses.
 fn random_packet(
     interner: &mut Interner,
     beliefs: &[BeliefId],
@@ -217,7 +217,7 @@ fn random_packet(
 }
 
 #[test]
-fn packets_are_near_the_real_ones() {
+fn packet_estimates_are_close_to_the_real_lengths() {
     let config = Config::lan();
     for (names, metas, bytes) in [
         (Names::Regular, &[0][..], 4),
@@ -258,7 +258,7 @@ fn packets_are_near_the_real_ones() {
     }
 }
 
-/// The uncompressed and the compressed length of a state list, in a random order.
+/// Returns the uncompressed and compressed lengths of a shuffled state list.
 fn real_state(
     interner: &Interner,
     beliefs: &[BeliefId],
@@ -290,7 +290,7 @@ fn real_state(
 }
 
 #[test]
-fn state_lists_are_near_the_real_ones() {
+fn state_list_estimates_are_close_to_the_real_lengths() {
     let config = Config::lan();
     for names in [Names::Regular, Names::Hosts, Names::Random] {
         for metas in [&[0][..], &[8], &[32], &[256], &[0, 256], &[8, 8, 8, 300]] {
@@ -313,9 +313,9 @@ fn state_lists_are_near_the_real_ones() {
     }
 }
 
-/// Lists with some of the members, like those that are sent while members join.
+/// Covers lists with only some of the members, as sent while nodes are joining.
 #[test]
-fn partial_lists_are_near_the_real_ones() {
+fn partial_list_estimates_are_close_to_the_real_lengths() {
     let config = Config::lan();
     for (names, metas) in
         [(Names::Long, &[0][..]), (Names::Hosts, &[0, 100]), (Names::Random, &[32])]
@@ -337,11 +337,11 @@ fn partial_lists_are_near_the_real_ones() {
     }
 }
 
-/// Measured in a real cluster with names like `node-000`, metadata of 8 bytes and addresses of 16
-/// bytes: the two messages of a join into 32 to 35 members had 3028 to 3298 bytes, and compressed
-/// 951 to 990.
+/// Measured in a real cluster with names like `node-000`, 8-byte metadata and 16-byte addresses.
+/// The two messages of a join into 32 to 35 members totaled 3,028 to 3,298 bytes, or 951 to 990
+/// bytes compressed.
 #[test]
-fn joins_into_a_measured_cluster() {
+fn join_sizes_match_a_measured_cluster() {
     let mut config = Config::lan();
     for (compression, least, most) in [(false, 3028, 3298), (true, 951, 990)] {
         config.enable_compression = compression;
@@ -360,7 +360,7 @@ fn joins_into_a_measured_cluster() {
 }
 
 #[test]
-fn short_streams_are_exact() {
+fn short_stream_lengths_are_exact() {
     let mut config = Config::lan();
     let (interner, _) = cluster(Names::Long, 10, &[0], 4);
     let mut sizes = Sizes::<()>::default();
@@ -377,7 +377,7 @@ fn short_streams_are_exact() {
 }
 
 #[test]
-fn random_payloads_grow_by_compression() {
+fn compression_enlarges_random_payloads() {
     let config = Config::lan();
     let mut sizes = Sizes::<()>::default();
     for (len, least, most) in [(100, 1.1, 1.5), (10_000, 1.3, 1.45), (1_000_000, 1.35, 1.42)] {
@@ -386,10 +386,10 @@ fn random_payloads_grow_by_compression() {
     }
 }
 
-/// Packets whose length is in the specification: a ping, a ping with a suspect message, gossip
+/// The specification gives the lengths of a ping, a ping with a suspect message, and gossip packets
 /// (memberlist 14).
 #[test]
-fn packets_of_known_length() {
+fn packet_lengths_match_the_specification() {
     let config = Config::lan();
     let (mut interner, _) = cluster(Names::Long, 200, &[0], 4);
     let mut sizes = Sizes::<()>::default();
@@ -420,10 +420,10 @@ fn packets_of_known_length() {
     }
 }
 
-/// Extreme packets: as many messages as a compound can count, names of all lengths, only user
-/// messages.
+/// Covers the maximum number of messages in a compound, names of any length, and packets with only
+/// user messages.
 #[test]
-fn odd_packets_have_a_length_too() {
+fn extreme_packets_have_a_valid_length() {
     let config = Config::lan();
     let mut interner = Interner::new(16);
     for name in ["", "a", &"b".repeat(40), &"c".repeat(300)] {
@@ -456,9 +456,9 @@ fn odd_packets_have_a_length_too() {
     }
 }
 
-/// A length depends neither on earlier calls nor on members that were added since the first one.
+/// A length depends neither on earlier calls nor on members added since the first call.
 #[test]
-fn answers_do_not_depend_on_the_questions_before() {
+fn estimates_do_not_depend_on_earlier_calls() {
     let config = Config::lan();
     let (mut interner, beliefs) = cluster(Names::Hosts, 50, &[8], 16);
     let mut rng = RngKeys::new(5).stream(0);

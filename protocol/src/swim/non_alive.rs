@@ -453,7 +453,7 @@ mod tests {
         rng::{Rng, RngKeys},
     };
 
-    /// A suspicion as the original keeps it.
+    /// A suspicion as Go stores it.
     struct Plain {
         member: MemberId,
         since: Time,
@@ -461,10 +461,10 @@ mod tests {
         accusers: Vec<MemberId>,
     }
 
-    /// With few or many suspects, deadlines come in the order of time and then of members, and
-    /// those that were removed do not come.
+    /// With few or many suspects, deadlines expire in order of time and then member. Removed
+    /// suspicions never expire.
     #[test]
-    fn deadlines_come_in_order() {
+    fn deadlines_expire_in_order() {
         let config = Config::wan();
         for (seed, members) in [(1, 30), (2, 400), (3, 90)] {
             let limits = formulas::suspicion_limits(&config, members);

@@ -1,4 +1,4 @@
-//! Applications that spread entries over memberlist, in small clusters without a network.
+//! Tests applications that spread entries over memberlist, in small clusters without a network.
 
 use std::collections::VecDeque;
 
@@ -77,7 +77,7 @@ impl AppOutbox for Recorder<'_> {
     }
 }
 
-/// A converged cluster without probes whose packets and streams arrive at once.
+/// A converged cluster with probes disabled, in which packets and streams arrive instantly.
 struct Cluster {
     now: Time,
     config: config::Config,
@@ -87,7 +87,7 @@ struct Cluster {
     nodes: Vec<(Node, PlainTable, App)>,
     sent: VecDeque<(u32, Sent)>,
     events: Vec<(u32, Event)>,
-    /// The dialler, its token and the dialled node, by stream.
+    /// The dialer, its token and the dialed node of each stream.
     streams: Vec<(u32, u32, u32)>,
 }
 
@@ -171,7 +171,8 @@ impl Cluster {
                 }
                 Sent::Action(StreamAction::Send { token, message, .. }) => {
                     let dialled = |s: &(u32, u32, u32)| (s.0, s.1) == (from, token);
-                    let stream = self.streams.iter().position(dialled).expect("it was dialled");
+                    let stream =
+                        self.streams.iter().position(dialled).expect("the stream was dialed");
                     let event = StreamEvent::Request { stream: stream as u32, message };
                     self.input(self.streams[stream].2, Input::Stream(event));
                 }
@@ -198,8 +199,8 @@ impl Cluster {
         self.now = until;
     }
 
-    /// A new key of one of the application's channels, reported to observers. Only Alertmanager has
-    /// more than channel 0.
+    /// Adds a watched key to one of the application's channels. Only Alertmanager has channels
+    /// other than 0.
     fn add_key(&mut self, channel: u8) -> u32 {
         let key = self.world.delegates.add_key(channel);
         self.world.delegates.watch(key);
@@ -213,7 +214,7 @@ impl Cluster {
 }
 
 #[test]
-fn a_broadcast_of_one_copy_reaches_two_of_three() {
+fn a_broadcast_sent_once_reaches_two_of_three_nodes() {
     let own = Config { broadcast_mult: 1, ..Config::user_program() };
     for (config, expected) in [
         (own, 2),
@@ -224,8 +225,8 @@ fn a_broadcast_of_one_copy_reaches_two_of_three() {
         let mut cluster = Cluster::new(3, config);
         let key = cluster.add_key(0);
         cluster.call(0, |node| node.publish(Entry { key, version: 1, value: 0, len: 50 }));
-        // Two minutes include a push/pull. With `pass_on` the second node sends its one copy to a
-        // random member, perhaps back to the first.
+        // Two minutes include a push/pull sync. With `pass_on`, the second node forwards its one
+        // copy to a random member, which may be the first node.
         cluster.run(2 * MINUTE);
         let reached = cluster.holders(key);
         assert!(reached == expected || config.pass_on && reached >= 2, "{config:?}: {reached}");
@@ -234,7 +235,7 @@ fn a_broadcast_of_one_copy_reaches_two_of_three() {
 }
 
 #[test]
-fn slow_handling_lets_messages_wait_and_then_drops_them() {
+fn a_slow_handler_queues_messages_and_drops_the_overflow() {
     let config = Config { handling_time: SECOND, handling_queue: 3, ..Config::user_program() };
     let mut cluster = Cluster::new(2, config);
     for _ in 0..6 {
@@ -259,7 +260,11 @@ fn alertmanagers_share_silences_and_notify_once() {
     cluster.call(0, |node| node.silence(small, 141));
     cluster.call(0, |node| node.silence(large, 3000));
     cluster.deliver();
-    assert_eq!((cluster.holders(small), cluster.holders(large)), (1, 3), "large ones go by stream");
+    assert_eq!(
+        (cluster.holders(small), cluster.holders(large)),
+        (1, 3),
+        "large silences must be sent over TCP"
+    );
     cluster.run(SECOND);
     assert_eq!(cluster.holders(small), 3);
     let group = cluster.add_key(NOTIFICATIONS);
@@ -278,7 +283,7 @@ fn alertmanagers_share_silences_and_notify_once() {
     (0..3).for_each(|i| cluster.call(i, |node| node.alert(group, size, false)));
     cluster.run(4 * MINUTE);
     assert_eq!(notified(&mut cluster.events), [(0, false, now + 330 * SECOND)]);
-    // A receiver slower than the peer-timeout gets each notification twice.
+    // A receiver that is slower than the peer timeout gets each notification twice.
     cluster.app_configs.iter_mut().for_each(|config| config.peer_timeout = SECOND);
     cluster.world.delegates.receiver.latency = 8 * SECOND / 5;
     let group = cluster.add_key(NOTIFICATIONS);
@@ -289,9 +294,9 @@ fn alertmanagers_share_silences_and_notify_once() {
     assert_eq!(notified(&mut cluster.events), both);
 }
 
-/// They expire after twice the `repeat_interval`, and are dropped at the next quarter of an hour.
+/// Entries expire after twice the `repeat_interval`, and are removed at the next quarter hour.
 #[test]
-fn alertmanagers_forget_old_entries_of_the_notification_log_but_no_silences() {
+fn alertmanagers_expire_old_notification_log_entries_but_keep_silences() {
     let config = Config { repeat_interval: 5 * MINUTE, ..Config::alertmanager() };
     let mut cluster = Cluster::new(2, config);
     cluster.run(60 * MINUTE);
@@ -305,7 +310,7 @@ fn alertmanagers_forget_old_entries_of_the_notification_log_but_no_silences() {
 }
 
 #[test]
-fn an_instance_writes_itself_again_in_the_next_second() {
+fn a_second_instance_update_is_deferred_to_the_next_second() {
     let config = Config { heartbeat_period: 10 * MINUTE, tokens: 10, ..Config::ring() };
     let mut cluster = Cluster::new(3, config);
     let key = cluster.world.delegates.instance_key(MemberId(0));
@@ -318,17 +323,17 @@ fn an_instance_writes_itself_again_in_the_next_second() {
     cluster.run(3 * SECOND);
     assert!(version(&cluster, 0) > first);
     assert_eq!(version(&cluster, 0), version(&cluster, 2));
-    // A process leaves when its own messages are out.
+    // A process leaves after its own messages have been sent.
     cluster.call(0, |node| {
         node.leave_ring(20 * SECOND);
     });
     cluster.run(3 * SECOND);
-    let left = cluster.nodes[2].2.entry(key).expect("a tombstone");
+    let left = cluster.nodes[2].2.entry(key).expect("the tombstone exists");
     assert_eq!(left.value, InstanceState::Left as u32);
 }
 
-/// Number of events about an endpoint since the last call: DNS returns it, DNS no longer returns
-/// it, its container has stopped.
+/// Counts an endpoint's events since the last call: added to DNS, removed from DNS, and container
+/// stopped.
 fn take_endpoint_events(cluster: &mut Cluster, endpoint: u32) -> [usize; 3] {
     let events = std::mem::take(&mut cluster.events);
     let count = |event| events.iter().filter(|(_, other)| *other == event).count();
@@ -340,7 +345,7 @@ fn take_endpoint_events(cluster: &mut Cluster, endpoint: u32) -> [usize; 3] {
 }
 
 #[test]
-fn a_swarm_knows_containers_until_they_stop() {
+fn a_swarm_resolves_containers_until_they_stop() {
     let mut cluster = Cluster::new(6, Config::networkdb());
     let members: Vec<_> = (0..6).map(MemberId).collect();
     for i in 0..6 {
@@ -351,7 +356,7 @@ fn a_swarm_knows_containers_until_they_stop() {
     cluster.call(0, |node| node.start_container(endpoint, 10 * SECOND));
     cluster.run(2 * SECOND);
     assert_eq!(take_endpoint_events(&mut cluster, endpoint), [6, 0, 0]);
-    // It serves on for two seconds after DNS was told.
+    // The container keeps serving for two seconds after it is removed from DNS.
     cluster.run(10 * SECOND - 1);
     assert_eq!(take_endpoint_events(&mut cluster, endpoint), [0, 6, 0]);
     cluster.run(1);
@@ -359,7 +364,7 @@ fn a_swarm_knows_containers_until_they_stop() {
 }
 
 #[test]
-fn who_joins_a_network_gets_what_is_there() {
+fn a_node_that_joins_a_network_receives_its_existing_endpoints() {
     let mut cluster = Cluster::new(4, Config::networkdb());
     let members: Vec<_> = (0..4).map(MemberId).collect();
     let web = cluster.world.delegates.network("web");
@@ -380,7 +385,7 @@ fn who_joins_a_network_gets_what_is_there() {
     assert_eq!(
         take_endpoint_events(&mut cluster, endpoint),
         [1, 0, 0],
-        "the two exchange all that they have"
+        "joining must trigger a bulk sync"
     );
     cluster.call(1, |node| node.leave_network(web));
     cluster.run(SECOND);
@@ -394,10 +399,10 @@ fn who_joins_a_network_gets_what_is_there() {
     assert_eq!(take_endpoint_events(&mut cluster, endpoint), [0, 2, 1]);
 }
 
-/// Up to Docker 28, a node that hears of a container's end before its start does not store the
-/// tombstone.
+/// Before Docker 29, a node that receives a container's deletion before its creation does not store
+/// the tombstone.
 #[test]
-fn up_to_docker_28_who_hears_of_an_end_first_forgets_it() {
+fn before_docker_29_a_delete_that_arrives_first_is_discarded() {
     for before_29 in [false, true] {
         let mut cluster = Cluster::new(4, Config { before_29, ..Config::networkdb() });
         let members: Vec<_> = (0..4).map(MemberId).collect();
@@ -415,7 +420,7 @@ fn up_to_docker_28_who_hears_of_an_end_first_forgets_it() {
 }
 
 #[test]
-fn a_tombstone_is_dropped_after_its_time() {
+fn a_tombstone_is_dropped_after_its_timeout() {
     let config = Config {
         heartbeat_period: 5 * SECOND,
         left_ingesters_timeout: 20 * SECOND,
@@ -434,7 +439,7 @@ fn a_tombstone_is_dropped_after_its_time() {
 }
 
 #[test]
-fn tombstones_without_a_time_stay_for_ever() {
+fn tombstones_without_a_timeout_are_kept_forever() {
     let config = Config { left_ingesters_timeout: 0, tokens: 9, ..Config::ring() };
     let mut cluster = Cluster::new(3, config);
     let key = cluster.world.delegates.instance_key(MemberId(2));
@@ -447,7 +452,7 @@ fn tombstones_without_a_time_stay_for_ever() {
 }
 
 #[test]
-fn an_instance_without_a_heartbeat_is_forgotten_where_that_is_set() {
+fn auto_forget_removes_an_instance_that_stops_heartbeating() {
     let config = Config {
         heartbeat_period: 5 * SECOND,
         auto_forget: 30 * SECOND,
@@ -467,8 +472,9 @@ fn an_instance_without_a_heartbeat_is_forgotten_where_that_is_set() {
 }
 
 #[test]
-fn members_gossip_in_their_zone_and_bridges_to_one_elsewhere() {
-    // Even and odd members are two zones; 0 and 1 are the bridges. Without any all gossip with all.
+fn zone_aware_gossip_reaches_all_zones_with_or_without_bridges() {
+    // Even and odd members form two zones, and 0 and 1 are the bridges. Without bridges, every
+    // member gossips with all others.
     for bridges in [2, 0] {
         let config =
             Config { zone_aware: true, tokens: 9, heartbeat_period: MINUTE, ..Config::ring() };
@@ -481,7 +487,7 @@ fn members_gossip_in_their_zone_and_bridges_to_one_elsewhere() {
 }
 
 #[test]
-fn a_bridge_sends_one_packet_a_tick_to_the_bridge_that_it_prefers() {
+fn a_bridge_sends_one_packet_per_tick_to_its_preferred_bridge() {
     let config = Config { zone_aware: true, tokens: 9, ..Config::ring() };
     let mut cluster = Cluster::with(3, |i| Config { bridge: i < 2, ..config });
     cluster.call(0, |node| node.change_instance(InstanceState::Leaving));
@@ -500,7 +506,7 @@ fn a_bridge_sends_one_packet_a_tick_to_the_bridge_that_it_prefers() {
 }
 
 #[test]
-fn random_states_grow_by_compression() {
+fn compression_enlarges_random_states() {
     let mut interner = Interner::new(4);
     let member = interner.add_member("node-0");
     let attributes = Attributes { address: AddressId(0), meta: 0, meta_len: 0, protocol: 2 };

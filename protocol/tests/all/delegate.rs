@@ -1,5 +1,5 @@
-//! The interface for delegates, tested with a small one: a program that gossips notes, sends others
-//! directly to a node, and merges all notes in a push/pull.
+//! Tests the delegate interface with a minimal delegate. It gossips notes, sends notes directly to
+//! a node, and merges all notes during push/pull sync.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -22,7 +22,7 @@ use wavetank_protocol::{
 
 const NODES: u32 = 5;
 
-/// States that were sent in push/pulls. The number of the first is 1.
+/// The states sent in push/pull syncs, numbered from 1.
 #[derive(Debug, Default)]
 struct States(Vec<BTreeSet<u32>>);
 
@@ -44,14 +44,14 @@ impl SharedDelegateData for States {
     }
 }
 
-/// The program on a node: the notes that it knows, and its broadcasts.
+/// A node's application state: its known notes and its broadcast queue.
 #[derive(Debug, Default)]
 struct Program {
     notes: BTreeSet<u32>,
     queue: BroadcastQueue,
 }
 
-/// A program as the delegate of its node, during a call.
+/// Wraps a program as its node's delegate for one call.
 struct Delegate<'a> {
     from: u32,
     program: &'a mut Program,
@@ -112,7 +112,7 @@ impl Program {
     }
 }
 
-/// A converged cluster in which packets and streams arrive at once.
+/// A converged cluster in which packets and streams arrive instantly.
 struct Cluster {
     now: Time,
     config: Config,
@@ -120,7 +120,7 @@ struct Cluster {
     push_pull_states: PushPullStates,
     nodes: Vec<(Option<Node>, PlainTable, Program)>,
     sent: VecDeque<(u32, Sent)>,
-    /// The dialler, its token and the dialled node, by stream.
+    /// The dialer, its token and the dialed node of each stream.
     streams: Vec<(u32, u32, u32)>,
 }
 
@@ -167,7 +167,7 @@ impl Cluster {
     }
 
     fn input(&mut self, i: u32, input: Input<'_>) {
-        self.call(i, |node, env| node.as_mut().expect("it runs").handle(env, input));
+        self.call(i, |node, env| node.as_mut().expect("the node is running").handle(env, input));
     }
 
     fn deliver(&mut self) {
@@ -186,7 +186,8 @@ impl Cluster {
                 }
                 Sent::Action(StreamAction::Send { token, message, .. }) => {
                     let dialled = |s: &(u32, u32, u32)| (s.0, s.1) == (from, token);
-                    let stream = self.streams.iter().position(dialled).expect("it was dialled");
+                    let stream =
+                        self.streams.iter().position(dialled).expect("the stream was dialed");
                     let event = StreamEvent::Request { stream: stream as u32, message };
                     self.input(self.streams[stream].2, Input::Stream(event));
                 }
@@ -219,20 +220,22 @@ impl Cluster {
 }
 
 #[test]
-fn notes_ride_on_gossip_go_directly_and_are_merged() {
+fn notes_spread_by_gossip_direct_messages_and_push_pull() {
     let mut cluster = Cluster::new(Config { push_pull_interval: 10 * SECOND, ..Config::lan() });
     let [gossiped, sent, dialled, kept] =
         [0; 4].map(|_| cluster.world.interner.add_user_message(20));
-    // A broadcast of the program reaches all by gossip.
+    // A broadcast reaches all nodes by gossip.
     cluster.nodes[0].2.notes.insert(gossiped);
     cluster.nodes[0].2.broadcast(gossiped);
     let before_tick = true;
-    cluster.call(0, |node, env| node.as_mut().expect("it runs").rearm_gossip(env, before_tick));
+    cluster.call(0, |node, env| {
+        node.as_mut().expect("the node is running").rearm_gossip(env, before_tick)
+    });
     cluster.run_until(Time(2 * SECOND));
     assert_eq!(cluster.holders(gossiped), NODES as usize);
     // Two notes are sent to one node each, by datagram and by stream.
     cluster.call(0, |node, env| {
-        let node = node.as_mut().expect("it runs");
+        let node = node.as_mut().expect("the node is running");
         node.send_best_effort(env, AddressId(1), sent);
         node.send_reliable(env, AddressId(2), dialled);
     });

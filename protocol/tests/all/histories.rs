@@ -1,9 +1,9 @@
-//! Random histories: whatever a node receives, it does not panic, and its state stays consistent.
+//! Tests that a node never panics and stays consistent, whatever input it receives.
 //!
-//! A history is a list of operations with a few members: packets with extreme sequence numbers and
-//! incarnations, push/pulls, streams with invented tokens, freezing, calls of the application,
-//! early, late and repeated wakes. After each operation, the node's audit has to pass, and each
-//! change of a record has to be one that the handlers can make (memberlist 6.5).
+//! A history is a random list of operations on a few members. It includes packets with extreme
+//! sequence numbers and incarnations, push/pull syncs, streams with made-up tokens, pauses,
+//! application calls, and early, late and repeated wakeups. After each operation, the node's audit
+//! must pass, and every record change must be a valid transition (memberlist 6.5).
 
 use crate::common;
 
@@ -22,29 +22,28 @@ use wavetank_protocol::{
     time::{MILLISECOND, SECOND},
 };
 
-/// Number of members. The first is the node itself; those that it knows at the start come next.
+/// Number of members. The first is the node itself, followed by the members it initially knows.
 const MEMBERS: u32 = 10;
 
 /// A message, or a record in a push/pull, before it is interned.
 #[derive(Clone, Debug)]
 struct Claim {
-    /// Which message or status: [`History::message`] and [`History::list`] say what each number
-    /// means.
+    /// The message type or status. [`History::message`] and [`History::list`] define the values.
     kind: u8,
     member: u32,
     incarnation: u32,
-    /// The accuser, of a suspect or dead message.
+    /// The sender of a suspect or dead message.
     from: u32,
-    /// The member's address; its usual one if absent.
+    /// The member's address, or `None` for its default address.
     address: Option<u32>,
     meta: u32,
 }
 
 #[derive(Clone, Debug)]
 enum Operation {
-    /// Sets the clock to the next deadline, if that is near, and wakes the node.
+    /// Advances the clock to the next deadline if it is near, and wakes the node.
     Wake,
-    /// Wakes the node though no deadline has come.
+    /// Wakes the node before any deadline is due.
     EarlyWake,
     /// Advances the clock past deadlines, then wakes the node once.
     LateWake(u64),
@@ -69,22 +68,22 @@ enum Operation {
         seq: u32,
         target: u32,
     },
-    /// An event of a stream with an invented token; `step` says which ([`History::stream_step`]).
+    /// A stream event with a made-up token. `step` selects the event ([`History::stream_step`]).
     Stream {
         step: u8,
         token: u32,
         claims: Vec<Claim>,
     },
-    /// An event of the last stream that was dialled.
+    /// An event on the most recently dialed stream.
     Dialled {
         step: u8,
         claims: Vec<Claim>,
     },
     Freeze,
     Thaw,
-    /// Whether messages wait in the handoff queues instead of being handled at once.
+    /// Sets whether messages wait in the handoff queues or are handled immediately.
     Slow(bool),
-    /// The node handles one message of its handoff queues.
+    /// The node handles one message from its handoff queues.
     Drain,
     Join(Vec<u32>),
     Leave(u64),
@@ -92,7 +91,7 @@ enum Operation {
         meta: u32,
         timeout: u64,
     },
-    /// A user message: broadcast without `to`, else sent to one member.
+    /// A user message, which is sent to `to` if set, and broadcast otherwise.
     User {
         to: Option<u32>,
         reliable: bool,
@@ -158,10 +157,10 @@ fn operation() -> impl Strategy<Value = Operation> {
     ]
 }
 
-/// The profiles, and extreme settings.
+/// Generates the default profiles, sometimes with an extreme setting.
 fn config() -> impl Strategy<Value = Config> {
     let base = prop_oneof![Just(Config::lan()), Just(Config::wan()), Just(Config::local())];
-    // Which setting has an extreme value; 0: none.
+    // Selects the setting that gets an extreme value. 0 selects none.
     let extreme = prop_oneof![
         6 => Just(0u8),
         1 => 1u8..9,
@@ -182,14 +181,14 @@ fn config() -> impl Strategy<Value = Config> {
     })
 }
 
-/// The node under test, and what is needed to check it.
+/// The node under test, and the state needed to check it.
 struct History {
     lone: LoneNode,
-    /// Greatest number of known members so far, on which the retransmit limit depends.
+    /// The maximum number of known members so far, which determines the retransmit limit.
     most_known: u32,
     /// Number of events that were checked.
     checked: usize,
-    /// The clock was advanced past deadlines.
+    /// Whether the clock was advanced past a deadline.
     is_late: bool,
 }
 
@@ -213,7 +212,7 @@ impl History {
         }
     }
 
-    /// The push/pull state of another node, which makes these claims.
+    /// Builds another node's push/pull state from these claims.
     fn list(&mut self, claims: &[Claim]) -> StreamMessage {
         let mut states: Vec<BeliefId> = Vec::new();
         for c in claims {
@@ -344,25 +343,25 @@ impl History {
         self.check();
     }
 
-    /// Wakes the node until no timer is due. That takes many wakes, but not without end.
+    /// Wakes the node until no timer is due. This can take many wakeups, but must terminate.
     fn catch_up(&mut self) {
         let mut wakes = 0;
         while self.is_late && self.lone.next_wake() <= self.lone.now {
             self.lone.input(Input::Wake);
             wakes += 1;
-            assert!(wakes < 1000, "a late node never gets done");
+            assert!(wakes < 1000, "a late node never caught up");
         }
         self.is_late = false;
-        assert!(self.lone.next_wake() >= self.lone.now, "a deadline in the past");
+        assert!(self.lone.next_wake() >= self.lone.now, "the next deadline is in the past");
     }
 
-    /// Wakes the node at each deadline. At any time, few wakes are enough.
+    /// Wakes the node at each deadline. No instant may need more than a few wakeups.
     fn run_until(&mut self, until: u64) {
         let mut wakes = 0;
         while self.lone.next_wake() <= until {
             let at = self.lone.next_wake();
             wakes = if at > self.lone.now { 0 } else { wakes + 1 };
-            assert!(wakes < 100, "time stands still at {at}");
+            assert!(wakes < 100, "time stopped advancing at {at}");
             self.lone.now = self.lone.now.max(at);
             self.lone.input(Input::Wake);
             self.check();
@@ -397,7 +396,7 @@ impl History {
     }
 }
 
-/// Whether a record can change like this (memberlist 6.5).
+/// Checks that a record change is a valid transition (memberlist 6.5).
 fn possible(
     lone: &LoneNode,
     old: Option<Belief>,
@@ -411,7 +410,7 @@ fn possible(
     let address = |b: Belief| lone.world.interner.attributes(b.attributes).address;
     let moved = address(old) != address(new);
     if new.member == ME {
-        // An accusation of the greatest incarnation wraps the own one to 0.
+        // Refuting a message with the maximum incarnation wraps the node's own incarnation to 0.
         let wrapped = new.incarnation == 0;
         return match (old.status, new.status) {
             (Alive, Alive) if new.incarnation > old.incarnation || wrapped => Ok(()),
@@ -434,7 +433,7 @@ fn possible(
     }
 }
 
-/// Number of cases: `PROPTEST_CASES`, or `usual`.
+/// Returns `PROPTEST_CASES` if it is set, and `usual` otherwise.
 fn cases(usual: u32) -> u32 {
     let cases = ProptestConfig::default().cases;
     if cases == 256 { usual } else { cases }
@@ -449,7 +448,7 @@ proptest! {
     })]
 
     #[test]
-    fn no_history_confuses_a_node(
+    fn a_node_stays_consistent_under_any_history(
         config in config(),
         known in prop_oneof![Just(0u32), 1u32..=MEMBERS],
         operations in prop::collection::vec(operation(), 1..60),
@@ -463,7 +462,7 @@ proptest! {
 
 /// The random histories contain all kinds of events.
 #[test]
-fn histories_reach_every_corner() {
+fn random_histories_cover_every_kind_of_event() {
     use proptest::{strategy::ValueTree, test_runner::TestRunner};
     let mut runner = TestRunner::deterministic();
     let all = (config(), 0u32..=MEMBERS, prop::collection::vec(operation(), 40..60));
@@ -533,12 +532,12 @@ fn histories_reach_every_corner() {
     }
 }
 
-/// Planted errors: the checks find them.
+/// Tests that the checks detect deliberately injected errors.
 mod planted {
     use super::*;
 
-    /// Whether [`possible`] allows a change from one belief to another, each given as status,
-    /// incarnation and address.
+    /// Returns whether [`possible`] allows a change between two member states, each given as
+    /// status, incarnation and address.
     fn allows(old: (Status, u32, u32), new: (Status, u32, u32), member: u32, from: u32) -> bool {
         let mut lone = LoneNode::converged(Config::lan(), 3, 3);
         let [old, new] = [old, new].map(|(status, incarnation, address)| {
@@ -549,7 +548,7 @@ mod planted {
     }
 
     #[test]
-    fn impossible_changes_are_seen() {
+    fn invalid_transitions_are_detected() {
         use Status::{Alive, Dead, Left, Suspect};
         for (old, new, member, from, possible) in [
             ((Alive, 2, 1), (Alive, 3, 1), 1, 1, true),
@@ -570,7 +569,7 @@ mod planted {
     }
 
     #[test]
-    fn a_view_that_does_not_fit_the_node_is_seen() {
+    fn the_audit_detects_a_view_that_is_inconsistent_with_the_node() {
         use wavetank_protocol::view::View;
         let changes: [fn(&mut LoneNode); 3] = [
             |lone| {

@@ -1,9 +1,9 @@
-//! Tests of a memberlist node against the rules in `docs/spec`.
+//! Tests a memberlist node against the rules in `docs/spec`.
 //!
-//! A test whose name begins with `s9_` is about a surprise (memberlist S9), one with `s3_4_` about
-//! a section (memberlist 3.4).
+//! The prefix `s9_` in a test name refers to a surprise (memberlist S9), and `s3_4_` refers to a
+//! section (memberlist 3.4).
 
-#![allow(clippy::unwrap_used, reason = "a test says so by panicking")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod app;
 mod common;

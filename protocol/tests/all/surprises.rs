@@ -1,4 +1,4 @@
-//! Surprises about gossip and state that a single node shows (memberlist 13).
+//! Tests the surprising gossip and state behaviors that show on a single node (memberlist 13).
 
 use crate::common;
 
@@ -19,17 +19,17 @@ fn queued(lone: &LoneNode, kind: MessageKind) -> usize {
     lone.queue().iter().filter(|(_, item)| item.message.kind() == kind).count()
 }
 
-/// All messages about a member that were sent.
+/// Returns all sent messages about a member.
 fn sent(lone: &LoneNode, member: u32) -> Vec<Message> {
     let about = |m: &&Message| lone.world.interner.belief(m.belief()).member == MemberId(member);
     let all = lone.out.sent.iter().flat_map(|packet| packet.messages.iter());
     all.filter(|m| m.kind() != MessageKind::User).filter(about).copied().collect()
 }
 
-/// A node that joins broadcasts an alive message of each member, and short suspect messages wait
-/// behind them (memberlist S9).
+/// A joining node broadcasts an alive message for each member, and the shorter suspect messages
+/// wait behind them (memberlist S9).
 #[test]
-fn s9_a_joiner_tells_again_of_all_it_learned() {
+fn s9_a_joining_node_rebroadcasts_every_member_it_learns() {
     let mut lone = LoneNode::created(config(), 30);
     let states: Vec<_> = (1..20).map(|m| lone.state(m, Status::Alive, 1, m, 0)).collect();
     let members = lone.list(&states);
@@ -41,9 +41,9 @@ fn s9_a_joiner_tells_again_of_all_it_learned() {
     assert_eq!(lone.queue().last().map(|(_, i)| i.message), Some(suspect));
 }
 
-/// A later accuser's message invalidates the earlier one in the queue (memberlist 5.4, S10).
+/// A later suspect message invalidates the earlier one in the queue (memberlist 5.4, S10).
 #[test]
-fn s10_the_latest_accusation_is_the_one_told_on() {
+fn s10_only_the_latest_suspect_message_is_gossiped() {
     let mut lone = LoneNode::converged(Config { probe_interval: 100 * SECOND, ..config() }, 8, 0);
     let accusations = [2, 3, 4].map(|from| lone.suspect(1, 1, from));
     for message in accusations {
@@ -51,7 +51,7 @@ fn s10_the_latest_accusation_is_the_one_told_on() {
         let queue = lone.queue();
         assert_eq!(queue.len(), 1);
         assert_eq!((queue[0].0, queue[0].1.message), (0, message));
-        // Some transmits, not all.
+        // Run long enough for some of the transmits, but not all.
         lone.run_for(200 * MILLISECOND);
     }
     lone.run_for(5 * SECOND);
@@ -59,8 +59,7 @@ fn s10_the_latest_accusation_is_the_one_told_on() {
     assert_eq!(counts, [3, 3, 4]);
 }
 
-/// Broadcasts beside acks and in gossip packets count for the same retransmit limit
-/// (memberlist S11).
+/// Piggybacked and gossiped broadcasts count toward the same retransmit limit (memberlist S11).
 #[test]
 fn s11_piggyback_and_gossip_share_the_budget() {
     let mut lone = LoneNode::converged(config(), 8, 0);
@@ -73,10 +72,10 @@ fn s11_piggyback_and_gossip_share_the_budget() {
     assert_eq!((sent(&lone, 1).len(), acks, lone.node.queued()), (4, 1, 0));
 }
 
-/// Of a packet's messages, alive messages are handled first, and the last ones first
+/// Within a packet, alive messages are handled first, and messages are handled in reverse order
 /// (memberlist S12).
 #[test]
-fn s12_parts_are_handled_backwards_and_alive_first() {
+fn s12_messages_are_handled_in_reverse_with_alive_messages_first() {
     let mut lone = LoneNode::converged(config(), 8, 0);
     let (first, last) = (lone.suspect(1, 1, 2), lone.suspect(1, 1, 3));
     let alive = lone.alive(2, 2);
@@ -93,9 +92,9 @@ fn s12_parts_are_handled_backwards_and_alive_first() {
     assert_eq!(told, [(2, 2), (1, 3), (1, 2)]);
 }
 
-/// A refutation does not invalidate a queued update, nor the other way round (memberlist 6.4, S14).
+/// A refutation does not invalidate a queued update, or vice versa (memberlist 6.4, S14).
 #[test]
-fn s14_a_refutation_is_queued_beside_an_update() {
+fn s14_a_refutation_is_queued_alongside_an_update() {
     let mut lone = LoneNode::converged(config(), 8, 0);
     let attributes = common::attributes(&mut lone.world.interner, 0, 4);
     lone.call(|node, env| node.update(env, attributes, 0));
@@ -129,8 +128,8 @@ fn s15_the_queue_of_a_lone_node_does_not_drain() {
 /// After a restart of all nodes, a dead message about an earlier process may not be refuted
 /// (memberlist S18).
 #[test]
-fn s18_a_stale_alive_is_dropped_and_the_dead_stays_dead() {
-    // A node that knows the earlier process, and a restarted node, which knows no other.
+fn s18_a_stale_alive_message_does_not_revive_a_dead_member() {
+    // One node knows the earlier process. The other has restarted and knows no members.
     let mut witness = LoneNode::converged(config(), 5, 0);
     let (alive, dead) = (witness.alive(1, 8), witness.dead(1, 8, 2));
     witness.receive(alive);
@@ -144,10 +143,10 @@ fn s18_a_stale_alive_is_dropped_and_the_dead_stays_dead() {
     assert_eq!((stranger.record(1), stranger.node.queued()), (None, 1));
 }
 
-/// The name of a member that left may be reclaimed at once, at any address and incarnation; that of
-/// a dead member only later (memberlist S20, 9.6).
+/// The name of a member that left can be reclaimed immediately, at any address and incarnation. A
+/// dead member's name can be reclaimed only later (memberlist S20, 9.6).
 #[test]
-fn s20_a_left_name_is_free_for_all() {
+fn s20_any_node_can_reclaim_the_name_of_a_member_that_left() {
     for (left, expected) in [(true, Some((Status::Alive, 1))), (false, Some((Status::Dead, 9)))] {
         let mut lone = LoneNode::converged(config(), 5, 0);
         let alive = lone.alive(1, 9);
@@ -169,8 +168,8 @@ fn s30_only_changes_are_gossiped() {
     assert_eq!((lone.out.sent.len(), lone.node.next_wake()), (0, wavetank_protocol::NEVER));
 }
 
-/// A leave returns when its message was sent as often as the retransmit limit says; without other
-/// members, at once (memberlist 10.2).
+/// A leave returns once its message reaches the retransmit limit, or immediately if there are no
+/// other members (memberlist 10.2).
 #[test]
 fn s10_2_leave_returns_after_its_transmissions() {
     for (members, limit, ticks) in [(1, 0, 0), (3, 4, 2), (12, 8, 3), (100, 12, 4)] {
@@ -188,9 +187,9 @@ fn s10_2_leave_returns_after_its_transmissions() {
     }
 }
 
-/// A leave returns after its time-out if nothing can be sent.
+/// A leave returns after its timeout if nothing can be sent.
 #[test]
-fn s10_2_leave_gives_up_after_its_time_out() {
+fn s10_2_leave_gives_up_after_its_timeout() {
     let mut lone = LoneNode::converged(Config { gossip_nodes: 0, ..config() }, 3, 0);
     lone.call(|node, env| node.leave(env, SECOND));
     lone.run_for(10 * SECOND);
@@ -209,7 +208,7 @@ fn s10_2_leave_gives_up_after_its_time_out() {
 /// Each update waits for its own broadcast. If that invalidates the broadcast of an earlier update,
 /// only the earlier call returns (memberlist 10.4).
 #[test]
-fn s10_4_an_update_is_not_ended_by_the_one_before() {
+fn s10_4_each_update_waits_for_its_own_broadcast() {
     let mut lone = LoneNode::converged(config(), 3, 0);
     for meta in [4, 5] {
         let attributes = common::attributes(&mut lone.world.interner, 0, meta);
@@ -225,7 +224,7 @@ fn s10_4_an_update_is_not_ended_by_the_one_before() {
     assert_eq!(returned, [0, 400 * MILLISECOND]);
 }
 
-/// After a leave, an update waits for its time-out, also when the node has reaped its own record
+/// After a leave, an update waits for its timeout, even if the node has reaped its own record
 /// (memberlist 10.4).
 #[test]
 fn s10_4_an_update_after_a_leave_times_out() {
@@ -242,9 +241,9 @@ fn s10_4_an_update_after_a_leave_times_out() {
     }
 }
 
-/// A packet is filled with as many messages as in the original (memberlist S13).
+/// A packet holds as many messages as it does in Go (memberlist S13).
 #[test]
-fn s13_a_packet_may_exceed_its_target_by_its_own_head() {
+fn s13_a_packet_may_exceed_the_size_limit_by_its_header() {
     let mut lone = LoneNode::converged(config(), 60, 0);
     for member in 1..60 {
         let message = lone.dead(member, 1, member);
@@ -256,6 +255,6 @@ fn s13_a_packet_may_exceed_its_target_by_its_own_head() {
     let SentPacket { primary, messages, .. } = &lone.out.sent[0];
     let each = world.sizes.message(&world.interner, messages[0]);
     let primary_len = world.sizes.primary_len(&world.interner, ME, *primary);
-    // The original does not count the two bytes for the length of the primary message.
+    // Go does not count the two bytes that hold the length of the primary message.
     assert_eq!(messages.len() as u32, (1400 - primary_len - 2) / (each + 2));
 }

@@ -1,4 +1,4 @@
-//! When a node probes, and how long a probe takes (memberlist 3 and 4).
+//! Tests when a node probes and how long a probe takes (memberlist 3 and 4).
 
 use crate::common;
 
@@ -18,7 +18,7 @@ fn config() -> Config {
     Config { disable_tcp_pings: true, push_pull_interval: 0, ..Config::lan() }
 }
 
-/// A node whose health score was raised by accusations, each of which it refuted.
+/// Returns a node that reached this health score by refuting suspicions.
 fn with_score(config: Config, score: u32) -> LoneNode {
     let mut lone = LoneNode::converged(config, 8, 0);
     for incarnation in 1..=score {
@@ -50,12 +50,15 @@ fn s5_tiny_clusters_waste_ticks() {
         [(1, 0.0), (2, 4.0 / 7.0), (3, 18.0 / 19.0), (4, 1.0), (5, 1.0), (17, 1.0)]
     {
         let found = probe_rate(members, 20_000);
-        assert!((found - expected).abs() < 0.01, "{members} members: {found}, not {expected}");
+        assert!(
+            (found - expected).abs() < 0.01,
+            "{members} members: expected {expected}, got {found}"
+        );
     }
 }
 
 #[test]
-fn s5_a_pair_probes_after_one_tick_or_two() {
+fn s5_a_two_node_cluster_probes_every_one_or_two_ticks() {
     let mut lone = LoneNode::converged(config(), 2, 0);
     lone.run_answered(20_000 * SECOND, |_| true);
     let starts = lone.probe_starts();
@@ -68,7 +71,7 @@ fn s5_a_pair_probes_after_one_tick_or_two() {
 /// Tickers start when the node is created, and tick at multiples of their intervals from then on
 /// (memberlist 3.2, S1).
 #[test]
-fn s1_ticks_stand_on_the_grid_of_the_creation() {
+fn s1_ticks_are_aligned_to_the_creation_time() {
     let mut lone = LoneNode::created(config(), 5);
     lone.run_until(300 * MILLISECOND);
     let alive = lone.alive(1, 1);
@@ -82,9 +85,9 @@ fn s1_ticks_stand_on_the_grid_of_the_creation() {
     assert!(gossip.iter().all(|at| at % (200 * MILLISECOND) == 0));
 }
 
-/// Who reaps a member at the end of its round then does so with all others (memberlist 3.7).
+/// As a result, all nodes reap a member at the same time, at the end of a round (memberlist 3.7).
 #[test]
-fn members_that_started_together_begin_their_rounds_of_probes_together() {
+fn members_that_started_together_begin_their_probe_rounds_together() {
     let mut lone = LoneNode::converged(config(), 50, 0);
     for rng_stream in 0..5 {
         lone.call(|node, env| {
@@ -98,10 +101,10 @@ fn members_that_started_together_begin_their_rounds_of_probes_together() {
     }
 }
 
-/// At health score 2, a failing probe lasts three intervals. The next one starts at once, and then
-/// probes start at the ticks again (memberlist 3.3).
+/// At health score 2, a failing probe lasts three intervals. The next probe starts immediately, and
+/// later probes are aligned to the ticks again (memberlist 3.3).
 #[test]
-fn s3_3_a_failing_probe_costs_its_scaled_interval() {
+fn s3_3_a_failing_probe_lasts_the_scaled_interval() {
     let mut lone = with_score(config(), 2);
     lone.run_until(1500 * MILLISECOND);
     assert_eq!(lone.probe_starts(), [SECOND]);
@@ -115,7 +118,7 @@ fn s3_3_a_failing_probe_costs_its_scaled_interval() {
 
 /// The health score lengthens failing probes only (memberlist S3).
 #[test]
-fn s3_health_does_not_slow_probes_that_succeed() {
+fn s3_the_health_score_does_not_slow_successful_probes() {
     let mut lone = with_score(config(), 7);
     lone.run_answered(8 * SECOND, |_| true);
     let starts: Vec<u64> = lone.probe_starts().iter().map(|at| at / SECOND).collect();
@@ -131,7 +134,7 @@ fn s3_health_does_not_slow_probes_that_succeed() {
 /// With LAN and WAN settings, nacks come after the deadline of a probe at health score 0, and
 /// before it at higher scores.
 #[test]
-fn s2_nacks_come_too_late_at_score_0() {
+fn s2_nacks_arrive_too_late_at_health_score_0() {
     let local = Config { disable_tcp_pings: true, push_pull_interval: 0, ..Config::local() };
     let wan = Config { disable_tcp_pings: true, push_pull_interval: 0, ..Config::wan() };
     for (name, config, score, after) in [
@@ -163,10 +166,10 @@ fn s2_nacks_come_too_late_at_score_0() {
     }
 }
 
-/// A relay pings at once, and passes the ack on or sends a nack after `ProbeTimeout`. An ack at
-/// exactly that time is too late (memberlist 4.6).
+/// A node asked for an indirect probe pings immediately. It forwards the ack, or sends a nack after
+/// `ProbeTimeout`. An ack at exactly the timeout is too late (memberlist 4.6).
 #[test]
-fn s4_6_a_relay_answers_once() {
+fn s4_6_an_indirect_probe_gets_exactly_one_reply() {
     let half = 500 * MILLISECOND;
     for (acked_at, expected) in [
         (Some(0), Some((0, Primary::Ack { seq: 77, payload: false }))),
@@ -182,7 +185,9 @@ fn s4_6_a_relay_answers_once() {
             Primary::IndirectPing { seq: 77, target, address, nack: true, reply_to },
             &[],
         );
-        let Primary::Ping { seq, target, .. } = lone.out.sent[0].primary else { panic!("no ping") };
+        let Primary::Ping { seq, target, .. } = lone.out.sent[0].primary else {
+            panic!("expected a ping")
+        };
         assert_eq!((lone.out.sent[0].to, target), (address, MemberId(2)));
         if let Some(at) = acked_at {
             lone.run_until(at);
@@ -196,9 +201,9 @@ fn s4_6_a_relay_answers_once() {
     }
 }
 
-/// A node answers pings for its own name only, also after leaving (memberlist 4.8).
+/// A node answers only pings for its own name, even after leaving (memberlist 4.8).
 #[test]
-fn s4_8_pings_are_answered_by_name() {
+fn s4_8_a_node_answers_only_pings_for_its_own_name() {
     let mut lone = LoneNode::converged(config(), 4, 0);
     for (target, answers) in [(MemberId(1), 0), (ME, 1)] {
         lone.out.sent.clear();
@@ -217,7 +222,7 @@ fn s4_8_pings_are_answered_by_name() {
 /// If only the fallback ping is answered, the probe takes the whole interval, and still improves
 /// the health score (memberlist S4).
 #[test]
-fn s4_a_stream_ping_saves_the_target_at_the_deadline() {
+fn s4_a_tcp_fallback_ack_completes_the_probe_at_the_deadline() {
     let config = Config { disable_tcp_pings: false, ..config() };
     let mut lone = with_score(config, 1);
     lone.run_until(1500 * MILLISECOND);
@@ -226,7 +231,7 @@ fn s4_a_stream_ping_saves_the_target_at_the_deadline() {
         wavetank_protocol::swim::StreamAction::Dial { token, kind: StreamKind::Ping, .. },
     )) = lone.out.actions.last().copied()
     else {
-        panic!("no stream ping")
+        panic!("expected a TCP fallback ping")
     };
     lone.input(Input::Stream(StreamEvent::Connected { token }));
     let message = StreamMessage::Ack { seq: 1 };
@@ -237,14 +242,14 @@ fn s4_a_stream_ping_saves_the_target_at_the_deadline() {
 }
 
 #[test]
-fn a_refused_stream_ping_fails_once() {
+fn a_refused_tcp_fallback_ping_is_reported_once() {
     let config = Config { disable_tcp_pings: false, ..config() };
     let mut lone = with_score(config, 1);
     lone.run_until(1500 * MILLISECOND);
     let Some((_, StreamAction::Dial { token, kind: StreamKind::Ping, .. })) =
         lone.out.actions.last().copied()
     else {
-        panic!("no stream ping")
+        panic!("expected a TCP fallback ping")
     };
     let why = StreamError::Refused;
     lone.input(Input::Stream(StreamEvent::Failed { token, why }));
@@ -260,7 +265,7 @@ fn a_refused_stream_ping_fails_once() {
 /// If `ProbeTimeout` is longer than the interval, indirect pings are sent when the probe is over
 /// (memberlist S6).
 #[test]
-fn s6_a_time_out_beyond_the_interval_leaves_no_time_for_relays() {
+fn s6_a_timeout_above_the_interval_leaves_no_time_for_indirect_probes() {
     let mut lone = LoneNode::converged(Config { probe_timeout: 2 * SECOND, ..config() }, 8, 0);
     lone.run_until(2 * SECOND);
     let asked = lone.out.sent.iter().filter(|s| matches!(s.primary, Primary::IndirectPing { .. }));
@@ -270,21 +275,21 @@ fn s6_a_time_out_beyond_the_interval_leaves_no_time_for_relays() {
 
 /// Dead members are reaped when the probe cursor wraps, not before (memberlist 3.7, S8).
 #[test]
-fn s8_the_dead_are_reaped_at_the_wrap() {
+fn s8_dead_members_are_reaped_when_the_probe_cursor_wraps() {
     let mut lone = LoneNode::converged(config(), 40, 0);
     let dead = lone.dead(1, 1, 2);
     lone.receive(dead);
     lone.run_answered(300 * SECOND, |_| true);
     let reaped = lone.out.events.iter().find(|(_, e)| matches!(e, Event::Reaped { .. }));
     let at = reaped.unwrap().0;
-    // A round takes at most 39 ticks, and the member has to be dead for 30 s.
+    // A round takes at most 39 ticks, and the member must be dead for 30s.
     assert!(at > 30 * SECOND && at <= (30 + 40) * SECOND, "{at}");
     assert_eq!(lone.record(1), None);
 }
 
-/// A suspicion keeps the limits with which it began (memberlist S29).
+/// A suspicion keeps its initial limits (memberlist S29).
 #[test]
-fn s29_a_suspicion_keeps_the_size_it_began_with() {
+fn s29_a_suspicion_timeout_uses_the_initial_cluster_size() {
     let mut lone = LoneNode::converged(Config { probe_interval: SECOND, ..config() }, 3, 60);
     let suspect = lone.suspect(1, 1, 2);
     lone.receive(suspect);
@@ -300,9 +305,9 @@ fn s29_a_suspicion_keeps_the_size_it_began_with() {
     assert_eq!(expired, Some((4 * SECOND, 0)));
 }
 
-/// Without a probe interval, a suspicion times out at once (memberlist 1.3).
+/// Without a probe interval, a suspicion expires immediately (memberlist 1.3).
 #[test]
-fn s1_3_without_probes_a_suspicion_is_over_at_once() {
+fn s1_3_a_suspicion_expires_immediately_if_probes_are_disabled() {
     let mut lone = LoneNode::converged(Config { probe_interval: 0, ..config() }, 5, 0);
     lone.now = SECOND;
     let suspect = lone.suspect(1, 1, 2);
@@ -311,10 +316,10 @@ fn s1_3_without_probes_a_suspicion_is_over_at_once() {
     assert_eq!(lone.record(1), Some((Status::Dead, 1)));
 }
 
-/// The first push/pull comes after the stagger and a whole period. The period depends on the number
-/// of members at the end of the stagger, not at the creation (memberlist 3.4).
+/// The first push/pull sync follows the stagger and one full period. The period depends on the
+/// cluster size at the end of the stagger, not at creation (memberlist 3.4).
 #[test]
-fn s3_4_the_first_push_pull_waits_for_the_size_it_has_by_then() {
+fn s3_4_the_first_push_pull_is_scaled_by_the_size_after_the_stagger() {
     for (others, scale) in [(5, 1), (40, 2), (100, 3)] {
         let config = Config { push_pull_interval: 30 * SECOND, ..config() };
         let mut lone = LoneNode::created(config, others);
@@ -330,9 +335,9 @@ fn s3_4_the_first_push_pull_waits_for_the_size_it_has_by_then() {
     }
 }
 
-/// Loops that a change of settings turns off no longer wake the node.
+/// Loops that a config change disables no longer wake the node.
 #[test]
-fn loops_that_are_turned_off_end() {
+fn disabled_loops_stop_waking_the_node() {
     let mut lone = LoneNode::converged(Config { push_pull_interval: SECOND, ..config() }, 1, 0);
     lone.config = Config { push_pull_interval: 0, probe_interval: 0, ..lone.config };
     lone.run_until(3 * SECOND);

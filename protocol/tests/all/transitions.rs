@@ -1,5 +1,5 @@
-//! The handlers of alive, suspect and dead messages for every state of a record (memberlist 6.5),
-//! and nodes that restart (memberlist 9.6).
+//! Tests the alive, suspect and dead handlers against every record state (memberlist 6.5), and node
+//! restarts (memberlist 9.6).
 
 use crate::common;
 
@@ -12,7 +12,7 @@ use wavetank_protocol::{
     time::SECOND,
 };
 
-/// The member that the records are about, and their incarnation.
+/// The member under test, and the incarnation of its record.
 const THEM: u32 = 1;
 const INCARNATION: u32 = 5;
 
@@ -25,8 +25,8 @@ enum Claim {
     Left,
 }
 
-/// A node whose record of `THEM` has this status at incarnation 5; without a status, it does not
-/// know `THEM`. `reclaim` is its `DeadNodeReclaimTime`.
+/// Returns a node whose record of `THEM` has this status at incarnation 5. If `status` is `None`,
+/// the node does not know `THEM`. `reclaim` is its `DeadNodeReclaimTime`.
 fn with_record(status: Option<Status>, reclaim: u64) -> LoneNode {
     let config = Config { dead_node_reclaim_time: reclaim, ..Config::lan() };
     let known = if status.is_some() { 5 } else { 1 };
@@ -59,8 +59,8 @@ fn claim(lone: &mut LoneNode, what: Claim, incarnation: u32) -> Message {
     }
 }
 
-/// What a message leads to: a new record, a conflict, a confirmation, or nothing; with `+` if the
-/// broadcast queue changes.
+/// Describes the effect of a message: a new record, a conflict, a confirmation or nothing. Appends
+/// `+` if the broadcast queue changes.
 fn outcome(lone: &mut LoneNode, message: Message) -> String {
     let queue = lone.queue();
     lone.out.events.clear();
@@ -92,7 +92,7 @@ fn outcome(lone: &mut LoneNode, message: Message) -> String {
     words.join(" ")
 }
 
-/// The outcomes for incarnations below, equal to and above the record's.
+/// Returns the outcomes for incarnations below, equal to and above the record's.
 fn row(record: Option<Status>, what: Claim, reclaim: u64, wait: u64) -> [String; 3] {
     [INCARNATION - 1, INCARNATION, INCARNATION + 1].map(|incarnation| {
         let mut lone = with_record(record, reclaim);
@@ -103,7 +103,7 @@ fn row(record: Option<Status>, what: Claim, reclaim: u64, wait: u64) -> [String;
 }
 
 #[test]
-fn s6_5_every_cell_of_the_matrix() {
+fn s6_5_every_transition_matches_the_matrix() {
     let nothing = ["-", "-", "-"];
     let conflict = ["conflict", "conflict", "conflict"];
     for (record, what, expected) in [
@@ -137,10 +137,10 @@ fn s6_5_every_cell_of_the_matrix() {
     }
 }
 
-/// The only cell that depends on a setting: the name of a dead member may be reclaimed after
+/// This is the only cell that depends on a setting. A dead member's name can be reclaimed after
 /// `DeadNodeReclaimTime`.
 #[test]
-fn s6_1_a_dead_name_is_taken_over_after_its_time() {
+fn s6_1_a_dead_members_name_can_be_reclaimed_after_the_reclaim_time() {
     let row = |wait| row(Some(Status::Dead), Claim::AliveElsewhere, 10 * SECOND, wait);
     assert_eq!(row(10 * SECOND), ["conflict", "conflict", "conflict"]);
     assert_eq!(row(10 * SECOND + 1), ["Alive@4 +", "Alive@5 +", "Alive@6 +"]);
@@ -149,7 +149,7 @@ fn s6_1_a_dead_name_is_taken_over_after_its_time() {
 /// A confirmation does not raise the record's incarnation, so the dead message has the old one
 /// (memberlist S28).
 #[test]
-fn s28_a_confirmation_does_not_raise_the_record() {
+fn s28_a_confirmation_does_not_raise_the_incarnation() {
     let mut lone = with_record(Some(Status::Suspect), 0);
     let message = lone.suspect(THEM, INCARNATION + 3, 3);
     assert_eq!(outcome(&mut lone, message), "confirmed +");
@@ -164,7 +164,7 @@ fn s28_a_confirmation_does_not_raise_the_record() {
 }
 
 #[test]
-fn s5_3_the_same_accuser_confirms_once_and_only_so_many_count() {
+fn s5_3_confirmations_count_once_per_sender_up_to_the_limit() {
     let mut lone = with_record(Some(Status::Suspect), 0);
     for (from, expected) in
         [(2, "-"), (3, "confirmed +"), (3, "-"), (4, "confirmed +"), (5, "-"), (0, "-")]
@@ -174,9 +174,9 @@ fn s5_3_the_same_accuser_confirms_once_and_only_so_many_count() {
     }
 }
 
-/// Messages about the node itself: it refutes or ignores them, and after leaving it ignores all.
+/// A node refutes or ignores messages about itself. After leaving, it ignores all of them.
 #[test]
-fn s6_5_about_self_refutes_or_ignores() {
+fn s6_5_a_node_refutes_or_ignores_messages_about_itself() {
     type Make = fn(&mut LoneNode) -> Message;
     let cases: [(&str, Make, &str); 12] = [
         ("alive below", |l| l.alive(0, 4), "-"),
@@ -211,9 +211,9 @@ fn s6_5_about_self_refutes_or_ignores() {
     }
 }
 
-/// A process that has left stays so: it ignores all messages about itself (memberlist S19).
+/// A process that has left ignores all messages about itself (memberlist S19).
 #[test]
-fn s19_a_leaver_never_comes_back() {
+fn s19_a_node_that_left_never_becomes_alive_again() {
     let mut lone = LoneNode::converged(Config::lan(), 5, 5);
     lone.call(|node, env| node.leave(env, 0));
     let attributes = common::attributes(&mut lone.world.interner, 0, 3);
@@ -227,10 +227,10 @@ fn s19_a_leaver_never_comes_back() {
     lone.audit().unwrap();
 }
 
-/// The refutation of an accusation with the greatest incarnation wraps to 0, and is ignored by
-/// others (memberlist S22).
+/// Refuting a suspicion with the maximum incarnation wraps to 0, so other nodes ignore the
+/// refutation (memberlist S22).
 #[test]
-fn s22_the_refutation_of_the_last_incarnation_wraps() {
+fn s22_refuting_the_maximum_incarnation_wraps_to_zero() {
     let mut lone = LoneNode::converged(Config::lan(), 5, 5);
     let message = lone.suspect(0, u32::MAX, 2);
     assert_eq!(outcome(&mut lone, message), "Alive@0 +");
@@ -242,7 +242,7 @@ fn s22_the_refutation_of_the_last_incarnation_wraps() {
 /// An alive message with incarnation 0 about an unknown member leaves a dead record, which is
 /// reaped at the next wrap of the probe cursor (memberlist S22).
 #[test]
-fn s22_incarnation_0_makes_a_ghost() {
+fn s22_incarnation_0_creates_a_dead_record() {
     let mut lone = LoneNode::converged(Config::lan(), 3, 5);
     let message = lone.alive(4, 0);
     assert_eq!(outcome(&mut lone, message), "-");
@@ -252,11 +252,11 @@ fn s22_incarnation_0_makes_a_ghost() {
     lone.audit().unwrap();
 }
 
-/// Merging a push/pull: members that are dead or suspect there are only suspected, with this node
-/// as the accuser; those that left have left; unknown members are added if they are alive
+/// When a node merges a push/pull state, it suspects the dead and suspect members under its own
+/// name. It marks left members as left, and adds unknown members only if they are alive
 /// (memberlist 9.4, S16).
 #[test]
-fn s16_dead_in_a_list_is_an_own_suspicion() {
+fn s16_a_dead_member_in_a_push_pull_state_starts_a_local_suspicion() {
     let mut lone = LoneNode::converged(Config::lan(), 5, 5);
     let states = [
         lone.state(1, Status::Dead, 1, 1, 0),
@@ -286,9 +286,10 @@ fn s16_dead_in_a_list_is_an_own_suspicion() {
     lone.audit().unwrap();
 }
 
-/// Whether a restarted node refutes depends on the record of it that it receives (memberlist 9.6).
+/// Whether a restarted node refutes depends on the record that it receives about itself
+/// (memberlist 9.6).
 #[test]
-fn s9_6_a_restarted_node_refutes_what_it_finds() {
+fn s9_6_a_restarted_node_refutes_stale_records_about_itself() {
     for (held, incarnation, meta, expected) in [
         (Status::Alive, 1, 0, (1, 0)),
         (Status::Alive, 7, 0, (8, 1)),
@@ -312,10 +313,10 @@ fn s9_6_a_restarted_node_refutes_what_it_finds() {
     }
 }
 
-/// An ack counts by its sequence number alone (memberlist S26), and other packets from a member do
-/// not show that it is alive (memberlist S7).
+/// An ack is matched by sequence number only (memberlist S26). Other packets from a member do not
+/// prove that it is alive (memberlist S7).
 #[test]
-fn s26_any_ack_with_the_number_counts_and_s7_nothing_else_does() {
+fn s26_s7_only_an_ack_with_the_sequence_number_completes_a_probe() {
     for (answer, alive) in [(true, true), (false, false)] {
         let mut lone =
             LoneNode::converged(Config { disable_tcp_pings: true, ..Config::lan() }, 2, 5);

@@ -1,8 +1,8 @@
-//! Random histories: whatever a Serf node receives, it does not panic, and its state stays
-//! consistent.
+//! Tests that a Serf node never panics and stays consistent, whatever input it receives.
 //!
-//! A history is a list of operations on two nodes, one of which also receives random messages.
-//! After each operation both nodes are audited, and their new events have to fit the earlier ones.
+//! A history is a random list of operations on two nodes, one of which also receives random
+//! messages. After each operation, both nodes are audited, and their new events must be consistent
+//! with earlier ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,14 +24,13 @@ use wavetank_protocol::{
 
 use crate::pool::{Pool, TestNode};
 
-/// Number of members: two nodes, two others that they know, and unknown ones.
+/// Number of members: two running nodes, two other known members, and unknown members.
 const NAMES: u32 = 7;
 const KNOWN: u32 = 4;
-/// Number of names of events and queries: few, so that some are equal.
+/// Number of distinct event and query names. It is small so that names repeat.
 const TEXTS: u32 = 3;
 
-/// A message that a node receives. The relay factor of a query is also the number of seconds after
-/// which it is answered.
+/// A message that a node receives. A query's relay factor doubles as its response delay in seconds.
 #[derive(Clone, Debug)]
 enum Incoming {
     Leave { member: u32, ltime: u64, prune: bool },
@@ -45,35 +44,35 @@ enum Incoming {
     Dead { member: u32, incarnation: u32, from: u32 },
 }
 
-/// An operation. Unless it says otherwise, it is one of node 0.
+/// An operation, which applies to node 0 unless stated otherwise.
 #[derive(Clone, Debug)]
 enum Op {
-    /// Wakes both nodes at their deadlines for this long. What they send waits for `Deliver`.
+    /// Runs both nodes for this long. Their messages are held until `Deliver`.
     Run(u64),
     /// Advances the clock past deadlines, then wakes the node once.
     LateWake(u64),
     Receive(Vec<Incoming>),
-    /// The node gets an answer to its last query from this member; it is an ack if `true`.
+    /// Receives a reply to the last query from this member: an ack if `true`, or else a response.
     Answer(u32, bool),
     /// A push/pull between the two nodes.
     PushPull,
-    /// The node merges the state of node 1, which merges nothing.
+    /// Merges the state of node 1, in one direction only.
     Learn,
-    /// All that the nodes have sent arrives.
+    /// Delivers all sent messages.
     Deliver,
-    /// All that the nodes have sent is lost.
+    /// Drops all sent messages.
     Lose,
-    /// It joins through these members.
+    /// Joins through these members.
     Join(Vec<u32>),
-    /// It leaves; the caller gives up after this time.
+    /// Leaves, with this timeout for the caller.
     Leave(u64),
-    /// It forces this member to leave, and has it pruned if `true`.
+    /// Force-leaves this member, and prunes it if `true`.
     ForceLeave(u32, bool),
-    /// It sends a user event with this name, which is coalesced if `true`.
+    /// Sends a user event with this name, which is coalesced if `true`.
     Fire(u32, bool),
-    /// It sends a query with this relay factor, which is answered after this time, if at all.
+    /// Sends a query with this relay factor and an optional response delay.
     Ask(u8, Option<u64>),
-    /// It lists the keys of all members and installs one.
+    /// Lists the keys of all members and installs a key.
     ChangeKeyrings,
     SetTags(u32),
 }
@@ -107,8 +106,8 @@ fn any_message() -> impl Strategy<Value = Incoming> {
     ]
 }
 
-/// The same without alive messages that lead to a name conflict: each of those starts a vote, also
-/// when it is repeated (serf S23).
+/// Like `any_message`, but without alive messages that cause a name conflict. Each of those starts
+/// a vote, even when it is repeated (serf S23).
 fn message_without_conflict() -> impl Strategy<Value = Incoming> {
     any_message().prop_map(|mut incoming| {
         if let Incoming::Alive { member, address, .. } = &mut incoming {
@@ -148,7 +147,7 @@ fn step() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// Default settings, and some with low limits.
+/// Generates default settings, sometimes with low limits.
 fn config() -> impl Strategy<Value = Config> {
     let flags = (any::<bool>(), any::<bool>(), any::<bool>(), any::<bool>(), any::<bool>());
     (flags, 0u8..8, any::<bool>()).prop_map(|(flags, extreme, small)| {
@@ -182,19 +181,19 @@ fn config() -> impl Strategy<Value = Config> {
     })
 }
 
-/// What is known of a node from its events, to check the next ones.
+/// A node's state as inferred from its events, used to check later events.
 #[derive(Default)]
 struct Model {
     /// The Lamport clocks of members, events and queries.
     clocks: [u64; 3],
-    /// The least Lamport time of an event that the node accepts.
+    /// The minimum Lamport time of an event that the node accepts.
     event_min: u64,
     statuses: BTreeMap<MemberId, Status>,
     /// User events that the node accepted, by Lamport time and body.
     events: BTreeSet<(u64, MessageBodyId)>,
     /// User events that an event handler has finished.
     handled: BTreeSet<(u64, MessageBodyId)>,
-    /// Queries that the node accepted, by Lamport time and id.
+    /// Queries that the node accepted, by Lamport time and ID.
     queries: BTreeSet<(u64, u32)>,
     /// Whether the node has shut down.
     ended: bool,
@@ -204,13 +203,13 @@ struct History {
     pool: Pool,
     config: Config,
     seen: [Model; 2],
-    /// Lamport time and id of the last query of node 0.
+    /// The Lamport time and ID of node 0's last query.
     asked: Option<(u64, u32)>,
 }
 
 impl History {
-    /// Two nodes: with `fresh` both are new and know nobody, else they belong to a converged
-    /// cluster.
+    /// Creates two nodes. With `fresh`, both are new and know no other members. Otherwise they
+    /// belong to a converged cluster.
     fn new(config: Config, fresh: bool) -> Self {
         let pool = if fresh {
             Pool::created(&config, 2, NAMES - 2)
@@ -281,7 +280,7 @@ impl History {
         match step {
             Op::Run(span) => {
                 let until = pool.now + span;
-                // Nothing that they send is delivered.
+                // Hold all sent messages.
                 pool.holds_sent = true;
                 for _ in 0..100_000 {
                     let next = pool.wake_of(0).min(pool.wake_of(1));
@@ -290,7 +289,10 @@ impl History {
                     }
                     pool.run_until(next);
                 }
-                assert!(pool.wake_of(0).min(pool.wake_of(1)) > until, "it wakes for ever");
+                assert!(
+                    pool.wake_of(0).min(pool.wake_of(1)) > until,
+                    "the nodes never stopped waking"
+                );
                 pool.now = until;
             }
             Op::LateWake(span) => {
@@ -406,18 +408,19 @@ impl History {
             return Err("it holds itself leaving and is not".to_owned());
         }
         one.serf.audit(
-            &self.config.serf.expect("it has Serf"),
+            &self.config.serf.expect("Serf is enabled"),
             &self.pool.world,
             &records,
             Time(self.pool.now),
         )?;
-        let TestNode { node, table, .. } = self.pool.agents.get_mut(&m).expect("it runs");
+        let TestNode { node, table, .. } =
+            self.pool.agents.get_mut(&m).expect("the node is running");
         let view = table.view(&mut self.pool.push_pull_states);
         node.audit(&self.config, &self.pool.world, &view)
     }
 }
 
-/// Whether a member's status can change like this, or the member be erased (serf 3.2).
+/// Returns whether this status change or removal is a valid transition (serf 3.2).
 fn is_possible(old: Status, new: Status) -> bool {
     match old {
         Status::None => matches!(new, Status::Alive | Status::Leaving),
@@ -428,15 +431,15 @@ fn is_possible(old: Status, new: Status) -> bool {
     }
 }
 
-/// `PROPTEST_CASES` cases, or `usual` ones.
+/// Uses `PROPTEST_CASES` cases if it is set, and `usual` otherwise.
 fn cases(usual: u32) -> ProptestConfig {
     let default = ProptestConfig::default();
     let cases = if default.cases == 256 { usual } else { default.cases };
     ProptestConfig { cases, failure_persistence: None, max_shrink_iters: 4000, ..default }
 }
 
-/// What a node keeps: its records of members, its clocks, and how many events and intents it
-/// buffers.
+/// A node's stored state: its member records, its clocks, and its numbers of buffered events and
+/// intents.
 #[derive(Debug, PartialEq)]
 struct Kept {
     records: Vec<(MemberId, serf::members::Record)>,
@@ -455,7 +458,7 @@ proptest! {
     #![proptest_config(cases(400))]
 
     #[test]
-    fn no_history_makes_a_node_contradict_itself(
+    fn a_node_stays_consistent_under_any_history(
         config in config(),
         fresh in any::<bool>(),
         steps in prop::collection::vec(step(), 1..40),
@@ -471,10 +474,10 @@ proptest! {
         }
     }
 
-    /// Merging the same state again changes nothing, not even the times of members that left, which
-    /// were increased by one the first time.
+    /// Merging the same state again changes nothing. This includes the Lamport times of left
+    /// members, which the first merge incremented.
     #[test]
-    fn the_same_state_merged_twice_is_merged_once(
+    fn merging_a_state_is_idempotent(
         received_by_1 in prop::collection::vec(message_without_conflict(), 0..30),
         received_by_0 in prop::collection::vec(message_without_conflict(), 0..30),
         fresh in any::<bool>(),
@@ -499,10 +502,10 @@ proptest! {
         prop_assert_eq!(told, vec![]);
     }
 
-    /// After some push/pulls, another one changes nothing but the times of members that left, which
-    /// each push/pull increases (serf 7.4), and the member clocks with them.
+    /// After a few push/pull syncs, another one changes only the member clocks and the Lamport
+    /// times of left members, which every sync increments (serf 7.4).
     #[test]
-    fn an_exchange_is_a_fixed_point_but_for_the_left(
+    fn push_pull_reaches_a_fixed_point_except_for_left_members(
         received_by_1 in prop::collection::vec(message_without_conflict(), 0..30),
         received_by_0 in prop::collection::vec(message_without_conflict(), 0..30),
     ) {
@@ -526,7 +529,7 @@ proptest! {
         for m in [0, 1] {
             let other = 1 - m;
             prop_assert_eq!(before[m].events, after[m].events, "events");
-            // Those of events and queries.
+            // Compare only the event and query clocks.
             prop_assert_eq!(&before[m].clocks[1..], &after[m].clocks[1..], "clocks");
             for ((member, was), (same, is)) in before[m].records.iter().zip(&after[m].records) {
                 prop_assert_eq!(member, same);
@@ -540,10 +543,10 @@ proptest! {
         }
     }
 
-    /// Each message is sent as often as the limit says, replaced by one with an equal key, or
-    /// pruned. A call that waits for it returns in the first and the last case only.
+    /// Each message reaches the retransmit limit, is replaced by one with an equal key, or is
+    /// pruned. A call that waits for it returns unless it was replaced.
     #[test]
-    fn no_message_is_lost_uncounted(
+    fn every_queued_message_is_accounted_for(
         steps in prop::collection::vec((0u8..10, 1u32..6, 0u32..3), 1..200),
         limit in 1u32..6,
         id_reset in any::<bool>(),
@@ -586,8 +589,7 @@ proptest! {
             let done = returned.len() as u32;
             prop_assert_eq!(sent.len() as u32, depth + done + replaced);
         }
-        // All messages that are still queued are sent. Those below the limit were replaced or
-        // pruned.
+        // Send all remaining messages. Any message below the limit was replaced or pruned.
         for _ in 0..10_000 {
             if fill(&mut queues, 1400, &mut sent) == 0 {
                 break;
@@ -602,11 +604,11 @@ proptest! {
         let short = sent.iter().filter(|(_, copies)| *copies < limit).count() as u32;
         prop_assert_eq!(short, replaced + dropped);
         prop_assert_eq!(returned.len() as u32, sent.len() as u32 - replaced);
-        prop_assert!(id_reset || replaced == 0, "ids that are never reused replace nothing");
+        prop_assert!(id_reset || replaced == 0, "nothing may be replaced unless IDs are reused");
     }
 }
 
-/// Whether a node reports the event each time that an old message arrives.
+/// Returns whether a node emits this event again each time an old message arrives.
 fn is_told_again(event: &Event) -> bool {
     matches!(
         event,

@@ -1,4 +1,4 @@
-//! Surprises about members, intents and clocks.
+//! Tests surprising behaviors of members, intents and clocks.
 
 use wavetank_protocol::{
     Compat, Quirks,
@@ -16,10 +16,10 @@ use wavetank_protocol::{
 
 use crate::pool::{Pool, known, quiet, quiet_with};
 
-/// The other side of a push/pull gets the time of a member that left increased by one. So two nodes
-/// increase it with each push/pull, and their clocks with it (serf 7.4).
+/// A push/pull sync sends a left member's Lamport time plus one. Two nodes therefore increment it,
+/// and their clocks, with every sync (serf 7.4).
 #[test]
-fn surprise_01_a_left_tombstone_makes_the_clocks_run() {
+fn surprise_01_a_left_member_advances_the_clocks_with_every_push_pull() {
     let mut pool = Pool::converged(&quiet(), 2, 3, 0);
     for m in [0, 1] {
         pool.receive_leave(m, 2, 4);
@@ -30,7 +30,7 @@ fn surprise_01_a_left_tombstone_makes_the_clocks_run() {
     for k in 1..=12 {
         pool.push_pull(0, 1);
         for m in [0, 1] {
-            assert_eq!(pool.status_and_ltime(m, 2), (Status::Left, 4 + k), "exchange {k}");
+            assert_eq!(pool.status_and_ltime(m, 2), (Status::Left, 4 + k), "sync {k}");
         }
         assert_eq!(pool.serf(0).clocks()[0], pool.serf(1).clocks()[0]);
         clocks.push(pool.serf(0).clocks()[0]);
@@ -38,10 +38,9 @@ fn surprise_01_a_left_tombstone_makes_the_clocks_run() {
     assert_eq!(clocks, [10, 10, 10, 10, 10, 11, 12, 13, 14, 15, 16, 17]);
 }
 
-/// After a push/pull, each node has the greater of its own time and the other one's increased by
-/// one.
+/// After a push/pull sync, each node has the maximum of its own time and the peer's time plus one.
 #[test]
-fn an_exchange_of_tombstones_takes_the_greater_or_the_other_and_one() {
+fn push_pull_raises_a_tombstone_to_the_peers_time_plus_one() {
     for (a, b) in [(4, 4), (4, 7), (9, 5), (5, 6), (6, 5)] {
         let mut pool = Pool::converged(&quiet(), 2, 3, 0);
         for (m, ltime) in [(0, a), (1, b)] {
@@ -56,10 +55,10 @@ fn an_exchange_of_tombstones_takes_the_greater_or_the_other_and_one() {
     }
 }
 
-/// A message with a great Lamport time advances a node's clock. It then ignores the events and
-/// queries of other nodes as too old, until their clocks advance too.
+/// A message with a large Lamport time advances a node's clock. The node then ignores other nodes'
+/// events and queries as too old until their clocks catch up.
 #[test]
-fn surprise_02_a_clock_jumps_and_the_others_are_late() {
+fn surprise_02_a_clock_jump_makes_messages_from_other_nodes_too_old() {
     let mut pool = Pool::converged(&quiet(), 2, 2, 0);
     pool.receive_event(0, "from-afar", 1_000_000);
     let params = pool.query_params(0, None);
@@ -74,7 +73,7 @@ fn surprise_02_a_clock_jumps_and_the_others_are_late() {
     pool.receive(0, asked);
     assert_eq!(pool.serf(0).clocks()[1..], [1_000_001, 5001]);
     pool.take_events(0);
-    // The other fires and asks by its own clock.
+    // The other node sends an event and a query with its own clock.
     let late = pool.fire_event(1, "deploy");
     let (asked, _) = pool.ask(1, params);
     pool.run_for(2 * SECOND);
@@ -84,7 +83,7 @@ fn surprise_02_a_clock_jumps_and_the_others_are_late() {
     assert!(news.contains(&old), "{news:?}");
     let old = Event::OldQuery { ltime: asked, current: 5001, params };
     assert!(news.contains(&old), "{news:?}");
-    // After a push/pull the other node's clock is as great, and its events are accepted.
+    // After a push/pull sync, the other node's clock has caught up and its events are accepted.
     pool.push_pull(0, 1);
     assert_eq!(pool.serf(1).clocks()[1..], [1_000_001, 5001]);
     let ltime = pool.fire_event(1, "deploy");
@@ -93,43 +92,42 @@ fn surprise_02_a_clock_jumps_and_the_others_are_late() {
     assert!(pool.events(0).any(heard));
 }
 
-/// A push/pull can lead to a leave intent that nobody sent, about a member that is alive again
-/// (serf S3). It is not broadcast, and the member itself gets its time as that of a join, so it
-/// does not refute.
+/// A push/pull sync can synthesize a leave intent for a member that is alive again (serf S3). The
+/// intent is not broadcast, and the member receives its time as a join, so it never refutes.
 #[test]
-fn surprise_03_a_made_up_leave_sticks() {
+fn surprise_03_a_synthesized_leave_intent_is_never_refuted() {
     let mut pool = Pool::converged(&quiet(), 3, 3, 0);
-    // Member 0 holds member 2 as left since time 7. Members 1 and 2 have heard that member 2 joined
-    // at time 7.
+    // Member 0 sees member 2 as left since time 7. Members 1 and 2 saw member 2 join at time 7.
     pool.receive_leave(0, 2, 7);
     pool.report_dead(0, 2, 1);
     for m in [1, 2] {
         pool.receive_join(m, 2, 7);
     }
     let queued = pool.serf(1).depth(QueueName::Intent);
-    // Only the state of Serf is exchanged, as where memberlist's lists agree already.
+    // Exchange only Serf's state, as if the memberlist states already agreed.
     let state = pool.state_of(0);
     let serf_only = pool.without_list(state);
     pool.merge(1, serf_only);
     assert_eq!(pool.status_and_ltime(1, 2), (Status::Leaving, 8));
-    assert_eq!(pool.serf(1).depth(QueueName::Intent), queued, "nobody is told");
-    // The victim learns of its own new time, as a join.
+    assert_eq!(pool.serf(1).depth(QueueName::Intent), queued, "the intent must not be broadcast");
+    // The affected member receives its new time as a join.
     pool.merge_from(2, 1);
     assert_eq!(pool.status_and_ltime(2, 2), (Status::Alive, 8));
     pool.receive_leave(2, 2, 8);
     assert!(!pool.events(2).any(|e| matches!(e, Event::RefutingLeave { .. })));
     pool.push_pull(1, 2);
-    assert_eq!(pool.status(1, 2), Status::Leaving, "for ever");
-    // Until the victim joins anew.
+    assert_eq!(pool.status(1, 2), Status::Leaving, "the status must persist");
+    // The status recovers only when the member joins again.
     pool.join(2, 1);
     pool.run_for(3 * SECOND);
     assert_eq!(pool.status(1, 2), Status::Alive);
 }
 
-/// A leave intent about an unknown member is buffered for five minutes, also after it was applied.
+/// A leave intent about an unknown member stays buffered for five minutes, even after it is
+/// applied.
 #[test]
-fn surprise_04_a_buffered_leave_meets_the_restarted_node() {
-    // The time of the join intent that follows, and the member's status then.
+fn surprise_04_a_buffered_leave_applies_to_the_restarted_node() {
+    // Each case has the time of the following join intent and the resulting status.
     for (join, held) in [(8, Status::Leaving), (9, Status::Leaving), (10, Status::Alive)] {
         let mut pool = Pool::converged(&quiet(), 1, 2, 1);
         pool.receive_leave(0, 2, 9);
@@ -137,27 +135,27 @@ fn surprise_04_a_buffered_leave_meets_the_restarted_node() {
         assert_eq!(pool.status_and_ltime(0, 2), (Status::Leaving, 9));
         assert_eq!(pool.serf(0).buffered_intents(), 1);
         let joined = |e: &&Event| matches!(e, Event::Member { kind: MemberEvent::Join, .. });
-        assert_eq!(pool.events(0).filter(joined).count(), 1, "told as a join all the same");
+        assert_eq!(pool.events(0).filter(joined).count(), 1, "a join event must still be emitted");
         pool.receive_join(0, 2, join);
         assert_eq!(pool.status(0, 2), held, "join at {join}");
     }
-    // The buffer is cleared by the reaper: at the first look after five whole minutes.
+    // The reaper clears the buffer on its first pass after five full minutes.
     for (at, held) in [(315, Status::Leaving), (316, Status::Alive)] {
         let mut pool = Pool::converged(&quiet(), 1, 2, 1);
         pool.receive_leave(0, 2, 9);
         pool.run_until(at * SECOND - SECOND / 2);
         pool.report_alive(0, 2, 1);
-        assert_eq!(pool.status(0, 2), held, "at {at} s");
+        assert_eq!(pool.status(0, 2), held, "at {at}s");
     }
 }
 
-/// A rejoin from the snapshot and a reconnect are joins of memberlist alone: they send no intent,
-/// and replay old events.
+/// A rejoin from a snapshot and a reconnect only join at the memberlist level. They send no intent,
+/// and they replay old events.
 #[test]
-fn surprise_05_a_rejoin_is_silent_and_replays_the_ring() {
+fn surprise_05_a_rejoin_sends_no_intent_and_replays_old_events() {
     let config = quiet_with(|serf| serf.snapshot = true);
     let alive = "alive: node-00 10.0.0.1:7946\n";
-    // What the snapshot says, and whether the event is delivered once more.
+    // Each case has the snapshot and whether the event is delivered again.
     for (file, again) in [(String::from(alive), true), (format!("{alive}event-clock: 1\n"), false)]
     {
         let mut pool = Pool::created(&config, 1, 1);
@@ -170,7 +168,7 @@ fn surprise_05_a_rejoin_is_silent_and_replays_the_ring() {
         assert!(pool.events(1).any(|e| *e == rejoined));
         assert_eq!(pool.events(1).any(|e| matches!(e, Event::User { .. })), again);
         for m in [0, 1] {
-            assert_eq!(pool.contents(m, QueueName::Intent), [], "no intent");
+            assert_eq!(pool.contents(m, QueueName::Intent), [], "no intent must be queued");
             assert_eq!(pool.status_and_ltime(m, 1 - m), (Status::Alive, 0));
         }
     }
@@ -187,14 +185,13 @@ fn surprise_05_a_reconnect_sends_no_intent() {
     pool.cut.clear();
     pool.run_until(31 * SECOND);
     assert!(pool.events(0).any(|e| *e == Event::Reconnected { success: true }));
-    assert_eq!(pool.status_and_ltime(0, 1), (Status::Alive, 1), "its intent is not renewed");
+    assert_eq!(pool.status_and_ltime(0, 1), (Status::Alive, 1), "the intent must not be renewed");
     assert!(pool.events(0).any(|e| matches!(e, Event::User { ltime: 1, .. })));
 }
 
-/// The target of a force-leave refutes if it is alive. With prune, all other nodes erase it all the
-/// same.
+/// A live target of a force-leave refutes it. With prune, all other nodes remove it anyway.
 #[test]
-fn surprise_17_force_leave_of_a_live_node() {
+fn surprise_17_a_live_node_refutes_a_force_leave_but_is_still_pruned() {
     for (prune, freeze) in [(false, false), (true, false), (true, true)] {
         let quirks = Quirks { prune_freeze: freeze, ..Quirks::HEAD };
         let mut pool = Pool::converged(&quiet().with(|c| c.quirks = quirks), 3, 3, 0);
@@ -206,13 +203,17 @@ fn surprise_17_force_leave_of_a_live_node() {
         let reaped = |e: &Event| matches!(e, Event::Member { kind: MemberEvent::Reap, .. });
         let erased = [0, 1].map(|m| pool.times_of(m, reaped));
         for m in 0..3 {
-            assert_eq!(pool.status(2, m), Status::Alive, "it still holds everybody alive");
+            assert_eq!(
+                pool.status(2, m),
+                Status::Alive,
+                "the target must still see all members as alive"
+            );
         }
         for m in [0, 1] {
             let held = if prune { Status::None } else { Status::Alive };
             assert_eq!(pool.status(m, 2), held, "prune {prune}, freeze {freeze}");
         }
-        // A node that prune blocks passes the message on after six seconds.
+        // A node that is blocked by the prune forwards the message after six seconds.
         let [first, second] = &erased;
         match (prune, freeze) {
             (false, _) => assert!(first.is_empty() && second.is_empty()),
@@ -233,16 +234,19 @@ fn surprise_17_force_leave_of_a_live_node() {
     }
 }
 
-/// After a member is erased, it is unknown, so late copies of old intents about it are broadcast
-/// again.
+/// A removed member is unknown, so late copies of old intents about it are broadcast again.
 #[test]
-fn surprise_18_after_an_erasure_old_intents_are_news() {
+fn surprise_18_old_intents_are_rebroadcast_after_a_member_is_removed() {
     let mut pool = Pool::converged(&quiet(), 1, 3, 0);
     let user = pool.receive_leave(0, 2, 9);
     pool.report_dead(0, 2, 1);
     assert_eq!(pool.queued(0, QueueName::Intent), [user]);
     pool.receive_packet(0, &[Message::user(user)]);
-    assert_eq!(pool.queued(0, QueueName::Intent), [user], "known");
+    assert_eq!(
+        pool.queued(0, QueueName::Intent),
+        [user],
+        "a known intent must not be queued again"
+    );
     let prune = pool.receive_prune(0, 2, 10);
     assert_eq!(pool.status(0, 2), Status::None);
     for (copy, queued) in [(user, 3), (prune, 4), (user, 4), (prune, 4)] {
@@ -253,7 +257,7 @@ fn surprise_18_after_an_erasure_old_intents_are_news() {
 
 /// A node that joins later does not learn of members that failed or left before.
 #[test]
-fn surprise_19_a_late_joiner_does_not_know_the_failed() {
+fn surprise_19_a_late_joiner_does_not_learn_of_failed_members() {
     let mut pool = Pool::converged(&quiet(), 2, 9, 1);
     for m in [0, 1] {
         pool.report_dead(m, 7, 1);
@@ -268,16 +272,16 @@ fn surprise_19_a_late_joiner_does_not_know_the_failed() {
     };
     assert_eq!(counts(&pool, 0), [8, 1, 1]);
     assert_eq!(counts(&pool, 9), [8, 0, 0]);
-    assert_eq!(pool.serf(9).buffered_intents(), 2, "it has heard their times, no more");
-    // So limits of transmission differ too.
+    assert_eq!(pool.serf(9).buffered_intents(), 2, "the joiner must only buffer their intents");
+    // As a result, the retransmit limits differ too.
     let limits = [0, 9].map(|m| formulas::retransmit_limit(4, pool.serf(m).members().len()));
     assert_eq!(limits, [8, 4]);
 }
 
-/// Two nodes with the same name and no third one both shut down: a vote without answers is lost.
-/// Each alive message with the name starts another vote.
+/// Two nodes with the same name and no third node both shut down, because a vote without responses
+/// is lost. Each alive message with the name starts another vote.
 #[test]
-fn surprise_23_a_name_conflict_without_witnesses_ends_both() {
+fn surprise_23_a_name_conflict_without_voters_shuts_down_both_nodes() {
     for (enabled, claims) in [(true, 1), (true, 3), (false, 2)] {
         let config = quiet_with(|serf| serf.enable_name_conflict_resolution = enabled);
         let mut pool = Pool::converged(&config, 1, 2, 0);
@@ -299,7 +303,7 @@ fn surprise_23_a_name_conflict_without_witnesses_ends_both() {
 
 /// Nodes that started together reconnect and reap at the same times.
 #[test]
-fn surprise_29_serfs_timers_have_no_jitter() {
+fn surprise_29_serf_timers_have_no_jitter() {
     let config = quiet_with(|serf| serf.reconnect_timeout = 40 * SECOND);
     let mut pool = Pool::converged(&config, 3, 5, 0);
     pool.run_until(7 * SECOND);
@@ -311,17 +315,21 @@ fn surprise_29_serfs_timers_have_no_jitter() {
     let reaped = |e: &Event| matches!(e, Event::Member { kind: MemberEvent::Reap, .. });
     for m in 0..3 {
         assert_eq!(pool.times_of(m, tried), [30 * SECOND]);
-        assert_eq!(pool.times_of(m, reaped), [60 * SECOND], "the first look after 47 s");
+        assert_eq!(
+            pool.times_of(m, reaped),
+            [60 * SECOND],
+            "expected the first reaper pass after 47s"
+        );
     }
 }
 
-/// If a leave intent cannot be sent, release v0.9.4 gives up, and the newest source goes on: see
-/// also serf S13.
+/// If a leave intent cannot be sent, v0.9.4 gives up, but the latest source continues. See also
+/// serf S13.
 #[test]
-fn only_the_newest_release_goes_on_after_a_time_out() {
+fn only_the_latest_version_continues_a_leave_after_a_timeout() {
     for (compat, goes_on) in [(Compat::Head, true), (Compat::V0_2, false)] {
         let serf = Some(serf::Config::library());
-        // No gossip at all: nothing is ever sent out.
+        // Disable gossip so that nothing is ever sent.
         let config = quiet().with(|c| {
             c.gossip_interval = 0;
             c.compat = compat;

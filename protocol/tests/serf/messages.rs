@@ -1,4 +1,4 @@
-//! Surprises about events, queries, queues and coordinates.
+//! Tests surprising behaviors of events, queries, queues and coordinates.
 
 use wavetank_protocol::{
     Compat, Config, Nanos, Quirks, Time,
@@ -19,7 +19,7 @@ use wavetank_protocol::{
 
 use crate::pool::{Pool, Sent, known, quiet, quiet_with};
 
-/// Lamport times of the user events that were accepted, and how they came.
+/// Returns the Lamport time of each accepted user event, and how it arrived.
 fn heard(events: &[Event]) -> Vec<(u64, Via)> {
     let user = |e: &Event| match e {
         Event::User { ltime, via, .. } => Some((*ltime, *via)),
@@ -28,10 +28,10 @@ fn heard(events: &[Event]) -> Vec<(u64, Via)> {
     events.iter().filter_map(user).collect()
 }
 
-/// Events from a push/pull come in the order of the ring buffer, are not broadcast, and are not
+/// Events from a push/pull sync arrive in ring buffer order, and are neither broadcast nor
 /// coalesced.
 #[test]
-fn surprise_06_events_of_a_push_pull() {
+fn surprise_06_push_pull_events_are_not_ordered_broadcast_or_coalesced() {
     // Serf's own agent coalesces events.
     let config = quiet().with(|c| c.serf = Some(serf::Config::agent()));
     let mut pool = Pool::converged(&config, 2, 2, 0);
@@ -45,8 +45,12 @@ fn surprise_06_events_of_a_push_pull() {
     assert_eq!(heard(&news), order, "slots 0, 88, 500, 511");
     assert_eq!(pool.serf(1).depth(QueueName::Event), 0);
     let delivered = |e: &&Event| matches!(e, Event::HandlerFinished(HandlerEvent::User(..)));
-    assert_eq!(news.iter().filter(delivered).count(), 4, "at once");
-    // By gossip the same are coalesced, and passed on.
+    assert_eq!(
+        news.iter().filter(delivered).count(),
+        4,
+        "the events must be delivered immediately"
+    );
+    // When the same events arrive by gossip, they are coalesced and rebroadcast.
     let news = pool.take_events(0);
     assert_eq!((heard(&news).len(), news.iter().filter(delivered).count()), (4, 0));
     assert_eq!(pool.serf(0).depth(QueueName::Event), 4);
@@ -54,10 +58,10 @@ fn surprise_06_events_of_a_push_pull() {
     assert_eq!(pool.take_events(0).iter().filter(delivered).count(), 1);
 }
 
-/// After a join without replay, a node ignores all events with a Lamport time below the other
-/// node's clock, for ever.
+/// After a join without replay, a node permanently ignores all events with a Lamport time below the
+/// other node's clock.
 #[test]
-fn surprise_07_a_joiner_ignores_those_whose_clocks_lag() {
+fn surprise_07_a_joiner_ignores_events_from_nodes_with_lagging_clocks() {
     for replay in [false, true] {
         let config = quiet_with(|serf| serf.replay_on_join = replay);
         let mut pool = Pool::created(&config, 1, 2);
@@ -76,7 +80,7 @@ fn surprise_07_a_joiner_ignores_those_whose_clocks_lag() {
         assert_eq!(news.iter().filter(ignored).count(), usize::from(!replay));
         pool.receive_event(1, "newer", 51);
         assert_eq!(count(&pool.take_events(1)), 1);
-        // Only the joining node ignores them, and it goes on to do so.
+        // Only the joining node ignores them, and it never stops.
         assert_eq!(pool.serf(0).event_min_time(), 0);
         pool.run_for(600 * SECOND);
         assert_eq!(pool.serf(1).event_min_time(), if replay { 0 } else { 51 });
@@ -84,9 +88,9 @@ fn surprise_07_a_joiner_ignores_those_whose_clocks_lag() {
 }
 
 #[test]
-fn surprise_08_equal_events_of_two_nodes_are_one() {
-    // Name at each of two nodes that fire at the same time by their clocks; events heard by a
-    // third.
+fn surprise_08_identical_events_from_two_nodes_are_deduplicated() {
+    // Each case has the names that two nodes send at the same Lamport time, and the number of
+    // events that each node receives.
     for (names, events) in [(["deploy", "deploy"], 1), (["deploy", "restart"], 2)] {
         let mut pool = Pool::converged(&quiet(), 3, 3, 0);
         for m in [0, 1] {
@@ -102,7 +106,7 @@ fn surprise_08_equal_events_of_two_nodes_are_one() {
 
 /// A query lasts 16 gossip intervals for each digit of the number of members.
 #[test]
-fn surprise_11_a_query_takes_its_whole_time() {
+fn surprise_11_a_query_always_runs_until_its_timeout() {
     let tenths = |n: u64| n * 100 * MILLISECOND;
     for (n, lan, wan, local) in [
         (1, 32, 80, 16),
@@ -125,7 +129,7 @@ fn surprise_11_a_query_takes_its_whole_time() {
             let params = pool.query_params(0, None);
             let (ltime, id) = pool.ask(0, params);
             pool.deliver();
-            // The only node has answered, but the query lasts until its time-out.
+            // The only running node has replied, but the query stays open until its timeout.
             let ack = |e: &Event| matches!(e, Event::AckReceived { receipt: Receipt::InTime, .. });
             assert_eq!(pool.times_of(0, ack), [0]);
             pool.run_until(tenths(400));
@@ -136,18 +140,19 @@ fn surprise_11_a_query_takes_its_whole_time() {
 }
 
 #[test]
-fn surprise_11_who_hears_it_late_answers_too_late() {
+fn surprise_11_a_node_that_receives_a_query_late_responds_too_late() {
     let mut pool = Pool::converged(&quiet(), 2, 2, 0);
     let params = pool.query_params(0, Some(3 * SECOND));
     pool.cut.insert((0, 1));
     let (ltime, id) = pool.ask(0, params);
-    let [user] = pool.queued(0, QueueName::Query)[..] else { panic!("one query") };
+    let [user] = pool.queued(0, QueueName::Query)[..] else { panic!("expected one query") };
     pool.deliver();
     pool.run_until(2 * SECOND);
     pool.cut.clear();
     pool.receive_packet(1, &[Message::user(user)]);
     pool.run_until(10 * SECOND);
-    // Three seconds are within the receiver's own 3.2 s from its hearing.
+    // Three seconds is within the receiver's own 3.2s timeout, which starts when it receives the
+    // query.
     let sent = Event::Responded { ltime, id, sent: true };
     assert_eq!(pool.times_of(1, |e| *e == sent), [5 * SECOND]);
     let from = MemberId(1);
@@ -158,11 +163,11 @@ fn surprise_11_who_hears_it_late_answers_too_late() {
     assert_eq!(pool.times_of(0, |e| *e == closed), [3200 * MILLISECOND]);
 }
 
-/// An ack is a packet of its own, and is sent only once. With relays there are more packets, if the
-/// cluster has enough members.
+/// An ack is a separate packet and is sent only once. Relays add more packets if the cluster has
+/// enough members.
 #[test]
 fn surprise_12_acks_are_single_packets() {
-    // Members, relay factor, and packets that an ack takes.
+    // Each case has the member count, the relay factor and the number of packets per ack.
     for (members, relays, packets) in [(5, 0, 1), (5, 3, 4), (3, 3, 1), (4, 3, 4), (3, 2, 3)] {
         let mut pool = Pool::converged(&quiet(), 1, members, 0);
         let params = pool.query_params(relays, None);
@@ -172,16 +177,16 @@ fn surprise_12_acks_are_single_packets() {
         let sent = &pool.agents[&0].out.sent;
         assert_eq!(sent.len(), packets, "{members} members, {relays} relays");
         let single = |s: &Sent| matches!(s, Sent::Packet { messages, .. } if messages.len() == 1);
-        assert!(sent.iter().all(single), "nothing is piggybacked");
+        assert!(sent.iter().all(single), "nothing must be piggybacked");
         pool.agents.get_mut(&0).unwrap().out.sent.clear();
-        // It is not sent again when the query arrives again.
+        // The ack is not resent when the query arrives again.
         pool.receive(0, SerfMessage::Query { ltime: 1, id: 9, params, address, source, timeout });
         assert_eq!(pool.agents[&0].out.sent.len(), 0);
     }
 }
 
 #[test]
-fn surprise_12_a_flood_of_acks_overflows_the_asker() {
+fn surprise_12_a_flood_of_acks_overflows_the_querying_node() {
     let mut pool = Pool::converged(&quiet(), 1, 1100, 0);
     let params = pool.query_params(0, None);
     let (ltime, id) = pool.ask(0, params);
@@ -212,8 +217,8 @@ fn queue_intents(pool: &mut Pool, intents: u32, len: u32) {
     }
 }
 
-/// A leave waits until its intent was sent as often as the retransmit limit says. Behind many
-/// others, that takes too long.
+/// A leave waits until its intent reaches the retransmit limit. Behind many other intents, it times
+/// out.
 #[test]
 fn surprise_13_a_leave_waits_behind_the_queue() {
     for (intents, compat, returns, in_time) in
@@ -235,14 +240,14 @@ fn surprise_13_a_leave_waits_behind_the_queue() {
         let returned = pool.times_of(0, |e| *e == Event::LeaveReturned { in_time });
         assert_eq!(returned.len(), 1, "{intents} intents, {compat:?}");
         assert!(returned[0] >= returns * SECOND);
-        // The newest source goes on with memberlist's leave, release v0.9.4 does not.
+        // The latest source continues with the memberlist leave, but v0.9.4 does not.
         let left = pool.agents[&0].node.has_left();
         assert_eq!(left, in_time || compat == Compat::Head, "{compat:?}");
     }
 }
 
-/// When a leave at time 0 returns, and whether it was done by then. The caller gives up after
-/// `caller_timeout` (0: never).
+/// Starts a leave at time 0. Returns when the call returned and whether the leave had completed.
+/// The caller gives up after `caller_timeout`, or never if it is 0.
 fn leave(profile: &Config, members: u32, caller_timeout: Nanos) -> (Nanos, bool) {
     let serf = Some(serf::Config::library());
     let config = profile.clone().with(|c| {
@@ -254,14 +259,14 @@ fn leave(profile: &Config, members: u32, caller_timeout: Nanos) -> (Nanos, bool)
     pool.call(0, |agent| agent.leave(caller_timeout));
     pool.run_until(20 * SECOND);
     let returned = |e: &Event| matches!(e, Event::LeaveReturned { .. });
-    let [at] = pool.times_of(0, returned)[..] else { panic!("once") };
+    let [at] = pool.times_of(0, returned)[..] else { panic!("expected the leave to return once") };
     (at, pool.events(0).any(|e| *e == Event::LeaveReturned { in_time: true }))
 }
 
 /// After an interrupt, an agent waits three seconds for its leave. In large clusters that is too
 /// short.
 #[test]
-fn surprise_14_an_interrupt_cuts_the_leave_of_large_clusters_short() {
+fn surprise_14_an_interrupt_aborts_the_leave_in_large_clusters() {
     for (profile, members, in_time) in [
         (Config::lan(), 10, true),
         (Config::lan(), 100, true),
@@ -294,8 +299,9 @@ fn a_leave_takes_two_broadcasts_and_a_second() {
 /// With `MinQueueDepth`, the limit of a queue depends on it and on the number of members, not on
 /// `MaxQueueDepth` (serf 6.4).
 #[test]
-fn the_least_depth_is_a_limit_of_its_own() {
-    // `MinQueueDepth`, `MaxQueueDepth`, members, and how many of 100 intents are left.
+fn min_queue_depth_overrides_max_queue_depth() {
+    // Each case has `MinQueueDepth`, `MaxQueueDepth`, the member count, and how many of 100 intents
+    // remain.
     for (min, max, members, left) in
         [(0, 4096, 5, 100), (0, 90, 5, 90), (10, 4096, 5, 10), (10, 20, 40, 80), (10, 20, 50, 100)]
     {
@@ -316,15 +322,20 @@ fn the_least_depth_is_a_limit_of_its_own() {
     }
 }
 
-/// A leave intent has no priority: longer messages are sent first, so that of a short name waits.
+/// A leave intent has no priority. Longer messages are sent first, so the intent of a node with a
+/// short name waits.
 #[test]
 fn surprise_15_a_short_leave_waits_behind_longer_intents() {
     let mut pool = Pool::converged(&quiet(), 1, 20, 0);
     queue_intents(&mut pool, 100, 60);
     pool.call(0, |agent| agent.leave(0));
     let contents = pool.contents(0, QueueName::Intent);
-    assert!(matches!(contents[100], SerfMessage::Leave { .. }), "the newest and the last");
-    // A packet holds 22 intents, and a tick sends three packets: the first ticks send only others.
+    assert!(
+        matches!(contents[100], SerfMessage::Leave { .. }),
+        "the newest intent must be last in the queue"
+    );
+    // A packet holds 22 intents and a tick sends three packets, so the first ticks send only other
+    // intents.
     let leave = pool.queued(0, QueueName::Intent)[100];
     pool.holds_sent = true;
     pool.run_until(300 * MILLISECOND);
@@ -333,12 +344,12 @@ fn surprise_15_a_short_leave_waits_behind_longer_intents() {
     assert!(pool.times_sent(0, leave) > 0);
 }
 
-/// Limits depend on the number of digits of the number of members. Serf counts failed and left
-/// members too.
+/// Limits depend on the number of digits in the member count. Serf also counts failed and left
+/// members.
 #[test]
 fn surprise_20_limits_step_at_powers_of_ten() {
-    // Members, failed ones among them, copies of an event, duration of a query in tenths of a
-    // second.
+    // Each case has the member count, the failed count, the transmits per event, and the query
+    // duration in tenths of a second.
     for (known, failed, copies, tenths) in
         [(9, 0, 4, 32), (10, 0, 8, 64), (10, 1, 8, 32), (99, 0, 8, 64), (100, 0, 12, 96)]
     {
@@ -347,7 +358,7 @@ fn surprise_20_limits_step_at_powers_of_ten() {
             pool.report_dead(0, known - 1 - m, 1);
         }
         pool.fire_event(0, "deploy");
-        let [event] = pool.queued(0, QueueName::Event)[..] else { panic!("one event") };
+        let [event] = pool.queued(0, QueueName::Event)[..] else { panic!("expected one event") };
         let params = pool.query_params(9, None);
         pool.ask(0, params);
         let asked = pool.events(0).find_map(|e| match e {
@@ -358,7 +369,7 @@ fn surprise_20_limits_step_at_powers_of_ten() {
         pool.holds_sent = true;
         pool.run_for(10 * SECOND);
         assert_eq!(pool.times_sent(0, event), copies, "{known} known, {failed} failed");
-        // Nine relays need ten members, of whatever status.
+        // Nine relays require ten members of any status.
         let relayed = known >= 10;
         let mut pool = Pool::converged(&quiet(), 1, known, 0);
         for m in 0..failed {
@@ -395,7 +406,7 @@ fn surprise_21_the_local_profile_sends_twice() {
 /// An event that is one byte too long for a gossip packet stays in the queue, and spreads by
 /// push/pull.
 #[test]
-fn surprise_22_what_does_not_fit_is_never_gossiped() {
+fn surprise_22_an_oversized_event_is_never_gossiped() {
     let encrypted = |version| Some(Encryption { version, primary: 0, keys: 1 });
     for (encryption, longest) in [(None, 1395), (encrypted(1), 1366), (encrypted(0), 1350)] {
         for len in [longest, longest + 1] {
@@ -421,8 +432,8 @@ fn surprise_22_what_does_not_fit_is_never_gossiped() {
     }
 }
 
-/// Event handlers run one after another, and events wait for them in buffers. When these are full,
-/// a node with a snapshot drops events, and one without blocks memberlist's messages.
+/// Event handlers run one at a time, and events wait in buffers. When the buffers are full, a node
+/// with a snapshot drops events, and a node without one blocks memberlist's messages.
 #[test]
 fn surprise_25_slow_handlers_lose_events_or_block() {
     let room = 64 + 1024;
@@ -440,20 +451,19 @@ fn surprise_25_slow_handlers_lose_events_or_block() {
         let dropped = |e: &&Event| matches!(e, Event::PipelineDropped);
         let lost = pool.events(0).filter(dropped).count() as u64;
         let waits = pool.agents[&0].node.handoff_depth() as u64;
-        // In the original, one more event is in Serf, which blocks with it; here it waits in
-        // memberlist.
+        // In Go, Serf blocks while holding one more event. Here that event waits in memberlist.
         assert_eq!((lost, waits), if snapshot { (10, 0) } else { (0, 10) });
         pool.run_until(3 * SECOND);
         let delivered = |e: &Event| matches!(e, Event::HandlerFinished(HandlerEvent::User(..)));
         assert_eq!(pool.times_of(0, delivered), [SECOND, 2 * SECOND, 3 * SECOND]);
-        // In the end all but the lost are handled.
+        // Every event that was not dropped is eventually handled.
         pool.run_until((events + 10) * SECOND);
         assert_eq!(pool.times_of(0, delivered).len() as u64, events - lost);
         assert_eq!(pool.agents[&0].node.handoff_depth(), 0);
     }
 }
 
-/// The coalescer makes one event of all joins in its window, and the handlers take their time once.
+/// The coalescer merges all joins in its window into one event, so the handlers run only once.
 #[test]
 fn members_that_join_together_are_one_event_for_the_handlers() {
     let serf = serf::Config { handler_time: SECOND, ..serf::Config::agent() };
@@ -467,7 +477,7 @@ fn members_that_join_together_are_one_event_for_the_handlers() {
     pool.run_until(9 * SECOND);
     let joins = |e: &Event| matches!(e, Event::HandlerFinished(HandlerEvent::Member(..)));
     let users = |e: &Event| matches!(e, Event::HandlerFinished(HandlerEvent::User(..)));
-    // The window closes after a quiet second.
+    // The window closes after one second without events.
     assert_eq!(pool.times_of(0, joins), [2 * SECOND; 3]);
     assert_eq!(pool.times_of(0, users), [3 * SECOND]);
 }
@@ -492,10 +502,11 @@ fn surprise_28_coordinates_cannot_be_disabled() {
 /// The adjustment is the sum of the last 20 samples divided by 40, from the first sample on. A
 /// restart loses the coordinate, even if the snapshot contains one.
 #[test]
-fn surprise_31_coordinates_begin_anew_and_slowly() {
+fn surprise_31_coordinates_reset_on_restart_and_adjust_slowly() {
     let is_immediate = true;
     let mut coordinates = CoordinateStore::new(RngKeys::new(1), 2, is_immediate);
-    // The nodes on slots 0 and 1 start at time 0; 0 pings 1, whose ack comes after 50 ms.
+    // The nodes on slots 0 and 1 start at time 0. Node 0 pings node 1, whose ack arrives after
+    // 50ms.
     coordinates.open(Time::ZERO, 0, 0);
     coordinates.open(Time::ZERO, 1, 1);
     let said = coordinates.ack_payload(1).unwrap();

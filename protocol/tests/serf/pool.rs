@@ -1,5 +1,5 @@
-//! Some Serf nodes without a network. What they send is kept until a test delivers it, at once or
-//! not at all.
+//! A group of Serf nodes without a network. Sent messages are held until a test delivers or drops
+//! them.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -23,7 +23,7 @@ use wavetank_protocol::{
     view::{PlainTable, PlainView, PushPullStateId, PushPullStates, Snapshots as _},
 };
 
-/// What a node sent.
+/// A packet or stream action that a node sent.
 #[derive(Clone, Debug)]
 pub enum Sent {
     Packet { to: AddressId, primary: Primary, messages: Vec<Message>, payload: Option<AckPayload> },
@@ -37,12 +37,12 @@ pub struct RecordingOutbox {
     pub sent: VecDeque<Sent>,
     pub events: Vec<(Nanos, Event)>,
     pub swim: Vec<swim::Event>,
-    /// The pool's coordinates and copies of member tables, during a call.
+    /// The pool's coordinates and member table copies, borrowed for the duration of a call.
     coordinates: Option<CoordinateStore>,
     member_tables: Option<PushPullStates>,
-    /// Serf's member table of the node.
+    /// The node's Serf member table.
     pub members: PlainTable,
-    /// The node's own number.
+    /// The node's member ID.
     member: u32,
 }
 
@@ -72,11 +72,11 @@ impl SerfOutbox for RecordingOutbox {
     type Members<'m> = PlainView<'m>;
 
     fn members(&mut self) -> PlainView<'_> {
-        self.members.view(self.member_tables.as_mut().expect("the pool lends them"))
+        self.members.view(self.member_tables.as_mut().expect("the pool lends this during a call"))
     }
 
     fn coordinate(&mut self) -> CoordinateRef<'_> {
-        let store = self.coordinates.as_mut().expect("the pool lends them");
+        let store = self.coordinates.as_mut().expect("the pool lends this during a call");
         CoordinateRef { store, slot: self.member, now: Time(self.now) }
     }
 }
@@ -91,8 +91,8 @@ pub struct TestNode {
     pub config: Config,
 }
 
-/// The nodes, and members without a node, of which there are only names and addresses. The address
-/// of member `m` is `m`.
+/// The running nodes, and other members that have only a name and an address. Member `m` has
+/// address `m`.
 #[derive(Debug)]
 pub struct Pool {
     pub now: Nanos,
@@ -103,21 +103,21 @@ pub struct Pool {
     /// Copies of Serf's member tables, for push/pull.
     member_tables: Option<PushPullStates>,
     pub agents: BTreeMap<u32, TestNode>,
-    /// Whether [`Self::run_until`] leaves what is sent in the outboxes instead of delivering it.
+    /// Whether [`Self::run_until`] leaves sent messages in the outboxes instead of delivering them.
     pub holds_sent: bool,
     /// Pairs that cannot reach each other, in either direction.
     pub cut: BTreeSet<(u32, u32)>,
-    /// The dialler and its token, by stream. The number of the first stream is 1.
+    /// The dialer and its token for each stream. Streams are numbered from 1.
     streams: Vec<(u32, u32)>,
-    /// The dialled node, by dialler and token, until the dialler sends its message.
+    /// The dialed node for each dialer and token, until the dialer sends its message.
     dialled: BTreeMap<(u32, u32), u32>,
 }
 
 fn serf_of(config: &Config) -> serf::Config {
-    config.serf.expect("it has Serf")
+    config.serf.expect("Serf is enabled")
 }
 
-/// Settings without probes, push/pull and coalescing.
+/// Returns settings with probes, push/pull sync and coalescing disabled.
 pub fn quiet() -> Config {
     let serf = Some(serf::Config::library());
     Config::lan().with(|c| {
@@ -127,14 +127,14 @@ pub fn quiet() -> Config {
     })
 }
 
-/// The same with some settings of Serf changed.
+/// Like `quiet`, but with changed Serf settings.
 pub fn quiet_with(change: impl FnOnce(&mut serf::Config)) -> Config {
     let mut serf = serf::Config::library();
     change(&mut serf);
     quiet().with(|c| c.serf = Some(serf))
 }
 
-/// Members with their addresses, as a snapshot names them.
+/// Returns members with their addresses, as listed in a snapshot.
 pub fn known(members: &[u32]) -> Vec<(MemberId, AddressId)> {
     members.iter().map(|m| (MemberId(*m), AddressId(*m))).collect()
 }
@@ -160,9 +160,9 @@ impl Pool {
         }
     }
 
-    /// A converged cluster of `known` members, of which the first `running` have nodes. All are
-    /// alive; the last intent of member `m` has the Lamport time `m`, and all member clocks are at
-    /// `known`. There are `strangers` more members that nobody knows.
+    /// Creates a converged cluster of `known` alive members, of which the first `running` have
+    /// nodes. The last intent of member `m` has Lamport time `m`, and all member clocks are at
+    /// `known`. Another `strangers` members are unknown to all nodes.
     pub fn converged(config: &Config, running: u32, known: u32, strangers: u32) -> Self {
         let mut pool = Self::empty(known + strangers);
         let mut beliefs = Vec::new();
@@ -203,7 +203,7 @@ impl Pool {
         });
     }
 
-    /// `running` new nodes that do not know each other, and `strangers` more members.
+    /// Creates `running` new nodes that do not know each other, and `strangers` other members.
     pub fn created(config: &Config, running: u32, strangers: u32) -> Self {
         let mut pool = Self::empty(running + strangers);
         for m in 0..running {
@@ -220,7 +220,7 @@ impl Pool {
         make: impl FnOnce(Env<'_, PlainView<'_>, RecordingOutbox>, Identity) -> (Node, Serf),
     ) {
         let attributes = self.attributes(m, 0);
-        // Each process has its own random streams, also after a restart.
+        // Each process gets its own random streams, even after a restart.
         let stream = m + 100 * u32::from(self.agents.contains_key(&m));
         let identity = Identity { me: MemberId(m), attributes, rng_stream: stream };
         let (coordinates, member_tables) = (self.coordinates.take(), self.member_tables.take());
@@ -262,7 +262,8 @@ impl Pool {
         act: impl FnOnce(&mut Agent<'_, PlainView<'_>, RecordingOutbox>) -> R,
     ) -> R {
         let now = self.now;
-        let TestNode { node, serf, table, out, config } = self.agents.get_mut(&m).expect("it runs");
+        let TestNode { node, serf, table, out, config } =
+            self.agents.get_mut(&m).expect("the node is running");
         out.now = now;
         (out.coordinates, out.member_tables) = (self.coordinates.take(), self.member_tables.take());
         let mut view = table.view(&mut self.push_pull_states);
@@ -298,7 +299,7 @@ impl Pool {
 
     // ---- Messages to a node.
 
-    /// Adds a Serf message of `len` bytes, and returns its number.
+    /// Adds a Serf message of `len` bytes and returns its ID.
     pub fn message_of(&mut self, content: SerfMessage, len: u32) -> u32 {
         let World { interner, delegates: serf, .. } = &mut self.world;
         serf.payloads.add(interner, content, len)
@@ -321,7 +322,7 @@ impl Pool {
         self.input(m, Input::Packet { from: AddressId(0), packet });
     }
 
-    /// Delivers a Serf message in a packet of its own, and returns its number.
+    /// Delivers a Serf message in its own packet and returns its ID.
     pub fn receive(&mut self, m: u32, content: SerfMessage) -> u32 {
         let user = self.message_of(content, 40);
         self.receive_packet(m, &[Message::user(user)]);
@@ -355,10 +356,11 @@ impl Pool {
     /// Fires a user event that is never coalesced, and returns its Lamport time.
     pub fn fire_event(&mut self, m: u32, name: &str) -> u64 {
         let (body, coalesce) = (self.body(name), false);
-        self.call(m, |agent| agent.user_event(body, coalesce)).expect("it is short")
+        self.call(m, |agent| agent.user_event(body, coalesce))
+            .expect("the event is within the size limit")
     }
 
-    /// A query that wants acks. With `answer_after`, each node answers it after that time.
+    /// Adds a query that requests acks. With `answer_after`, each node responds after that delay.
     pub fn query_params(&mut self, relay_factor: u8, answer_after: Option<Nanos>) -> QueryParamId {
         let body = self.body("load");
         let answer = answer_after.map(|t| Answer { payload: vec![7; 4], after: (t, t) });
@@ -378,13 +380,13 @@ impl Pool {
         self.world.delegates.payloads.intern_answer(vec![7; len])
     }
 
-    /// Sends a query, and returns its Lamport time and id.
+    /// Sends a query and returns its Lamport time and ID.
     pub fn ask(&mut self, m: u32, params: QueryParamId) -> (u64, u32) {
         let asked = self.call(m, |agent| agent.query(params));
-        asked.expect("it is short, and queries are known")
+        asked.expect("the query is within the size limit and supported")
     }
 
-    /// Memberlist's alive message.
+    /// Returns a memberlist alive message.
     pub fn alive(&mut self, member: u32, incarnation: u32) -> Message {
         self.alive_as(member, incarnation, member, 0)
     }
@@ -396,7 +398,7 @@ impl Pool {
         Message::alive(self.world.interner.intern_belief(belief))
     }
 
-    /// Memberlist's dead message.
+    /// Returns a memberlist dead message.
     pub fn dead(&mut self, member: u32, incarnation: u32, from: u32) -> Message {
         let interner = &mut self.world.interner;
         let claim = interner.intern_accusation(MemberId(member), Status::Dead, incarnation);
@@ -415,7 +417,7 @@ impl Pool {
 
     // ---- Push/pull.
 
-    /// The state of a push/pull without members.
+    /// Returns a push/pull state with no members.
     fn empty_list(&mut self) -> PushPullStateId {
         use wavetank_protocol::view::View;
         PlainTable::default()
@@ -427,7 +429,10 @@ impl Pool {
         if let StreamMessage::State { members, user_state: user, .. } = message {
             self.push_pull_states.release(members);
             if let Some(list) = self.world.delegates.release(user) {
-                self.member_tables.as_mut().expect("nobody has them").release(list);
+                self.member_tables
+                    .as_mut()
+                    .expect("the member tables are not lent out")
+                    .release(list);
             }
         }
     }
@@ -438,14 +443,14 @@ impl Pool {
         let message = StreamMessage::State { members, join: false, user_state: 0 };
         self.input(m, Input::Stream(StreamEvent::Request { stream: 0, message }));
         self.release(message);
-        let out = &mut self.agents.get_mut(&m).expect("it runs").out;
+        let out = &mut self.agents.get_mut(&m).expect("the node is running").out;
         match out.sent.pop_back() {
             Some(Sent::Action(StreamAction::Reply { message, .. })) => message,
-            other => panic!("a request is answered: {other:?}"),
+            other => panic!("expected a reply to the request: {other:?}"),
         }
     }
 
-    /// The same state without memberlist's members, so with Serf's part only.
+    /// Returns the state without its memberlist records, leaving only Serf's part.
     pub fn without_list(&mut self, state: StreamMessage) -> StreamMessage {
         let StreamMessage::State { members, user_state: user, join } = state else {
             panic!("{state:?}")
@@ -454,28 +459,28 @@ impl Pool {
         StreamMessage::State { members: self.empty_list(), user_state: user, join }
     }
 
-    /// A node merges a state, which is not released.
+    /// Merges a state into a node without releasing it.
     pub fn merge(&mut self, m: u32, state: StreamMessage) {
         let StreamMessage::State { members, user_state: user, .. } = state else {
             panic!("{state:?}")
         };
         let message = StreamMessage::State { members, join: false, user_state: user };
         self.input(m, Input::Stream(StreamEvent::Request { stream: 0, message }));
-        let out = &mut self.agents.get_mut(&m).expect("it runs").out;
+        let out = &mut self.agents.get_mut(&m).expect("the node is running").out;
         let Some(Sent::Action(StreamAction::Reply { message, .. })) = out.sent.pop_back() else {
-            panic!("a request is answered");
+            panic!("expected a reply to the request");
         };
         self.release(message);
     }
 
-    /// A node merges another one's state.
+    /// Merges the state of node `from` into node `m`.
     pub fn merge_from(&mut self, m: u32, from: u32) {
         let state = self.state_of(from);
         self.merge(m, state);
         self.release(state);
     }
 
-    /// A push/pull between two nodes: each merges the state that the other had before.
+    /// Runs a push/pull sync in which each node merges the other's prior state.
     pub fn push_pull(&mut self, a: u32, b: u32) {
         let (of_a, of_b) = (self.state_of(a), self.state_of(b));
         self.merge(b, of_a);
@@ -484,7 +489,7 @@ impl Pool {
         self.release(of_b);
     }
 
-    /// A node joins through another one, and all messages are delivered.
+    /// Joins node `m` through node `via` and delivers all messages.
     pub fn join(&mut self, m: u32, via: u32) {
         self.call(m, |agent| agent.join(&[AddressId(via)]));
         self.deliver();
@@ -497,7 +502,7 @@ impl Pool {
         self.agents.contains_key(&b) && !cut
     }
 
-    /// Delivers everything that was sent, and the answers.
+    /// Delivers all sent messages, including any replies.
     pub fn deliver(&mut self) {
         while let Some((from, sent)) = self.next_sent() {
             match sent {
@@ -564,7 +569,7 @@ impl Pool {
         one.node.next_wake().min(one.serf.next_wake()).since_start()
     }
 
-    /// Wakes all nodes at their deadlines, up to and including a time, and delivers what they send,
+    /// Wakes all nodes at their deadlines, up to and including `until`. Delivers their messages
     /// unless [`Self::holds_sent`] is set.
     pub fn run_until(&mut self, until: Nanos) {
         let all: Vec<u32> = self.agents.keys().copied().collect();
@@ -608,29 +613,30 @@ impl Pool {
 
     /// Takes a node's events since the last call.
     pub fn take_events(&mut self, m: u32) -> Vec<Event> {
-        let told = std::mem::take(&mut self.agents.get_mut(&m).expect("it runs").out.events);
+        let told =
+            std::mem::take(&mut self.agents.get_mut(&m).expect("the node is running").out.events);
         told.into_iter().map(|(_, event)| event).collect()
     }
 
-    /// The times of a node's events for which `what` holds.
+    /// Returns the times of a node's events that match `what`.
     pub fn times_of(&self, m: u32, what: impl Fn(&Event) -> bool) -> Vec<Nanos> {
         let told = &self.agents[&m].out.events;
         told.iter().filter(|(_, e)| what(e)).map(|(at, _)| *at).collect()
     }
 
-    /// The numbers of the messages in a queue, in its order.
+    /// Returns the IDs of the messages in a queue, in order.
     pub fn queued(&self, m: u32, queue: QueueName) -> Vec<u32> {
         let items = self.serf(m).queues().queue(queue).items();
         items.map(|(_, item)| item.message.belief().0).collect()
     }
 
-    /// The contents of the messages in a queue, in its order.
+    /// Returns the contents of the messages in a queue, in order.
     pub fn contents(&self, m: u32, queue: QueueName) -> Vec<SerfMessage> {
         let content = |user: u32| self.world.delegates.payloads.message(user);
         self.queued(m, queue).into_iter().map(content).collect()
     }
 
-    /// How often a node sent a message, if its packets were not delivered.
+    /// Counts the copies of a message in a node's undelivered packets.
     pub fn times_sent(&self, m: u32, message_id: u32) -> usize {
         let messages = |sent: &Sent| match sent {
             Sent::Packet { messages, .. } => messages.clone(),

@@ -1,4 +1,4 @@
-//! Rules of clocks, events, queries and push/pull (serf 2, 4, 5, 7).
+//! Tests the rules for clocks, events, queries and push/pull sync (serf 2, 4, 5, 7).
 
 use wavetank_protocol::{
     belief::{AddressId, MemberId},
@@ -22,7 +22,7 @@ use crate::pool::{Pool, Sent, quiet, quiet_with};
 
 /// All clocks begin at 1, and the first event is the node's own join (serf 2, 3.3).
 #[test]
-fn a_fresh_node_has_clocks_at_one_and_tells_its_own_join() {
+fn a_new_node_starts_its_clocks_at_one_and_emits_its_own_join() {
     let pool = Pool::created(&quiet(), 1, 0);
     assert_eq!(pool.serf(0).clocks(), [1, 1, 1]);
     let first = pool.events(0).find(|e| !matches!(e, Event::Status { .. }));
@@ -33,17 +33,17 @@ fn a_fresh_node_has_clocks_at_one_and_tells_its_own_join() {
     assert!(first.is_some_and(own), "{first:?}");
 }
 
-/// The clocks as measured with real nodes, of which b and then c join a (serf 2).
+/// The clocks match those measured on real nodes when b and then c join a (serf 2).
 #[test]
 fn three_joins_end_at_member_time_three() {
     let mut pool = Pool::created(&quiet(), 3, 0);
     let times = |pool: &Pool| [0, 1, 2].map(|m| pool.serf(m).clocks()[0]);
     pool.join(1, 0);
-    assert_eq!(times(&pool), [1, 2, 1], "b witnessed nothing, and its own intent of 1");
+    assert_eq!(times(&pool), [1, 2, 1], "b witnessed only its own intent at time 1");
     pool.run_for(SECOND);
     assert_eq!(times(&pool), [2, 2, 1]);
     pool.join(2, 0);
-    assert_eq!(times(&pool), [2, 2, 3], "c witnessed 1, and its own intent of 2");
+    assert_eq!(times(&pool), [2, 2, 3], "c witnessed time 1 and its own intent at time 2");
     pool.run_for(SECOND);
     assert_eq!(times(&pool), [3, 3, 3]);
     for m in 0..3 {
@@ -54,9 +54,9 @@ fn three_joins_end_at_member_time_three() {
     }
 }
 
-/// Each message has the time of the node's clock, which then increases by one.
+/// Each message carries the node's current Lamport time, and the clock then increments.
 #[test]
-fn actions_take_the_clocks_time_and_move_it_by_one() {
+fn each_action_uses_the_current_lamport_time_and_increments_it() {
     let mut pool = Pool::converged(&quiet(), 1, 5, 0);
     let params = pool.query_params(0, None);
     for nth in 0..3 {
@@ -67,7 +67,8 @@ fn actions_take_the_clocks_time_and_move_it_by_one() {
         assert_eq!(pool.status_and_ltime(0, 3).1, 5 + nth);
         assert_eq!(pool.serf(0).clocks(), [6 + nth, 2 + nth, 2 + nth]);
     }
-    // A join broadcasts one intent, whatever the number of addresses, and a leave another.
+    // A join broadcasts one intent regardless of the number of addresses. A leave broadcasts
+    // another.
     pool.create(1, &quiet(), SavedSnapshot::default());
     pool.create(2, &quiet(), SavedSnapshot::default());
     pool.call(1, |agent| agent.join(&[AddressId(0), AddressId(2), AddressId(4)]));
@@ -79,10 +80,10 @@ fn actions_take_the_clocks_time_and_move_it_by_one() {
     assert_eq!((pool.status_and_ltime(1, 1), pool.serf(1).clocks()[0]), ((Status::Leaving, 9), 10));
 }
 
-/// A node that starts from a snapshot has its clocks one beyond those of the snapshot, and ignores
+/// A node that starts from a snapshot sets its clocks to the saved values plus one, and ignores
 /// older events and queries (serf 2, 9).
 #[test]
-fn a_restored_node_goes_on_from_its_snapshot() {
+fn a_restored_node_resumes_from_its_snapshot_clocks() {
     let config = quiet_with(|serf| serf.snapshot = true);
     for (file, clocks, least) in [
         ("", [1, 1, 1], 1),
@@ -108,8 +109,9 @@ fn a_restored_node_goes_on_from_its_snapshot() {
 
 /// A user event that is new and not too old is reported and broadcast (serf 4.2).
 #[test]
-fn the_window_of_user_events() {
-    // Name, Lamport time, whether the event is accepted, and the clock then.
+fn user_events_are_accepted_once_and_only_within_the_window() {
+    // Each case has the name, the Lamport time, whether the event is accepted, and the resulting
+    // clock.
     let mut pool = Pool::converged(&quiet(), 1, 2, 0);
     for (name, ltime, news, clock) in [
         ("deploy", 5, true, 6),
@@ -131,9 +133,9 @@ fn the_window_of_user_events() {
     }
 }
 
-/// Events and queries that are still in the ring are known to one of another size, too.
+/// Buffered events and queries are still deduplicated after the ring buffer is resized.
 #[test]
-fn a_buffer_that_changes_its_size_forgets_nothing_new() {
+fn resizing_a_buffer_keeps_recent_entries() {
     for size in [4, 1000] {
         let old = quiet();
         let mut pool = Pool::converged(&old, 1, 2, 0);
@@ -146,13 +148,13 @@ fn a_buffer_that_changes_its_size_forgets_nothing_new() {
         };
         receive(&mut pool);
         let new = quiet_with(|serf| (serf.event_buffer, serf.query_buffer) = (size, size));
-        pool.agents.get_mut(&0).expect("it runs").config = new;
+        pool.agents.get_mut(&0).expect("the node is running").config = new;
         pool.call(0, |agent| agent.reconfigured(&old, old.serf.as_ref()));
         pool.take_events(0);
         receive(&mut pool);
         let heard = |e: &Event| matches!(e, Event::User { .. } | Event::Query { .. });
         assert!(!pool.take_events(0).iter().any(heard), "{size} slots");
-        // A push/pull sends them as they are in the ring.
+        // A push/pull sync sends the events that remain in the ring buffer.
         assert_eq!(pool.serf(0).buffered_events(), if size == 4 { 4 } else { 6 });
     }
 }
@@ -176,7 +178,11 @@ fn a_user_event_of_about_480_bytes_fits() {
         let coalesce = false;
         let sent = pool.call(0, |agent| agent.user_event(body, coalesce));
         assert_eq!(sent.is_some(), fits, "{limit}: {name} + {payload}");
-        assert_eq!(pool.serf(0).clocks()[1], if fits { 2 } else { 1 }, "a refusal moves nothing");
+        assert_eq!(
+            pool.serf(0).clocks()[1],
+            if fits { 2 } else { 1 },
+            "a rejected event must not advance the clock"
+        );
         assert_eq!(pool.serf(0).depth(QueueName::Event), u32::from(fits));
     }
 }
@@ -204,7 +210,7 @@ fn query_message(params: QueryParamId, ltime: u64, id: u32) -> SerfMessage {
 /// A node answers a query only if all its filters accept the node, but always broadcasts it
 /// (serf 5.2, 5.4).
 #[test]
-fn filters_decide_who_answers_and_not_who_forwards() {
+fn filters_select_which_nodes_respond_but_not_which_forward() {
     let me = || Filter::Nodes(vec!["node-00".to_owned(), "else".to_owned()]);
     let other = || Filter::Nodes(vec!["node-01".to_owned()]);
     let role = || Filter::tag("role", "^web");
@@ -236,9 +242,10 @@ fn filters_decide_who_answers_and_not_who_forwards() {
     }
 }
 
-/// A query is identified by its Lamport time and id (serf 5.2), and may be as old as an event.
+/// A query is identified by its Lamport time and ID (serf 5.2), and has the same window as an
+/// event.
 #[test]
-fn queries_are_known_by_time_and_number() {
+fn queries_are_deduplicated_by_lamport_time_and_id() {
     let mut pool = Pool::converged(&quiet(), 1, 2, 0);
     let params = query_params(&mut pool, "load", |_| ());
     for (ltime, id, news) in
@@ -250,13 +257,14 @@ fn queries_are_known_by_time_and_number() {
     assert_eq!(pool.serf(0).clocks()[2], 901);
 }
 
-/// Size limits of queries, answers and relayed answers (serf 5.1, 5.5). An answer is sent directly
-/// even if it is too long for relays.
+/// Checks the size limits of queries, responses and relayed responses (serf 5.1, 5.5). A response
+/// that is too long to relay is still sent directly.
 #[test]
-fn answers_have_limits() {
+fn queries_and_responses_have_size_limits() {
     const ID: u32 = 0x1234_5678;
-    // Payload, relays; whether it is sent, copies. "node-00" makes 39 + 7 + 2 bytes beside the
-    // payload, a relay with "node-01" 44 + 7 more.
+    // Each case has the payload size, the relay count, whether the response is sent, and the number
+    // of copies. "node-00" adds 39 + 7 + 2 bytes to the payload, and a relay to "node-01" adds
+    // another 44 + 7.
     for (payload, relays, sent, copies) in [
         (976, 0, true, 1),
         (977, 0, false, 0),
@@ -286,7 +294,7 @@ fn answers_have_limits() {
 }
 
 #[test]
-fn queries_need_protocol_four() {
+fn queries_require_protocol_version_4() {
     for (version, known) in [(3, false), (4, true), (5, true)] {
         let config = quiet_with(|serf| serf.serf_protocol_version = version);
         let mut pool = Pool::converged(&config, 1, 2, 0);
@@ -296,10 +304,10 @@ fn queries_need_protocol_four() {
     }
 }
 
-/// Relays are different members that are alive, without the node itself, maybe with the asker
+/// Relays are distinct alive members other than the node itself, and may include the querying node
 /// (serf 5.6). They forward any message.
 #[test]
-fn relays_are_distinct_alive_others() {
+fn relays_are_distinct_alive_peers() {
     for relays in 1..=6u8 {
         let mut pool = Pool::converged(&quiet(), 1, 8, 0);
         pool.report_dead(0, 6, 1);
@@ -311,12 +319,13 @@ fn relays_are_distinct_alive_others() {
             Sent::Action(action) => panic!("{action:?}"),
         };
         let mut sent: Vec<u32> = pool.agents[&0].out.sent.iter().map(to).collect();
-        assert_eq!(sent.remove(0), 1, "the asker itself");
+        assert_eq!(sent.remove(0), 1, "the first packet must go to the querying node");
         sent.sort_unstable();
         let all = sent.len();
         sent.dedup();
         assert_eq!(sent.len(), all);
-        // Five are eligible: 24 draws out of 8 find four of them at least, nearly always all.
+        // Five of the eight members are eligible. 24 draws find at least four, and usually all
+        // five.
         assert!(all == usize::from(relays.min(5)) || relays >= 5 && all == 4, "{relays}: {all}");
         assert!(sent.iter().all(|m| (1..=5).contains(m)), "{sent:?}");
     }
@@ -324,15 +333,15 @@ fn relays_are_distinct_alive_others() {
     let inner = pool.message_of(SerfMessage::Foreign, 50);
     pool.receive(0, SerfMessage::Relay { to: AddressId(2), member: MemberId(1), inner });
     let Some(Sent::Packet { to, messages, .. }) = pool.agents[&0].out.sent.front() else {
-        panic!("one packet")
+        panic!("expected one packet")
     };
     assert_eq!((*to, &messages[..]), (AddressId(2), &[Message::user(inner)][..]));
 }
 
-/// For each sender, one ack and one response are counted. Copies from relays are not, nor messages
-/// with a wrong id or Lamport time (serf 5.7).
+/// One ack and one response are counted per sender. Relayed copies and messages with the wrong ID
+/// or Lamport time are not counted (serf 5.7).
 #[test]
-fn answers_are_counted_once() {
+fn acks_and_responses_are_counted_once_per_sender() {
     let mut pool = Pool::converged(&quiet(), 1, 4, 0);
     let params = pool.query_params(0, None);
     let (ltime, id) = pool.ask(0, params);
@@ -355,16 +364,17 @@ fn answers_are_counted_once() {
             }
             _ => None,
         });
-        assert_eq!(found, Some(receipt), "{response:?} of {from}");
+        assert_eq!(found, Some(receipt), "{response:?} from {from}");
     }
     pool.run_until(4 * SECOND);
     let closed = Event::QueryClosed { ltime, id, acks: 1, responses: 2 };
     assert_eq!(pool.times_of(0, |e| *e == closed), [3200 * MILLISECOND]);
 }
 
-/// A node wins the vote about its name if more than half of the answers are for it (serf 5.9).
+/// A node wins a name conflict vote if more than half of the responses match its address
+/// (serf 5.9).
 #[test]
-fn a_vote_needs_a_majority_of_the_answers() {
+fn a_name_conflict_vote_needs_a_majority_of_the_responses() {
     for (responses, matching, unknown, quits) in [
         (0, 0, 0, true),
         (1, 1, 0, false),
@@ -388,7 +398,7 @@ fn a_vote_needs_a_majority_of_the_answers() {
             })
             .unwrap();
         for nth in 0..responses {
-            // One's own address, no record at all, or the other's address.
+            // A response has the node's own address, no record, or the conflicting address.
             let known = if nth < matching {
                 Some(0)
             } else if nth < matching + unknown {
@@ -410,7 +420,7 @@ fn a_vote_needs_a_majority_of_the_answers() {
     }
 }
 
-/// Internal queries are not reported to the application, but get acks (serf 5.8).
+/// Internal queries are acked but not reported to the application (serf 5.8).
 #[test]
 fn internal_queries_do_not_reach_handlers() {
     let member = MemberId;
@@ -431,9 +441,9 @@ fn internal_queries_do_not_reach_handlers() {
     }
 }
 
-/// Key operations on a node's keyring: its keys afterwards, and whether they succeed (serf 11).
+/// Checks whether each key operation succeeds, and the resulting keyring (serf 11).
 #[test]
-fn key_operations() {
+fn key_operations_update_the_keyring() {
     let ring = |primary, keys| Some(Encryption { version: 1, primary, keys });
     for (before, operation, done, after) in [
         (None, InternalQuery::InstallKey(1), false, None),
@@ -458,9 +468,9 @@ fn key_operations() {
             Event::Keyring { new } => Some(*new),
             _ => None,
         });
-        assert_eq!(changed, after.filter(|_| before != after), "{operation:?} of {before:?}");
+        assert_eq!(changed, after.filter(|_| before != after), "{operation:?} on {before:?}");
         let Some(Sent::Packet { messages, .. }) = pool.agents[&0].out.sent.back() else {
-            panic!("it answers")
+            panic!("expected a response")
         };
         let content = pool.world.delegates.payloads.message(messages[0].belief().0);
         let list = operation == InternalQuery::ListKeys;
@@ -469,9 +479,9 @@ fn key_operations() {
     }
 }
 
-/// After a push/pull, a clock is the greater of both (serf 2).
+/// After a push/pull sync, each clock is the maximum of the two nodes' clocks (serf 2).
 #[test]
-fn an_exchange_takes_the_greater_clock() {
+fn push_pull_takes_the_maximum_of_each_clock() {
     for (mine, theirs) in [(3, 3), (3, 9), (9, 3)] {
         let mut pool = Pool::converged(&quiet(), 2, 2, 0);
         let params = pool.query_params(0, None);
@@ -485,9 +495,9 @@ fn an_exchange_takes_the_greater_clock() {
     }
 }
 
-/// Members in a push/pull that the receiver does not know are buffered as intents (serf 3.4, 3.11).
+/// Unknown members in a push/pull state are buffered as intents (serf 3.4, 3.11).
 #[test]
-fn a_state_feeds_the_buffer() {
+fn unknown_members_in_a_push_pull_state_are_buffered_as_intents() {
     let mut pool = Pool::converged(&quiet(), 1, 4, 1);
     pool.receive_join(0, 2, 8);
     pool.receive_leave(0, 3, 9);
@@ -497,10 +507,14 @@ fn a_state_feeds_the_buffer() {
     let serf_only = pool.without_list(state);
     pool.merge(4, serf_only);
     assert_eq!((pool.serf(4).members().len(), pool.serf(4).buffered_intents()), (1, 4));
-    assert_eq!(pool.serf(4).depth(QueueName::Intent), 0, "nothing is told on");
+    assert_eq!(pool.serf(4).depth(QueueName::Intent), 0, "the intents must not be broadcast");
     for m in [2, 3] {
         pool.report_alive(4, m, 1);
     }
     assert_eq!(pool.status_and_ltime(4, 2), (Status::Alive, 8));
-    assert_eq!(pool.status_and_ltime(4, 3), (Status::Leaving, 10), "a leave is taken for one more");
+    assert_eq!(
+        pool.status_and_ltime(4, 3),
+        (Status::Leaving, 10),
+        "the leave's Lamport time must be incremented"
+    );
 }

@@ -1,4 +1,4 @@
-//! Members and intents: every state with every input (serf 3.2 to 3.10).
+//! Tests every combination of member status and input (serf 3.2 to 3.10).
 
 use wavetank_protocol::{
     Quirks,
@@ -15,12 +15,12 @@ use wavetank_protocol::{
 
 use crate::pool::{Pool, quiet, quiet_with};
 
-/// The member that the tests are about; 0 is the node, 1 another member.
+/// The member under test. Member 0 is the node, and member 1 is a peer.
 const X: u32 = 2;
-/// Lamport time of the last intent about it.
+/// The Lamport time of the last intent about the member.
 const LT: u64 = 10;
 
-/// A node for which the member has this status since [`LT`], with an empty queue.
+/// Returns a node with an empty queue, for which the member has had this status since [`LT`].
 fn holding(status: Status) -> Pool {
     let known = if status == Status::None { 2 } else { 3 };
     let mut pool = Pool::converged(&quiet(), 1, known, 3 - known);
@@ -45,12 +45,12 @@ fn holding(status: Status) -> Pool {
     pool
 }
 
-/// What a node hears about the member.
+/// A message that the node receives about the member.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Input {
-    /// Memberlist's alive message.
+    /// A memberlist alive message.
     Comes,
-    /// Memberlist's dead message.
+    /// A memberlist dead message.
     Dies,
     /// A leave intent with this Lamport time.
     Leave(u64),
@@ -58,8 +58,8 @@ enum Input {
     Join(u64),
 }
 
-/// The result of an input: the member's status and Lamport time, the member event and whether it is
-/// forced, whether a message is broadcast.
+/// The result of an input: the member's status, its Lamport time, the member event and whether it
+/// was forced, and whether a message is broadcast.
 type Outcome = (Status, u64, Option<(MemberEvent, bool)>, bool);
 
 fn outcome(pool: &mut Pool, input: Input) -> Outcome {
@@ -80,11 +80,11 @@ fn outcome(pool: &mut Pool, input: Input) -> Outcome {
     (status, ltime, event, pool.serf(0).depth(QueueName::Intent) > 0)
 }
 
-/// All cells of the table in serf 3.2. Memberlist reports a known member as alive only after it
-/// reported it as dead; then it is failed or left in Serf. So there is no such cell for alive and
-/// leaving members.
+/// Covers all cells of the table in serf 3.2. memberlist reports a known member as alive only after
+/// reporting it as dead, when Serf has it as failed or left. Alive and leaving members therefore
+/// have no such cell.
 #[test]
-fn every_cell_of_the_table() {
+fn every_transition_matches_the_table() {
     use Input::{Comes, Dies, Join, Leave};
     use MemberEvent as E;
     use Status::{Alive, Failed, Leaving, Left, None as Unknown};
@@ -128,10 +128,10 @@ fn every_cell_of_the_table() {
     }
 }
 
-/// A newer intent is stored even if the status stays. Otherwise two leave intents of different
-/// times would be broadcast for ever.
+/// A newer intent is stored even if the status does not change. Otherwise, two leave intents with
+/// different times would be rebroadcast forever.
 #[test]
-fn leaves_of_two_times_do_not_circulate() {
+fn leave_intents_with_different_times_do_not_circulate_forever() {
     let mut pool = holding(Status::Leaving);
     let (a, b) = (pool.receive_leave(0, X, 12), pool.receive_leave(0, X, 11));
     for user in [a, b, a, b] {
@@ -142,7 +142,7 @@ fn leaves_of_two_times_do_not_circulate() {
 
 /// A message advances the clock even if it is then ignored.
 #[test]
-fn what_is_dropped_moves_the_clock_all_the_same() {
+fn an_ignored_message_still_advances_the_clock() {
     let mut pool = holding(Status::Alive);
     assert_eq!(pool.serf(0).clocks(), [11, 1, 1]);
     pool.receive_join(0, 0, 30);
@@ -155,10 +155,10 @@ fn what_is_dropped_moves_the_clock_all_the_same() {
     assert_eq!(pool.serf(0).clocks(), [32, u64::from(size) + 101, 1]);
 }
 
-/// A join and an update replace address and tags. Serf reports an update only if the metadata
+/// A join or an update replaces the address and tags. Serf reports an update only if the metadata
 /// changed (serf 3.3).
 #[test]
-fn an_update_is_told_where_the_metadata_differ() {
+fn an_update_event_is_emitted_only_if_the_metadata_changed() {
     for (meta, incarnation, told) in [(0, 2, 0), (5, 2, 1), (5, 1, 0)] {
         let mut pool = holding(Status::Alive);
         let message = pool.alive_as(X, incarnation, X, meta);
@@ -182,7 +182,7 @@ fn an_update_is_told_where_the_metadata_differ() {
 }
 
 #[test]
-fn a_join_takes_a_new_address_and_metadata() {
+fn a_join_replaces_the_address_and_metadata() {
     let mut pool = Pool::converged(&quiet(), 1, 3, 0);
     pool.receive_leave(0, X, 5);
     let message = pool.dead(X, 1, X);
@@ -212,8 +212,8 @@ fn a_flap_is_a_failure_of_less_than_a_minute() {
 /// joins (serf 3.4).
 #[test]
 fn the_buffer_keeps_the_newest_intent() {
-    // Intents (whether it is a leave, its time, whether it is broadcast), and the member's status
-    // then.
+    // Each case has the intents (whether it is a leave, its time, whether it is broadcast) and the
+    // resulting status.
     type Case<'a> = (&'a [(bool, u64, bool)], (Status, u64));
     let cases: [Case; 6] = [
         (&[], (Status::Alive, 0)),
@@ -241,7 +241,7 @@ fn the_buffer_keeps_the_newest_intent() {
 /// A node refutes a leave intent about itself with a join intent, and does not broadcast the leave
 /// (serf 3.5).
 #[test]
-fn a_leave_about_oneself_is_refuted() {
+fn a_node_refutes_a_leave_intent_about_itself() {
     let mut pool = holding(Status::Alive);
     pool.receive_leave(0, 0, 50);
     assert_eq!(
@@ -256,10 +256,10 @@ fn a_leave_about_oneself_is_refuted() {
     }
 }
 
-/// A refutation has the clock's time when the leave is handled. Messages that are handled later do
-/// not change it, also in the same packet, whose last message is handled first.
+/// A refutation uses the clock at the moment the leave is handled. Later messages do not change it,
+/// even within one packet, whose messages are handled in reverse order.
 #[test]
-fn a_refutation_has_the_time_of_its_leave() {
+fn a_refutation_uses_the_clock_at_the_time_of_the_leave() {
     let mut pool = holding(Status::Alive);
     let leave = |ltime| SerfMessage::Leave { ltime, member: MemberId(0), prune: false };
     let users = [
@@ -277,10 +277,10 @@ fn a_refutation_has_the_time_of_its_leave() {
     assert_eq!((pool.status_and_ltime(0, 0), pool.serf(0).clocks()[0]), ((Status::Alive, 61), 91));
 }
 
-/// A node that left and restarts refutes the old leave, which it learns of in a push/pull
+/// A node that left and restarted refutes its old leave when it learns of it by push/pull sync
 /// (serf 3.5).
 #[test]
-fn a_restarted_leaver_refutes_its_tombstone() {
+fn a_restarted_node_refutes_its_old_leave() {
     let mut pool = Pool::converged(&quiet(), 1, 3, 0);
     pool.receive_leave(0, X, 7);
     pool.report_dead(0, X, 1);
@@ -300,7 +300,7 @@ fn a_restarted_leaver_refutes_its_tombstone() {
 
 /// A node that is leaving treats leave intents about itself like those about others.
 #[test]
-fn a_leaver_does_not_refute() {
+fn a_leaving_node_does_not_refute() {
     let mut pool = holding(Status::Alive);
     pool.call(0, |agent| agent.leave(0));
     assert_eq!(pool.status_and_ltime(0, 0), (Status::Leaving, 11));
@@ -309,10 +309,10 @@ fn a_leaver_does_not_refute() {
     assert!(!pool.events(0).any(|e| matches!(e, Event::RefutingLeave { .. })));
 }
 
-/// A leave among three nodes: at each, the member is leaving, then left, and there is one member
-/// event (serf 3.6).
+/// In a three-node cluster, each node sees the member as leaving and then left, and emits one
+/// member event (serf 3.6).
 #[test]
-fn a_leave_among_three() {
+fn all_three_nodes_see_a_leave_as_leaving_then_left() {
     let mut pool = Pool::converged(&quiet(), 3, 3, 0);
     pool.run_until(SECOND);
     pool.call(0, |agent| agent.leave(0));
@@ -336,30 +336,31 @@ fn a_leave_among_three() {
         assert_eq!(events, [(MemberEvent::Leave, false)], "at {m}");
     }
     let returned = pool.times_of(0, |e| *e == Event::LeaveReturned { in_time: true });
-    // Two broadcasts of four copies at two peers a tick, from the tick of the call on, and a
-    // second; 1.41 s in the original, where probes carry some of the copies.
+    // The leave takes one second plus two broadcasts, each with four transmits to two peers per
+    // tick, starting at the tick of the call. It takes 1.41s in Go, where probes carry some copies.
     assert_eq!(returned, [2600 * MILLISECOND]);
-    // After it has left, another leave succeeds at once.
+    // After the node has left, another leave succeeds immediately.
     pool.take_events(0);
     pool.call(0, |agent| agent.leave(0));
     assert_eq!(pool.take_events(0), [Event::LeaveReturned { in_time: true }]);
 }
 
 #[test]
-fn a_second_leave_is_refused_while_the_first_is_under_way() {
+fn a_second_leave_is_rejected_while_the_first_is_in_progress() {
     let mut pool = Pool::converged(&quiet(), 1, 3, 0);
     pool.call(0, |agent| agent.leave(0));
     pool.take_events(0);
     pool.call(0, |agent| agent.leave(0));
     assert_eq!(pool.take_events(0), [Event::LeaveReturned { in_time: false }]);
-    // A join is refused, too.
+    // A join is also rejected.
     pool.call(0, |agent| agent.join(&[AddressId(1)]));
     assert!(pool.agents[&0].out.sent.is_empty());
 }
 
-/// Without other members, a leave takes only its last second, and a change of tags no time.
+/// Without other members, a leave takes only its final one-second delay, and a tag change is
+/// immediate.
 #[test]
-fn a_lone_node_waits_for_nobody() {
+fn a_single_node_does_not_wait_for_broadcasts() {
     let mut pool = Pool::created(&quiet(), 1, 0);
     let attributes = pool.attributes(0, 5);
     pool.call(0, |agent| agent.set_tags(attributes));
@@ -369,7 +370,7 @@ fn a_lone_node_waits_for_nobody() {
     pool.call(0, |agent| agent.leave(0));
     pool.run_until(10 * SECOND);
     assert_eq!(pool.times_of(0, |e| *e == Event::LeaveReturned { in_time: true }), [SECOND]);
-    assert_eq!(pool.serf(0).depth(QueueName::Intent), 0, "there was nobody to tell");
+    assert_eq!(pool.serf(0).depth(QueueName::Intent), 0, "a single node must not queue an intent");
 }
 
 /// If the leave intent comes after the member failed, the member leaves with a forced event, and
@@ -389,7 +390,7 @@ fn a_forced_leave_keeps_the_time_of_the_failure() {
 /// If a node learns of a leave by push/pull only, it reports a failure and then a leave, and
 /// broadcasts nothing (serf 7.2).
 #[test]
-fn a_leave_heard_by_push_pull_is_a_failure_first() {
+fn a_leave_learned_by_push_pull_is_first_reported_as_a_failure() {
     let mut pool = Pool::converged(&quiet(), 2, 3, 0);
     pool.receive_leave(0, X, 5);
     let message = pool.dead(X, 1, X);
@@ -409,17 +410,17 @@ fn a_leave_heard_by_push_pull_is_a_failure_first() {
     );
 }
 
-/// The reaper looks every 15 seconds for failed and left members whose time-out has passed
+/// Every 15 seconds, the reaper removes failed and left members whose timeout has passed
 /// (serf 3.8).
 #[test]
-fn the_reaper_looks_every_fifteen_seconds() {
+fn the_reaper_runs_every_15_seconds() {
     let day = 24 * HOUR;
     for (status, timeout) in [(Status::Failed, 100), (Status::Left, 50)] {
         let config = quiet_with(|serf| {
             (serf.reconnect_timeout, serf.tombstone_timeout) = (100 * SECOND, 50 * SECOND);
             serf.reconnect_interval = day;
         });
-        // The time-out ends just before the reaper looks, at that time, or just after it.
+        // The timeout ends just before, exactly at, or just after a reaper pass.
         for (since, reaped) in [(-1i64, 0), (0, 15), (1, 15)] {
             let mut pool = Pool::converged(&config, 1, 3, 0);
             let look = 150 * SECOND;
@@ -438,9 +439,9 @@ fn the_reaper_looks_every_fifteen_seconds() {
     }
 }
 
-/// The reaper replaces a removed entry by the last one of the list, and looks at that next.
+/// The reaper replaces a removed entry with the last entry in the list, and checks that one next.
 #[test]
-fn the_order_of_the_reaped_is_that_of_the_original() {
+fn members_are_reaped_in_the_same_order_as_in_go() {
     let config = quiet_with(|serf| {
         (serf.reconnect_timeout, serf.reconnect_interval) = (10 * SECOND, HOUR);
     });
@@ -456,9 +457,10 @@ fn the_order_of_the_reaped_is_that_of_the_original() {
     assert_eq!(pool.events(0).filter_map(reaped).collect::<Vec<_>>(), [1, 5, 4, 3, 2]);
 }
 
-/// A prune erases failed and left members at once, others after six seconds (serf 3.9).
+/// A prune removes failed and left members immediately, and other members after six seconds
+/// (serf 3.9).
 #[test]
-fn a_prune_waits_for_those_that_have_not_left() {
+fn a_prune_is_delayed_for_alive_and_leaving_members() {
     for (status, at) in
         [(Status::Alive, 6), (Status::Leaving, 6), (Status::Left, 0), (Status::Failed, 0)]
     {
@@ -475,9 +477,10 @@ fn a_prune_waits_for_those_that_have_not_left() {
     }
 }
 
-/// A member that joins and fails while a prune waits is erased as well, and is not reconnected to.
+/// A member that joins and fails during the prune delay is still removed, and gets no reconnect
+/// attempts.
 #[test]
-fn a_member_that_fails_while_it_is_pruned_is_forgotten_whole() {
+fn a_member_that_fails_during_a_prune_is_removed_completely() {
     let mut pool = holding(Status::Alive);
     pool.receive_prune(0, X, 11);
     pool.receive_join(0, X, 12);
@@ -489,9 +492,9 @@ fn a_member_that_fails_while_it_is_pruned_is_forgotten_whole() {
     assert!(!pool.events(0).any(|e| matches!(e, Event::Reconnecting { .. })));
 }
 
-/// A node that each prune blocks handles several of them one after another.
+/// If each prune blocks the node, several prunes run one after another.
 #[test]
-fn frozen_prunes_queue_up() {
+fn blocking_prunes_run_sequentially() {
     let quirks = Quirks { prune_freeze: true, ..Quirks::HEAD };
     let mut pool = Pool::converged(&quiet().with(|c| c.quirks = quirks), 1, 4, 0);
     for m in [2, 3] {
@@ -502,7 +505,7 @@ fn frozen_prunes_queue_up() {
     let reap = |e: &Event| matches!(e, Event::Member { kind: MemberEvent::Reap, .. });
     assert_eq!(pool.times_of(0, reap), [6 * SECOND, 12 * SECOND]);
     assert!(!pool.serf(0).is_blocked_by_prune());
-    // The node broadcasts the intents only after that, which is too late for the first call.
+    // The node broadcasts the intents only after both prunes, so the first call times out.
     let late = |e: &Event| matches!(e, Event::ForceLeaveReturned { in_time: false, .. });
     let told = |e: &Event| matches!(e, Event::ForceLeaveReturned { in_time: true, .. });
     assert_eq!(pool.times_of(0, late), [11 * SECOND]);
@@ -510,12 +513,13 @@ fn frozen_prunes_queue_up() {
     assert!(told.len() == 1 && (12 * SECOND..13 * SECOND).contains(&told[0]), "{told:?}");
 }
 
-/// The probability of a reconnect grows with the ratio of failed to other members, and is 1 if
-/// there are as many (serf 3.10).
+/// The probability of a reconnect attempt grows with the ratio of failed to other members, and
+/// reaches 1 when they are equal (serf 3.10).
 #[test]
-fn the_reconnector_tosses_a_coin() {
+fn the_reconnect_probability_grows_with_the_fraction_of_failed_members() {
     let config = quiet_with(|serf| serf.reconnect_timeout = HOUR);
-    // Members, failed ones among them, and the range for attempts out of 100.
+    // Each case has the member count, the failed count, and the expected range of attempts out of
+    // 100.
     for (members, failed, least, most) in
         [(10, 0, 0, 0), (3, 2, 100, 100), (10, 5, 100, 100), (21, 4, 12, 38), (101, 1, 0, 6)]
     {
@@ -535,10 +539,10 @@ fn the_reconnector_tosses_a_coin() {
 
 /// The timer of the next reconnect starts when the last attempt has ended.
 #[test]
-fn a_reconnect_waits_for_the_one_before_it() {
+fn a_reconnect_waits_for_the_previous_attempt() {
     let mut pool = Pool::converged(&quiet(), 1, 2, 0);
     pool.report_dead(0, 1, 1);
-    // Nobody answers the dial: ten seconds of memberlist's time-out.
+    // The dial gets no answer, so it takes memberlist's ten-second timeout.
     pool.holds_sent = true;
     pool.run_until(200 * SECOND);
     let tried = pool.times_of(0, |e| matches!(e, Event::Reconnecting { .. }));
@@ -547,7 +551,7 @@ fn a_reconnect_waits_for_the_one_before_it() {
 
 /// A node that has left still reconnects to failed members until it shuts down.
 #[test]
-fn the_reconnector_outlives_a_leave() {
+fn reconnect_attempts_continue_after_a_leave() {
     let mut pool = Pool::converged(&quiet(), 1, 4, 0);
     for m in [2, 3] {
         pool.report_dead(0, m, 1);
@@ -562,7 +566,7 @@ fn the_reconnector_outlives_a_leave() {
 
 /// A force-leave also works for unknown members, and returns when its intent was sent (serf 3.7).
 #[test]
-fn force_leave_returns_when_it_was_sent() {
+fn force_leave_returns_after_its_intent_is_sent() {
     let prune = false;
     for (known, others, in_time, at) in
         [(true, true, true, 1), (false, true, true, 1), (true, false, true, 0)]

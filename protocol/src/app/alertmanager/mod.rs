@@ -180,13 +180,13 @@ mod tests {
     use crate::rng::chacha;
 
     #[test]
-    fn lengths_are_those_of_real_messages() {
+    fn lengths_match_real_messages() {
         let mut rng = chacha(1, 0);
         let mut len = |alerts| wrapped_len(notification_len(alerts, 86, &mut rng));
         let lens: Vec<u32> = (0..1000).map(|_| len(1)).collect();
         assert_eq!((lens.iter().sum::<u32>() + 500) / 1000, 86);
         assert_eq!((lens.iter().min(), lens.iter().max()), (Some(&84), Some(&87)));
-        // From some 60 alerts on a group is too large for gossip.
+        // A group of about 60 or more alerts is too large for gossip.
         let largest = (1..100).rfind(|&alerts| len(alerts) <= 700);
         assert!((60..70).contains(&largest.unwrap_or(0)), "{largest:?}");
         for bytes in [86, 134, 136, 141, 3000] {

@@ -153,7 +153,7 @@ mod tests {
     use crate::rng::{Rng, RngKeys};
 
     #[test]
-    fn the_median_is_of_the_newest_three() {
+    fn the_filter_returns_the_median_of_the_last_three_samples() {
         for members in [0, 9] {
             let mut filters = LatencyFilters::new(members);
             let mut push = |slot, member, rtt| filters.push(slot, MemberId(member), rtt);
@@ -168,7 +168,7 @@ mod tests {
         }
     }
 
-    /// With entries for all pairs, with tables only, and with both.
+    /// Covers dense entries for all pairs, tables only, and a mix of both.
     #[test]
     fn each_pair_of_node_and_member_has_its_own_filter() {
         for members in [300, 0, 100] {

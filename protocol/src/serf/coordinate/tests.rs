@@ -1,4 +1,4 @@
-//! Coordinates agree with those of the original; rejected round trips and invalid coordinates.
+//! Tests that coordinates match Go, including rejected round trips and invalid coordinates.
 
 use super::*;
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
 
 const NODE: MemberId = MemberId(7);
 
-/// A store with one node, which is updated by given coordinates.
+/// A store with one node, which the test updates with given coordinates.
 struct Client(CoordinateStore);
 
 impl Client {
@@ -42,7 +42,7 @@ impl Client {
     }
 }
 
-/// The other node of the golden vectors.
+/// Returns the peer's coordinate in the golden vectors.
 fn other() -> Coordinate {
     Coordinate {
         vec: std::array::from_fn(|i| 0.001 * (i + 1) as f64),
@@ -53,9 +53,10 @@ fn other() -> Coordinate {
 }
 
 #[test]
-fn the_golden_vectors_agree_to_the_bit() {
-    // Round trip in milliseconds; then the first and last number of the position, error, adjustment
-    // and height; then the distance in nanoseconds.
+fn the_golden_vectors_match_bit_for_bit() {
+    // Each step has the RTT in milliseconds, the expected bits, and the distance in nanoseconds.
+    // The bits are the first and last position components, the error, the adjustment and the
+    // height.
     let steps: [(i64, [u64; 5], i64); 5] = [
         (
             50,
@@ -115,21 +116,21 @@ fn the_golden_vectors_agree_to_the_bit() {
     ];
     let mut client = Client::new();
     for (i, (rtt, words, distance)) in steps.into_iter().enumerate() {
-        client.update(NODE, &other(), rtt * 1_000_000).expect("accepted");
+        client.update(NODE, &other(), rtt * 1_000_000).expect("the update is accepted");
         let own = client.own().to_words();
         assert_eq!([own[0], own[7], own[8], own[9], own[10]], words, "step {}", i + 1);
         assert_eq!(client.own().distance(&other()), distance, "step {}", i + 1);
     }
-    assert_eq!(client.drawn(), 0, "positions that differ draw nothing");
+    assert_eq!(client.drawn(), 0, "distinct positions must not draw random numbers");
 }
 
-/// The update exactly as serf 10.3 describes it, with its letters and without shared intermediate
-/// results.
+/// A literal implementation of the update in serf 10.3, with the same variable names and no shared
+/// intermediate results.
 struct Plain {
     own: Coordinate,
     /// All round trips to each member.
     latencies: Vec<(MemberId, Vec<i64>)>,
-    /// The last 20 samples of the adjustment; the one at `index` is replaced next.
+    /// The last 20 adjustment samples. The one at `index` is replaced next.
     adjustments: [f64; 20],
     index: usize,
     resets: u64,
@@ -221,9 +222,9 @@ impl Plain {
 }
 
 #[test]
-fn histories_agree_with_the_plain_algorithm_to_the_bit() {
-    // Scale of positions, of heights and adjustments; greatest round trip. The last ones are absurd
-    // and cause resets.
+fn histories_match_the_reference_algorithm_bit_for_bit() {
+    // Each world has a position scale, a height and adjustment scale, and a maximum RTT. The last
+    // worlds use extreme values that cause resets.
     let worlds: [(f64, f64, i64); 6] = [
         (0.05, 1e-3, 200_000_000),
         (0.0, 0.0, 3_000),
@@ -242,7 +243,7 @@ fn histories_agree_with_the_plain_algorithm_to_the_bit() {
         let (mut client, mut plain) = (Client::of(keys), Plain::new());
         for step in 0..3_000 {
             let mut share = || (rng.word() >> 11) as f64 / (1u64 << 53) as f64;
-            // Most coordinates are ordinary, so that a client recovers between two absurd ones.
+            // Most coordinates are normal, so that the client recovers between extreme ones.
             let scale = if share() < 0.95 { scale.min(0.1) } else { scale };
             let other = Coordinate {
                 vec: std::array::from_fn(|_| (share() - 0.5) * scale),
@@ -272,53 +273,53 @@ fn a_rejected_round_trip_changes_nothing() {
     assert_eq!(client.update(NODE, &other, rtt), Err(Rejected));
     assert_eq!((client.own(), client.drawn()), (&Coordinate::NEW, 0));
 
-    // The latency filter does not contain them either.
+    // Rejected round trips do not enter the latency filter either.
     let mut unchanged = Client::new();
-    client.update(NODE, &other, 50_000_000).expect("accepted");
-    unchanged.update(NODE, &other, 50_000_000).expect("accepted");
+    client.update(NODE, &other, 50_000_000).expect("the update is accepted");
+    unchanged.update(NODE, &other, 50_000_000).expect("the update is accepted");
     assert_eq!(client.update(NODE, &other, rtt), Err(Rejected));
     for rtt in [0, LONGEST_RTT] {
-        client.update(NODE, &other, rtt).expect("the ends are in the range");
-        unchanged.update(NODE, &other, rtt).expect("the ends are in the range");
+        client.update(NODE, &other, rtt).expect("both ends of the range are accepted");
+        unchanged.update(NODE, &other, rtt).expect("both ends of the range are accepted");
     }
     assert_eq!(client.own(), unchanged.own());
 }
 
 #[test]
-fn an_invalid_sample_resets_until_it_is_replaced() {
+fn an_invalid_sample_causes_resets_until_it_leaves_the_window() {
     let mut client = Client::new();
-    client.update(NODE, &other(), 40_000_000).expect("accepted");
+    client.update(NODE, &other(), 40_000_000).expect("the update is accepted");
     // The numbers are finite, but their squares are not.
     let absurd = Coordinate { vec: [1e200; 8], ..other() };
     assert_eq!(client.update(NODE, &absurd, 40_000_000), Ok(i64::MIN));
     for step in 1..=20 {
         assert_eq!((client.own(), client.resets()), (&Coordinate::NEW, step));
-        client.update(NODE, &other(), 40_000_000).expect("accepted");
+        client.update(NODE, &other(), 40_000_000).expect("the update is accepted");
     }
     assert_eq!(client.resets(), 20);
     assert_ne!(client.own(), &Coordinate::NEW);
 }
 
 #[test]
-fn coincident_positions_part_in_a_random_direction() {
+fn coincident_positions_separate_in_a_random_direction() {
     let mut client = Client::new();
-    // Two new nodes: the direction of the force is drawn, that of gravity is not.
-    client.update(NODE, &Coordinate::NEW, 20_000_000).expect("accepted");
+    // For two new nodes, the direction of the force is random, but the direction of gravity is not.
+    client.update(NODE, &Coordinate::NEW, 20_000_000).expect("the update is accepted");
     assert_eq!(client.drawn(), 8);
     let own = *client.own();
     let length = magnitude(&own.vec);
-    // 0.25 * 0.5 * (20 ms - 20 us), minus very little gravity.
+    // 0.25 * 0.5 * (20ms - 20us), minus a tiny amount for gravity.
     assert!((length - 0.0024975).abs() < 1e-9, "{length}");
     assert_eq!(own.height, HEIGHT_MIN, "a random direction does not change the height");
-    // After a move below the threshold the position still coincides with the origin, so the
-    // direction of gravity is drawn too.
+    // After a move below the threshold, the position still coincides with the origin, so the
+    // direction of gravity is also random.
     let mut client = Client::new();
-    client.update(NODE, &Coordinate::NEW, 20_000).expect("accepted");
+    client.update(NODE, &Coordinate::NEW, 20_000).expect("the update is accepted");
     assert_eq!(client.drawn(), 16);
 }
 
 #[test]
-fn draws_near_zero_give_the_first_axis() {
+fn a_zero_random_vector_falls_back_to_the_first_axis() {
     struct Half;
     impl Rng for Half {
         fn word(&mut self) -> u64 {
@@ -343,7 +344,7 @@ fn distances_are_whole_nanoseconds_and_never_saturate() {
         (at(-0.25, 0.0, 0.125), 375_000_000),
         (at(0.25, 0.125, 0.0), 375_000_000),
         (at(0.25, -0.125, 0.0), 125_000_000),
-        // An adjustment that leaves 0 or less is not applied.
+        // An adjustment that would make the distance zero or negative is ignored.
         (at(0.25, -0.25, 0.0), 250_000_000),
         (at(0.25, -9.0, 0.0), 250_000_000),
         (at(9e9, 0.0, 0.0), 9_000_000_000_000_000_000),
@@ -359,26 +360,26 @@ fn distances_are_whole_nanoseconds_and_never_saturate() {
 }
 
 #[test]
-fn forgetting_drops_the_latencies_and_nothing_else() {
+fn forgetting_a_member_clears_only_its_latency_filter() {
     let mut client = Client::new();
     client.0.forget(0, NODE);
     for rtt in [50_000_000, 40_000_000, 45_000_000] {
-        client.update(NODE, &other(), rtt).expect("accepted");
+        client.update(NODE, &other(), rtt).expect("the update is accepted");
     }
     let (mut kept, own) = (Client(client.0.clone()), *client.own());
     client.0.forget(0, NODE);
     assert_eq!(client.own(), &own);
     for client in [&mut client, &mut kept] {
-        client.update(NODE, &other(), 300_000_000).expect("accepted");
+        client.update(NODE, &other(), 300_000_000).expect("the update is accepted");
     }
-    // Without earlier round trips in the filter the outlier has its full effect.
+    // With an empty filter, the outlier has its full effect.
     assert!(client.own().distance(&other()) > kept.own().distance(&other()) + 10_000_000);
 }
 
-/// Deferred updates give the same coordinates, bit for bit, as immediate updates by acks that carry
-/// the coordinates themselves. Some acks are late, lost or of an earlier process.
+/// Deferred updates must give bit-identical coordinates to immediate updates from acks that carry
+/// the coordinate itself. Some acks are late, lost or from an earlier process.
 #[test]
-fn deferred_updates_are_equal_to_immediate_ones() {
+fn deferred_updates_match_immediate_updates() {
     for (nodes, world) in [(3, 1), (20, 2), (200, 3), (200, 4)] {
         let keys = RngKeys::new(world);
         let mut rng = keys.stream(77);
@@ -397,11 +398,11 @@ fn deferred_updates_are_equal_to_immediate_ones() {
                 now,
                 a,
                 b,
-                store.ack_payload(b).expect("it is open"),
+                store.ack_payload(b).expect("the node's client is open"),
                 *plain.coordinate(b),
                 plain.version(b),
             ));
-            // Most acks arrive at once.
+            // Most acks arrive immediately.
             if rng.below(10) < 7 {
                 let newest = in_flight.len() - 1;
                 let i =
@@ -413,8 +414,12 @@ fn deferred_updates_are_equal_to_immediate_ones() {
                     let longest = if world == 4 { 3_000_000_000 } else { 30_000_000 };
                     let rtt = if step % 101 == 0 { 0 } else { rng.below_u64(longest) };
                     let carried = plain.payload_with(&coordinate);
-                    plain.update(now, a, carried, MemberId(b), rtt).expect("accepted");
-                    store.update(now, a, payload, MemberId(b), rtt).expect("accepted");
+                    plain
+                        .update(now, a, carried, MemberId(b), rtt)
+                        .expect("the update is accepted");
+                    store
+                        .update(now, a, payload, MemberId(b), rtt)
+                        .expect("the update is accepted");
                 }
             }
             if rng.below(5_000) == 0 {
@@ -435,13 +440,13 @@ fn deferred_updates_are_equal_to_immediate_ones() {
             }
         }
         assert!(late > 100 && compared > 50, "{late} late, {compared} comparisons");
-        // Old versions for late acks are removed after a time.
+        // Old versions, which are kept for late acks, eventually expire.
         assert!(store.old_versions() < 25_000 / 2, "{} kept", store.old_versions());
     }
 }
 
 #[test]
-fn updates_made_together_are_equal_to_single_ones() {
+fn batched_updates_match_individual_updates() {
     let keys = RngKeys::new(5);
     let mut rng = keys.stream(1);
     let (mut alone, mut together) =
@@ -468,7 +473,7 @@ fn updates_made_together_are_equal_to_single_ones() {
                 let payload = store.payload_with(&other);
                 store
                     .update(Time(round as u64 * SECOND), node, payload, NODE, rtt)
-                    .expect("accepted");
+                    .expect("the update is accepted");
             }
         }
         together.apply_pending();

@@ -1,4 +1,4 @@
-//! Estimated lengths of packets and states with Serf's messages, against really compressed ones.
+//! Compares the estimated lengths of Serf packets and states with their real compressed lengths.
 
 use super::*;
 use crate::{
@@ -22,8 +22,8 @@ use crate::{
     },
 };
 
-/// Appends the encoded form of a user message. Returns false if it is not one of Serf's, or a relay
-/// message, which these tests do not encode.
+/// Appends the encoded form of a user message. Returns false for non-Serf messages and for relay
+/// messages, which these tests do not encode.
 fn encode_content(contents: Contents<'_, Shared>, message_id: u32, out: &mut Vec<u8>) -> bool {
     let payloads = &contents.delegates.payloads;
     let name = |member| contents.interner.name(member).as_bytes().into();
@@ -79,7 +79,7 @@ impl SerfCluster {
         encoded::<Shared>(&self.interner, user, me, primary, messages)
     }
 
-    /// A random member.
+    /// Returns a random member.
     fn member(&mut self) -> MemberId {
         MemberId(self.rng.below(200))
     }
@@ -93,8 +93,8 @@ impl SerfCluster {
         Message::user(message_id)
     }
 
-    /// The name and payload of a user event: `text_kind` 0 has versions, 1 longer texts, 2 random
-    /// bytes as payloads.
+    /// Returns the name and payload of a user event. `text_kind` selects the payload: 0 for a
+    /// version string, 1 for longer text, and 2 for random bytes.
     fn body(&mut self, i: u32, text_kind: u32) -> MessageBodyId {
         let mut payload = Vec::new();
         match text_kind {
@@ -140,7 +140,7 @@ impl SerfCluster {
         })
     }
 
-    /// A packet as it occurs during joins, leaves, user events or queries.
+    /// Returns a packet that is typical of joins, leaves, user events or queries.
     fn packet(&mut self, text_kind: u32) -> (MemberId, Primary, Vec<Message>) {
         let (me, target) = (MemberId(199), MemberId(198));
         let seq = 1 + self.rng.below(600);
@@ -190,7 +190,7 @@ impl SerfCluster {
 }
 
 #[test]
-fn packets_with_serf_are_near_the_real_ones() {
+fn serf_packet_estimates_are_close_to_the_real_lengths() {
     let config = Config::lan();
     for (names, metas, bytes) in [
         (Names::Regular, &[11][..], 4),
@@ -229,7 +229,7 @@ fn packets_with_serf_are_near_the_real_ones() {
     }
 }
 
-/// The numbers of members, of members that left and of user events in a state, and its clock.
+/// A state's member count, left member count, user event count and clock.
 struct StateShape {
     members: u32,
     left: u32,
@@ -238,8 +238,8 @@ struct StateShape {
 }
 
 impl SerfCluster {
-    /// The exact length of a state that is compressed with its member list; then what the estimate
-    /// is made from: the [`StateLen`] and the length of the list.
+    /// Returns the exact compressed length of a state with its member list, and the inputs of the
+    /// estimate: the [`StateLen`] and the length of the list.
     fn state(&mut self, text_kind: u32, of: &StateShape) -> (u64, StateLen, u64) {
         let mut order = self.beliefs[..of.members as usize].to_vec();
         self.rng.shuffle(&mut order);
@@ -308,7 +308,7 @@ impl SerfCluster {
 }
 
 #[test]
-fn states_with_serf_are_near_the_real_ones() {
+fn serf_state_estimates_are_close_to_the_real_lengths() {
     let config = Config::lan();
     let mut worst = 0.0f64;
     for (names, metas, bytes) in
@@ -341,9 +341,9 @@ fn states_with_serf_are_near_the_real_ones() {
     assert!(worst <= 0.03, "{worst}");
 }
 
-/// Compression saves nothing on short acks and responses, nor on coordinates.
+/// Compression does not shrink short acks, short responses or coordinates.
 #[test]
-fn responses_and_coordinates() {
+fn only_long_responses_shrink_under_compression() {
     let config = Config::lan();
     let mut cluster = SerfCluster::new(Names::Hosts, &[11], 4);
     let (mut sizes, mut encoder) = (Sizes::<Shared>::default(), Encoder::default());
@@ -373,7 +373,7 @@ fn responses_and_coordinates() {
         real += exact;
     }
     assert!(estimated.abs_diff(real) * 100 <= real, "{estimated} of {real}");
-    // A long response becomes shorter, relayed or not.
+    // A long response shrinks, whether or not it is relayed.
     let (to, member) = (AddressId(3), MemberId(3));
     let response = cluster.serf.payloads.intern_answer(vec![0; 860]);
     let inner = cluster.serf.payloads.add(
@@ -394,7 +394,7 @@ fn responses_and_coordinates() {
     }
 }
 
-/// The estimate of a packet or state does not depend on those made before.
+/// The estimate for a packet or state does not depend on earlier estimates.
 #[test]
 fn estimates_do_not_depend_on_their_order() {
     let config = Config::lan();
@@ -426,7 +426,7 @@ fn estimates_do_not_depend_on_their_order() {
 }
 
 #[test]
-fn states_are_exact_without_compression() {
+fn state_lengths_are_exact_without_compression() {
     let mut config = Config::lan();
     config.enable_compression = false;
     let mut cluster = SerfCluster::new(Names::Random, &[11], 4);
@@ -435,6 +435,6 @@ fn states_are_exact_without_compression() {
     let mut sizes = Sizes::default();
     let bare = sizes.state(cluster.contents(), &config, 100, list_len, None);
     let whole = sizes.state(cluster.contents(), &config, 100, list_len, Some(&len));
-    // The header has the state's length in three bytes instead of one.
+    // The header encodes the state's length in three bytes instead of one.
     assert_eq!(whole, bare + 2 + u64::from(len.bytes()));
 }

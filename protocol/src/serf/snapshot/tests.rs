@@ -1,4 +1,4 @@
-//! Each rule of the snapshot file, on the text itself (serf 9).
+//! Tests each rule of the snapshot format against the file's text (serf 9).
 
 use std::collections::BTreeMap;
 
@@ -14,23 +14,23 @@ fn fresh() -> Snapshotter {
     Snapshotter::open(START, SnapshotFile::default(), false)
 }
 
-/// The latest time of each clock in a file: member, event, query.
+/// Returns the latest member, event and query clocks in a file.
 fn clocks(file: &SnapshotFile, rejoin_after_leave: bool) -> [LTime; 3] {
     let written = Snapshotter::open(START, file.clone(), rejoin_after_leave).written_clocks();
     [written.member, written.event, written.query]
 }
 
 fn text(file: &SnapshotFile) -> &str {
-    std::str::from_utf8(file.bytes()).expect("text")
+    std::str::from_utf8(file.bytes()).expect("the file is valid UTF-8")
 }
 
-/// Names of the living members after a replay.
+/// Returns the names of the alive members after a replay.
 fn alive(content: &str, rejoin_after_leave: bool) -> Vec<String> {
     let alive = SnapshotFile::new(content).alive(rejoin_after_leave);
     alive.into_iter().map(|(name, _)| name).collect()
 }
 
-/// The text of a file of `bytes` bytes that has no living member.
+/// Returns `bytes` bytes of snapshot text with no alive members.
 fn filler(bytes: usize) -> String {
     let line = "not-alive: nobody-at-all\n";
     let mut text = line.repeat(bytes / line.len());
@@ -40,7 +40,7 @@ fn filler(bytes: usize) -> String {
 }
 
 #[test]
-fn each_event_has_its_line() {
+fn each_event_appends_its_line() {
     let mut snapshotter = fresh();
     snapshotter.process_member_event(START, Join, "a", ADDRESS);
     snapshotter.clock_changed(START, 3);
@@ -63,8 +63,9 @@ fn each_event_has_its_line() {
 }
 
 #[test]
-fn a_tick_writes_the_clock_as_it_was_then() {
-    // Clock changes (milliseconds, time shown), and the file after a shutdown at 2 s.
+fn a_tick_writes_the_clock_value_at_the_time_of_the_tick() {
+    // Each case has the clock changes (time in milliseconds, clock value), and the file after a
+    // shutdown at 2s.
     let cases: [(&[(u64, LTime)], &str); 6] = [
         (&[], ""),
         (&[(100, 1)], ""),
@@ -91,13 +92,13 @@ fn ticks_count_from_the_start_of_the_process() {
     assert_eq!(
         text(&snapshotter.crash(Time(800 * MILLISECOND))),
         "clock: 1\n",
-        "the first line is flushed at once"
+        "the first line must be flushed immediately"
     );
 }
 
 #[test]
-fn only_a_line_after_more_than_500_ms_flushes() {
-    // Times of lines in milliseconds, and how many of them are in the file after a crash.
+fn a_write_flushes_only_if_the_last_flush_was_over_500ms_ago() {
+    // Each case has the write times in milliseconds, and the number of lines that survive a crash.
     let cases: [(&[u64], u64); 5] =
         [(&[0], 1), (&[0, 1], 1), (&[0, 500], 1), (&[0, 400, 501, 502], 3), (&[90_000, 90_001], 1)];
     for (times, left) in cases {
@@ -135,26 +136,30 @@ fn surprise_24_a_node_that_saw_all_others_fail_cannot_rejoin() {
 }
 
 #[test]
-fn an_overflow_flushes_whole_buffers_and_may_cut_a_line() {
+fn an_overflow_flushes_whole_buffers_and_may_truncate_a_line() {
     let mut snapshotter = fresh();
     snapshotter.process_user_event(START, 1);
     let first = snapshotter.text.len();
-    // Each line has 22 bytes, as the names have two letters.
+    // The names have two letters, so each line is 22 bytes.
     for name in (0..179).map(|i| format!("{}{}", (b'a' + i / 26) as char, (b'a' + i % 26) as char))
     {
         snapshotter.process_member_event(Time(MILLISECOND), Join, &name, "10.0.0.1:79");
     }
     assert_eq!(snapshotter.text.len() - first, 179 * 22);
-    assert_eq!(snapshotter.clone().crash(Time(1)).bytes().len(), first, "the buffer holds it all");
+    assert_eq!(
+        snapshotter.clone().crash(Time(1)).bytes().len(),
+        first,
+        "all lines must fit in the buffer"
+    );
     let room = BUFFER - 179 * 22;
-    // A line that just fits fills the buffer, which is not flushed yet.
+    // A line that fits exactly fills the buffer without flushing it.
     let name = "n".repeat(room - "not-alive: \n".len());
     snapshotter.process_member_event(Time(MILLISECOND), Failed, &name, "");
     assert_eq!(snapshotter.clone().crash(Time(1)).bytes().len(), first);
     snapshotter.process_member_event(Time(MILLISECOND), Failed, "x", "");
     assert_eq!(snapshotter.clone().crash(Time(1)).bytes().len(), first + BUFFER);
     assert!(text(&snapshotter.clone().crash(Time(1))).ends_with('\n'));
-    // The next overflow cuts a line.
+    // The next overflow truncates a line.
     for _ in 0..BUFFER / 13 {
         snapshotter.process_member_event(Time(MILLISECOND), Failed, "y", "");
     }
@@ -164,8 +169,9 @@ fn an_overflow_flushes_whole_buffers_and_may_cut_a_line() {
 }
 
 #[test]
-fn a_cut_last_line_spoils_the_first_line_of_the_next_process() {
-    // The fragment of a cut line, and the living members after the next process recorded b's join.
+fn a_truncated_last_line_corrupts_the_first_line_of_the_next_process() {
+    // Each case has the truncated line, and the alive members after the next process records b's
+    // join.
     type Case<'a> = (&'a str, &'a [(&'a str, &'a str)]);
     let cases: [Case; 4] = [
         ("", &[("a", "1:1"), ("b", "2:2")]),
@@ -184,7 +190,7 @@ fn a_cut_last_line_spoils_the_first_line_of_the_next_process() {
 }
 
 #[test]
-fn replay_takes_lines_in_their_order() {
+fn replay_applies_lines_in_order() {
     let file = SnapshotFile::new(
         "alive: z 1:1\nalive: my node 2:2\nalive: a 3:3\nnot-alive: a\nalive: z 4:4\nnot-alive: nobody\n\
          clock: 9\nclock: 7\nevent-clock: 5\nquery-clock: 3\nclock: x\nclock: \nclock: +8\n\
@@ -196,14 +202,14 @@ fn replay_takes_lines_in_their_order() {
 }
 
 #[test]
-fn a_leave_clears_all_unless_rejoin_after_leave_is_set() {
+fn a_leave_clears_the_state_unless_rejoin_after_leave_is_set() {
     let mut snapshotter = fresh();
     snapshotter.process_member_event(START, Join, "a", ADDRESS);
     snapshotter.process_user_event(START, 4);
     snapshotter.process_query(START, 6);
     snapshotter.clock_changed(START, 8);
     snapshotter.leave(Time(SECOND));
-    // The tick at 500 ms wrote the clock before the leave; later events are not recorded.
+    // The tick at 500ms wrote the clock before the leave. Later events are not recorded.
     snapshotter.process_member_event(Time(2 * SECOND), Leave, "a", ADDRESS);
     snapshotter.process_user_event(Time(2 * SECOND), 5);
     snapshotter.process_query(Time(2 * SECOND), 7);
@@ -215,13 +221,13 @@ fn a_leave_clears_all_unless_rejoin_after_leave_is_set() {
 }
 
 #[test]
-fn a_clock_written_after_a_leave_is_read_again() {
+fn a_clock_written_after_a_leave_is_replayed() {
     let mut snapshotter = fresh();
     snapshotter.process_member_event(START, Join, "a", ADDRESS);
     snapshotter.leave(Time(SECOND));
     snapshotter.clock_changed(Time(1100 * MILLISECOND), 5);
     let file = snapshotter.crash(Time(2 * SECOND));
-    // The leave was a timed flush too, and the tick came no more than 500 ms after it.
+    // The leave also counted as a timed flush, and the tick came within 500ms of it.
     assert!(text(&file).ends_with("leave\n"));
     let mut snapshotter = fresh();
     snapshotter.leave(START);
@@ -232,7 +238,7 @@ fn a_clock_written_after_a_leave_is_read_again() {
 }
 
 #[test]
-fn a_leave_is_on_the_disk_at_once() {
+fn a_leave_is_flushed_immediately() {
     let mut snapshotter = fresh();
     snapshotter.process_member_event(START, Join, "a", ADDRESS);
     snapshotter.process_user_event(Time(MILLISECOND), 1);
@@ -241,16 +247,20 @@ fn a_leave_is_on_the_disk_at_once() {
 }
 
 #[test]
-fn a_long_file_is_rewritten_with_the_living_and_the_clocks() {
+fn compaction_keeps_only_alive_members_and_clocks() {
     let lines = "alive: b 2:2\nalive: a 1:1\nclock: 3\nquery-clock: 9\n";
     let content = filler(MIN_COMPACT_SIZE - lines.len()) + lines;
     let mut snapshotter = Snapshotter::open(START, SnapshotFile::new(content), false);
     snapshotter.clock_changed(START, 4);
-    assert_eq!(snapshotter.text.len(), MIN_COMPACT_SIZE, "exactly the size is not too long");
+    assert_eq!(
+        snapshotter.text.len(),
+        MIN_COMPACT_SIZE,
+        "a file exactly at the limit must not be compacted"
+    );
     snapshotter.process_user_event(START, 2);
     let rewritten = "alive: a 1:1\nalive: b 2:2\nclock: 3\nevent-clock: 2\nquery-clock: 9\n";
     assert_eq!(text(&snapshotter.clone().crash(START)), rewritten);
-    // After this the entries refer to the new text.
+    // After compaction, the entries refer to the new text.
     snapshotter.process_member_event(Time(SECOND), Failed, "a", "");
     snapshotter.process_member_event(Time(SECOND), Join, "b", "5:5");
     assert_eq!(
@@ -260,7 +270,7 @@ fn a_long_file_is_rewritten_with_the_living_and_the_clocks() {
 }
 
 #[test]
-fn many_living_members_allow_a_longer_file() {
+fn the_compaction_threshold_grows_with_the_number_of_alive_members() {
     let living = MIN_COMPACT_SIZE / BYTES_PER_NODE + 1;
     let lines = (0..living).map(|i| format!("alive: {i} 1:1\n")).collect::<Vec<_>>().concat();
     let content = filler(BYTES_PER_NODE * living - lines.len()) + &lines;
@@ -275,7 +285,7 @@ fn many_living_members_allow_a_longer_file() {
 }
 
 #[test]
-fn a_leave_that_makes_the_file_too_long_is_lost_in_the_rewriting() {
+fn a_leave_that_triggers_compaction_is_lost() {
     let mut snapshotter =
         Snapshotter::open(START, SnapshotFile::new(filler(MIN_COMPACT_SIZE)), false);
     snapshotter.leave(START);
@@ -284,7 +294,7 @@ fn a_leave_that_makes_the_file_too_long_is_lost_in_the_rewriting() {
 }
 
 #[test]
-fn clocks_continue_from_the_former_process() {
+fn clocks_continue_from_the_previous_process() {
     let file = SnapshotFile::new("clock: 9\nevent-clock: 7\nquery-clock: 5\n");
     assert_eq!(clocks(&file, false), [9, 7, 5]);
     let mut snapshotter = Snapshotter::open(START, file, false);
@@ -298,7 +308,7 @@ fn clocks_continue_from_the_former_process() {
 }
 
 #[test]
-fn each_process_continues_from_what_was_flushed() {
+fn each_process_resumes_from_the_flushed_data() {
     let mut rng = RngKeys::new(4).stream(9);
     let (mut file, mut now) = (SnapshotFile::default(), START);
     let (mut compactions, mut cut) = (0, 0);
@@ -339,8 +349,5 @@ fn each_process_continues_from_what_was_flushed() {
         cut += usize::from(crashed.bytes().len() < whole.bytes().len());
         file = if process % 2 == 0 { crashed } else { whole };
     }
-    assert!(
-        compactions > 5 && cut > 20,
-        "{compactions} compactions, {cut} crashes that lost something"
-    );
+    assert!(compactions > 5 && cut > 20, "{compactions} compactions, {cut} crashes that lost data");
 }

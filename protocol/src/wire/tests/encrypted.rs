@@ -1,4 +1,4 @@
-//! Encrypted messages as the original makes them, and the ring of keys (memberlist 12.6).
+//! Tests encrypted messages against Go's output, and the keyring (memberlist 12.6).
 
 use super::{
     examples::{encoded, push_pull, suspect},
@@ -17,7 +17,8 @@ use crate::{
 /// Returns a keyring whose first key is the primary key.
 fn ring(keys: &[&[u8]]) -> Keyring<'static> {
     let encryption = Encryption { version: 1, primary: 0, keys: (1 << keys.len()) - 1 };
-    let keys: Vec<Key> = keys.iter().map(|key| Key::new(key).expect("a valid length")).collect();
+    let keys: Vec<Key> =
+        keys.iter().map(|key| Key::new(key).expect("the key has a valid length")).collect();
     Keyring { keys: keys.leak(), encryption, nonce: std::array::from_fn(|at| at as u8) }
 }
 
@@ -33,7 +34,7 @@ fn check(version: u8, label: &[u8], expected: &str) {
     packet::write(&message, sending, &mut out);
     assert_eq!(out, expected);
 
-    // A ring with the key in second position reads it too.
+    // A keyring that has the key as a secondary key also decrypts the packet.
     let keys = ring(&[&[9; 32], KEY]);
     let receiving = ReceiveOptions {
         cipher: Some(&keys),
@@ -51,7 +52,7 @@ fn check(version: u8, label: &[u8], expected: &str) {
 }
 
 #[test]
-fn e9_packets() {
+fn e9_encrypted_packets_match_the_go_encoding() {
     check(
         1,
         b"",
@@ -73,7 +74,7 @@ fn e9_packets() {
 }
 
 #[test]
-fn e10_streams() {
+fn e10_encrypted_streams_match_the_go_encoding() {
     let mut message = Vec::new();
     push_pull().encode(Compat::Head, &mut message);
     let mut keys = ring(&[KEY]);

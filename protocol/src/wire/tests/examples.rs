@@ -1,4 +1,4 @@
-//! Messages as the original makes them, written and read (memberlist 12.11).
+//! Tests encoding and decoding against messages produced by Go (memberlist 12.11).
 
 use super::{bytes, hex, text};
 use crate::{
@@ -50,7 +50,7 @@ pub(super) fn encoded(message: &Message<'_>) -> Vec<u8> {
     out
 }
 
-/// Writing gives the bytes, and reading gives the message back.
+/// Asserts that the message encodes to these bytes and decodes from them.
 #[track_caller]
 fn check(message: &Message<'_>, expected: &str) {
     let expected = hex(expected);
@@ -59,7 +59,7 @@ fn check(message: &Message<'_>, expected: &str) {
 }
 
 #[test]
-fn e1_ping() {
+fn e1_pings_match_the_go_encoding() {
     check(
         &Message::Ping(ping()),
         "0085a44e6f6465a26e31a55365714e6f2aaa536f7572636541646472a40a000001
@@ -73,7 +73,7 @@ fn e1_ping() {
 }
 
 #[test]
-fn e2_indirect_ping() {
+fn e2_indirect_pings_match_the_go_encoding() {
     let ping = IndirectPing {
         seq: 42,
         target: bytes(&[10, 0, 0, 1]),
@@ -92,7 +92,7 @@ fn e2_indirect_ping() {
 }
 
 #[test]
-fn e3_answers() {
+fn e3_acks_nacks_and_errors_match_the_go_encoding() {
     let ack = |payload| Message::Ack(Ack { seq: 42, payload });
     check(&ack(None), "0282a75061796c6f6164c0a55365714e6f2a");
     check(&ack(bytes(b"")), "0282a75061796c6f6164a0a55365714e6f2a");
@@ -102,7 +102,7 @@ fn e3_answers() {
 }
 
 #[test]
-fn e4_accusations() {
+fn e4_suspect_and_dead_messages_match_the_go_encoding() {
     let body = "83a446726f6da26e30ab496e6361726e6174696f6e01a44e6f6465a26e31";
     check(&suspect(), &format!("03{body}"));
     let dead =
@@ -112,7 +112,7 @@ fn e4_accusations() {
 }
 
 #[test]
-fn e5_alive() {
+fn e5_alive_messages_match_the_go_encoding() {
     check(
         &Message::Alive(alive()),
         "0486a441646472a40a000001ab496e6361726e6174696f6e01a44d657461c0a44e6f6465a26e31
@@ -143,7 +143,7 @@ fn e5_alive() {
 }
 
 #[test]
-fn e6_compound() {
+fn e6_compound_messages_match_the_go_encoding() {
     let parts = [encoded(&Message::Ping(ping())), encoded(&suspect())];
     let mut packet = Vec::new();
     compound::write(&parts, &mut packet);
@@ -157,7 +157,7 @@ fn e6_compound() {
 }
 
 #[test]
-fn e7_crc() {
+fn e7_checksums_match_the_go_encoding() {
     let inner = encoded(&suspect());
     let mut packet = Vec::new();
     crc::wrap(&inner, &mut packet);
@@ -165,11 +165,15 @@ fn e7_crc() {
     assert_eq!(crc::strip(&packet), Ok(&inner[..]));
     packet[7] ^= 1;
     assert_eq!(crc::strip(&packet), Err(Malformed::Checksum));
-    assert_eq!(crc::strip(&packet[..4]), Ok(&packet[..4]), "too short to be one");
+    assert_eq!(
+        crc::strip(&packet[..4]),
+        Ok(&packet[..4]),
+        "a packet too short for a checksum must pass through unchanged"
+    );
 }
 
 #[test]
-fn e8_compress() {
+fn e8_compressed_messages_match_the_go_encoding() {
     #[track_caller]
     fn check(message: &[u8], expected: &str, shorter: bool) {
         let expected = hex(expected);
@@ -230,7 +234,7 @@ pub(super) fn push_pull() -> PushPull<'static> {
     PushPull { join: true, nodes: vec![n0, n1], user_state: b"STATE".into() }
 }
 
-/// Written, the message has these bytes; read, it comes back.
+/// Asserts that the stream message encodes to these bytes and decodes from them.
 #[track_caller]
 fn check_stream(message: &StreamMessage<'_>, compat: Compat, expected: &str) {
     let expected = hex(expected);
@@ -244,7 +248,7 @@ fn check_stream(message: &StreamMessage<'_>, compat: Compat, expected: &str) {
 }
 
 #[test]
-fn e10_push_pull() {
+fn e10_push_pull_messages_match_the_go_encoding() {
     check_stream(
         &StreamMessage::PushPull(push_pull()),
         Compat::Head,
@@ -266,7 +270,7 @@ fn e10_push_pull() {
 }
 
 #[test]
-fn e11_user() {
+fn e11_user_messages_match_the_go_encoding() {
     check(&Message::User(b"hello"), "0868656c6c6f");
     let user = |payload: &'static [u8]| StreamMessage::User(payload.into());
     check_stream(&user(b"hello"), Compat::Head, "0881aa557365724d73674c656e0568656c6c6f");
@@ -286,7 +290,7 @@ fn e11_user() {
 }
 
 #[test]
-fn e12_label() {
+fn e12_labels_match_the_go_encoding() {
     let sending = SendOptions { label: b"lbl", ..SendOptions::default() };
     let mut out = Vec::new();
     packet::write(&encoded(&Message::User(b"hi")), sending, &mut out);
@@ -304,17 +308,21 @@ fn e12_label() {
     assert_eq!(read(&out, own(b"other", false)), Err(Malformed::Label));
     assert_eq!(read(&out, own(b"", false)), Err(Malformed::Label));
     assert_eq!(read(b"\x08hi", own(b"lbl", false)), Err(Malformed::Label));
-    assert_eq!(read(&out, own(b"lbl", true)), Err(Malformed::Label), "one label too many");
+    assert_eq!(
+        read(&out, own(b"lbl", true)),
+        Err(Malformed::Label),
+        "a label must be rejected when the label check is skipped"
+    );
     assert_eq!(read(b"\x08hi", own(b"lbl", true)), Ok(b"\x08hi".to_vec()));
     assert_eq!(read(b"\xf4\x00\x08hi", own(b"", false)), Err(Malformed::Label));
     assert_eq!(read(b"\xf4\x09lbl", own(b"", false)), Err(Malformed::Truncated));
 }
 
 #[test]
-fn e9_lengths_of_encryption() {
+fn e9_encrypted_lengths_match_go() {
     assert_eq!(seal::sealed_len(1, 31), 60);
     assert_eq!(seal::sealed_len(0, 31), 61);
-    assert_eq!(seal::sealed_len(0, 32), 77, "a whole block is padded by a block");
+    assert_eq!(seal::sealed_len(0, 32), 77, "block-aligned input must get a full block of padding");
     let encryption = Some(Encryption { version: 1, primary: 0, keys: 1 });
     let config = Config { encryption, label: Label { id: 1, len: 3 }, ..Config::lan() };
     assert_eq!((config.packet_len(31, false), config.stream_len(164)), (65, 198));

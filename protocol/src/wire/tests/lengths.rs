@@ -16,7 +16,7 @@ use crate::{
     },
 };
 
-/// A dummy cipher: it leaves the text as it is, and its tag is a checksum of all arguments.
+/// A fake cipher that leaves the text unchanged and uses a checksum of all arguments as its tag.
 struct Sum(u8);
 
 impl Cipher for Sum {
@@ -42,7 +42,7 @@ fn tag(nonce: [u8; NONCE], associated: &[u8], text: &[u8]) -> [u8; TAG] {
         TAG]
 }
 
-/// Integers near the limits of each width, and others.
+/// Generates integers, including those at the limits of each encoded width.
 fn number() -> impl Strategy<Value = u32> {
     let edges = [0, 1, 127, 128, 255, 256, 32767, 32768, 65535, 65536, i32::MAX as u32, u32::MAX];
     prop_oneof![proptest::sample::select(edges.to_vec()), any::<u32>()]
@@ -65,7 +65,7 @@ fn bytes() -> impl Strategy<Value = Vec<u8>> {
     (len, any::<u8>()).prop_map(|(len, byte)| vec![byte; len])
 }
 
-/// How many bytes a port below 256 saves each time that a message contains it: 0, 1 or 2.
+/// Returns the bytes saved per occurrence by a port below 256: 0, 1 or 2.
 fn narrow_port(port: u16) -> u32 {
     3 - len::uint_len(port.into())
 }
@@ -78,7 +78,7 @@ fn len_of(bytes: &[u8]) -> u32 {
     bytes.len() as u32
 }
 
-/// Checks that an encoded message is decoded to the same one; returns its length.
+/// Checks that a message round-trips, and returns its encoded length.
 fn round_trip_len(message: &Message<'_>) -> Result<u32, TestCaseError> {
     let mut out = vec![99];
     message.encode(&mut out);
@@ -90,7 +90,7 @@ fn round_trip_len(message: &Message<'_>) -> Result<u32, TestCaseError> {
 
 proptest! {
     #[test]
-    fn probe_messages(
+    fn probe_messages_have_the_computed_length(
         seq in number(),
         node in bytes(),
         source in bytes(),
@@ -110,7 +110,7 @@ proptest! {
         let sent = !from.is_empty() && !source.is_empty();
         let Ping { source_address, source_node, .. } = ping.clone();
         let got = if from.is_empty() {
-            // An empty source address is left out, and read as none.
+            // An empty source address is omitted and decodes as `None`.
             round_trip_len(&Message::Ping(Ping { source_address: None, ..ping }))?
         } else {
             round_trip_len(&Message::Ping(ping))?
@@ -147,7 +147,7 @@ proptest! {
     }
 
     #[test]
-    fn claims_and_records(
+    fn membership_messages_and_records_have_the_computed_length(
         incarnation in number(),
         node in bytes(),
         from in bytes(),
@@ -203,7 +203,7 @@ proptest! {
     }
 
     #[test]
-    fn headers(
+    fn headers_have_the_computed_length(
         nodes in number(),
         user_state_len in number(),
         negative: bool,
@@ -224,7 +224,7 @@ proptest! {
     }
 
     #[test]
-    fn layers(
+    fn packet_and_stream_layers_round_trip(
         messages in proptest::collection::vec(bytes(), 1..5),
         encryption in proptest::option::of(0..2u8),
         label in proptest::collection::vec(any::<u8>(), 0..4),
@@ -296,14 +296,14 @@ proptest! {
         let at = flip.index(datagram.len());
         datagram[at] ^= 0x10;
         let flipped = packet::read(&datagram, &receiving);
-        // Encryption notices every flip, a checksum each one behind it: its 5 bytes follow a label
-        // with its header of 2. Others may leave a legal packet.
+        // Encryption detects every bit flip. A checksum detects flips after its own 5 bytes, which
+        // follow the label and its 2-byte header. Other flips can leave a valid packet.
         prop_assert!(flipped.is_err() || encryption.is_none() && !(crc && at > label.len() + 6));
     }
 }
 
 #[test]
-fn keys_do_not_lengthen_plaintext() {
+fn unencrypted_packets_have_no_overhead_even_with_keys() {
     let encryption = Some(Encryption { version: 1, primary: 0, keys: 1 });
     let mut config = Config { encryption, ..Config::lan() };
     assert_eq!(config.packet_len(100, false), 100 + config.encrypt_overhead());

@@ -1,5 +1,5 @@
-//! LZW: the output's lengths and checksums equal the original's, and all ways to measure a length
-//! agree (memberlist 12.5).
+//! Tests that LZW output has the same lengths and checksums as Go's, and that all ways of measuring
+//! a length agree (memberlist 12.5).
 
 use proptest::prelude::*;
 
@@ -11,7 +11,7 @@ use crate::wire::{
     lzw::{Encoder, Meter, decode},
 };
 
-/// Bytes of a fixed sequence, below `modulus`.
+/// Returns deterministic pseudorandom bytes below `modulus`.
 fn noise(modulus: u32, len: usize) -> Vec<u8> {
     let mut state: u32 = 12345;
     let mut byte = || {
@@ -33,7 +33,7 @@ fn decoded(input: &[u8], limit: u32) -> Result<Vec<u8>, Malformed> {
 }
 
 #[test]
-fn lengths_and_checksums_are_those_of_the_original() {
+fn lengths_and_checksums_match_go() {
     let mut encoder = Encoder::default();
     for (modulus, len, out_len, crc) in [
         (256, 0, 3, 979561469),
@@ -66,7 +66,7 @@ fn lengths_and_checksums_are_those_of_the_original() {
     }
 }
 
-/// The compressed length of every prefix, across several clears.
+/// Checks the compressed length of every prefix, across several dictionary resets.
 #[test]
 fn the_meter_measures_every_prefix() {
     let mut encoder = Encoder::default();
@@ -92,14 +92,17 @@ fn compression_never_shortens_the_shortest_messages() {
         assert!(len::compress_len(best) >= len, "{len}");
     }
     let first = vec![0; MAX_INCOMPRESSIBLE as usize + 4];
-    assert!(compressed_packet_len(&first, &mut encoder) < first.len() as u32, "the bound is near");
+    assert!(
+        compressed_packet_len(&first, &mut encoder) < first.len() as u32,
+        "the bound must be tight"
+    );
 }
 
 #[test]
-fn undefined_codes_are_refused() {
-    // 256, 259: before any data.
+fn undefined_codes_are_rejected() {
+    // Codes 256 and 259: 259 is used before any data defines it.
     assert_eq!(decoded(&[0x00, 0x07, 0x06, 0x00], 99), Err(Malformed::Code(259)));
-    // 1, 258, 257: a string that ends with its own first byte.
+    // Codes 1, 258 and 257: 258 is a string that ends with its own first byte.
     assert_eq!(decoded(&[0x01, 0x04, 0x06, 0x04], 99), Ok(vec![1; 3]));
     assert_eq!(decoded(&[0x01, 0x04, 0x06], 99), Err(Malformed::Unfinished));
 }
@@ -108,7 +111,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn round_trip(
+    fn compression_round_trips(
         input in prop_oneof![
             proptest::collection::vec(any::<u8>(), 0..6000),
             proptest::collection::vec(0..4u8, 0..40_000),

@@ -1,5 +1,5 @@
-//! Compares encoded messages with those of the original (memberlist 12, serf 12), and checks
-//! properties that hold for all input.
+//! Compares encoded messages with Go's (memberlist 12, serf 12), and checks properties that hold
+//! for any input.
 
 #[cfg(feature = "endpoint")]
 mod encrypted;
@@ -11,7 +11,7 @@ mod tolerance;
 
 use super::message::{Bytes, Text};
 
-/// Bytes from hexadecimal digits; white space is for the reader.
+/// Parses hexadecimal digits into bytes, ignoring whitespace.
 pub(crate) fn hex(digits: &str) -> Vec<u8> {
     let digits: Vec<u8> = digits
         .bytes()
@@ -25,7 +25,7 @@ pub(crate) fn text(text: &str) -> Text<'_> {
     text.as_bytes().into()
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "the fields it is for may be absent")]
+#[expect(clippy::unnecessary_wraps, reason = "it builds values for optional fields")]
 pub(crate) fn bytes(bytes: &[u8]) -> Bytes<'_> {
     Some(bytes.into())
 }

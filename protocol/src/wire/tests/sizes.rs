@@ -1,4 +1,4 @@
-//! Sizes measured of the original, for names of ten characters (memberlist 14).
+//! Compares sizes with those measured in Go for ten-character names (memberlist 14).
 
 use super::{bytes, text};
 use crate::{
@@ -22,7 +22,7 @@ fn accusation<'a>(node: &'a str, from: &'a str) -> Accusation<'a> {
 }
 
 #[test]
-fn probes() {
+fn probe_sizes_match_go() {
     let mut encoder = Encoder::default();
     let ping = encoded(&Message::Ping(Ping {
         seq: 300,
@@ -47,7 +47,7 @@ fn probes() {
 }
 
 #[test]
-fn gossip_breaks_even_at_two_messages() {
+fn compressing_gossip_breaks_even_at_two_messages() {
     let mut encoder = Encoder::default();
     for kind in [MessageType::Alive, MessageType::Suspect] {
         for (count, alives, suspects) in
@@ -84,7 +84,7 @@ fn gossip_breaks_even_at_two_messages() {
 }
 
 #[test]
-fn push_pull() {
+fn push_pull_sizes_match_go() {
     for (nodes, raw) in [(1, 101), (10, 749), (100, 7_229), (1000, 72_031), (10_000, 720_031)] {
         let record = PushNodeState {
             name: text("node-00001"),

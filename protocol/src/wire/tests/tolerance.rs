@@ -1,4 +1,4 @@
-//! Unusual encodings that the original's decoder accepts (memberlist 12.3), and that no input makes
+//! Tests the unusual encodings that Go's decoder accepts (memberlist 12.3), and that no input makes
 //! the decoder panic.
 
 use proptest::prelude::*;
@@ -42,7 +42,7 @@ fn ack(payload: &[u8]) -> Message<'_> {
 }
 
 #[test]
-fn keys_may_come_in_any_order_be_missing_unknown_or_repeated() {
+fn keys_may_be_reordered_missing_unknown_or_repeated() {
     let (node, seq, other) = (name("Node"), name("SeqNo"), name("Other"));
     let ping = |seq, node| Message::Ping(Ping { seq, node: text(node), ..Ping::default() });
     reads(&format!("0082{seq}07{node}{}", name("n")), &ping(7, "n"));
@@ -102,7 +102,7 @@ fn keys_may_come_in_any_order_be_missing_unknown_or_repeated() {
 }
 
 #[test]
-fn nil_is_zero() {
+fn nil_decodes_as_the_zero_value() {
     let all = ["SeqNo", "Node", "SourceAddr", "SourcePort", "SourceNode"];
     let fields: String = all.iter().map(|key| name(key) + "c0").collect();
     reads(&format!("0085{fields}"), &Message::Ping(Ping::default()));
@@ -110,7 +110,7 @@ fn nil_is_zero() {
 }
 
 #[test]
-fn structs_may_be_arrays_short_or_long() {
+fn structs_decode_from_arrays_of_any_length() {
     let accusation = Accusation { incarnation: 5, node: text("n"), from: text("f") };
     reads("039305a16ea166", &Message::Suspect(accusation.clone()));
     reads("05dc000305a16ea166", &Message::Dead(accusation.clone()));
@@ -129,7 +129,7 @@ fn structs_may_be_arrays_short_or_long() {
 }
 
 #[test]
-fn bytes_and_strings_come_in_many_forms() {
+fn bytes_and_strings_decode_from_every_form() {
     let payload = name("Payload");
     for form in [
         "a26869",
@@ -161,15 +161,15 @@ fn bytes_and_strings_come_in_many_forms() {
     refuses(&format!("0281{payload}a2"), Malformed::Truncated);
     refuses(&format!("0281{payload}dbffffffff"), Malformed::Truncated);
     refuses(&format!("0281{payload}ddffffffff00"), Malformed::Truncated);
-    // Bytes read as an array or as bin are written as raw.
+    // Bytes that were decoded from an array or `bin` are encoded as `raw`.
     let mut out = Vec::new();
     let read = hex(&format!("0281{payload}c4026869"));
-    Message::decode(&read).expect("a legal ack").encode(&mut out);
+    Message::decode(&read).expect("the ack is valid").encode(&mut out);
     assert_eq!(out, hex(&format!("0282{payload}a26869{}00", name("SeqNo"))));
 }
 
 #[test]
-fn integers_come_in_any_width_that_fits() {
+fn integers_decode_from_any_width_that_fits() {
     let seq = name("SeqNo");
     for seven in [
         "07",
@@ -206,7 +206,7 @@ fn integers_come_in_any_width_that_fits() {
         ("d3ffffffffffffffff", -1),
     ] {
         let bytes = hex(&format!("81{nodes}{digits}"));
-        let header: PushPullHeader = Reader::new(&bytes).record().expect("a legal header");
+        let header: PushPullHeader = Reader::new(&bytes).record().expect("the header is valid");
         assert_eq!(header.nodes, expected);
     }
     let bytes = hex(&format!("81{nodes}cf8000000000000000"));
@@ -233,7 +233,7 @@ fn outcomes(packet: &[u8]) -> Vec<Result<usize, Malformed>> {
 }
 
 #[test]
-fn a_compound_keeps_the_parts_that_are_whole() {
+fn a_truncated_compound_keeps_its_complete_parts() {
     let mut packet = Vec::new();
     compound::write(&[&b"\x08one"[..], b"", b"\x06", b"\x08three"], &mut packet);
     let all = [Ok(4), Err(Malformed::Truncated), Err(Malformed::Kind(6)), Ok(6)];
@@ -241,7 +241,11 @@ fn a_compound_keeps_the_parts_that_are_whole() {
     let cut = packet.len() - 1;
     assert_eq!(outcomes(&packet[..cut])[..3], all[..3]);
     assert_eq!(outcomes(&packet[..cut])[3..], [Err(Malformed::Truncated)]);
-    assert_eq!(outcomes(&packet[..9]), [Err(Malformed::Truncated)], "lengths cut short");
+    assert_eq!(
+        outcomes(&packet[..9]),
+        [Err(Malformed::Truncated)],
+        "the length table is truncated"
+    );
     assert_eq!(outcomes(&packet[..1]), [Err(Malformed::Truncated)]);
     for kind in [6, 10, 12, 13, 14, 244] {
         assert_eq!(outcomes(&[kind, 0x80]), [Err(Malformed::Kind(kind))]);
@@ -253,7 +257,7 @@ fn more_than_255_messages_overflow_the_count() {
     let parts = vec![b"\x08"; 257];
     let mut packet = Vec::new();
     compound::write(&parts, &mut packet);
-    let kept = compound::split(&packet[1..]).expect("one length").count();
+    let kept = compound::split(&packet[1..]).expect("the compound splits").count();
     assert_eq!(kept, 1);
 }
 
@@ -282,7 +286,7 @@ fn lzw_is_the_only_compression() {
     assert_eq!(outcomes(b"\x09\x80"), [Err(Malformed::Unfinished)]);
     packet.clear();
     compress::wrap(b"", &mut Encoder::default(), &mut packet);
-    assert_eq!(outcomes(&packet), [Err(Malformed::Truncated)], "empty inside");
+    assert_eq!(outcomes(&packet), [Err(Malformed::Truncated)], "the decompressed payload is empty");
 }
 
 #[test]
@@ -328,11 +332,11 @@ fn garbage() -> impl Strategy<Value = Vec<u8>> {
 
 proptest! {
     #[test]
-    fn any_bytes_are_read_or_refused(bytes in garbage()) {
+    fn arbitrary_bytes_are_decoded_or_rejected_without_panicking(bytes in garbage()) {
         let _ = packet::read(&bytes, &ReceiveOptions::default());
         let _ = stream::read(&bytes, &ReceiveOptions::default());
         let _ = StreamMessage::decode(&bytes);
-        // A compound of no messages is silent; all else leaves a message or a reason.
+        // Only an empty compound yields nothing. Any other input yields a message or an error.
         prop_assert!(!outcomes(&bytes).is_empty() || bytes.contains(&(MessageType::Compound as u8)));
         let mut reader = Reader::new(&bytes);
         if reader.skip().is_ok() {

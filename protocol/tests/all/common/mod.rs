@@ -63,8 +63,8 @@ impl Outbox for Recorder {
     }
 }
 
-/// A node (member 0) with the context of its calls. The address of member `m` is `m`.
-/// Times are given and recorded as [`Nanos`] since the start.
+/// A node (member 0) and the context for calling it. Member `m` has address `m`. All times are
+/// [`Nanos`] since the start.
 #[derive(Debug)]
 pub struct LoneNode {
     pub config: Config,
@@ -98,8 +98,8 @@ pub fn attributes(interner: &mut Interner, address: u32, meta: u32) -> Attribute
 }
 
 impl LoneNode {
-    /// A node of a converged cluster of `known` members at incarnation 1. There are `strangers`
-    /// more members that it does not know. Its tickers started at time 0.
+    /// Creates a node in a converged cluster of `known` members at incarnation 1. Another
+    /// `strangers` members are unknown to it. Its tickers started at time 0.
     pub fn converged(config: Config, known: u32, strangers: u32) -> Self {
         let mut world = World::new(interner(known + strangers), RngKeys::new(7));
         let mut beliefs = Vec::new();
@@ -173,7 +173,7 @@ impl LoneNode {
         self.node.next_wake().since_start()
     }
 
-    /// Wakes the node at its deadlines, up to and including a time.
+    /// Wakes the node at each deadline, up to and including `until`.
     pub fn run_until(&mut self, until: Nanos) {
         while self.next_wake() <= until {
             self.now = self.now.max(self.next_wake());
@@ -182,7 +182,7 @@ impl LoneNode {
         self.now = self.now.max(until);
     }
 
-    /// The same, and the members for which `answers` holds answer pings at once.
+    /// Like `run_until`, but members for which `answers` returns true ack pings immediately.
     pub fn run_answered(&mut self, until: Nanos, answers: impl Fn(u32) -> bool) {
         while self.next_wake() <= until {
             self.now = self.now.max(self.next_wake());
@@ -228,7 +228,7 @@ impl LoneNode {
         Message::alive(self.state(member, Status::Alive, incarnation, address, meta))
     }
 
-    /// A belief with attributes, as in the state of a push/pull.
+    /// Interns a member state with attributes, as in a push/pull sync.
     pub fn state(
         &mut self,
         member: u32,
@@ -254,8 +254,8 @@ impl LoneNode {
         Message::dead(claim, MemberId(from))
     }
 
-    /// A push/pull state with these records, in a random order. Of two about one member, the last
-    /// counts.
+    /// Builds a push/pull state with these records in random order. If a member appears twice, the
+    /// last record wins.
     pub fn list(&mut self, states: &[BeliefId]) -> PushPullStateId {
         let mut table = PlainTable::default();
         let mut order = MemberOrder::default();
@@ -276,8 +276,7 @@ impl LoneNode {
         Some((belief.status, belief.incarnation))
     }
 
-    /// The node's broadcast queue in its order: how often each broadcast was sent, and the
-    /// broadcast.
+    /// Returns the node's queued broadcasts in order, each with its transmit count.
     pub fn queue(&self) -> Vec<(u32, Broadcast)> {
         self.node.queue().items().collect()
     }
@@ -286,7 +285,7 @@ impl LoneNode {
         self.out.events.iter().map(|(_, event)| event)
     }
 
-    /// When the node's probes began.
+    /// Returns the start time of each probe.
     pub fn probe_starts(&self) -> Vec<Nanos> {
         let probing =
             |(at, event): &(Nanos, Event)| matches!(event, Event::Probing { .. }).then_some(*at);

@@ -1,5 +1,5 @@
-//! Serf's messages as the original encodes them, and other encodings that its decoders accept (serf
-//! 12.3).
+//! Tests Serf messages against Go's encoding, and against the other encodings that Go's decoders
+//! accept (serf 12.3).
 
 use proptest::prelude::*;
 
@@ -18,7 +18,7 @@ use crate::{
 
 const BOTH: [Compat; 2] = [Compat::Head, Compat::V0_2];
 
-/// A message has this encoding in these releases, and all can decode it.
+/// Asserts that the message has this encoding in the given releases and decodes from it.
 #[track_caller]
 fn is_encoded_as(message: &Message<'_>, compats: &[Compat], digits: &str) {
     let expected = hex(digits);
@@ -50,7 +50,7 @@ fn response() -> QueryResponse<'static> {
 }
 
 #[test]
-fn intents_and_events() {
+fn intents_and_events_match_the_go_encoding() {
     is_encoded_as(&join(5, "node1"), &BOTH, "0182a54c54696d6505a44e6f6465a56e6f646531");
     for (prune, last) in [(false, "c2"), (true, "c3")] {
         let leave = Leave { ltime: 300, node: text("node1"), prune };
@@ -66,7 +66,7 @@ fn intents_and_events() {
 }
 
 #[test]
-fn filters() {
+fn filters_match_the_go_encoding() {
     let tag = TagFilter { tag: text("role"), expr: text("^web$") };
     for (filter, digits) in [
         (Filter::Nodes(vec![text("node1"), text("node2")]), "0092a56e6f646531a56e6f646532"),
@@ -84,7 +84,7 @@ fn filters() {
 }
 
 #[test]
-fn queries_and_responses() {
+fn queries_and_responses_match_the_go_encoding() {
     let filters =
         [hex("0092a56e6f646531a56e6f646532"), hex("0182a445787072a55e77656224a3546167a4726f6c65")];
     let query = Query {
@@ -125,7 +125,7 @@ fn queries_and_responses() {
 }
 
 #[test]
-fn relays() {
+fn relays_match_the_go_encoding() {
     let mut inner = Vec::new();
     response().encode(&mut inner);
     let address = UdpAddress { ip: bytes(&[127, 0, 0, 1]), port: 7946, zone: text("") };
@@ -142,7 +142,7 @@ fn relays() {
 }
 
 #[test]
-fn states() {
+fn push_pull_states_match_the_go_encoding() {
     let event = BufferedEvent { name: text("deploy"), payload: bytes(b"v1") };
     let state = State {
         ltime: 10,
@@ -177,7 +177,7 @@ fn states() {
 }
 
 #[test]
-fn votes_about_a_name() {
+fn name_conflict_responses_match_the_go_encoding() {
     let member = Member {
         name: text("n"),
         address: bytes(&[10, 0, 0, 1]),
@@ -205,7 +205,7 @@ fn votes_about_a_name() {
 }
 
 #[test]
-fn keys() {
+fn key_messages_match_the_go_encoding() {
     let request = |key| Message::KeyRequest(KeyRequest { key: Some(key) });
     is_encoded_as(
         &request(b"0123456789abcdef"[..].into()),
@@ -222,7 +222,7 @@ fn keys() {
 }
 
 #[test]
-fn coordinates() {
+fn coordinates_match_the_go_encoding() {
     let fresh = Coordinate { vec: vec![0.0; 8], error: 1.5, adjustment: 0.0, height: 10.0e-6 };
     let digits = format!(
         "0184aa41646a7573746d656e74cb0000000000000000a54572726f72cb3ff8000000000000a6486569676874cb3e\
@@ -241,7 +241,7 @@ fn coordinates() {
 }
 
 #[test]
-fn tags_are_metadata() {
+fn tags_are_encoded_as_metadata() {
     let tag = (text("role"), text("web"));
     let mut out = Vec::new();
     tags::encode(std::slice::from_ref(&tag), &mut out);
@@ -343,8 +343,7 @@ fn decoders_reject_malformed_messages() {
 }
 
 proptest! {
-    /// No bytes make a decoder panic, and a decoded message that is encoded again decodes to
-    /// itself.
+    /// No input makes a decoder panic, and every decoded message round-trips.
     #[test]
     fn decoders_do_not_panic(
         kind in 0u8..11,
@@ -363,7 +362,7 @@ proptest! {
             }
         }
         let _ = (Filter::decode(&garbage), Coordinate::decode(&bytes), tags::decode(&garbage));
-        // Truncated and damaged messages are decoded further than random bytes.
+        // Truncated and corrupted messages get further into the decoder than random bytes do.
         let mut query = Vec::new();
         let filters = Some(vec![garbage.as_slice().into()]);
         Query { payload: Some((&garbage).into()), filters, ..Query::default() }

@@ -1,4 +1,4 @@
-//! Encoded messages decode to themselves, and a state has the computed length.
+//! Tests that messages round-trip and that states have the computed length.
 
 use proptest::prelude::*;
 
@@ -12,7 +12,7 @@ use crate::{
     wire::{Text, len::raw_len},
 };
 
-/// Lamport times at which the encoded length changes, and others.
+/// Generates Lamport times, including those at which the encoded length changes.
 fn ltime() -> impl Strategy<Value = u64> {
     let edges = [0, 1, 127, 128, 255, 256, 65535, 65536, u32::MAX as u64, 1 << 32, u64::MAX];
     prop_oneof![0..1000u64, proptest::sample::select(edges.to_vec()), any::<u64>()]
@@ -40,7 +40,7 @@ fn len_of(bytes: &[u8]) -> u32 {
     bytes.len() as u32
 }
 
-/// Checks that a message decodes to itself, and returns its length.
+/// Checks that a message round-trips, and returns its encoded length.
 #[track_caller]
 fn round_trip(message: &Message<'_>, compat: Compat) -> Result<u32, TestCaseError> {
     let mut out = Vec::new();
@@ -52,7 +52,7 @@ fn round_trip(message: &Message<'_>, compat: Compat) -> Result<u32, TestCaseErro
 
 proptest! {
     #[test]
-    fn intents_and_events(
+    fn intents_and_events_round_trip(
         at in ltime(),
         name in bytes(),
         payload in proptest::option::of(bytes()),
@@ -72,7 +72,7 @@ proptest! {
     }
 
     #[test]
-    fn queries_and_answers(
+    fn queries_and_responses_round_trip(
         (at, id, flags) in (ltime(), any::<u32>(), any::<u32>()),
         (address, port, relay_factor) in (0..17usize, any::<u16>(), any::<u8>()),
         (source, name) in (short(), bytes()),
@@ -112,7 +112,11 @@ proptest! {
     }
 
     #[test]
-    fn filters(names in proptest::collection::vec(short(), 0..40), tag in short(), expr in bytes()) {
+    fn filters_round_trip(
+        names in proptest::collection::vec(short(), 0..40),
+        tag in short(),
+        expr in bytes(),
+    ) {
         for filter in [
             Filter::Nodes(names.iter().map(|n| text(n)).collect()),
             Filter::Tag(TagFilter { tag: text(&tag), expr: text(&expr) }),
@@ -124,7 +128,7 @@ proptest! {
     }
 
     #[test]
-    fn keys_votes_and_tags(
+    fn key_messages_conflict_responses_and_tags_round_trip(
         key in bytes(),
         (keys, key_len) in (0..40u32, 0..50usize),
         (message, name) in (bytes(), short()),
@@ -160,12 +164,12 @@ proptest! {
     }
 
     #[test]
-    fn coordinates(vec in proptest::collection::vec(any::<f64>(), 0..10), error: f64) {
+    fn coordinates_round_trip(vec in proptest::collection::vec(any::<f64>(), 0..10), error: f64) {
         let coordinate = Coordinate { vec, error, adjustment: -error, height: 0.5 };
         let mut out = Vec::new();
         coordinate.encode(&mut out);
         let mut again = Vec::new();
-        Coordinate::decode(&out).expect("what was written is read").encode(&mut again);
+        Coordinate::decode(&out).expect("an encoded coordinate decodes").encode(&mut again);
         prop_assert_eq!(&out, &again);
         if coordinate.vec.len() == 8 {
             prop_assert_eq!(len_of(&out), len::COORDINATE);
@@ -173,7 +177,7 @@ proptest! {
     }
 
     #[test]
-    fn states(
+    fn states_round_trip_and_have_the_computed_length(
         ring in proptest::sample::select(vec![0usize, 1, 15, 16, 512]),
         members in proptest::collection::vec((short(), ltime(), any::<bool>()), 0..40),
         slots in proptest::collection::vec(

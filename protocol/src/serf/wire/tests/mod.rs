@@ -1,5 +1,4 @@
-//! Serf's messages against bytes of the original, and their lengths against what is encoded (serf
-//! 12).
+//! Tests Serf messages against Go's bytes, and computed lengths against encoded lengths (serf 12).
 
 mod examples;
 mod lengths;

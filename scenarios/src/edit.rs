@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn each_change_is_one_line_of_a_built_in_scenario() {
+    fn each_change_edits_only_a_few_lines_of_a_built_in_scenario() {
         for (set, nodes) in [
             (&[("cluster.config.suspicion_mult", "7")][..], None),
             (&[("network.loss", "3%")], None),
@@ -228,9 +228,9 @@ mod tests {
             for builtin in library::list() {
                 let changed = match change(builtin.text, &changes(set, nodes)) {
                     Ok(changed) => changed,
-                    // The names of its members have no index, so no group can have more than one.
+                    // Its member names have no index, so no group can have more than one member.
                     Err(_) if nodes.is_some() && builtin.name == "serf-tutorial" => continue,
-                    // All of its nodes are servers, of which there can be at most 64.
+                    // All of its nodes are servers, and at most 64 servers are allowed.
                     Err(_) if nodes.is_some() && builtin.name == "consul-autopilot" => continue,
                     Err(problems) => panic!("{}: {problems:?}", builtin.name),
                 };
@@ -242,9 +242,9 @@ mod tests {
     }
 
     #[test]
-    fn names_follow_the_width_of_the_largest_index() {
+    fn node_names_are_padded_to_the_width_of_the_largest_index() {
         let text = "version: 1\nname: a\nduration: 9s\ncluster: {nodes: 8}\ntimeline:\n  - {at: 1s, crash: node-3} # !\n";
-        let large = change(text, &changes(&[], Some(20))).expect("a scenario");
+        let large = change(text, &changes(&[], Some(20))).expect("the scenario is valid");
         assert!(large.contains("cluster: {nodes: 20}") && large.contains("crash: node-03} # !"));
     }
 
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_without_an_id_goes_by_its_verb() {
+    fn an_event_without_an_id_is_addressed_by_its_action() {
         let text = "version: 1\nname: a\nduration: 9s\ncluster: {nodes: 8}\ntimeline:\n  - {at: 1s, crash: node-3} # !\n";
         let later = change(text, &changes(&[("timeline.crash-1.at", "2s")], None));
         assert_eq!(later, Ok(text.replace("at: 1s", "at: 2s")));
@@ -277,10 +277,10 @@ mod tests {
     }
 
     #[test]
-    fn entries_come_and_go_where_they_stand() {
+    fn timeline_events_are_added_and_removed_in_place() {
         let bare = "version: 1\nname: a\nduration: 9s\ncluster: {nodes: 8}\n";
-        let one = add_entry(bare, "{at: 1s, crash: node-3}").expect("an entry");
-        let two = add_entry(&one, "{at: 2s, crash: node-4}").expect("an entry");
+        let one = add_entry(bare, "{at: 1s, crash: node-3}").expect("the event is valid");
+        let two = add_entry(&one, "{at: 2s, crash: node-4}").expect("the event is valid");
         assert!(
             two.ends_with("timeline:\n  - {at: 1s, crash: node-3}\n  - {at: 2s, crash: node-4}\n")
         );

@@ -76,18 +76,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_scenario_reads_regular_files_of_its_own_folder_only() {
+    fn a_scenario_reads_only_regular_files_in_its_own_directory() {
         let place = std::env::temp_dir().join(format!("wavetank-files-{}", std::process::id()));
         let folder = place.join("mine");
-        fs::create_dir_all(folder.join("below")).expect("a folder");
+        fs::create_dir_all(folder.join("below")).expect("the directory is created");
         for name in ["secret", "mine/a", "mine/below/b"] {
-            fs::write(place.join(name), name).expect("a file");
+            fs::write(place.join(name), name).expect("the file is written");
         }
-        fs::write(folder.join("long"), vec![b'x'; MAX_TABLE_BYTES as usize + 1]).expect("a file");
-        fs::write(folder.join("binary"), [0xff]).expect("a file");
+        fs::write(folder.join("long"), vec![b'x'; MAX_TABLE_BYTES as usize + 1])
+            .expect("the file is written");
+        fs::write(folder.join("binary"), [0xff]).expect("the file is written");
         #[cfg(unix)]
         for (link, to) in [("out", "../secret"), ("up", ".."), ("in", "below/b")] {
-            std::os::unix::fs::symlink(to, folder.join(link)).expect("a link");
+            std::os::unix::fs::symlink(to, folder.join(link)).expect("the symlink is created");
         }
         let absolute = place.join("secret").display().to_string();
         let read = files_in(&folder);
@@ -118,13 +119,13 @@ mod tests {
             let error = read(name).expect_err(name);
             assert!(error.contains(wanted), "{name}: {error}");
         }
-        fs::remove_dir_all(&place).expect("removed");
+        fs::remove_dir_all(&place).expect("the directory is removed");
     }
 
     #[test]
-    fn what_has_no_end_is_refused() {
-        let error =
-            read_text_from(std::io::repeat(b'a'), MAX_FILE_BYTES).expect_err("it has no end");
+    fn an_endless_input_is_rejected() {
+        let error = read_text_from(std::io::repeat(b'a'), MAX_FILE_BYTES)
+            .expect_err("the input is endless");
         assert_eq!(error, "file is larger than 16 MiB");
     }
 }

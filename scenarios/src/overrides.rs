@@ -358,7 +358,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_follow_the_largest_remainder() {
+    fn nodes_are_apportioned_by_largest_remainder() {
         assert_eq!(apportion(&[40, 24], 8), [5, 3]);
         assert_eq!(apportion(&[1, 1, 1], 5), [2, 2, 1]);
         assert_eq!(apportion(&[1000, 1], 10), [9, 1]);
@@ -367,7 +367,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn shares_add_up(counts in prop::collection::vec(1u32..100_000, 1..20), extra in 0u32..1_000_000) {
+        fn apportioned_counts_sum_to_the_total(
+            counts in prop::collection::vec(1u32..100_000, 1..20),
+            extra in 0u32..1_000_000,
+        ) {
             let total = counts.len() as u32 + extra;
             let shares = apportion(&counts, total);
             prop_assert_eq!(shares.iter().sum::<u32>(), total);

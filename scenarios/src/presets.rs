@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn products_differ_from_memberlist_where_their_sources_say_so() {
+    fn product_presets_differ_from_memberlist_as_in_their_source_code() {
         let of = |name| &get(name).unwrap_or(&PRESETS[0]).config;
         assert_eq!(of("consul-wan").gossip_nodes, 3, "the fan-out comes from the LAN profile");
         assert_eq!(of("memberlist-wan").gossip_nodes, 4);
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn serf_is_in_the_products_that_have_it() {
+    fn only_serf_based_presets_have_serf_settings() {
         let serf = |name| get(name).and_then(|p| p.config.serf);
         for name in ["serf-lan", "serf-wan", "serf-local"] {
             assert_eq!(serf(name), Some(serf::Config::agent()), "{name}");
@@ -291,7 +291,7 @@ mod tests {
             assert_eq!((found.min_queue_depth, found.snapshot), (min_depth, snapshot), "{name}");
             assert_eq!(found.reconnect_timeout, 72 * HOUR, "{name}");
             assert_eq!(found.tombstone_timeout, library.tombstone_timeout, "{name}");
-            // Of Consul's agents only the servers switch it off.
+            // Among Consul agents, only servers disable name conflict resolution.
             assert_eq!(found.enable_name_conflict_resolution, name == "consul-lan", "{name}");
             assert_eq!(found.coalesce_period, 0, "{name}");
         }

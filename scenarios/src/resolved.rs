@@ -179,7 +179,7 @@ mod tests {
     use super::ResolvedValue::{List, Map, Plain, Text};
 
     #[test]
-    fn items_go_by_their_names_in_paths() {
+    fn paths_use_ids_for_list_items_where_possible() {
         let entry = |id: &str| {
             Map(vec![("id".into(), Text(id.into())), ("for".into(), Plain("2s".into()))])
         };

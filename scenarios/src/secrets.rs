@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_key_is_known_however_it_is_spelt() {
+    fn secret_keys_are_recognized_in_any_spelling() {
         for key in [
             "gossipKey",
             "gossip_key",
@@ -403,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn values_of_secret_keys_are_struck_out_in_any_syntax() {
+    fn secret_values_are_redacted_in_any_syntax() {
         for text in [
             "{\"gossipKey\":\"CANARY\",\"gossip_lan\":{}}",
             "{\"encrypt\"\n:\n\"CANARY\"}",
@@ -426,7 +426,7 @@ mod tests {
                 );
             }
         }
-        // Where nothing but the syntax of a product says what is a key.
+        // In these cases, only product-specific syntax identifies the key.
         for text in [
             "encrypt <<EOF\nCANARY\nEOF",
             "--web-password CANARY --cluster.peer a",
@@ -445,7 +445,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_secret_stays() {
+    fn non_secret_values_are_not_redacted() {
         for text in [
             "gossip_lan { gossip_interval = \"1500ms\" reconnect_timeout = \"720h30m0s\" }",
             "c.GossipToTheDeadTime = 300 * time.Millisecond",
@@ -466,7 +466,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_repeat_no_secret() {
+    fn error_messages_do_not_repeat_secrets() {
         let (line, shown) = ("password: hunter2 x", "password: ******* *");
         for (message, wanted) in [
             ("a.hunter2: expected a number", "a.***: expected a number"),
@@ -481,7 +481,7 @@ mod tests {
     }
 
     #[test]
-    fn redaction_leaves_wavetanks_own_words() {
+    fn redaction_preserves_wavetanks_own_text() {
         let message = "that: found `that`; run `helm template` on the manifest that holds it";
         assert_eq!(
             redact_message(message, "password: that helm", "password: **** ****"),
@@ -492,7 +492,7 @@ mod tests {
     }
 
     #[test]
-    fn hostile_texts_take_linear_time() {
+    fn hostile_input_takes_linear_time() {
         let began = std::time::Instant::now();
         for unit in ["password\n", "\n", "key: {", "key \"", "a ", "secret - "] {
             let text = unit.repeat(50_000);

@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn near_words_are_found_and_far_ones_are_not() {
+    fn only_similar_words_are_suggested() {
         let words = ["gossip_interval", "gossip_nodes", "probe_interval", "crash", "every"];
         for (typed, meant) in [
             ("gossip_intervall", Some("gossip_interval")),

@@ -114,7 +114,7 @@ mod tests {
     use crate::lower::cluster::MAX_META;
 
     #[test]
-    fn padding_has_every_length() {
+    fn padding_can_produce_every_metadata_length() {
         for len in MIN_META..=MAX_META {
             assert_eq!(u64::from(encoded_len(&filler(len, ""))), len);
         }

@@ -1,9 +1,9 @@
-//! Invalid scenarios and the exact text of their errors.
+//! Tests invalid scenarios and the exact text of their errors.
 //!
-//! `tests/bad/*.txt` hold cases: a title after `## `, options after `$ `, YAML, a line `---`, the
-//! expected problems. A case without `version:` is preceded by [`HEAD`], one without `cluster:`
-//! also by [`CLUSTER`]. A case whose title starts with `doubt` loads, with warnings.
-//! `make bless` rewrites the expected problems; review the diff before you commit it.
+//! Each case in `tests/bad/*.txt` has a title after `## `, options after `$ `, YAML, a `---` line,
+//! and the expected problems. [`HEAD`] is prepended to a case without `version:`, and [`CLUSTER`]
+//! to a case without `cluster:`. A case whose title starts with `doubt` loads with warnings. `make
+//! bless` rewrites the expected problems. Review the diff before you commit it.
 
 use std::{env, fmt::Write as _, fs, path::Path};
 
@@ -60,7 +60,7 @@ fn outcome(case: &str) -> String {
 }
 
 #[test]
-fn every_key_has_its_errors() {
+fn invalid_scenarios_report_the_expected_errors_for_every_key() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/bad");
     let mut paths: Vec<_> = fs::read_dir(folder).unwrap().map(|e| e.unwrap().path()).collect();
     paths.sort();
@@ -106,12 +106,12 @@ fn every_key_has_its_errors() {
     keys.retain(|key| !key.ends_with("Of"));
     // Go field names are aliases of keys that have a case.
     keys.retain(|key| canonical_key(key) == key);
-    // Metrics are keys of thresholds; a case for some of them is enough.
+    // Metrics are the keys of thresholds, and a few cases cover them all.
     keys.retain(|key| METRICS.iter().all(|m| m.name != key));
     assert!(keys.is_empty(), "no case for {keys:?}");
 }
 
-/// Collects all keys that the schema has in objects.
+/// Collects the keys of all objects in the schema.
 fn collect_keys(schema: &Value, into: &mut Vec<String>) {
     let values: Vec<&Value> = match schema {
         Value::Object(fields) => fields.values().collect(),

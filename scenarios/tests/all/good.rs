@@ -1,4 +1,5 @@
-//! Valid scenarios: which plans they become, and that their resolved forms become the same plans.
+//! Tests the plans that valid scenarios produce, and that their resolved forms produce the same
+//! plans.
 
 use proptest::prelude::*;
 use wavetank_scenarios::{
@@ -18,7 +19,7 @@ fn good(text: &str) -> CheckedScenario {
         .unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-/// The plan without line numbers, which depend on the layout.
+/// Returns the plan without line numbers, which depend on the layout.
 fn without_lines(scenario: &CheckedScenario) -> Plan {
     let mut plan = scenario.plan.clone();
     plan.timeline.iter_mut().for_each(|e| e.line = 0);
@@ -37,7 +38,7 @@ fn check_round_trip(scenario: &CheckedScenario) {
 }
 
 #[test]
-fn the_zone_cut_example_becomes_the_expected_plan() {
+fn the_zone_cut_example_produces_the_expected_plan() {
     let text = library::get("zone-cut").unwrap().text;
     let scenario = good(text);
     let Plan { timeline, cluster, network, .. } = &scenario.plan;
@@ -69,7 +70,7 @@ fn the_library_loads_without_warnings() {
 }
 
 #[test]
-fn the_default_scenario_fits_every_preset() {
+fn the_default_scenario_loads_with_every_preset() {
     for preset in presets::PRESETS {
         let scenario = good(&default_text(preset.name, 6, Some("1%"), Some("5ms")));
         assert_eq!(scenario.plan.cluster.configs[0], preset.config);
@@ -81,7 +82,7 @@ fn the_default_scenario_fits_every_preset() {
 }
 
 #[test]
-fn tags_and_metadata_take_the_place_of_each_other() {
+fn tags_and_meta_bytes_override_each_other() {
     let text = "version: 1\nname: t\nduration: 1m\ncluster: {preset: serf-lan, nodes: 3, meta_bytes: 40}\n";
     let meta = |set: &[(&str, &str)]| {
         let set = set.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
@@ -93,7 +94,7 @@ fn tags_and_metadata_take_the_place_of_each_other() {
     assert_eq!(meta(&[tags, ("cluster.meta_bytes", "50")]), 50);
 }
 
-/// The warnings about a scenario with this cluster and one entry in its timeline.
+/// Returns the warnings for a scenario with this cluster and one timeline event.
 fn warnings(cluster: &str, entry: &str) -> String {
     let text =
         format!("version: 1\nname: t\nduration: 1m\ncluster: {{{cluster}}}\ntimeline: [{entry}]\n");
@@ -101,7 +102,7 @@ fn warnings(cluster: &str, entry: &str) -> String {
 }
 
 #[test]
-fn a_leaver_without_members_to_rejoin_through_gets_a_warning() {
+fn a_leave_without_members_to_rejoin_through_gets_a_warning() {
     let roll = |more: &str| {
         format!("{{at: 1s, rolling-restart: {{nodes: node-0, every: 5s, state: snapshot{more}}}}}")
     };
@@ -115,7 +116,7 @@ fn a_leaver_without_members_to_rejoin_through_gets_a_warning() {
 }
 
 #[test]
-fn a_member_that_restarts_under_no_given_name_gets_a_warning_where_products_rename_it() {
+fn a_restart_without_name_gets_a_warning_if_the_product_renames_nodes() {
     for (preset, warns) in [("alertmanager", true), ("dskit", true), ("serf-lan", false)] {
         let restart = |name: &str| {
             let entry = format!("{{at: 1s, restart: {{nodes: node-0{name}}}}}");
@@ -127,7 +128,7 @@ fn a_member_that_restarts_under_no_given_name_gets_a_warning_where_products_rena
 }
 
 #[test]
-fn servers_of_consul_that_would_quit_over_a_new_address_get_a_warning() {
+fn a_consul_server_that_can_lose_a_name_conflict_gets_a_warning() {
     let warns = |server: &str, entry: &str| {
         let groups = format!("[{{name: server, nodes: 3{server}}}, {{name: client, nodes: 3}}]");
         let cluster = format!("preset: consul-lan, meta_bytes: 118, groups: {groups}");
@@ -137,7 +138,7 @@ fn servers_of_consul_that_would_quit_over_a_new_address_get_a_warning() {
     assert!(warns("", moves));
     assert!(!warns(", config: {enable_name_conflict_resolution: false}", moves));
     let leaves = "{at: 1s, rolling-restart: {nodes: all, every: 9s, leave: true, address: new}}";
-    assert!(!warns("", leaves), "the name of who left is free");
+    assert!(!warns("", leaves), "a node that left must release its name");
 }
 
 #[test]
@@ -152,7 +153,7 @@ fn a_restart_of_all_alertmanagers_gets_a_warning_that_files_are_not_simulated() 
 }
 
 #[test]
-fn a_jump_of_a_clock_gets_a_warning_where_it_would_matter_and_is_not_simulated() {
+fn a_clock_jump_on_alertmanager_gets_a_warning_that_it_is_not_simulated() {
     for (preset, warns) in [("alertmanager", true), ("dskit", false), ("memberlist-lan", false)] {
         let jump = "{at: 1s, clock: {nodes: node-0, offset: -5s}}";
         let doubted = warnings(&format!("preset: {preset}, nodes: 3"), jump);
@@ -161,7 +162,7 @@ fn a_jump_of_a_clock_gets_a_warning_where_it_would_matter_and_is_not_simulated()
 }
 
 #[test]
-fn a_blocked_port_stops_the_probes_of_a_ring_too_as_they_are_no_datagrams() {
+fn dskit_probes_use_tcp_so_a_udp_only_fault_gets_a_warning() {
     for (preset, ring) in [("dskit", true), ("memberlist-lan", false)] {
         let cluster = format!("preset: {preset}, nodes: 3");
         let block = |protocol: &str| {
@@ -183,7 +184,7 @@ fn a_blocked_port_stops_the_probes_of_a_ring_too_as_they_are_no_datagrams() {
 }
 
 #[test]
-fn a_partition_between_a_group_and_a_part_of_it_gets_a_warning() {
+fn a_partition_between_a_group_and_its_subset_gets_a_warning() {
     let cut = |groups: &str| {
         warnings("nodes: 5", &format!("{{at: 1s, partition: {{groups: {groups}}}}}"))
     };
@@ -196,7 +197,7 @@ fn a_partition_between_a_group_and_a_part_of_it_gets_a_warning() {
 }
 
 #[test]
-fn a_repetition_whose_nodes_are_down_already_gets_a_warning() {
+fn a_repeated_crash_of_the_same_nodes_gets_a_warning() {
     let crash = |pick: &str, more: &str| {
         let entry = format!("{{at: 1s, every: 9s, crash: {{nodes: {{{pick}}}}}}}{more}");
         warnings("nodes: 5", &entry)
@@ -207,7 +208,7 @@ fn a_repetition_whose_nodes_are_down_already_gets_a_warning() {
 }
 
 #[test]
-fn a_preset_means_the_same_in_a_file_and_as_an_option() {
+fn a_preset_is_equivalent_in_a_file_and_as_an_option() {
     for preset in presets::PRESETS {
         let default = good(&default_text(preset.name, 9, None, None)).plan.cluster;
         let written = with_cluster(&format!("nodes: 9, preset: {}", preset.name), &[]);
@@ -301,7 +302,7 @@ fn a_group_of_alertmanagers_keeps_its_own_gossip_nodes() {
     check_round_trip(&scenario);
 }
 
-/// As flags do, which name the peers of one cluster.
+/// This matches the flags, which list only the peers of one cluster.
 #[test]
 fn alertmanagers_gossip_to_half_of_their_own_service() {
     let group = |name: &str, nodes: u32, more: &str| {
@@ -318,7 +319,7 @@ fn alertmanagers_gossip_to_half_of_their_own_service() {
 }
 
 #[test]
-fn a_processor_share_without_effect_gets_a_warning() {
+fn a_cpu_limit_without_effect_gets_a_warning() {
     let slow =
         |how: &str| warnings("nodes: 3", &format!("{{at: 1s, slow: {{nodes: all, {how}}}}}"));
     for how in ["cpu: 0.1%", "cpu: 20%, service: 5ms"] {
@@ -328,7 +329,7 @@ fn a_processor_share_without_effect_gets_a_warning() {
     for how in ["cpu: 0.0001%", "service: 5ms", "cpu: 1%, service: 1s"] {
         assert_eq!(slow(how), "", "{how}");
     }
-    // 50 ms a message are too long where probes follow each other sooner than every second.
+    // 50ms per message is too slow when the probe interval is below one second.
     let fast =
         "nodes: 3, config: {probe_interval: 100ms, probe_timeout: 50ms, gossip_interval: 100ms}";
     for (cpu, is_unnoticed) in [("0.1%", true), ("0.002%", false)] {
@@ -338,7 +339,7 @@ fn a_processor_share_without_effect_gets_a_warning() {
 }
 
 #[test]
-fn a_small_suspicion_mult_is_doubted_unless_confirmations_are_given() {
+fn a_small_suspicion_mult_gets_a_warning_unless_confirmations_are_set() {
     for (given, is_doubted) in [("", true), (", lifeguard: {confirmations: 3}", false)] {
         let cluster = format!("nodes: 64, config: {{suspicion_mult: 2{given}}}");
         let told = warnings(&cluster, "{at: 1s, crash: node-00}");
@@ -348,7 +349,7 @@ fn a_small_suspicion_mult_is_doubted_unless_confirmations_are_given() {
 
 /// All keys of the same type accept the same short forms.
 #[test]
-fn short_forms_mean_the_same_everywhere() {
+fn short_forms_are_equivalent_for_all_keys_of_a_type() {
     let plan = |sections: &str| {
         let scenario = with(sections);
         without_lines(&scenario)
@@ -390,18 +391,18 @@ const HEAD: &str = "version: 1\nname: t\nduration: 10m\ncluster:\n  groups:\n   
     - {name: b, nodes: 4, labels: {zone: west}, config: {gossip_nodes: 4}}\n    \
     - {name: c, nodes: 3, start: stopped, meta_bytes: 40, names: \"{group}.{index}\"}\n";
 
-/// Loads [`HEAD`] with further sections.
+/// Loads [`HEAD`] with additional sections.
 fn with(sections: &str) -> CheckedScenario {
     good(&format!("{HEAD}{sections}"))
 }
 
-/// The action that an entry of the timeline becomes.
+/// Returns the action that a timeline event produces.
 fn action(entry: &str) -> Action {
     let scenario = with(&format!("timeline:\n  - {entry}\n"));
     scenario.plan.timeline[0].action.clone()
 }
 
-/// One entry for each form of each verb, time and selector.
+/// One timeline event for each form of each action, time and selector.
 const ENTRIES: &[&str] = &[
     "{at: 1s, crash: a-03}",
     "{at: 1s, crash: [a-03, b-0, c.1]}",
@@ -440,7 +441,7 @@ const ENTRIES: &[&str] = &[
     "{at: 9s, block: {nodes: a-03, refused: true}}",
 ];
 
-/// One entry for each form of each verb of Serf, for a scenario with [`SERF_HEAD`].
+/// One timeline event for each form of each Serf action, for use with [`SERF_HEAD`].
 const SERF_ENTRIES: &[&str] = &[
     "{at: 1s, user-event: {nodes: a-03, name: log}}",
     "{at: 1s, every: 5s, times: 2, user-event: {nodes: {pick: 2, repick: true}, name: log, payload: \"\", coalesce: false}}",
@@ -474,7 +475,7 @@ const SERF_HEAD: &str = "version: 1\nname: t\nduration: 10m\ncluster:\n  preset:
     - {name: b, nodes: 4, labels: {zone: west}, config: {snapshot: true, rejoin_after_leave: true}}\n    \
     - {name: c, nodes: 3, start: stopped, tags: {role: db, dc: \"no\"}, names: \"{group}.{index}\"}\n";
 
-/// Loads [`SERF_HEAD`] with further sections.
+/// Loads [`SERF_HEAD`] with additional sections.
 fn with_serf(sections: &str) -> CheckedScenario {
     good(&format!("{SERF_HEAD}{sections}"))
 }
@@ -499,7 +500,7 @@ const NETWORKS: &[&str] = &[
 ];
 
 #[test]
-fn every_form_of_every_verb_resolves_to_itself() {
+fn every_form_of_every_action_round_trips() {
     for entry in ENTRIES {
         check_round_trip(&with(&format!("timeline:\n  - {entry}\n")));
     }
@@ -515,7 +516,7 @@ fn every_form_of_every_verb_resolves_to_itself() {
 }
 
 #[test]
-fn serf_verbs_become_actions() {
+fn serf_timeline_events_produce_the_expected_actions() {
     let one = |slot| Selector::all(SlotSet::range(slot, slot + 1));
     let serf = |who, what| Action::Serf { who, what };
     let text = |text: &str| Some(text.as_bytes().to_vec());
@@ -619,7 +620,7 @@ fn serf_verbs_become_actions() {
 }
 
 #[test]
-fn metadata_under_serf_is_tags() {
+fn serf_metadata_is_encoded_as_tags() {
     let groups = with_serf("").plan.cluster.groups;
     let found: Vec<(u16, String)> =
         groups.iter().map(|g| (g.meta_bytes, format!("{:?}", g.tags))).collect();
@@ -640,7 +641,7 @@ fn metadata_under_serf_is_tags() {
         (group.meta_bytes, group.tags.len())
     };
     assert_eq!(one("preset: memberlist-lan, meta_bytes: 3"), (3, 0));
-    assert_eq!(one("preset: serf-lan"), (2, 0), "no tags are two bytes");
+    assert_eq!(one("preset: serf-lan"), (2, 0), "an empty tag map must encode to two bytes");
     assert_eq!(one("preset: serf-lan, meta_bytes: 8"), (8, 1));
     assert_eq!(one("preset: consul-lan, meta_bytes: 0, tags: {role: web}"), (11, 1));
 }
@@ -677,7 +678,7 @@ fn serf_settings_override_the_preset() {
 }
 
 #[test]
-fn entries_refer_to_each_other() {
+fn timeline_events_can_refer_to_each_other() {
     let scenario = with(
         "timeline:\n  \
          - {at: 1s, id: first, crash: {nodes: {pick: 1, as: victim}}}\n  \
@@ -697,7 +698,7 @@ fn entries_refer_to_each_other() {
 }
 
 #[test]
-fn shorthands_mean_their_long_forms() {
+fn shorthands_are_equivalent_to_their_long_forms() {
     for (short, long) in [
         ("{at: 1s, crash: a-03}", "{at: 1s, crash: {nodes: [a-03], kind: process}}"),
         ("{at: 1s, loss: 5%}", "{at: 1s, loss: {probability: 0.05, from: all, to: all}}"),
@@ -722,8 +723,8 @@ fn configurations_after_each_change_are_precomputed() {
          - {at: 2s, set-config: {nodes: all, config: {probe_interval: 2s}}}\n",
     );
     let configs = &scenario.plan.cluster.configs;
-    // The settings of both groups with none, one or both changes; the first change makes both
-    // groups equal.
+    // Each group has settings with no change, either change, or both. The first change makes the
+    // two groups equal.
     assert_eq!(configs.len(), 6);
     for (entry, (nodes, interval)) in
         scenario.plan.timeline.iter().zip([(Some(5), None), (None, Some(2_000_000_000))])
@@ -740,7 +741,7 @@ fn configurations_after_each_change_are_precomputed() {
 }
 
 #[test]
-fn options_change_the_scenario() {
+fn overrides_change_the_scenario() {
     let text = library::get("zone-cut").unwrap().text;
     let load = |overrides: &Overrides| {
         load(Source::new("zone-cut", text), overrides).unwrap_or_else(|p| panic!("{p}"))
@@ -792,12 +793,12 @@ fn options_change_the_scenario() {
     assert_eq!((one.plan.seed, one.plan.seeds), (7, 1));
     let some = load(&Overrides { seeds: Some((7, 3)), ..Overrides::default() });
     assert_eq!((some.plan.seed, some.plan.seeds), (7, 3));
-    assert_eq!(one.hash, load(&Overrides::default()).hash, "seeds are no part of the hash");
+    assert_eq!(one.hash, load(&Overrides::default()).hash, "seeds must not affect the hash");
     assert_ne!(one.hash, scaled.hash);
 }
 
 #[test]
-fn the_cluster_label_and_encryption_reach_the_settings() {
+fn the_cluster_label_and_encryption_apply_to_the_settings() {
     let scenario = good(
         "version: 1\nname: t\nduration: 10s\n\
          cluster: {nodes: 3, start: joining, join: {every: 1s}, label: blue, encryption: v0}\n",

@@ -1,4 +1,4 @@
-//! Any text is either loaded or refused: without a panic, an endless loop or deep recursion.
+//! Tests that any input is loaded or rejected without a panic, an infinite loop or deep recursion.
 
 use std::fmt::Write as _;
 
@@ -22,8 +22,8 @@ fn check_survives(text: &str, overrides: &Overrides) {
 }
 
 #[test]
-fn bombs_are_refused() {
-    // "A billion laughs": each line repeats the one before it ten times.
+fn yaml_bombs_do_not_crash_or_hang_the_loader() {
+    // The "billion laughs" attack: each line repeats the previous one ten times.
     let mut laughs = String::from("a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n");
     for i in 1..12 {
         let one = format!("*a{}", i - 1);
@@ -54,8 +54,7 @@ fn bombs_are_refused() {
     }
 }
 
-/// Pieces of scenarios, which random texts are put together from, so that they get past the first
-/// checks.
+/// Scenario fragments. Random input is assembled from them so that it gets past the first checks.
 const PIECES: &[&str] = &[
     "version: 1\n",
     "name: t\n",
@@ -139,17 +138,19 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_text(text in any::<String>()) {
+    fn arbitrary_text_does_not_panic(text in any::<String>()) {
         check_survives(&text, &Overrides::default());
     }
 
     #[test]
-    fn any_pieces(pieces in prop::collection::vec(prop::sample::select(PIECES), 0..60)) {
+    fn random_scenario_fragments_do_not_panic(
+        pieces in prop::collection::vec(prop::sample::select(PIECES), 0..60),
+    ) {
         check_survives(&pieces.concat(), &Overrides::default());
     }
 
     #[test]
-    fn a_damaged_scenario(
+    fn a_corrupted_scenario_does_not_panic(
         builtin in prop::sample::select(library::list()),
         at in any::<prop::sample::Index>(),
         cut in 0usize..20,
@@ -165,7 +166,10 @@ proptest! {
     }
 
     #[test]
-    fn any_option(path in "[a-z_.\\[\\]0-9]{0,30}", value in any::<String>()) {
+    fn arbitrary_overrides_do_not_panic(
+        path in "[a-z_.\\[\\]0-9]{0,30}",
+        value in any::<String>(),
+    ) {
         let set = vec![(path, value.clone()), ("timeline[0].at".to_owned(), value.clone()), ("cluster".to_owned(), value)];
         check_survives(library::list()[0].text, &Overrides { set, ..Overrides::default() });
     }

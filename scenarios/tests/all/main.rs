@@ -1,6 +1,6 @@
-//! Tests of scenario files, their schema and their reference.
+//! Tests scenario files, their schema and their reference documentation.
 
-#![allow(clippy::unwrap_used, reason = "a test says so by panicking")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod bad;
 mod good;

@@ -1,5 +1,5 @@
-//! Checks the reference of the format: its examples load, its tables match the readers, and it
-//! names every key, verb, preset and setting.
+//! Checks that the scenario reference has examples that load and tables that match the parsers, and
+//! that it covers every key, action, preset and setting.
 
 use serde_json::Value;
 use wavetank_scenarios::{Overrides, Source, load, reference_table, schema};
@@ -52,7 +52,7 @@ fn with_current_tables() -> String {
 }
 
 #[test]
-fn tables_match_the_readers() {
+fn tables_match_the_parsers() {
     let page = with_current_tables();
     if std::env::var_os("BLESS").is_some() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/scenario-reference.md");
@@ -85,9 +85,9 @@ fn words(schema: &Value, into: &mut Vec<String>) {
 }
 
 #[test]
-fn every_key_and_word_is_described() {
+fn every_key_and_enum_value_is_documented() {
     let mut schema: Value = serde_json::from_str(&schema()).unwrap();
-    // Metrics have a page of their own.
+    // Metrics are documented on a separate page.
     schema["definitions"]["thresholds"] = Value::Null;
     let mut all = Vec::new();
     words(&schema, &mut all);

@@ -1,4 +1,4 @@
-//! Checks that the published schema is up to date and accepts the same scenarios as the readers.
+//! Checks that the published schema is up to date and accepts the same scenarios as the parsers.
 
 use std::{env, fs, path::Path};
 
@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use wavetank_scenarios::{Overrides, Source, library, load, schema};
 
 #[test]
-fn the_schema_is_the_published_one() {
+fn the_published_schema_is_up_to_date() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("library/scenario.schema.json");
     if env::var_os("BLESS").is_some() {
         fs::write(&path, schema()).unwrap();
@@ -61,7 +61,7 @@ mod yaml {
             self.scalar(false)
         }
 
-        /// A word, number or quoted text. That of a `key` ends at a colon too.
+        /// Reads a word, a number or a quoted string. A `key` also ends at a colon.
         fn scalar(&mut self, key: bool) -> Value {
             self.eat(' ');
             if self.rest().starts_with('"') {
@@ -113,7 +113,7 @@ mod yaml {
         if list.is_empty() { Value::Object(map) } else { Value::Array(list) }
     }
 
-    /// What follows the colon of a key: a value on the same line, or a block below.
+    /// Reads the value after a key's colon, either on the same line or in a block below.
     fn after_colon(
         value: &str,
         lines: &mut std::iter::Peekable<std::str::Lines<'_>>,
@@ -127,8 +127,8 @@ mod yaml {
     }
 }
 
-/// Validates a value against the keywords of JSON Schema that our schema uses. Adds each violation
-/// to `wrong`.
+/// Validates a value against the JSON Schema keywords that our schema uses. Adds each violation to
+/// `wrong`.
 fn check(root: &Value, schema: &Value, value: &Value, place: &str, wrong: &mut Vec<String>) {
     let Some(keywords) = schema.as_object() else { return };
     let fits = |schema: &Value| {
@@ -209,7 +209,7 @@ fn check(root: &Value, schema: &Value, value: &Value, place: &str, wrong: &mut V
             }
             "$schema" | "title" | "description" | "definitions" | "default" | "examples"
             | "enumDescriptions" => true,
-            other => panic!("the checker does not know `{other}`"),
+            other => panic!("unsupported schema keyword `{other}`"),
         };
         if !ok {
             wrong.push(format!("{place}: {keyword}"));
@@ -217,7 +217,7 @@ fn check(root: &Value, schema: &Value, value: &Value, place: &str, wrong: &mut V
     }
 }
 
-/// What the schema finds wrong with a scenario.
+/// Returns a scenario's schema violations.
 fn violations(text: &str) -> Vec<String> {
     let root: Value = serde_json::from_str(&schema()).unwrap();
     let value = yaml::document(text);
@@ -227,7 +227,7 @@ fn violations(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_library_and_its_resolved_forms_fit() {
+fn resolved_library_scenarios_match_the_schema() {
     for builtin in library::list() {
         let scenario =
             load(Source::new(builtin.name, builtin.text), &Overrides::default()).unwrap();
@@ -236,7 +236,7 @@ fn the_library_and_its_resolved_forms_fit() {
 }
 
 #[test]
-fn readers_and_schema_agree() {
+fn the_parsers_and_the_schema_agree() {
     const HEAD: &str = "version: 1\nname: t\nduration: 60s\n";
     let with = |section: &str| {
         let cluster = if section.contains("cluster:") { "" } else { "cluster: {nodes: 9}\n" };

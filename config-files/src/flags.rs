@@ -526,7 +526,7 @@ mod tests {
     }
 
     #[test]
-    fn every_shape_gives_the_same_flags() {
+    fn every_command_line_syntax_gives_the_same_flags() {
         let wanted: Vec<(String, String)> = [
             ("cluster.peer", "a b"),
             ("on", "true"),
@@ -563,7 +563,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_says_where_and_what_to_write() {
+    fn invalid_flags_report_the_position_and_a_fix() {
         for (text, at, message, help) in [
             ("--on --cluster.peer", 5..19, "requires a value", "use `--cluster.peer=VALUE`"),
             ("--cluster.peer --on", 0..14, "requires a value", "use `--cluster.peer=VALUE`"),
@@ -584,7 +584,7 @@ mod tests {
             ("- --cluster.peer a", 2..18, "a single argument", "use `--cluster.peer=VALUE`"),
         ] {
             let found = flags(text);
-            let Err(error) = found else { panic!("{text}: read") };
+            let Err(error) = found else { panic!("{text}: expected an error") };
             assert_eq!(error.at, at, "{text}");
             assert!(error.message.contains(message), "{text}: {}", error.message);
             assert!(error.label.contains(help), "{text}: {}", error.label);

@@ -502,7 +502,7 @@ mod tests {
     use super::*;
     use crate::File;
 
-    /// A tree on one line: strings in quotation marks.
+    /// Renders a tree on one line, with strings quoted.
     fn show(sources: &SourceFiles<'_>, value: &Node) -> String {
         let show = |value: &Node| show(sources, value);
         match &value.kind {
@@ -521,7 +521,7 @@ mod tests {
     }
 
     #[test]
-    fn trees() {
+    fn hcl_parses_into_the_expected_trees() {
         for (text, expected) in [
             ("", "{}"),
             ("a = 1\nb = \"x\"", "{1:a=1 2:b=\"x\"}"),

@@ -242,10 +242,10 @@ fn write_go(
 mod tests {
     use super::*;
 
-    /// A setting that the library lacks belongs into `NOT_GO_FIELDS`, or programs are written that
-    /// do not compile.
+    /// A setting that memberlist lacks must be in `NOT_GO_FIELDS`, or the exported Go code will not
+    /// compile.
     #[test]
-    fn settings_of_memberlist_are_fields_of_its_config() {
+    fn every_exported_setting_is_a_field_of_the_go_config() {
         // `config.go` at v0.5.3.
         let real = "SkipInboundLabelCheck ProtocolVersion TCPTimeout IndirectChecks RetransmitMult \
                     SuspicionMult SuspicionMaxTimeoutMult PushPullInterval ProbeInterval ProbeTimeout \

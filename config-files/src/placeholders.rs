@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn defaults_are_taken_where_every_variable_has_one() {
+    fn defaults_are_used_only_if_every_variable_has_one() {
         for (text, wanted) in [
             ("${GN:4}", Some("4")),
             ("${GI:-200ms}", Some("200ms")),
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn envsubst_knows_plain_names_alone() {
+    fn envsubst_expands_only_plain_variables() {
         for (text, does) in
             [("$A", true), ("${A}s", true), ("$(A)", false), ("${A:?x}", false), ("$A$(B)", false)]
         {
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_template_is_known_by_the_lines_around_an_error() {
+    fn a_template_is_detected_from_the_lines_around_an_error() {
         let text = "a\nb\n{% if x %}\nc\nd\n";
         for (at, is) in [(0, false), (2, true), (5, true), (15, true), (17, false), (19, false)] {
             assert_eq!(in_template(text, &(at..at)), is, "{at}");

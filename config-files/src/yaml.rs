@@ -111,7 +111,7 @@ mod tests {
     use super::*;
     use crate::File;
 
-    /// The tree in short, with the line of each scalar.
+    /// Renders the tree compactly, with the line of each scalar.
     fn short(sources: &SourceFiles<'_>, node: &Node) -> String {
         let short = |node: &Node| short(sources, node);
         match &node.kind {
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn text_becomes_values_that_know_their_lines() {
+    fn parsed_values_keep_their_line_numbers() {
         for (text, wanted) in [
             ("a: 1\nb:\n  c: \"x\"\n  d: [1, {e: f}]\n", "{a=1@1 b={c=x\"@3 d=[1@4 {e=f@4}]}}"),
             ("a: &x {b: 1}\nc: *x\nd:\n", "{a={b=1@1} c={b=1@1} d=-}"),
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn aliases_do_not_multiply() {
+    fn alias_expansion_is_limited() {
         let mut text = "a0: &a0 [x]\n".to_owned();
         for i in 1..40 {
             text = format!("{text}a{i}: &a{i} [*a{0}, *a{0}]\n", i - 1);

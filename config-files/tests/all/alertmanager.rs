@@ -1,4 +1,4 @@
-//! Alertmanager: the peer-count rule, its own defaults, flags and the operator's fields.
+//! Tests Alertmanager's peer count rule, defaults, flags and operator fields.
 
 use crate::kit;
 
@@ -17,7 +17,7 @@ fn peers(count: usize) -> String {
 }
 
 #[test]
-fn files_set_what_they_say() {
+fn example_files_set_the_expected_settings() {
     kit::assert_files_set(
         ALERTMANAGER,
         &[
@@ -68,12 +68,12 @@ fn files_set_what_they_say() {
 }
 
 #[test]
-fn files_come_back_equal() {
+fn example_files_round_trip() {
     kit::assert_files_round_trip(ALERTMANAGER, &[Form::ProductDefault]);
 }
 
 #[test]
-fn peer_count_rule() {
+fn gossip_nodes_is_half_the_peer_count_but_at_least_three() {
     for (count, targets) in [(0, 3), (1, 3), (6, 3), (7, 3), (8, 4), (9, 4), (21, 10)] {
         let imported = read(ALERTMANAGER, &peers(count));
         assert_eq!(imported.config.gossip_nodes, targets, "{count} peers");
@@ -96,7 +96,7 @@ fn members_are_counted_once() {
     assert_eq!(nodes(&format!("{others} --cluster.listen-address=0.0.0.0:9094")), 2);
     assert_eq!(nodes(&format!("{others} --cluster.listen-address=10.0.0.1:9094")), 3);
     assert_eq!(nodes(&format!("{others} --cluster.advertise-address=10.0.0.3:9094")), 2);
-    // Of two, each names the other.
+    // In a two-node cluster, each node lists only the other.
     let other = "--cluster.peer=10.0.0.2:9094 --cluster.advertise-address=10.0.0.1:9094";
     assert_eq!(nodes(other), 2);
     let service =
@@ -104,9 +104,10 @@ fn members_are_counted_once() {
     assert_eq!(nodes(service), 5);
 }
 
-/// Each service of a compose file has a command line of its own, with all peers or all others.
+/// Each service in a Compose file has its own command line, which lists all peers or all other
+/// peers.
 #[test]
-fn peers_of_several_services_are_not_added_up() {
+fn peers_are_not_summed_across_services() {
     let service = |i| {
         let flags =
             format!("--cluster.listen-address=:9094\n{}", peers(4)).replace('\n', "\n    - ");
@@ -126,7 +127,7 @@ fn peers_of_several_services_are_not_added_up() {
 }
 
 #[test]
-fn a_command_line_in_quotation_marks_is_split() {
+fn a_quoted_command_line_is_split() {
     let text = "services:\n  a:\n    command: \"am --cluster.peer=b:9094 --cluster.gossip-interval=1s\"\n  b:\n    \
                 command: '--cluster.peer=a:9094 --cluster.gossip-interval=1s'\n";
     let imported = read(ALERTMANAGER, text);
@@ -136,14 +137,14 @@ fn a_command_line_in_quotation_marks_is_split() {
 }
 
 #[test]
-fn an_apostrophe_in_a_manifest_begins_no_quotation() {
+fn an_apostrophe_in_a_manifest_does_not_start_a_quoted_string() {
     let text = "metadata: {labels: {why: the team's}}\nspec:\n  containers:\n  - args:\n    - \
                 --cluster.gossip-interval=1s\n  - args: [--page=the team's]\n";
     assert_eq!(read(ALERTMANAGER, text).config.gossip_interval, SECOND);
 }
 
 #[test]
-fn flags_of_a_program_behind_another_are_read() {
+fn flags_are_read_through_a_wrapper_command() {
     for text in [
         "entrypoint: [/sbin/tini, --, /bin/alertmanager]\ncommand: [--cluster.gossip-interval=1s]\n",
         "set -- alertmanager --cluster.gossip-interval=1s\nexec \"$@\"\n",
@@ -152,13 +153,13 @@ fn flags_of_a_program_behind_another_are_read() {
     ] {
         assert_eq!(read(ALERTMANAGER, text).config.gossip_interval, SECOND, "{text}");
     }
-    // Memcached takes these as one argument.
+    // Memcached accepts a flag and its value as one argument.
     let text = "- args: [--cluster.gossip-interval=1s]\n- args:\n  - -m 5120\n";
     assert_eq!(read(ALERTMANAGER, text).config.gossip_interval, SECOND);
 }
 
 #[test]
-fn services_may_share_a_command_line_by_reference() {
+fn services_can_share_a_command_line_through_an_anchor() {
     let text = "x-am: &am\n  command: [--cluster.peer=a:9094, --cluster.peer=b:9094, \
                 --cluster.gossip-interval=1s]\nservices:\n  a:\n    <<: *am\n  b:\n    <<: *am\n";
     let imported = read(ALERTMANAGER, text);
@@ -166,14 +167,14 @@ fn services_may_share_a_command_line_by_reference() {
 }
 
 #[test]
-fn replicas_are_those_of_the_alertmanager() {
+fn replicas_are_read_from_the_alertmanager_workload() {
     let text = "kind: Deployment\nspec: {replicas: 1}\n---\nkind: StatefulSet\nspec:\n  replicas: 5\n  \
                 template: {spec: {containers: [{args: [--cluster.peer=am:9094]}]}}\n";
     assert_eq!(read(ALERTMANAGER, text).nodes, 5);
 }
 
 #[test]
-fn the_root_routes_times_are_read() {
+fn the_timings_of_the_root_route_are_read() {
     let text = "route:\n  group_wait: 10s\n  repeat_interval: 1d12h\n  routes:\n  - {group_wait: 10s}\n  \
                 - {routes: [{group_wait: 1m}]}\nreceivers: []\n";
     let files = [("alertmanager.yml", text), ("flags", "--cluster.gossip-interval=1s")];
@@ -183,7 +184,7 @@ fn the_root_routes_times_are_read() {
     assert_eq!(setting(&imported, "group_wait").0, "10s");
     let children = notes(&imported, NoteKind::NotModelled);
     assert!(children.lines().count() == 1 && children.starts_with("6: "), "{children}");
-    // They stay in their file when flags are written.
+    // Route settings are not exported as flags.
     let options = ExportOptions { defaults: Some(&imported.defaults), ..ExportOptions::default() };
     let written = export(ALERTMANAGER, Pool::Lan, &imported.config, options).map(|w| w.text);
     assert_eq!(written.as_deref(), Ok("--cluster.gossip-interval=1s\n"));
@@ -211,7 +212,7 @@ fn alertmanager_yml_in_a_manifest_is_read() {
 }
 
 #[test]
-fn a_group_interval_of_0_is_refused() {
+fn a_group_interval_of_0_is_rejected() {
     let text = "route:\n  group_wait: 1s\n  group_interval: 0s\n";
     let wanted = "f:3:19: route.group_interval: expected a duration greater than 0 | out of range";
     assert_eq!(problems(ALERTMANAGER, &[("f", text)]), wanted);
@@ -232,7 +233,7 @@ fn gossip_nodes_above_three_needs_more_peers() {
 }
 
 #[test]
-fn its_own_defaults() {
+fn alertmanager_overrides_some_memberlist_defaults() {
     let imported = read(ALERTMANAGER, "alertmanager --config.file=a.yml");
     let wavetank_protocol::config::Config {
         push_pull_interval, tcp_timeout, probe_interval, ..
@@ -246,7 +247,7 @@ fn its_own_defaults() {
 }
 
 #[test]
-fn an_empty_listen_address_is_no_cluster() {
+fn an_empty_listen_address_disables_clustering() {
     for text in [
         "--cluster.listen-address=",
         "- --cluster.listen-address=\"\"",
@@ -261,7 +262,7 @@ fn an_empty_listen_address_is_no_cluster() {
 }
 
 #[test]
-fn flags_above_memberlist_count_too() {
+fn cluster_flags_outside_memberlist_are_imported() {
     let text = "--cluster.settle-timeout=10s --cluster.peer-timeout=1s --cluster.reconnect-timeout=1h \
                 --cluster.tls-config=tls.yml --cluster.peer-name=a";
     let imported = read(ALERTMANAGER, text);
@@ -272,7 +273,7 @@ fn flags_above_memberlist_count_too() {
     }
     let left = notes(&imported, NoteKind::NotModelled);
     assert!(left.lines().count() == 1 && left.contains("TLS"), "{left}");
-    // The name of a peer has nothing to do with gossip.
+    // The peer name does not affect gossip.
     let said = notes(&imported, NoteKind::Irrelevant);
     assert!(said.lines().count() == 1 && said.contains(" --cluster.peer-name: "), "{said}");
 }
@@ -285,7 +286,7 @@ fn operator_fields_become_flags() {
     let wavetank_protocol::config::Config {
         gossip_interval, push_pull_interval, gossip_nodes, ..
     } = imported.config.memberlist;
-    // The operator names each replica as a peer: seven and two more.
+    // The operator lists each replica as a peer: seven replicas plus two additional peers.
     assert_eq!((gossip_interval, push_pull_interval, gossip_nodes), (SECOND, 120 * SECOND, 4));
     let unknown = notes(&imported, NoteKind::Unknown);
     assert!(unknown.lines().count() == 1 && unknown.starts_with("6: "), "{unknown}");
@@ -298,7 +299,7 @@ fn operator_fields_become_flags() {
 }
 
 #[test]
-fn the_operator_sets_flags_of_its_own() {
+fn the_operator_sets_its_own_flags() {
     let text = "kind: Alertmanager\nmetadata: {name: main}\nspec:\n  replicas: 3\n  additionalArgs:\n    \
                 - {name: cluster.settle-timeout, value: 30s}\n";
     let imported = read(ALERTMANAGER, text);
@@ -315,9 +316,9 @@ fn the_operator_sets_flags_of_its_own() {
     assert_eq!(read(ALERTMANAGER, &format!("{text}{twice}")).nodes, 4);
 }
 
-/// The values that the chart comes with have all fields, most of them empty.
+/// The chart's default values list all fields, and most are empty.
 #[test]
-fn empty_fields_in_values_of_the_chart_count_for_nothing() {
+fn empty_fields_in_helm_values_are_ignored() {
     let text = "alertmanager:\n  alertmanagerSpec:\n    replicas: 3\n    clusterGossipInterval: \"\"\n    \
                 clusterLabel: \"\"\n";
     let imported = read(ALERTMANAGER, text);
@@ -327,7 +328,7 @@ fn empty_fields_in_values_of_the_chart_count_for_nothing() {
 }
 
 #[test]
-fn replicas_in_values_of_a_chart_replace_those_of_an_earlier_file() {
+fn replicas_in_later_helm_values_override_earlier_ones() {
     let values = |field: &str| format!("alertmanager:\n  alertmanagerSpec:\n    {field}\n");
     let [usual, own, more] = ["replicas: 1", "replicas: 9", "clusterPeerTimeout: 9s"].map(values);
     let imported = read_all(ALERTMANAGER, &[("a", &usual), ("b", &own), ("c", &more)]);
@@ -335,7 +336,7 @@ fn replicas_in_values_of_a_chart_replace_those_of_an_earlier_file() {
 }
 
 #[test]
-fn the_route_in_values_of_a_chart_is_read() {
+fn the_route_in_helm_values_is_read() {
     let text = "prometheus:\n  config: {route: {group_wait: 9s}}\nalertmanager:\n  \
                 config: {route: {group_interval: 1m, repeat_interval: 1d}}\n  \
                 alertmanagerSpec:\n    replicas: 3\n";
@@ -356,7 +357,7 @@ fn an_alertmanager_in_a_list_of_resources_is_read() {
 }
 
 #[test]
-fn the_operators_resource_is_known_in_json_and_beside_comments() {
+fn the_operator_resource_is_recognized_in_json_and_with_comments() {
     for text in [
         "{\n  \"kind\": \"Alertmanager\",\n  \"spec\": {\"replicas\": 9}\n}\n",
         "kind: 'Alertmanager' # ours\nspec: {replicas: 9}\n",
@@ -367,7 +368,7 @@ fn the_operators_resource_is_known_in_json_and_beside_comments() {
 }
 
 #[test]
-fn other_flags_and_slips_are_named() {
+fn unrelated_and_misspelled_flags_are_reported() {
     let imported = read(
         ALERTMANAGER,
         "--config.file=a --web.listen-address=:9093\n--cluster.gosip-interval=1s --data.retention 5d",
@@ -378,7 +379,7 @@ fn other_flags_and_slips_are_named() {
 }
 
 #[test]
-fn what_cannot_be_read_says_where_and_what_to_write() {
+fn invalid_input_reports_the_position_and_a_fix() {
     for (text, wanted) in [
         (
             "alertmanager \\\n --cluster.gossip-interval=200",
@@ -425,7 +426,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
-    fn settings_come_back_equal(
+    fn settings_round_trip(
         times in prop::array::uniform5(0..200_000u64), unit in prop::sample::select(vec![1u64, 1000, MILLISECOND, SECOND]),
     ) {
         let [tcp, push, gossip, probe, timeout] = times.map(|t| t * unit);

@@ -1,4 +1,4 @@
-//! Consul: a LAN and a WAN pool with six keys of gossip each, in HCL 1 or JSON.
+//! Tests Consul's LAN and WAN pools, which have six gossip keys each, in HCL 1 and JSON.
 
 use crate::kit;
 
@@ -26,7 +26,7 @@ fn read_wan(text: &str) -> Imported {
 }
 
 #[test]
-fn files_come_back_equal() {
+fn example_files_round_trip() {
     kit::assert_files_round_trip(CONSUL, &[Form::ProductDefault, Form::Json]);
     for (name, text) in kit::files(CONSUL) {
         let first = read_wan(&text);
@@ -44,12 +44,16 @@ fn the_published_defaults_change_nothing() {
     assert_eq!(read(CONSUL, &text).config, preset("consul-lan"));
     assert_eq!(read_wan(&text).config, preset("consul-wan"));
     let written = export(CONSUL, Pool::Lan, &preset("consul-lan"), ExportOptions::default());
-    assert_eq!(written.map(|w| w.text), Ok(String::new()), "nothing to say");
+    assert_eq!(
+        written.map(|w| w.text),
+        Ok(String::new()),
+        "the defaults must export as an empty file"
+    );
 }
 
 /// Consul's defaults take `gossip_nodes` of the WAN pool from the LAN profile.
 #[test]
-fn the_wan_pool_gossips_to_three() {
+fn the_wan_pool_gossips_to_three_nodes_by_default() {
     let default = read_wan("datacenter = \"a\"");
     assert_eq!(default.config.gossip_nodes, 3);
     assert_eq!(setting(&default, "gossip_nodes").1, Origin::Product);
@@ -71,7 +75,7 @@ fn each_pool_reads_its_own_block() {
 }
 
 #[test]
-fn settings_that_consul_fixes_have_no_key() {
+fn settings_that_consul_hardcodes_cannot_be_exported() {
     let imported = read(CONSUL, "");
     for (name, value) in [
         ("leave_propagate_delay", "3s"),
@@ -81,7 +85,11 @@ fn settings_that_consul_fixes_have_no_key() {
     ] {
         assert_eq!(setting(&imported, name), (value.to_owned(), Origin::Fixed), "{name}");
     }
-    assert_eq!(setting(&imported, "reconnect_timeout").1, Origin::Product, "72h, with a key");
+    assert_eq!(
+        setting(&imported, "reconnect_timeout").1,
+        Origin::Product,
+        "72h is a configurable default"
+    );
     assert_eq!(setting(&imported, "push_pull_interval").1, Origin::Profile);
     let wanted = preset("consul-lan").with(|c| c.push_pull_interval = 60 * SECOND);
     let refused = refusals(CONSUL, &wanted, Form::ProductDefault);
@@ -90,7 +98,7 @@ fn settings_that_consul_fixes_have_no_key() {
 }
 
 #[test]
-fn members_that_left_are_kept_for_a_day_whatever_reconnect_timeout_says() {
+fn left_members_are_kept_for_a_day_regardless_of_reconnect_timeout() {
     let imported = read(CONSUL, "reconnect_timeout = \"200h\"");
     let serf = imported.config.serf.unwrap_or(wavetank_protocol::serf::Config::library());
     assert_eq!((serf.reconnect_timeout, serf.tombstone_timeout), (200 * HOUR, 24 * HOUR));
@@ -100,7 +108,7 @@ fn members_that_left_are_kept_for_a_day_whatever_reconnect_timeout_says() {
 }
 
 #[test]
-fn servers_do_not_vote_about_their_names() {
+fn servers_disable_name_conflict_resolution() {
     for (text, votes) in [("server = true", false), ("server = false", true), ("", true)] {
         let config = read(CONSUL, text).config;
         assert_eq!(config.serf.map(|s| s.enable_name_conflict_resolution), Some(votes), "{text}");
@@ -108,9 +116,9 @@ fn servers_do_not_vote_about_their_names() {
     }
 }
 
-/// Consul only stops sending them to its servers.
+/// The setting only stops agents from sending coordinates to the servers.
 #[test]
-fn agents_gossip_with_coordinates_whatever_the_file_says() {
+fn disable_coordinates_does_not_affect_gossip() {
     let imported = read(CONSUL, "disable_coordinates = true");
     assert_eq!(imported.config, preset("consul-lan"));
     assert!(notes(&imported, NoteKind::NotModelled).contains("acks still carry them"));
@@ -142,14 +150,14 @@ fn later_files_override_earlier_ones() {
         setting(&imported, "gossip_nodes").1,
         Origin::File { file: "b.json".to_owned(), line: 1 }
     );
-    // In one file the last of two values counts, and names ignore case.
+    // Within one file, the last value wins, and keys are case-insensitive.
     let twice = read(CONSUL, "gossip_lan {\n gossip_nodes = 5\n Gossip_Nodes = 6\n}");
     assert_eq!(twice.config.gossip_nodes, 6);
 }
 
-/// The Helm chart has the agents' configuration as JSON in a text value.
+/// The Helm chart embeds the agent configuration as a JSON string.
 #[test]
-fn extra_config_of_the_chart_is_read_in_place() {
+fn helm_extra_config_is_read_with_its_line_numbers() {
     let (_, text) =
         kit::files(CONSUL).into_iter().find(|(name, _)| name == "helm.yaml").unwrap_or_default();
     let lan = read(CONSUL, &text);
@@ -162,11 +170,14 @@ fn extra_config_of_the_chart_is_read_in_place() {
     let irrelevant = notes(&lan, NoteKind::Irrelevant);
     for section in ["global", "server", "client"] {
         let line = format!(": {section}: ");
-        assert!(!irrelevant.contains(&line), "it was read: {irrelevant}");
+        assert!(
+            !irrelevant.contains(&line),
+            "an imported section must not be reported as irrelevant: {irrelevant}"
+        );
     }
     let wan = read_wan(&text);
     assert_eq!(setting(&wan, "probe_timeout"), ("4s".to_owned(), at(13)));
-    assert_eq!(wan.config.suspicion_mult, 6, "the pool's default");
+    assert_eq!(wan.config.suspicion_mult, 6, "expected the pool's default");
     for (text, says) in [
         (
             "client:\n  extraConfig: |\n    {\"gossip_lan\": {\"gossip_node\": 1}}",
@@ -203,7 +214,7 @@ fn manifests_and_compose_files_are_read() {
 }
 
 #[test]
-fn development_mode_is_fast_in_both_pools() {
+fn dev_mode_uses_short_intervals_in_both_pools() {
     for pool in [Pool::Lan, Pool::Wan] {
         let flags = File { name: "flags", text: "agent -dev" };
         let file = File { name: "a.hcl", text: "gossip_lan { suspicion_mult = 5 }" };
@@ -218,7 +229,7 @@ fn development_mode_is_fast_in_both_pools() {
 }
 
 #[test]
-fn flags_of_the_agent_that_change_gossip_are_read() {
+fn agent_flags_that_affect_gossip_are_read() {
     let text = "consul agent -dev=true -rejoin -server -retry-join=a \
                 -hcl 'encrypt=\"CANARY\" gossip_lan { suspicion_mult = 7, gossip_nodes = 9 }'";
     let file = ("a.hcl", "gossip_lan { gossip_nodes = 5 }");
@@ -255,7 +266,7 @@ fn every_key_is_accounted_for() {
 }
 
 #[test]
-fn an_unknown_key_of_a_gossip_block_is_refused() {
+fn an_unknown_key_in_a_gossip_block_is_rejected() {
     for (text, says) in [
         ("gossip_lan { gossip_node = 4 }", "did you mean `gossip_nodes`?"),
         (
@@ -272,7 +283,7 @@ fn an_unknown_key_of_a_gossip_block_is_refused() {
 }
 
 #[test]
-fn values_of_the_wrong_type_are_refused() {
+fn values_of_the_wrong_type_are_rejected() {
     for (text, says) in [
         (
             "gossip_lan { gossip_interval = 500 }",
@@ -294,7 +305,7 @@ fn values_of_the_wrong_type_are_refused() {
 }
 
 #[test]
-fn bad_hcl_says_where_and_what_to_do() {
+fn invalid_hcl_reports_the_position_and_a_fix() {
     for (text, says) in [
         ("a = 1\nb {\n", "file:2:3: invalid HCL: unclosed `{`"),
         ("a = 1\n}", "file:2:1: invalid HCL: unmatched `}`"),
@@ -329,7 +340,7 @@ fn bad_hcl_says_where_and_what_to_do() {
 }
 
 proptest! {
-    /// Exported settings are imported equal, in both syntaxes and pools.
+    /// Exported settings round-trip in both syntaxes and both pools.
     #[test]
     fn export_then_import_is_identity(
         times in prop::array::uniform4(1u64..200_000_000_000),
@@ -357,7 +368,7 @@ proptest! {
 
     /// The layout of HCL does not change its meaning.
     #[test]
-    fn layout_does_not_matter(choices in prop::collection::vec(0usize..4, 12)) {
+    fn hcl_layout_does_not_affect_the_settings(choices in prop::collection::vec(0usize..4, 12)) {
         let pick = |i: usize, of: [&'static str; 4]| of[choices[i]];
         let text = format!(
             "{}{} {} {{ {} = \"1m30s\"{}{} {}gossip_nodes{} = {} }} {} reconnect_timeout {}= \"90h\"{}",
@@ -379,9 +390,9 @@ proptest! {
         prop_assert_eq!(read.serf.map(|s| s.reconnect_timeout), Some(90 * HOUR), "{}", text);
     }
 
-    /// No text makes a reader panic, and no error shows a secret.
+    /// No input makes the parser panic, and no error shows a secret.
     #[test]
-    fn broken_texts_are_refused_without_their_secrets(cut in 0usize..200, junk in "[ -~\n]{0,12}") {
+    fn malformed_input_does_not_leak_secrets(cut in 0usize..200, junk in "[ -~\n]{0,12}") {
         let text = "gossip_lan { gossip_nodes = 4 } encrypt = \"CANARY\" # x\nacl { tokens { agent = \"CANARY\" } } server = true";
         let cut = cut.min(text.len());
         let broken = format!("{junk} {} {junk}", &text[..cut]);

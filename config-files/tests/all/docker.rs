@@ -1,4 +1,5 @@
-//! Docker: its one key is the control plane's MTU, and a packet holds 100 bytes less than that.
+//! Tests Docker, whose only key is the control plane MTU. A packet holds 100 bytes less than the
+//! MTU.
 
 use crate::kit;
 
@@ -9,7 +10,7 @@ use wavetank_config_files::{Form, NoteKind, Origin, Product};
 const DOCKER: Product = Product::Docker;
 
 #[test]
-fn files_set_what_they_say() {
+fn example_files_set_the_expected_settings() {
     kit::assert_files_set(
         DOCKER,
         &[
@@ -24,12 +25,12 @@ fn files_set_what_they_say() {
 }
 
 #[test]
-fn files_come_back_equal() {
+fn example_files_round_trip() {
     kit::assert_files_round_trip(DOCKER, &[Form::ProductDefault, Form::Flags]);
 }
 
 #[test]
-fn packets_are_the_mtu_minus_100() {
+fn the_packet_size_is_the_mtu_minus_100() {
     for (text, budget) in [
         ("{}", 1400),
         ("{\"network-control-plane-mtu\": 1500}", 1400),
@@ -49,7 +50,7 @@ fn packets_are_the_mtu_minus_100() {
 }
 
 #[test]
-fn nothing_else_has_a_key() {
+fn other_settings_cannot_be_exported() {
     let config = (read(DOCKER, "{}").config).with(|c| c.gossip_nodes = 5);
     let refused = refusals(DOCKER, &config, Form::ProductDefault);
     assert_eq!(refused.len(), 1);
@@ -62,7 +63,7 @@ fn nothing_else_has_a_key() {
 }
 
 #[test]
-fn other_keys_are_named_and_secrets_stay() {
+fn other_keys_are_reported_without_leaking_secrets() {
     let text = "{\n\"debug\": true, \"tlskey\": \"CANARY\",\n\"network-control-plane-mtuu\": 9000, \"mtu\": 1500}";
     let imported = read(DOCKER, text);
     assert_eq!(imported.config.udp_buffer_size, 1400);
@@ -79,7 +80,7 @@ fn other_keys_are_named_and_secrets_stay() {
 }
 
 #[test]
-fn later_files_count() {
+fn later_files_override_earlier_ones() {
     let both = |a, b| read_all(DOCKER, &[("a", a), ("b", b)]).config.udp_buffer_size;
     assert_eq!(
         both("{\"network-control-plane-mtu\": 1500}", "{\"network-control-plane-mtu\": 9000}"),
@@ -88,7 +89,7 @@ fn later_files_count() {
 }
 
 #[test]
-fn what_cannot_be_read_says_where_and_what_to_write() {
+fn invalid_input_reports_the_position_and_a_fix() {
     let in_file = "{\"network-control-plane-mtu\": 1500}";
     for (texts, wanted) in [
         (
@@ -125,7 +126,7 @@ fn what_cannot_be_read_says_where_and_what_to_write() {
 
 proptest! {
     #[test]
-    fn settings_come_back_equal(bytes in 512..=65_435u32, flags: bool) {
+    fn settings_round_trip(bytes in 512..=65_435u32, flags: bool) {
         let config = (read(DOCKER, "{}").config).with(|c| c.udp_buffer_size = bytes);
         let form = if flags { Form::Flags } else { Form::ProductDefault };
         let written = write(DOCKER, &config, form).text;

@@ -1,4 +1,5 @@
-//! dskit's memberlist: two spellings, fixed probes, flags over the file.
+//! Tests dskit's memberlist settings: YAML and flag spellings, hardcoded probe settings, and flag
+//! precedence.
 
 use crate::kit;
 
@@ -26,13 +27,16 @@ fn replication_settings_are_imported() {
             (2, false),
         ),
     ] {
-        let app = read(DSKIT, &format!("memberlist: {{}}\n{text}")).config.app.expect("a ring");
+        let app = read(DSKIT, &format!("memberlist: {{}}\n{text}"))
+            .config
+            .app
+            .expect("the ring settings exist");
         assert_eq!((app.replication_factor, app.zone_awareness_enabled), expected, "{text}");
     }
 }
 
 #[test]
-fn files_set_what_they_say() {
+fn example_files_set_the_expected_settings() {
     kit::assert_files_set(
         DSKIT,
         &[
@@ -105,7 +109,7 @@ fn files_set_what_they_say() {
 }
 
 #[test]
-fn files_come_back_equal() {
+fn example_files_round_trip() {
     kit::assert_files_round_trip(DSKIT, &[Form::ProductDefault, Form::Flags]);
 }
 
@@ -121,7 +125,7 @@ fn the_published_default_changes_nothing() {
 }
 
 #[test]
-fn two_spellings_of_one_key() {
+fn yaml_keys_and_flags_have_different_spellings() {
     let file = read(DSKIT, "memberlist:\n  pull_push_interval: 1m\n  join_members: [a]\n");
     let flags = read(DSKIT, "-memberlist.pullpush-interval=1m -memberlist.join=a");
     assert_eq!(file.config, flags.config);
@@ -130,7 +134,7 @@ fn two_spellings_of_one_key() {
         setting(&file, "push_pull_interval").1,
         Origin::File { file: "file".to_owned(), line: 2 }
     );
-    // Each spelling in the wrong place is named with the right one.
+    // A spelling used in the wrong place gets the right one as a suggestion.
     let swapped = read(DSKIT, "memberlist:\n  pullpush_interval: 1m\n  nodename: x\n");
     assert_eq!(swapped.config, default());
     let said = notes(&swapped, NoteKind::Unknown);
@@ -161,7 +165,7 @@ fn flags_override_the_file_in_any_order() {
 }
 
 #[test]
-fn probes_are_fixed_in_code() {
+fn probe_settings_are_hardcoded() {
     let imported = read(DSKIT, "memberlist: {gossip_nodes: 3}");
     for (name, value) in [
         ("probe_interval", "5s"),
@@ -183,7 +187,7 @@ fn probes_are_fixed_in_code() {
 }
 
 #[test]
-fn proposed_probe_keys_are_taken_when_they_appear() {
+fn proposed_probe_keys_are_imported_if_present() {
     let imported = read(
         DSKIT,
         "memberlist: {probe_interval: 1s, probe_timeout: 500ms, suspicion_multiplier: 5}",
@@ -196,7 +200,7 @@ fn proposed_probe_keys_are_taken_when_they_appear() {
 }
 
 #[test]
-fn names_are_randomised_unless_told_otherwise() {
+fn node_names_are_randomized_by_default() {
     let told = |text: &str| notes(&read(DSKIT, text), NoteKind::Quirk).contains("new name");
     assert!(told("memberlist: {}"));
     assert!(!told("memberlist: {randomize_node_name: false}"));
@@ -207,12 +211,12 @@ fn names_are_randomised_unless_told_otherwise() {
 fn zones_and_bridges_are_read() {
     let zones =
         read(DSKIT, "memberlist:\n  zone_aware_routing:\n    enabled: true\n    role: bridge\n");
-    let app = zones.config.app.expect("a ring");
+    let app = zones.config.app.expect("the ring settings exist");
     assert!(app.zone_aware && app.bridge);
     assert!(notes(&zones, NoteKind::Quirk).contains("labels: {zone: a}"), "{:?}", zones.notes);
     let none = read(DSKIT, "-memberlist.zone-aware-routing.enabled=false");
     assert_eq!(none.config, default());
-    // In the file the key stands in a map.
+    // In the YAML file, the key is nested in a map.
     let aware = read(DSKIT, "-memberlist.zone-aware-routing.enabled").config;
     let text = write(DSKIT, &aware, Form::ProductDefault).text;
     assert_eq!(text, "memberlist:\n  zone_aware_routing: {enabled: true}\n");
@@ -221,7 +225,7 @@ fn zones_and_bridges_are_read() {
 #[test]
 fn the_ring_is_read_under_all_its_names() {
     let ring = |imported: wavetank_config_files::Imported| {
-        let app = imported.config.app.expect("a ring");
+        let app = imported.config.app.expect("the ring settings exist");
         (app.tokens, app.heartbeat_period / SECOND, app.heartbeat_timeout / SECOND, app.unregister)
     };
     let mimir = "ingester:\n  ring: {num_tokens: 64, heartbeat_timeout: 4m, unregister_on_shutdown: false}\n\
@@ -238,7 +242,7 @@ fn the_ring_is_read_under_all_its_names() {
 }
 
 #[test]
-fn other_rings_and_the_ha_tracker_have_to_do_with_gossip() {
+fn other_rings_and_the_ha_tracker_are_relevant_to_gossip() {
     let text = "memberlist: {}\ndistributor:\n  ha_tracker:\n    enable_ha_tracker: true\n    \
                 ha_tracker_update_timeout: 30s\n    kvstore: {store: memberlist}\nstore_gateway:\n  \
                 sharding_ring: {heartbeat_period: 9s}\nruler:\n  ring: {kvstore: {store: etcd}}\n";
@@ -263,7 +267,7 @@ fn other_rings_and_the_ha_tracker_have_to_do_with_gossip() {
     ] {
         let imported = read(DSKIT, text);
         assert_eq!(setting(&imported, "ha_update_timeout").0, "30s", "{text}");
-        // It stays in its file when the settings are written.
+        // The HA tracker setting is not exported.
         let options =
             ExportOptions { defaults: Some(&imported.defaults), ..ExportOptions::default() };
         let written = export(DSKIT, Pool::Lan, &imported.config, options).map(|w| w.text);
@@ -272,7 +276,7 @@ fn other_rings_and_the_ha_tracker_have_to_do_with_gossip() {
 }
 
 #[test]
-fn a_ring_in_another_store_is_told_of() {
+fn a_ring_in_another_store_gets_a_note() {
     let [consul, gossip] =
         ["consul", "memberlist"].map(|store| format!("{{ring: {{kvstore: {{store: {store}}}}}}}"));
     for (text, flags, is_told) in [
@@ -290,28 +294,28 @@ fn a_ring_in_another_store_is_told_of() {
 }
 
 #[test]
-fn joins_are_tried_again_as_the_file_says() {
+fn join_retry_settings_are_imported() {
     let file = "memberlist: {min_join_backoff: 2s, max_join_backoff: 5s, max_join_retries: 3}";
     let flags = "-memberlist.min-join-backoff=2s -memberlist.max-join-backoff=5s \
                  -memberlist.max-join-retries=3";
     for text in [file, flags] {
-        let app = read(DSKIT, text).config.app.expect("a ring");
+        let app = read(DSKIT, text).config.app.expect("the ring settings exist");
         let waits = (app.min_join_backoff / SECOND, app.max_join_backoff / SECOND);
         assert_eq!((waits, app.max_join_retries), ((2, 5), 3), "{text}");
     }
 }
 
-/// Loki's pattern ingesters have a ring of their own, with a single token.
+/// Loki's pattern ingesters have a separate ring with a single token.
 #[test]
-fn another_ingesters_ring_is_not_the_ingesters() {
+fn the_pattern_ingester_ring_does_not_override_the_ingester_ring() {
     let text = "memberlist: {}\ningester:\n  lifecycler: {num_tokens: 512}\npattern_ingester:\n  lifecycler: \
                 {num_tokens: 1, heartbeat_period: 1m}\n";
-    let app = read(DSKIT, text).config.app.expect("a ring");
+    let app = read(DSKIT, text).config.app.expect("the ring settings exist");
     assert_eq!((app.tokens, app.heartbeat_period / SECOND), (512, 5));
 }
 
 #[test]
-fn each_program_has_defaults_of_its_own() {
+fn each_application_has_its_own_defaults() {
     for (text, [tokens, heartbeat, timeout, interval, nodes], compression) in [
         ("memberlist: {}", [128, 15, 60, 200, 3], true),
         (
@@ -320,7 +324,7 @@ fn each_program_has_defaults_of_its_own() {
             false,
         ),
         ("schema_config: {}\nmemberlist: {}", [128, 5, 60, 200, 3], true),
-        // Loki's common block has heartbeats of its own.
+        // Loki's `common` block has its own heartbeat defaults.
         (
             "schema_config: {}\nmemberlist: {}\ncommon: {instance_addr: a}",
             [128, 15, 60, 200, 3],
@@ -339,7 +343,7 @@ fn each_program_has_defaults_of_its_own() {
         ("storage: {trace: {}}\nmemberlist: {gossip_nodes: 3}", [128, 5, 300, 1000, 3], false),
     ] {
         let config = read(DSKIT, text).config;
-        let app = config.app.expect("a ring");
+        let app = config.app.expect("the ring settings exist");
         let found = [
             u64::from(app.tokens),
             app.heartbeat_period / SECOND,
@@ -355,7 +359,7 @@ fn each_program_has_defaults_of_its_own() {
 }
 
 #[test]
-fn the_version_of_mimirs_chart_is_named_where_it_decides() {
+fn the_mimir_chart_version_is_noted_if_it_affects_a_default() {
     let told = |ring: &str| {
         let text = format!(
             "mimir:\n  structuredConfig:\n    memberlist: {{gossip_nodes: 4}}\n    ingester: {{ring: {ring}}}"
@@ -373,7 +377,7 @@ fn the_version_of_mimirs_chart_is_named_where_it_decides() {
 
 /// Cortex has a copy of dskit's older code.
 #[test]
-fn cortex_waits_longer_and_pings_over_streams() {
+fn cortex_has_longer_timeouts_and_uses_tcp_pings() {
     let text =
         "blocks_storage: {}\ningester: {lifecycler: {}}\nmemberlist: {tombstone_timeout: 5m}\n";
     let cortex = read(DSKIT, text);
@@ -394,7 +398,7 @@ fn cortex_waits_longer_and_pings_over_streams() {
 
 /// Tempo gossips to 2 members by default, Mimir to 3.
 #[test]
-fn an_export_compares_with_the_defaults_of_the_program_that_was_read() {
+fn an_export_uses_the_defaults_of_the_imported_application() {
     let tempo = read(DSKIT, "storage: {trace: {}}\nmemberlist: {gossip_interval: 1s}");
     let wanted = tempo.config.clone().with(|c| c.gossip_nodes = 3);
     let options = ExportOptions { defaults: Some(&tempo.defaults), ..ExportOptions::default() };
@@ -403,12 +407,12 @@ fn an_export_compares_with_the_defaults_of_the_program_that_was_read() {
 }
 
 #[test]
-fn probes_over_tcp_are_told_of() {
+fn probing_over_tcp_gets_a_note() {
     assert!(notes(&read(DSKIT, "memberlist: {}"), NoteKind::Quirk).contains("probes over TCP"));
 }
 
 #[test]
-fn the_rest_of_the_file_is_named() {
+fn unrelated_and_misspelled_keys_are_reported() {
     let text = "server: {}\nlimits:\n  a: 1\nmemberlist:\n  gossip_nodes: 4\n  gosip_interval: 1s\nstorage: {}\n";
     let imported = read(DSKIT, text);
     let said = notes(&imported, NoteKind::Irrelevant);
@@ -420,7 +424,7 @@ fn the_rest_of_the_file_is_named() {
 }
 
 #[test]
-fn secrets_stay_where_they_are() {
+fn secrets_do_not_appear_in_errors_or_notes() {
     let text =
         "memberlist:\n  tls_key_path: CANARY\n  tls_password: CANARY\n  gossip_nodes: many\n";
     let said = problems(DSKIT, &[("f", text)]);
@@ -434,7 +438,7 @@ fn secrets_stay_where_they_are() {
 }
 
 #[test]
-fn what_cannot_be_read_says_where_and_what_to_write() {
+fn invalid_input_reports_the_position_and_a_fix() {
     for (text, wanted) in [
         (
             "memberlist:\n  gossip_interval: 200\n",
@@ -492,7 +496,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
-    fn settings_come_back_equal(
+    fn settings_round_trip(
         times in prop::array::uniform5(0..200_000u64), unit in prop::sample::select(vec![1u64, 1000, MILLISECOND, SECOND]),
         nodes in 0..=1000u32, mult in 0..=1000u32, depth in 1..100_000u32, compression: bool, flags: bool,
     ) {
@@ -505,7 +509,7 @@ proptest! {
 }
 
 #[test]
-fn cluster_label_verification_disabled_is_told_and_not_taken_for_skip_inbound_label_check() {
+fn cluster_label_verification_disabled_is_not_treated_as_skip_inbound_label_check() {
     for (text, told) in [
         ("memberlist: {cluster_label_verification_disabled: true}", true),
         ("-memberlist.cluster-label-verification-disabled", true),
@@ -524,13 +528,13 @@ fn cluster_label_verification_disabled_is_told_and_not_taken_for_skip_inbound_la
     }
 }
 
-/// Where Loki's, Mimir's and Tempo's charts keep the settings.
+/// Covers the locations that the Loki, Mimir and Tempo charts use for the settings.
 #[test]
-fn values_of_charts_are_read_where_they_stand() {
+fn helm_values_are_read_from_each_charts_location() {
     for (text, nodes, line) in [
         ("loki:\n  memberlistConfig:\n    gossip_nodes: 5\n", 5, 3),
         ("loki:\n  extraMemberlistConfig: {gossip_nodes: 5}\n", 5, 2),
-        // The chart adds the one only without the other.
+        // The chart uses `extraMemberlistConfig` only if `memberlistConfig` is not set.
         (
             "loki:\n  memberlistConfig: {gossip_nodes: 5}\n  extraMemberlistConfig: {gossip_nodes: 6}",
             5,
@@ -554,7 +558,7 @@ fn values_of_charts_are_read_where_they_stand() {
             6,
             3,
         ),
-        // An empty one is the chart's default, and counts for nothing.
+        // An empty `memberlistConfig` is the chart's default and is ignored.
         ("loki:\n  memberlistConfig: {}\n  extraMemberlistConfig: {gossip_nodes: 5}\n", 5, 3),
         (
             "loki-distributed:\n  loki:\n    structuredConfig:\n      memberlist:\n        gossip_nodes: 7\n",
@@ -600,7 +604,7 @@ fn values_of_charts_are_read_where_they_stand() {
 }
 
 #[test]
-fn values_of_a_chart_in_a_resource_of_flux_or_argo_cd_have_its_defaults() {
+fn helm_values_in_flux_and_argo_cd_resources_use_the_charts_defaults() {
     let memberlist = "structuredConfig: {memberlist: {gossip_nodes: 5}}";
     for text in [
         format!("kind: HelmRelease\nspec:\n  values:\n    tempo:\n      {memberlist}\n"),
@@ -610,13 +614,13 @@ fn values_of_a_chart_in_a_resource_of_flux_or_argo_cd_have_its_defaults() {
         ),
     ] {
         let config = read(DSKIT, &text).config;
-        // Tempo gossips every second, Mimir every 200 ms.
+        // Tempo gossips every second, and Mimir every 200ms.
         assert_eq!((config.gossip_nodes, config.gossip_interval), (5, SECOND), "{text}");
     }
 }
 
-/// What `helm template` renders: the configuration as a text among other manifests, flags with the
-/// components.
+/// `helm template` renders the configuration as a string in one manifest, and the flags in each
+/// component's manifest.
 #[test]
 fn rendered_manifests_are_read() {
     let text = "kind: ConfigMap\ndata:\n  loki.yaml: |\n    server: {}\n    memberlist:\n      gossip_nodes: 4\n      \
@@ -627,11 +631,14 @@ fn rendered_manifests_are_read() {
     assert_eq!(setting(&imported, "gossip_interval"), ("1s".to_owned(), from(7)));
     assert_eq!(setting(&imported, "gossip_nodes"), ("5".to_owned(), from(17)));
     let irrelevant = notes(&imported, NoteKind::Irrelevant);
-    assert!(!irrelevant.contains(": data: "), "it holds the settings: {irrelevant}");
+    assert!(
+        !irrelevant.contains(": data: "),
+        "the section with the settings must not be reported as irrelevant: {irrelevant}"
+    );
 }
 
 #[test]
-fn the_rings_flags_of_components_count_over_the_file() {
+fn component_ring_flags_override_the_file() {
     let text = "kind: ConfigMap\ndata:\n  mimir.yaml: |\n    memberlist: {}\n    ingester: {ring: {heartbeat_timeout: \
                 2m}}\n---\nkind: StatefulSet\nspec:\n  containers:\n  - args: [-ingester.ring.heartbeat-timeout=10m]\n";
     let values = "mimir: {structuredConfig: {memberlist: {gossip_nodes: 6}}}\n\
@@ -642,16 +649,16 @@ fn the_rings_flags_of_components_count_over_the_file() {
 }
 
 #[test]
-fn flags_in_values_count_over_later_files_and_tell_the_program() {
+fn flags_in_helm_values_override_later_files_and_identify_the_application() {
     let first = "pyroscope: {}\ningester: {extraArgs: {memberlist.gossip-nodes: 7}}\n";
     let later = "pyroscope: {structuredConfig: {memberlist: {gossip_nodes: 5}}}\n";
     assert_eq!(read_all(DSKIT, &[("a", first), ("b", later)]).config.gossip_nodes, 7);
-    // Mimir's heartbeats come every 15 s.
+    // Mimir's default would be 15s.
     assert_eq!(setting(&read(DSKIT, first), "heartbeat_period").0, "5s");
 }
 
 #[test]
-fn a_ring_may_gossip_without_any_setting_of_memberlist() {
+fn a_ring_can_use_gossip_without_a_memberlist_block() {
     for (text, heartbeat, nodes) in [
         ("ingester:\n  ring:\n    kvstore: {store: memberlist}\n", "15s", 64),
         ("mimir:\n  structuredConfig: {limits: {}}\ningester:\n  replicas: 30\n", "2m0s", 30),
@@ -687,7 +694,7 @@ fn applications_in_one_file_are_not_mixed() {
     assert_eq!(read(DSKIT, text).config.gossip_nodes, 6);
 }
 
-/// What was taken is not called fixed elsewhere.
+/// A note must not describe an imported setting as hardcoded.
 #[test]
 fn notes_agree_with_the_settings() {
     let told = |text: &str| notes(&read(DSKIT, text), NoteKind::Quirk);

@@ -1,4 +1,4 @@
-//! Guessing the product that a file belongs to.
+//! Tests detecting which product a file belongs to.
 
 use wavetank_config_files::{File, Pool, Product, guess, import};
 
@@ -7,7 +7,7 @@ fn guessed(text: &str) -> Result<Product, String> {
 }
 
 #[test]
-fn a_word_that_only_one_product_has_decides() {
+fn a_keyword_unique_to_one_product_identifies_it() {
     let text = "gossip_lan { suspicion_max_timeout_mult = 6, probe_interval = \"1s\" }";
     assert_eq!(guessed(text), Ok(Product::Consul));
     assert_eq!(guessed("{\"profile\": \"wan\"}"), Ok(Product::Serf));
@@ -38,7 +38,7 @@ fn top_level_keys_that_nomad_has_only_in_blocks_belong_to_consul() {
     for (more, consul) in [
         ("retry_join = [\"10.0.0.1\"]", true),
         ("encrypt = \"x\"", true),
-        // Not `server_join`, a word that would decide by itself.
+        // Avoid `server_join`, which would identify Nomad by itself.
         ("server_join2 {\n retry_join = [\"10.0.0.1\"]\n}", false),
         ("tls {\n encrypt = \"x\"\n}", false),
     ] {
@@ -52,7 +52,7 @@ fn top_level_keys_that_nomad_has_only_in_blocks_belong_to_consul() {
 }
 
 #[test]
-fn vault_is_not_taken_for_nomad() {
+fn vault_is_not_mistaken_for_nomad() {
     let vault =
         "storage \"consul\" {\n  path = \"vault/\"\n}\ntelemetry {\n  disable_hostname = true\n}\n";
     assert!(guessed(vault).is_err(), "{:?}", guessed(vault));
@@ -62,7 +62,7 @@ fn vault_is_not_taken_for_nomad() {
 fn common_files_are_not_ambiguous() {
     let nomad =
         "{\"datacenter\": \"a\", \"data_dir\": \"/x\", \"server\": {\"bootstrap_expect\": 3}}";
-    // The chart of Pyroscope brings Alloy along.
+    // The Pyroscope chart also deploys Alloy.
     let pyroscope = "args: [-memberlist.join=a]\n---\nargs: [--cluster.enabled=true]\n";
     let consul = "services:\n  a: {image: \"hashicorp/consul:1.17\", command: agent -server}\n";
     for (text, product) in
@@ -93,13 +93,13 @@ fn comments_are_ignored() {
 }
 
 #[test]
-fn go_source_belongs_to_memberlist_whatever_words_it_has() {
+fn go_source_is_detected_as_memberlist_regardless_of_keywords() {
     let text = "package main\n\n// consul agent, gossip_lan { serf_wan }\nfunc f() {\n\tc.GossipNodes = 4\n}\n";
     assert_eq!(guessed(text), Ok(Product::Memberlist));
 }
 
 #[test]
-fn values_of_a_chart_with_templates_are_no_go_source() {
+fn helm_values_with_templates_are_not_mistaken_for_go_source() {
     let text =
         "config: |\n  {{- $name := .Release.Name }}\nloki: {memberlistConfig: {gossip_nodes: 4}}\n";
     assert_eq!(guessed(text), Ok(Product::Dskit));

@@ -1,6 +1,6 @@
-//! Tests of importing and exporting the configuration files of products.
+//! Tests importing and exporting product configuration files.
 
-#![allow(clippy::unwrap_used, reason = "a test says so by panicking")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod alertmanager;
 mod consul;

@@ -1,4 +1,4 @@
-//! memberlist as a library: JSON in and out, Go source out.
+//! Tests memberlist as a library: JSON import and export, and Go source export.
 
 use crate::kit;
 
@@ -13,7 +13,7 @@ use wavetank_protocol::{
 const MEMBERLIST: Product = Product::Memberlist;
 
 #[test]
-fn files_set_what_they_say() {
+fn example_files_set_the_expected_settings() {
     kit::assert_files_set(
         MEMBERLIST,
         &[
@@ -74,7 +74,7 @@ fn files_set_what_they_say() {
 }
 
 #[test]
-fn files_come_back_equal() {
+fn example_files_round_trip() {
     kit::assert_files_round_trip(MEMBERLIST, &[Form::Json]);
 }
 
@@ -108,7 +108,7 @@ fn go_source_starts_from_the_nearest_profile() {
 }
 
 #[test]
-fn json_durations_are_nanoseconds_or_texts() {
+fn json_durations_are_nanoseconds_or_strings() {
     let imported = read(MEMBERLIST, "{\"GossipInterval\": 500000000, \"probeinterval\": \"2s\"}");
     assert_eq!(imported.config.gossip_interval, 500 * MILLISECOND);
     // Go's decoder ignores case.
@@ -121,7 +121,7 @@ fn json_durations_are_nanoseconds_or_texts() {
 }
 
 #[test]
-fn secrets_are_seen_and_not_read() {
+fn secrets_enable_encryption_but_are_not_stored() {
     for text in ["{\"SecretKey\": \"CANARY\"}", "{\"Keyring\": {\"keys\": [\"CANARY\"]}}"] {
         let imported = read(MEMBERLIST, text);
         assert!(imported.config.encryption.is_some(), "{text}");
@@ -132,7 +132,7 @@ fn secrets_are_seen_and_not_read() {
 }
 
 #[test]
-fn unknown_fields_are_named_with_their_lines() {
+fn unknown_fields_are_reported_with_line_numbers() {
     let text = "{\"GossipNodes\": 5,\n\"GosipNodes\": 5, \"Name\": \"a\", \"PushPullNodes\": 2}";
     let imported = read(MEMBERLIST, text);
     let unknown = notes(&imported, NoteKind::Unknown);
@@ -143,7 +143,7 @@ fn unknown_fields_are_named_with_their_lines() {
 }
 
 #[test]
-fn a_program_with_serf_starts_from_serfs_defaults() {
+fn go_source_with_serf_starts_from_serfs_defaults() {
     let serf =
         serf::Config { reconnect_timeout: 72 * HOUR, snapshot: true, ..serf::Config::library() };
     let config = Config::wan().with(|c| {
@@ -157,13 +157,13 @@ fn a_program_with_serf_starts_from_serfs_defaults() {
          conf.MemberlistConfig.GossipNodes = 6\nconf.ReconnectTimeout = 72 * time.Hour\n\
          conf.SnapshotPath = \"serf.snapshot\"\n"
     );
-    // JSON is memberlist's alone.
+    // The JSON form supports only memberlist settings.
     let refused = refusals(MEMBERLIST, &config, Form::Json);
     assert!(refused.iter().any(|one| one.name == "serf"), "{refused:?}");
 }
 
 #[test]
-fn what_cannot_be_read_says_where_and_what_to_write() {
+fn invalid_input_reports_the_position_and_a_fix() {
     for (text, wanted) in [
         (
             "package main\n",
@@ -230,13 +230,13 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
-    fn settings_come_back_equal(config in any_config()) {
+    fn settings_round_trip(config in any_config()) {
         let written = write(MEMBERLIST, &config, Form::Json).text;
         prop_assert_eq!(read(MEMBERLIST, &written).config, config, "{}", written);
     }
 
     #[test]
-    fn no_text_makes_a_reader_panic(text in "[a-zA-Z0-9 .:={}\\[\\]\"'\\\\/*\n-]{0,80}") {
+    fn arbitrary_text_does_not_panic(text in "[a-zA-Z0-9 .:={}\\[\\]\"'\\\\/*\n-]{0,80}") {
         for product in [MEMBERLIST, Product::Dskit, Product::Alertmanager, Product::Docker] {
             for text in [text.clone(), format!("{{\"GossipNodes\": {text}}}"),
                 format!("memberlist:\n  gossip_nodes: {text}"), format!("--cluster.peer {text}")]

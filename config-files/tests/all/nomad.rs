@@ -1,4 +1,4 @@
-//! Nomad, which has no key for any gossip setting.
+//! Tests Nomad, which has no keys for gossip settings.
 
 use crate::kit;
 
@@ -14,7 +14,7 @@ fn default() -> Config {
 }
 
 #[test]
-fn files_come_back_equal() {
+fn example_files_round_trip() {
     kit::assert_files_round_trip(NOMAD, &[Form::ProductDefault, Form::Json]);
 }
 
@@ -27,7 +27,7 @@ fn the_published_defaults_change_nothing() {
 }
 
 #[test]
-fn servers_run_the_wan_profile_and_nothing_can_be_set() {
+fn servers_use_the_wan_profile_and_cannot_be_tuned() {
     let imported = read(NOMAD, "server { enabled = true, gossip_interval = \"1s\" }");
     assert_eq!(setting(&imported, "gossip_nodes"), ("4".to_owned(), Origin::Profile));
     assert_eq!(setting(&imported, "reconnect_timeout"), ("72h0m0s".to_owned(), Origin::Fixed));
@@ -43,13 +43,13 @@ fn servers_run_the_wan_profile_and_nothing_can_be_set() {
 }
 
 #[test]
-fn as_many_servers_are_simulated_as_are_expected() {
+fn bootstrap_expect_sets_the_number_of_servers() {
     assert_eq!(read(NOMAD, "server { bootstrap_expect = 5 }").nodes, 5);
     assert_eq!(read(NOMAD, "server { bootstrap_expect = 1 }").nodes, 3);
 }
 
 #[test]
-fn joining_encryption_and_heartbeats_are_seen() {
+fn join_encryption_and_heartbeat_settings_are_imported() {
     let imported = read(
         NOMAD,
         "server {\n encrypt = \"CANARY\"\n rejoin_after_leave = true\n\

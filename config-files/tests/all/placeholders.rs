@@ -1,4 +1,4 @@
-//! Files in which templates have not been rendered yet, or variables not expanded.
+//! Tests files with unrendered templates or unexpanded variables.
 
 use crate::kit;
 
@@ -6,7 +6,7 @@ use kit::{notes, problems, read};
 use wavetank_config_files::{NoteKind, Product};
 
 #[test]
-fn templates_are_recognised() {
+fn unrendered_templates_are_recognized() {
     for (product, text, line) in [
         (Product::Dskit, "{{- if .Values.x }}\nmemberlist:\n  gossip_nodes: 4\n{{- end }}\n", 1),
         (Product::Dskit, "memberlist:\n  gossip_interval: {{ .Values.x | default \"1s\" }}\n", 2),
@@ -19,7 +19,7 @@ fn templates_are_recognised() {
         (Product::Consul, "gossip_lan {\n  suspicion_mult = {{ mult }}\n}\n", 2),
         (Product::Consul, "gossip_lan {\n  suspicion_mult = ${mult}\n}\n", 2),
         (Product::Serf, "{\"broadcast_timeout\": {{ timeout }}}", 1),
-        // Flags that depend on a template were left out, and the defaults taken.
+        // Templated flags must be an error, or they would be skipped in favor of the defaults.
         (
             Product::Alertmanager,
             "[Service]\nExecStart=alertmanager \\\n{% if x %}\n  --cluster.peer=a:1 \\\n{% endif %}\n",
@@ -37,7 +37,7 @@ fn templates_are_recognised() {
         assert!(said.contains("`helm template`, consul-template, Ansible"), "{said}");
         assert!(!said.contains("CANARY"), "{said}");
     }
-    // A value in quotation marks is no error of syntax.
+    // A quoted template is valid syntax, so the error is about the value.
     for (product, text) in [
         (Product::Dskit, "memberlist:\n  gossip_interval: \"{{ x }}\"\n"),
         (Product::Consul, "gossip_lan { gossip_interval = \"{{ x }}\" }"),
@@ -49,7 +49,7 @@ fn templates_are_recognised() {
 }
 
 #[test]
-fn templates_for_others_in_a_manifest_do_not_matter() {
+fn unrelated_templates_in_a_manifest_are_ignored() {
     let text = "data: {x.tmpl: '{{ if .x }}'}\nspec: {args: [--cluster.gossip-interval=5s]}\n";
     assert_eq!(read(Product::Alertmanager, text).config.gossip_interval, 5_000_000_000);
 }
@@ -81,7 +81,7 @@ fn the_default_of_a_variable_is_used_and_noted() {
 }
 
 #[test]
-fn advice_for_a_variable_without_a_default_works() {
+fn a_variable_without_a_default_gets_applicable_advice() {
     for (value, envsubst) in
         [("$GI", true), ("${GI}", true), ("$(GI)", false), ("${GI:?no interval}", false)]
     {

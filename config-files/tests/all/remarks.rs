@@ -1,24 +1,26 @@
-//! Comments beside exported values: every syntax that has comments writes them, and importing the
-//! file ignores them.
+//! Tests comments on exported values. Every syntax that supports comments writes them, and imports
+//! ignore them.
 
 use crate::kit;
 
 use wavetank_config_files::{ExportOptions, Form, Pool, Product, Remarks, export};
 use wavetank_protocol::Config;
 
-/// A product's default settings, with another value for one that the product has a key for.
+/// Returns a product's default settings with one configurable setting changed.
 fn changed(product: Product) -> Config {
     let mut config = kit::read(product, empty(product)).config;
     match product {
-        Product::Serf => config.serf.as_mut().expect("Serf").reconnect_interval = 7_000_000_000,
-        Product::Nomad => config.serf.as_mut().expect("Serf").rejoin_after_leave ^= true,
+        Product::Serf => {
+            config.serf.as_mut().expect("Serf is enabled").reconnect_interval = 7_000_000_000
+        }
+        Product::Nomad => config.serf.as_mut().expect("Serf is enabled").rejoin_after_leave ^= true,
         Product::Docker => config.udp_buffer_size = 1300,
         _ => config.gossip_interval = 350_000_000,
     }
     config
 }
 
-/// A configuration of the product that sets nothing.
+/// Returns an empty configuration for the product.
 fn empty(product: Product) -> &'static str {
     match product {
         Product::Memberlist | Product::Serf | Product::Docker => "{}",
@@ -40,8 +42,10 @@ fn remarks_are_written_as_comments_and_do_not_change_the_settings() {
             let config = changed(product);
             let plain = ExportOptions { form, ..ExportOptions::default() };
             let remarks = Some(Remarks { header: &head, per_setting: &per_setting });
-            let write =
-                |options| export(product, Pool::Lan, &config, options).expect("it has a key");
+            let write = |options| {
+                export(product, Pool::Lan, &config, options)
+                    .expect("the product has a key for the setting")
+            };
             let (with, without) = (write(ExportOptions { remarks, ..plain }), write(plain));
             let remark = "alone: 9 % less traffic";
             if with.text.starts_with('{') {
@@ -50,14 +54,17 @@ fn remarks_are_written_as_comments_and_do_not_change_the_settings() {
                 for remark in
                     [remark, "\n  half as much traffic\n", "\n  wavetank export rm -rf x\n"]
                 {
-                    assert!(notes.contains(remark), "{product} never says {remark}: {notes}");
+                    assert!(
+                        notes.contains(remark),
+                        "the notes for {product} lack {remark}: {notes}"
+                    );
                 }
                 continue;
             }
             assert!(with.text.contains(remark), "{product}: {}", with.text);
             assert!(with.text.contains(" half as much traffic\n"), "{product}: {}", with.text);
             if product == Product::Memberlist {
-                continue; // Go source is not read.
+                continue; // Go source cannot be imported.
             }
             // A line break in a remark does not end its comment.
             assert!(with.text.contains(" wavetank export rm -rf x\n"), "{product}: {}", with.text);
@@ -72,31 +79,34 @@ fn remarks_are_written_as_comments_and_do_not_change_the_settings() {
 }
 
 #[test]
-fn a_value_without_a_reason_names_what_it_replaces() {
+fn a_value_without_a_remark_shows_the_default_it_replaces() {
     let mut config = Config::lan();
     (config.gossip_nodes, config.retransmit_mult) = (5, 6);
     let options = ExportOptions { remarks: Some(Remarks::default()), ..ExportOptions::default() };
-    let go = export(Product::Memberlist, Pool::Lan, &config, options).expect("Go").text;
+    let go = export(Product::Memberlist, Pool::Lan, &config, options)
+        .expect("the settings export as Go")
+        .text;
     let wanted = "conf := memberlist.DefaultLANConfig()\nconf.RetransmitMult = 6 // default: \
         4\nconf.GossipNodes = 5    // default: 3\n";
     assert_eq!(go, wanted);
 }
 
-/// A product's key may have another meaning than the scenario's setting, such as its opposite.
+/// A product's key can differ in meaning from the scenario's setting. For example, it can be
+/// inverted.
 #[test]
-fn the_default_that_a_remark_names_is_a_value_of_its_key() {
+fn a_remark_shows_the_default_in_terms_of_the_products_key() {
     type Change = fn(&mut Config);
     let changes: [(Product, Change, &str, &str); 4] = [
         (Product::Docker, |c| c.udp_buffer_size = 1300, "network-control-plane-mtu", "1500"),
         (
             Product::Serf,
-            |c| c.serf.as_mut().expect("Serf").enable_name_conflict_resolution = false,
+            |c| c.serf.as_mut().expect("Serf is enabled").enable_name_conflict_resolution = false,
             "disable_name_resolution",
             "false",
         ),
         (
             Product::Serf,
-            |c| c.serf.as_mut().expect("Serf").snapshot = true,
+            |c| c.serf.as_mut().expect("Serf is enabled").snapshot = true,
             "snapshot_path",
             "none",
         ),
@@ -108,7 +118,8 @@ fn the_default_that_a_remark_names_is_a_value_of_its_key() {
         change(&mut config);
         let remarks = Some(Remarks::default());
         let options = ExportOptions { form: Form::Json, remarks, ..ExportOptions::default() };
-        let written = export(product, Pool::Lan, &config, options).expect("it has a key");
+        let written = export(product, Pool::Lan, &config, options)
+            .expect("the product has a key for the setting");
         let told = written.notes.join("\n") + "\n";
         assert!(told.contains(&format!("{key} (default: {default})\n")), "{told}");
         if default != "none" && !key.contains('.') {

@@ -1,5 +1,5 @@
-//! Scenarios run with exactly the imported settings: a scenario that is written for them, another
-//! one that they are applied to, and one where they are applied to a single group.
+//! Tests that scenarios run with exactly the imported settings. This covers a generated scenario,
+//! an existing scenario, and a single group of a scenario.
 
 use crate::kit;
 
@@ -12,12 +12,12 @@ fn loaded_settings(text: &str, set: Vec<(String, String)>) -> Config {
     let overrides = Overrides { set, ..Overrides::default() };
     let loaded = load(Source::new("scenario", text), &overrides);
     let plan = loaded.unwrap_or_else(|problems| panic!("{text}\n{problems}")).plan;
-    let group = plan.cluster.groups.last().expect("a group");
+    let group = plan.cluster.groups.last().expect("the scenario has a group");
     plan.cluster.configs[usize::from(group.config)].clone()
 }
 
-/// The imported settings, but with the label's id from the `loaded` ones: each scenario numbers its
-/// labels anew.
+/// Returns the imported settings with the label ID from `loaded`, because each scenario assigns its
+/// own label IDs.
 fn expected(imported: &Imported, loaded: &Config) -> Config {
     let mut label = imported.config.label;
     label.id = loaded.label.id;
@@ -31,7 +31,7 @@ fn check(name: &str, imported: &Imported) {
     let other = "version: 1\nname: other\nduration: 9s\n\
                  cluster: {preset: serf-wan, nodes: 3, config: {gossip_nodes: 9, flap_timeout: 1s}}\n";
     let found = loaded_settings(other, imported.changes(other));
-    assert_eq!(found, expected(imported, &found), "{name}: over another scenario");
+    assert_eq!(found, expected(imported, &found), "{name}: applied to another scenario");
     let preset = match &imported.config {
         config if config.serf.is_some() => "nomad",
         config if config.app.is_some() => imported.preset,
@@ -42,11 +42,11 @@ fn check(name: &str, imported: &Imported) {
          groups: [{{name: a, nodes: 2}}, {{name: b, nodes: 2, config: {{suspicion_mult: 9}}}}]\n"
     );
     let found = loaded_settings(&fleet, imported.group_changes("b", &fleet));
-    assert_eq!(found, expected(imported, &found), "{name}: for a group");
+    assert_eq!(found, expected(imported, &found), "{name}: applied to a group");
 }
 
 #[test]
-fn every_example_runs_with_the_settings_that_were_found() {
+fn every_example_runs_with_the_imported_settings() {
     for product in Product::ALL {
         for (name, text) in kit::files(product) {
             for pool in [Pool::Lan, Pool::Wan] {
@@ -59,7 +59,7 @@ fn every_example_runs_with_the_settings_that_were_found() {
 }
 
 #[test]
-fn alertmanagers_that_are_each_named_once_gossip_to_half_of_any_number() {
+fn gossip_nodes_scales_with_the_cluster_if_each_alertmanager_is_listed_once() {
     let three = "--cluster.peer=a:1 --cluster.peer=b:1 --cluster.peer=c:1";
     let twice = "kind: Alertmanager\nspec: {replicas: 6, additionalPeers: [a, a]}";
     for (text, targets) in [
@@ -69,7 +69,7 @@ fn alertmanagers_that_are_each_named_once_gossip_to_half_of_any_number() {
         (three, 6),
         (&format!("{three} {three} {three}"), 4),
         (twice, 4),
-        // A name for all, the others alone, and none.
+        // These list one name for all peers, only the other peers, and no peers.
         ("--cluster.peer=all:1", 3),
         ("--cluster.peer=1.1.1.2:1 --cluster.peer=1.1.1.3:1 --cluster.listen-address=1.1.1.1:1", 3),
         ("--cluster.peer-timeout=9s", 3),
@@ -93,9 +93,9 @@ fn long_names_are_separated_from_their_comments() {
     check("long", &imported);
 }
 
-/// What no file of the product can say is the scenario's.
+/// Settings that the product's files cannot express keep the scenario's values.
 #[test]
-fn a_scenarios_own_settings_stay_under_imported_ones() {
+fn an_import_keeps_unrelated_scenario_settings() {
     let imported = kit::read(Product::Alertmanager, "--cluster.gossip-interval=300ms");
     let text = "version: 1\nname: own\nduration: 9s\ncluster:\n  preset: alertmanager\n  \
                 config: {group_wait: 2m, processors: 1, gossip_interval: 9s, lifeguard: {probe: off}}\n  \
@@ -111,6 +111,6 @@ fn a_scenarios_own_settings_stay_under_imported_ones() {
     let mimir = kit::read(Product::Dskit, "memberlist: {}");
     let text = "version: 1\nname: ring\nduration: 9s\ncluster: {preset: dskit, nodes: 2, config: {tokens: 9, \
                 ha_pairs: 9}}\n";
-    let app = loaded_settings(text, mimir.changes(text)).app.expect("a ring");
+    let app = loaded_settings(text, mimir.changes(text)).app.expect("the ring settings exist");
     assert_eq!((app.tokens, app.ha_pairs), (128, 9));
 }

@@ -1,4 +1,5 @@
-//! The Serf agent: a profile, some keys of Serf, and a decoder that refuses unknown keys.
+//! Tests the Serf agent, which has a profile, a few Serf keys, and a decoder that rejects unknown
+//! keys.
 
 use crate::kit;
 
@@ -18,13 +19,13 @@ fn preset(name: &str) -> Config {
     presets::get(name).map(|p| p.config.clone()).unwrap_or_default()
 }
 
-/// The settings of Serf that a file leads to.
+/// Returns the Serf settings that a file produces.
 fn serf(text: &str) -> Serf {
     read(SERF, text).config.serf.unwrap_or(Serf::library())
 }
 
 #[test]
-fn files_come_back_equal() {
+fn example_files_round_trip() {
     kit::assert_files_round_trip(SERF, &[Form::ProductDefault]);
 }
 
@@ -43,15 +44,15 @@ fn memberlist_settings_follow_from_the_profile() {
         let imported = read(SERF, &format!("{{\"profile\": \"{profile}\"}}"));
         assert_eq!(imported.config, preset(&format!("serf-{profile}")));
         let Origin::Derived { rule } = setting(&imported, "gossip_interval").1 else {
-            panic!("the profile decides")
+            panic!("expected a setting derived from the profile")
         };
         assert_eq!(rule, format!("profile {profile}, file:1"));
         let back = write(SERF, &imported.config, Form::ProductDefault).text;
         assert_eq!(back.contains("profile"), profile != "lan", "{back}");
     }
     let over = read_all(SERF, &[("a", "{\"profile\": \"wan\"}"), ("b", "{\"profile\": \"\"}")]);
-    assert_eq!(over.preset, "serf-wan", "an empty text is absent");
-    // No single setting of memberlist can be exported; the value of the nearest profile stays.
+    assert_eq!(over.preset, "serf-wan", "an empty string must count as unset");
+    // Individual memberlist settings cannot be exported, so the nearest profile's value is used.
     let wanted = preset("serf-wan").with(|c| c.gossip_nodes = 9);
     let refused = refusals(SERF, &wanted, Form::ProductDefault);
     assert_eq!(refused.len(), 1, "{refused:?}");
@@ -59,7 +60,7 @@ fn memberlist_settings_follow_from_the_profile() {
 }
 
 #[test]
-fn a_file_that_the_agent_refuses_is_refused() {
+fn a_file_that_the_agent_rejects_is_rejected() {
     for (text, says) in [
         ("{\"reconect_timeout\": \"1h\"}", "did you mean `reconnect_timeout`?"),
         (
@@ -85,7 +86,7 @@ fn a_file_that_the_agent_refuses_is_refused() {
 }
 
 #[test]
-fn compression_is_on_whatever_the_file_says() {
+fn compression_stays_enabled_regardless_of_the_file() {
     for says in ["true", "false"] {
         let imported = read(SERF, &format!("{{\"enable_compression\": {says}}}"));
         assert!(imported.config.enable_compression);
@@ -107,7 +108,7 @@ fn broadcast_timeout_is_at_least_a_second() {
 }
 
 #[test]
-fn the_coalescers_are_fixed_at_three_seconds_and_one() {
+fn coalesce_and_quiescent_periods_are_hardcoded() {
     let imported = read(SERF, "{}");
     for (name, value) in [
         ("coalesce_period", "3s"),
@@ -125,7 +126,7 @@ fn keys_that_the_agent_ignores_are_noted() {
     let config = &imported.config;
     assert!(
         config.serf.is_some_and(|s| s.has_coordinates(config.quirks.dead_config)),
-        "coordinates stay on"
+        "coordinates must stay enabled"
     );
     let quirks = notes(&imported, NoteKind::Quirk);
     assert_eq!(quirks.lines().count(), 2, "{quirks}");
@@ -133,7 +134,7 @@ fn keys_that_the_agent_ignores_are_noted() {
 }
 
 #[test]
-fn files_are_merged_as_the_agent_does() {
+fn files_are_merged_in_the_same_way_as_by_the_agent() {
     let imported = read_all(
         SERF,
         &[
@@ -148,12 +149,12 @@ fn files_are_merged_as_the_agent_does() {
         ],
     );
     let found = imported.config.serf.unwrap_or(Serf::library());
-    assert!(found.rejoin_after_leave, "a boolean is only ever switched on");
-    assert!(found.snapshot, "an empty path is absent");
+    assert!(found.rejoin_after_leave, "a later file must not disable a boolean");
+    assert!(found.snapshot, "an empty path must count as unset");
     assert_eq!(
         (found.reconnect_timeout, found.query_size_limit),
         (2 * HOUR, 1024),
-        "zero is absent"
+        "zero must count as unset"
     );
     assert!(notes(&imported, NoteKind::Quirk).contains("treats zero and false as unset"));
     let tags = imported.cluster.iter().find(|(key, _)| key == "tags").map(|(_, v)| v.as_str());
@@ -168,7 +169,7 @@ fn files_are_merged_as_the_agent_does() {
 }
 
 #[test]
-fn a_role_wins_over_the_tag_of_that_name() {
+fn role_overrides_the_role_tag() {
     let files =
         [("a", "{\"role\": \"db\", \"tags\": {\"role\": \"web\"}}"), ("b", "{\"role\": \"\"}")];
     let wanted = [("tags".to_owned(), "{\"role\": \"db\"}".to_owned())];
@@ -176,7 +177,7 @@ fn a_role_wins_over_the_tag_of_that_name() {
 }
 
 #[test]
-fn settings_have_their_keys() {
+fn agent_keys_map_to_serf_settings() {
     let found = serf(
         "{\"disable_name_resolution\": true, \"protocol\": 4, \"replay_on_join\": true, \
           \"tombstone_timeout\": \"90m\", \"query_response_size_limit\": 2000}",
@@ -187,7 +188,7 @@ fn settings_have_their_keys() {
 }
 
 #[test]
-fn a_key_or_a_keyring_encrypts_and_is_not_read() {
+fn a_key_or_keyring_enables_encryption_but_is_not_stored() {
     for text in ["{\"encrypt_key\": \"CANARY\"}", "{\"keyring_file\": \"CANARY\"}"] {
         let imported = read(SERF, text);
         assert!(imported.config.encryption.is_some(), "{text}");
@@ -203,7 +204,7 @@ fn a_key_or_a_keyring_encrypts_and_is_not_read() {
 }
 
 proptest! {
-    /// Exported settings are imported equal, and no key is unknown to the agent.
+    /// Exported settings round-trip, and the agent accepts every exported key.
     #[test]
     fn export_then_import_is_identity(
         profile in 0usize..3,
@@ -235,12 +236,13 @@ proptest! {
 }
 
 #[test]
-fn a_setting_that_goes_back_to_the_default_is_written_over_an_older_file() {
+fn a_setting_reset_to_its_default_is_written_to_override_an_older_file() {
     let options = ExportOptions {
         always_written: &["reconnect_timeout", "snapshot"],
         ..ExportOptions::default()
     };
-    let exported = export(SERF, Pool::Lan, &preset("serf-lan"), options).expect("its defaults");
+    let exported =
+        export(SERF, Pool::Lan, &preset("serf-lan"), options).expect("the defaults export");
     for line in ["\"reconnect_timeout\": \"24h0m0s\"", "\"snapshot_path\": \"\""] {
         assert!(exported.text.contains(line), "{}", exported.text);
     }

@@ -1,4 +1,4 @@
-//! The settings of Consul and Nomad servers.
+//! Tests the settings of Consul and Nomad servers.
 
 use wavetank_config_files::{ExportOptions, Form, Imported, NoteKind, Pool, Product, export};
 use wavetank_scenarios::{CheckedScenario, Overrides, Source, load};
@@ -45,7 +45,7 @@ fn scenario(cluster: &str) -> String {
 }
 
 #[test]
-fn settings_survive_an_import_and_an_export() {
+fn server_settings_round_trip() {
     for (product, text) in [(Product::Consul, CONSUL), (Product::Nomad, NOMAD)] {
         let imported = read(product, text);
         assert_eq!(notes(&imported, NoteKind::Irrelevant), "");
@@ -53,7 +53,9 @@ fn settings_survive_an_import_and_an_export() {
         let write = |form| {
             let options =
                 ExportOptions { form, scenario: Some(&scenario), ..ExportOptions::default() };
-            export(product, Pool::Lan, &imported.config, options).expect("it has the keys").text
+            export(product, Pool::Lan, &imported.config, options)
+                .expect("the product has keys for the settings")
+                .text
         };
         assert_eq!(write(Form::ProductDefault), text);
         assert_eq!(servers(&read(product, &write(Form::Json))), servers(&imported));
@@ -102,7 +104,7 @@ fn files_override_only_the_servers_that_a_scenario_has() {
 }
 
 #[test]
-fn settings_that_a_release_lacks_are_refused() {
+fn settings_that_a_release_lacks_are_rejected() {
     for (product, preset, keys) in [
         (Product::Consul, "consul-lan", "pre_vote: true, version: \"1.7.3\""),
         (Product::Nomad, "nomad", "rpc_hold_timeout: 1s"),

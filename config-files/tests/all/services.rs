@@ -1,4 +1,4 @@
-//! Consul's service definitions, checks and `dns_config`.
+//! Tests Consul's service definitions, checks and `dns_config`.
 
 use wavetank_config_files::{File, Imported, NoteKind, Pool, Product, import};
 use wavetank_scenarios::{Overrides, Source, load};
@@ -60,7 +60,8 @@ fn definitions_and_dns_settings_become_scenario_keys() {
 #[test]
 fn a_file_with_only_definitions_is_detected_as_consul() {
     for text in [WEB, OTHERS, "service = { name = \"alertmanager\" }"] {
-        let imported = import(&[File { name: "web", text }], None, Pool::Lan).expect("valid");
+        let imported =
+            import(&[File { name: "web", text }], None, Pool::Lan).expect("the file is valid");
         assert!(!services(&imported).is_empty(), "{text}");
     }
 }

@@ -16,7 +16,7 @@ fn size(name: &str, text: &str, pool: Pool) -> Option<u32> {
 }
 
 #[test]
-fn member_lists_give_a_size_only_if_they_name_hosts() {
+fn member_lists_determine_the_size_only_if_they_name_hosts() {
     for (list, nodes) in [
         ("a, b, c", Some(3)),
         ("'a:7946', 'a:7947', 'a:7946'", Some(2)),
@@ -36,7 +36,7 @@ fn member_lists_give_a_size_only_if_they_name_hosts() {
 }
 
 #[test]
-fn workloads_give_a_size() {
+fn workload_replicas_determine_the_size() {
     let pods = |kind: &str, replicas: u32, args: &str| {
         format!(
             "---\nkind: {kind}\nspec:\n  replicas: {replicas}\n  containers: [{{args: [{args}]}}]\n"
@@ -74,7 +74,7 @@ fn bootstrap_expect_sizes_only_pools_of_servers() {
 }
 
 #[test]
-fn chart_values_give_the_application_and_the_size() {
+fn helm_values_determine_the_application_and_the_size() {
     let all = "singleBinary: {replicas: 2}\nwrite: {replicas: 4}\ningester: {replicas: 6}";
     let [single, scalable, distributed] = ["SingleBinary", "SimpleScalable", "Distributed"]
         .map(|mode| format!("deploymentMode: {mode}\n{all}"));
@@ -139,7 +139,7 @@ fn scripts_and_procfiles_start_several_processes() {
 }
 
 #[test]
-fn redaction_leaves_wavetanks_own_text() {
+fn redaction_preserves_wavetanks_own_text() {
     let text = "# systemd unit, helm template, configure\nroute: {}\n";
     let found = problems(Product::Alertmanager, &[("f", text)]);
     assert!(found.contains("no flags found") && !found.contains("***"), "{found}");

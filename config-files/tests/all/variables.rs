@@ -1,5 +1,5 @@
-//! Flags that stand in variables, and files that a command line refers to. What is imported with it
-//! is used; what is missing is reported.
+//! Tests flags stored in variables, and files that a command line refers to. Files that are
+//! imported together are used, and missing ones are reported.
 
 use crate::kit;
 
@@ -49,7 +49,7 @@ fn unexpanded_variables_are_reported_with_advice() {
 }
 
 #[test]
-fn flags_from_a_variable_take_its_position() {
+fn flags_from_a_variable_are_inserted_at_its_position() {
     let unit = |line: &str| format!("[Service]\nExecStart=/bin/mimir {line}\n");
     let variables = "OPTS=\"-memberlist.gossip-nodes=5\"\nOTHER=\"-memberlist.gossip-nodes=9\"\n";
     // If a flag is given twice, dskit uses the last value.
@@ -57,7 +57,8 @@ fn flags_from_a_variable_take_its_position() {
         ("$OPTS -memberlist.gossip-nodes=4", 4),
         ("-memberlist.gossip-nodes=4 $OPTS", 5),
         ("$OTHER $OPTS", 5),
-        // No command line names the file's variables: it is read alone, and its last flag counts.
+        // No command line uses the file's variables, so the file is read by itself and its last
+        // flag wins.
         ("$NEITHER", 9),
     ] {
         let unit = unit(line);
@@ -94,7 +95,7 @@ fn a_variable_can_be_the_value_of_a_flag() {
 }
 
 #[test]
-fn variables_that_the_command_of_a_unit_does_not_use_are_ignored() {
+fn variables_that_a_systemd_unit_does_not_use_are_ignored() {
     let unit = "[Service]\nEnvironment=\"OLD=--cluster.gossip-interval=9s\"\n\
                 ExecStart=/bin/am --cluster.probe-interval=4s\n";
     let imported = read(Product::Alertmanager, unit);
@@ -103,7 +104,7 @@ fn variables_that_the_command_of_a_unit_does_not_use_are_ignored() {
 }
 
 #[test]
-fn a_unit_may_have_blanks_around_equals_signs() {
+fn a_systemd_unit_can_have_spaces_around_equals_signs() {
     for sign in ["=", " = ", "= ", " ="] {
         let unit = "[Service]\nEnvironment=\"ARGS=--cluster.gossip-interval=5s\"\n\
                     EnvironmentFile=/etc/am\nExecStart=/bin/am --cluster.probe-interval=4s $ARGS $B\n";

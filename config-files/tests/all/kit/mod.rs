@@ -1,4 +1,4 @@
-//! Helpers that the tests of all products share: imports, problems as short texts, round trips.
+//! Shared test helpers for imports, compact problem text and round trips.
 
 use std::path::Path;
 
@@ -22,7 +22,7 @@ pub fn read_all(product: Product, texts: &[(&str, &str)]) -> Imported {
     }
 }
 
-/// The problems of importing texts, one on each line: position, message, label, help.
+/// Returns the import problems, one per line, with position, message, label and help.
 pub fn problems(product: Product, texts: &[(&str, &str)]) -> String {
     let files: Vec<File<'_>> = texts.iter().map(|(name, text)| File { name, text }).collect();
     let Err(problems) = import(&files, Some(product), Pool::Lan) else {
@@ -35,22 +35,22 @@ pub fn problems(product: Product, texts: &[(&str, &str)]) -> String {
     problems.0.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
-/// The value and the origin of a setting.
+/// Returns the value and origin of a setting.
 pub fn setting(imported: &Imported, name: &str) -> (String, Origin) {
     let found = imported.settings.iter().find(|s| s.name == name);
     let Some(found) = found else { panic!("no setting `{name}`") };
     (found.value.clone(), found.origin.clone())
 }
 
-/// The notes of one kind, one on each line: line of the file, key, text. Leaves out notes on parts
-/// of a product that are not modelled if they belong to no line.
+/// Returns the notes of one kind, one per line, with line number, key and text. Omits general "not
+/// modeled" notes that have no line number.
 pub fn notes(imported: &Imported, kind: NoteKind) -> String {
     let is_general = |n: &&Note| n.kind == NoteKind::NotModelled && n.line == 0;
     let found = imported.notes.iter().filter(|n| n.kind == kind && !is_general(n));
     found.map(|n| format!("{}: {}: {}", n.line, n.key, n.text)).collect::<Vec<_>>().join("\n")
 }
 
-/// Writes settings, which must succeed.
+/// Exports settings, which must succeed.
 pub fn write(product: Product, config: &Config, form: Form) -> Exported {
     let options = ExportOptions { form, ..ExportOptions::default() };
     match export(product, Pool::Lan, config, options) {
@@ -59,13 +59,13 @@ pub fn write(product: Product, config: &Config, form: Form) -> Exported {
     }
 }
 
-/// The settings that cannot be exported. Also checks that they become comments on request.
+/// Returns the settings that cannot be exported. Also checks that they can be written as comments.
 pub fn refusals(product: Product, config: &Config, form: Form) -> Vec<Inexpressible> {
     let options = ExportOptions { form, ..ExportOptions::default() };
     let Err(refused) = export(product, Pool::Lan, config, options) else { return Vec::new() };
     let lenient = ExportOptions { inexpressible: OnInexpressible::Comment, ..options };
     let Ok(exported) = export(product, Pool::Lan, config, lenient) else {
-        panic!("{product} refuses even with comments")
+        panic!("{product} failed to export even with comments")
     };
     let all = exported.text + &exported.notes.join("\n");
     for one in &refused {
@@ -75,7 +75,7 @@ pub fn refusals(product: Product, config: &Config, form: Form) -> Vec<Inexpressi
     refused
 }
 
-/// All files in the folder of a product, sorted by name.
+/// Returns a product's example files, sorted by name.
 pub fn files(product: Product) -> Vec<(String, String)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/files").join(product.name());
     let Ok(entries) = std::fs::read_dir(&folder) else { panic!("no folder {}", folder.display()) };
@@ -87,11 +87,15 @@ pub fn files(product: Product) -> Vec<(String, String)> {
         })
         .collect();
     files.sort();
-    assert!(files.len() >= 6, "the default and five more in {}", folder.display());
+    assert!(
+        files.len() >= 6,
+        "expected the default file and at least five others in {}",
+        folder.display()
+    );
     files
 }
 
-/// The name of a file, the preset that its settings start from, and those that it changes.
+/// A file's name, its base preset, and the settings that it changes.
 pub type Expected<'a> = (&'a str, &'a str, &'a [(&'a str, &'a str)]);
 
 /// Checks that each file in a product's folder sets exactly the expected settings.
@@ -121,10 +125,10 @@ pub fn assert_files_round_trip(product: Product, forms: &[Form]) {
         assert_eq!(guessed, Ok(product), "{name}");
         let first = read_all(product, &[(&name, &text)]);
         for &form in forms {
-            // Keys are never exported, and `write` gives no text for the label.
+            // Keys are never exported, and `write` does not pass the label text.
             let mut plain = without_key_and_label(&first.config);
             if let (Product::Consul, Some(serf)) = (product, &mut plain.serf) {
-                // Servers do not vote about names, and that they are servers is not exported.
+                // Servers disable name conflict resolution, but the server role is not exported.
                 serf.enable_name_conflict_resolution = true;
             }
             let written = write(product, &plain, form);
@@ -140,8 +144,8 @@ pub fn assert_files_round_trip(product: Product, forms: &[Form]) {
     }
 }
 
-/// A configuration without encryption and label: keys are never exported, and `write` gives no text
-/// for the label.
+/// Returns the configuration without encryption and label. Keys are never exported, and `write`
+/// does not pass the label text.
 pub fn without_key_and_label(config: &Config) -> Config {
     config.clone().with(|c| {
         c.encryption = None;

@@ -405,7 +405,7 @@ fn possible(
 ) -> Result<(), &'static str> {
     use Status::{Alive, Dead, Left, Suspect};
     let Some(old) = old else {
-        return if new.status == Alive { Ok(()) } else { Err("a stranger is not alive") };
+        return if new.status == Alive { Ok(()) } else { Err("a new member must be alive") };
     };
     let address = |b: Belief| lone.world.interner.attributes(b.attributes).address;
     let moved = address(old) != address(new);
@@ -415,21 +415,21 @@ fn possible(
         return match (old.status, new.status) {
             (Alive, Alive) if new.incarnation > old.incarnation || wrapped => Ok(()),
             (Alive, Left) if new.incarnation == old.incarnation && from == ME => Ok(()),
-            _ => Err("impossible about itself"),
+            _ => Err("invalid change to the node's own record"),
         };
     }
     let reclaim = lone.config.dead_node_reclaim_time > 0;
     match (old.status, new.status) {
         (Left, Alive) if moved => Ok(()),
         (Dead, Alive) if moved && reclaim => Ok(()),
-        _ if moved => Err("moved without being gone"),
+        _ if moved => Err("a live member changed its address"),
         (_, Alive) if new.incarnation > old.incarnation => Ok(()),
         (_, Alive) => Err("alive again without a greater incarnation"),
-        _ if new.incarnation < old.incarnation => Err("an incarnation went back"),
+        _ if new.incarnation < old.incarnation => Err("the incarnation decreased"),
         (Alive, Suspect) => Ok(()),
         (Alive | Suspect, Dead) if from != new.member => Ok(()),
         (Alive | Suspect, Left) if from == new.member => Ok(()),
-        _ => Err("no such transition"),
+        _ => Err("invalid transition"),
     }
 }
 

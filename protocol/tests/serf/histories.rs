@@ -365,19 +365,19 @@ impl History {
                         MemberEvent::Reap => status == Status::None,
                     };
                     if !fits {
-                        return Err(format!("{kind:?} of {member:?}, who is {status:?}"));
+                        return Err(format!("{kind:?} for {member:?} with status {status:?}"));
                     }
                 }
                 Event::User { ltime, body, .. } if !seen.events.insert((ltime, body)) => {
-                    return Err(format!("{body:?} of {ltime} was heard twice"));
+                    return Err(format!("{body:?} at {ltime} was accepted twice"));
                 }
                 Event::HandlerFinished(HandlerEvent::User(ltime, body))
                     if !seen.handled.insert((ltime, body)) =>
                 {
-                    return Err(format!("{body:?} of {ltime} was handled twice"));
+                    return Err(format!("{body:?} at {ltime} was handled twice"));
                 }
                 Event::Query { ltime, id, .. } if !seen.queries.insert((ltime, id)) => {
-                    return Err(format!("query {id} of {ltime} was heard twice"));
+                    return Err(format!("query {id} at {ltime} was accepted twice"));
                 }
                 Event::Shutdown => seen.ended = true,
                 _ => {}
@@ -389,23 +389,23 @@ impl History {
             return Err(format!("clocks went from {:?} to {clocks:?}", seen.clocks));
         }
         if one.serf.event_min_time() < seen.event_min {
-            return Err(format!("the least time went back from {}", seen.event_min));
+            return Err(format!("the minimum event time decreased from {}", seen.event_min));
         }
         (seen.clocks, seen.event_min) = (clocks, one.serf.event_min_time());
         let records = self.pool.records(m);
         let newest = records.iter().map(|(_, r)| r.ltime).max().unwrap_or(0);
         if newest >= clocks[0] {
-            return Err(format!("an intent of {newest} at clock {}", clocks[0]));
+            return Err(format!("intent time {newest} is ahead of clock {}", clocks[0]));
         }
         for (member, record) in &records {
             if seen.statuses.get(member) != Some(&record.status) {
-                return Err(format!("{member:?} is {record:?}, told {:?}", seen.statuses));
+                return Err(format!("{member:?} is {record:?}, but reported {:?}", seen.statuses));
             }
         }
         if one.serf.state() == SerfState::Alive
             && matches!(self.pool.status(m, m), Status::Leaving | Status::Left)
         {
-            return Err("it holds itself leaving and is not".to_owned());
+            return Err("an alive node sees itself as leaving or left".to_owned());
         }
         one.serf.audit(
             &self.config.serf.expect("Serf is enabled"),

@@ -1,6 +1,6 @@
-// Package rig runs clusters of HashiCorp's memberlist, unmodified, in virtual time: many nodes in one process
-// over an in-memory transport, inside a bubble of testing/synctest, where time goes on only when every
-// goroutine waits. A loaded machine changes nothing but how long one waits for the result.
+// Package rig runs clusters of unmodified HashiCorp memberlist in virtual time. All nodes run in
+// one process over an in-memory transport, inside a testing/synctest bubble, where time advances
+// only when every goroutine is blocked. Machine load therefore does not affect the results.
 package rig
 
 import (
@@ -18,73 +18,74 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Settings of one cluster and of what is done to it; the Rust side writes them (tests/src/real_memberlist/cell.rs).
+// Settings describes a cluster and its experiment. The fields match Cell in
+// tests/src/real_memberlist/cell.rs.
 type Settings struct {
 	Kind    string  `json:"kind"` // crash, update, loss, freeze, cut, restart
 	Nodes   int     `json:"nodes"`
-	Loss    float64 `json:"loss"` // share of datagrams, from when measuring begins
+	Loss    float64 `json:"loss"` // UDP loss rate during the measurement
 	Latency int     `json:"latency_us"`
 
-	SuspicionMult  int  `json:"suspicion_mult"`
-	SuspicionMax   int  `json:"suspicion_max_timeout_mult"`
-	AwarenessMax   int  `json:"awareness_max_multiplier"`
-	NoStreamPings  bool `json:"disable_tcp_pings"`
-	RetransmitMult int  `json:"retransmit_mult"`
+	SuspicionMult   int  `json:"suspicion_mult"`
+	SuspicionMax    int  `json:"suspicion_max_timeout_mult"`
+	AwarenessMax    int  `json:"awareness_max_multiplier"`
+	DisableTCPPings bool `json:"disable_tcp_pings"`
+	RetransmitMult  int  `json:"retransmit_mult"`
 
-	Picked     int     `json:"picked"`     // nodes that freeze or are cut off
-	For        float64 `json:"for_s"`      // how long that, or a restarted process's absence, lasts
-	Awake      float64 `json:"awake_s"`    // between two freezes
-	Times      int     `json:"times"`      // crashes, updates, restarts or freezes
-	After      float64 `json:"after_s"`    // watched after the last
-	Processors int     `json:"processors"` // 1: a socket is read empty before the news in its datagrams are handled
+	Picked     int     `json:"picked"`     // number of paused or partitioned nodes
+	For        float64 `json:"for_s"`      // length of each pause, partition or downtime
+	Awake      float64 `json:"awake_s"`    // time between pauses
+	Times      int     `json:"times"`      // number of crashes, updates, restarts or pauses
+	After      float64 `json:"after_s"`    // observation time after the last event
+	Processors int     `json:"processors"` // with 1, the socket is drained before gossip is handled
 }
 
-// What is noted of a cluster's life.
-type What int
+// EventKind is the type of a recorded Event.
+type EventKind int
 
 const (
-	Joined  What = iota // NotifyJoin at By about Of
-	Gone                // NotifyLeave
-	Updated             // NotifyUpdate
-	Accused             // By's probe of Of failed
-	Refuted             // By refuted a suspicion or its death
-	Late                // a direct ping of By was not answered in time
-	Expired             // By's suspicion of Of did
+	Joined           EventKind = iota // NotifyJoin
+	MarkedDead                        // NotifyLeave
+	Updated                           // NotifyUpdate
+	Suspected                         // the observer's probe of the subject failed
+	Refuted                           // the observer refuted a suspect or dead message
+	PingTimedOut                      // the observer's direct ping timed out
+	SuspicionExpired                  // the observer's suspicion of the subject expired
 )
 
 type Event struct {
-	T      time.Duration
-	By, Of int
-	What   What
-	Meta   string
+	T                 time.Duration
+	Observer, Subject int
+	Kind              EventKind
+	Meta              string
 }
 
 type Cluster struct {
 	Settings
-	w      *wire
-	rng    *rand.Rand
-	begun  time.Time
-	mu     sync.Mutex
-	events []Event
-	nodes  []*node
+	w         *network
+	rng       *rand.Rand
+	startedAt time.Time
+	mu        sync.Mutex
+	events    []Event
+	nodes     []*node
 }
 
 type node struct {
 	c       *Cluster
 	i       int
-	p       *port
+	p       *transport
 	m       *memberlist.Memberlist
 	meta    string
 	crashed bool
 }
 
-func (c *Cluster) note(by, of int, what What, meta string) {
+func (c *Cluster) record(observer, subject int, kind EventKind, meta string) {
 	c.mu.Lock()
-	c.events = append(c.events, Event{time.Since(c.begun), by, of, what, meta})
+	c.events = append(c.events, Event{time.Since(c.startedAt), observer, subject, kind, meta})
 	c.mu.Unlock()
 }
 
-func number(name []byte) int {
+func nodeIndex(name []byte) int {
 	i := bytes.Index(name, []byte("node-"))
 	if i < 0 || i+8 > len(name) {
 		return -1
@@ -96,35 +97,38 @@ func number(name []byte) int {
 	return k
 }
 
-// The callbacks of memberlist.
+// These methods implement memberlist.Delegate and memberlist.EventDelegate.
 func (n *node) NodeMeta(int) []byte             { return []byte(n.meta) }
 func (n *node) NotifyMsg([]byte)                {}
 func (n *node) GetBroadcasts(int, int) [][]byte { return nil }
 func (n *node) LocalState(bool) []byte          { return nil }
 func (n *node) MergeRemoteState([]byte, bool)   {}
-func (n *node) NotifyJoin(x *memberlist.Node)   { n.c.note(n.i, number([]byte(x.Name)), Joined, "") }
-func (n *node) NotifyLeave(x *memberlist.Node)  { n.c.note(n.i, number([]byte(x.Name)), Gone, "") }
+func (n *node) NotifyJoin(x *memberlist.Node)   { n.c.record(n.i, nodeIndex([]byte(x.Name)), Joined, "") }
+func (n *node) NotifyLeave(x *memberlist.Node) {
+	n.c.record(n.i, nodeIndex([]byte(x.Name)), MarkedDead, "")
+}
 func (n *node) NotifyUpdate(x *memberlist.Node) {
-	n.c.note(n.i, number([]byte(x.Name)), Updated, string(x.Meta))
+	n.c.record(n.i, nodeIndex([]byte(x.Name)), Updated, string(x.Meta))
 }
 
-// Write reads the lines that a node logs: failed probes and refutations are told nowhere else.
+// Write parses the node's log, which is the only source for failed probes and refutations.
 //
-// A failed probe ends at the instant of a gossip tick, and some suspicions do. On a machine a quarter and an eighth
-// of them overtake it (docs/decisions/gossip-race.md); of two events of one instant here either may be the first. So
-// whoever logs such an end often lets the others of this instant go before.
+// A failed probe ends at the same instant as a gossip tick, and so do some suspicions. On a real
+// machine, a quarter of those probes and an eighth of those suspicions finish before the tick
+// (docs/decisions/gossip-race.md). In virtual time either can come first, so the goroutine that
+// logs the event often yields to reproduce those rates.
 func (n *node) Write(line []byte) (int, error) {
 	for _, l := range []struct {
-		text   string
-		what   What
-		behind float64 // share that surely waits
+		text        string
+		kind        EventKind
+		yieldChance float64 // probability of yielding
 	}{
-		{"memberlist: Suspect ", Accused, 0.5}, {"memberlist: Marking ", Expired, 0.75},
-		{"Refuting a ", Refuted, 0}, {"Failed ping: ", Late, 0}, {"Failed UDP ping: ", Late, 0},
+		{"memberlist: Suspect ", Suspected, 0.5}, {"memberlist: Marking ", SuspicionExpired, 0.75},
+		{"Refuting a ", Refuted, 0}, {"Failed ping: ", PingTimedOut, 0}, {"Failed UDP ping: ", PingTimedOut, 0},
 	} {
 		if i := bytes.Index(line, []byte(l.text)); i >= 0 {
-			n.c.note(n.i, number(line[i:]), l.what, "")
-			if rand.Float64() < l.behind {
+			n.c.record(n.i, nodeIndex(line[i:]), l.kind, "")
+			if rand.Float64() < l.yieldChance {
 				for range 3 {
 					runtime.Gosched()
 				}
@@ -136,19 +140,19 @@ func (n *node) Write(line []byte) (int, error) {
 
 func newCluster(s Settings, seed int64) *Cluster {
 	rng := rand.New(rand.NewSource(seed))
-	return &Cluster{Settings: s, rng: rng, begun: time.Now(),
-		w: &wire{latency: time.Duration(s.Latency) * time.Microsecond, processors: s.Processors,
-			rng: rand.New(rand.NewSource(-seed)), ports: map[string]*port{}}}
+	return &Cluster{Settings: s, rng: rng, startedAt: time.Now(),
+		w: &network{latency: time.Duration(s.Latency) * time.Microsecond, processors: s.Processors,
+			rng: rand.New(rand.NewSource(-seed)), transports: map[string]*transport{}}}
 }
 
-// add starts a process on the next port, or anew on that of a crashed node.
-func (c *Cluster) add(again *node) *node {
+// add starts a process on the next address, or on the address of a crashed node.
+func (c *Cluster) add(previous *node) *node {
 	i := len(c.nodes)
-	if again != nil {
-		i = again.i
+	if previous != nil {
+		i = previous.i
 	}
-	// Addresses have 16 bytes, as when bound to 0.0.0.0.
-	n := &node{c: c, i: i, meta: "m0000000", p: c.w.port(net.IPv4(10, 0, byte(1+i/250), byte(1+i%250)))}
+	// Addresses are 16 bytes long, as when memberlist binds to 0.0.0.0.
+	n := &node{c: c, i: i, meta: "m0000000", p: c.w.newTransport(net.IPv4(10, 0, byte(1+i/250), byte(1+i%250)))}
 	m := memberlist.DefaultLANConfig()
 	m.Name = fmt.Sprintf("node-%03d", i)
 	m.Transport, m.BindAddr, m.BindPort, m.AdvertisePort = n.p, n.p.ip.String(), gossipPort, gossipPort
@@ -156,12 +160,12 @@ func (c *Cluster) add(again *node) *node {
 	m.Logger, m.LogOutput = log.New(n, "", 0), nil
 	m.EnableCompression = false
 	m.SuspicionMult, m.SuspicionMaxTimeoutMult, m.AwarenessMaxMultiplier = c.SuspicionMult, c.SuspicionMax, c.AwarenessMax
-	m.DisableTcpPings, m.RetransmitMult = c.NoStreamPings, c.RetransmitMult
+	m.DisableTcpPings, m.RetransmitMult = c.DisableTCPPings, c.RetransmitMult
 	var err error
 	if n.m, err = memberlist.Create(m); err != nil {
 		panic(err)
 	}
-	if again != nil {
+	if previous != nil {
 		c.nodes[i] = n
 	} else {
 		c.nodes = append(c.nodes, n)
@@ -186,7 +190,7 @@ func (c *Cluster) join(n *node, via ...int) {
 	}()
 }
 
-func (c *Cluster) whole() bool {
+func (c *Cluster) converged() bool {
 	for _, n := range c.nodes {
 		if !n.crashed && n.m.NumMembers() != c.Nodes {
 			return false
@@ -195,8 +199,9 @@ func (c *Cluster) whole() bool {
 	return true
 }
 
-// start creates the nodes at uniformly random times within three seconds, so that their tickers have random
-// phases; each joins a random earlier one, and again if it missed news of a join. Then the cluster comes to rest.
+// start creates the nodes at uniformly random times within 3s, so that their tickers have random
+// phases. Each node joins a random earlier one, and rejoins if it missed another node's join. start
+// reports whether the cluster converged and became idle.
 func (c *Cluster) start() bool {
 	at := make([]time.Duration, c.Nodes)
 	for i := range at {
@@ -205,7 +210,7 @@ func (c *Cluster) start() bool {
 	at[0] = 0
 	sort.Slice(at, func(a, b int) bool { return at[a] < at[b] })
 	for i := range at {
-		time.Sleep(at[i] - time.Since(c.begun))
+		time.Sleep(at[i] - time.Since(c.startedAt))
 		if n := c.add(nil); i > 0 {
 			c.join(n, c.rng.Intn(i))
 		}
@@ -213,8 +218,8 @@ func (c *Cluster) start() bool {
 	for range 12 {
 		for range 30 {
 			time.Sleep(100 * time.Millisecond)
-			if c.whole() {
-				return c.calm()
+			if c.converged() {
+				return c.waitUntilIdle()
 			}
 		}
 		for _, n := range c.nodes {
@@ -226,8 +231,8 @@ func (c *Cluster) start() bool {
 	return false
 }
 
-// calm waits until there is nothing to gossip: a ping and its ack a second and node are left.
-func (c *Cluster) calm() bool {
+// waitUntilIdle waits until gossip stops, which leaves one ping and one ack per node per second.
+func (c *Cluster) waitUntilIdle() bool {
 	for range 60 {
 		before := c.w.sent()
 		time.Sleep(time.Second)
@@ -244,19 +249,19 @@ func (c *Cluster) crash(n *node) {
 	go n.m.Shutdown()
 }
 
-// stop ends every node and lets its goroutines run out: a bubble must end with all of them.
+// stop shuts down all nodes and waits for their goroutines, which must exit before the bubble ends.
 func (c *Cluster) stop() {
 	for _, n := range c.nodes {
 		if !n.crashed {
 			n.p.crash()
-			n.p.thaw()
+			n.p.resume()
 			n.m.Shutdown()
 		}
 	}
 	time.Sleep(2 * time.Minute)
 }
 
-func (c *Cluster) since(k int) []Event {
+func (c *Cluster) eventsFrom(k int) []Event {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return append([]Event(nil), c.events[k:]...)

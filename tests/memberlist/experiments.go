@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Found is what came of one cluster: a number for each measure, by the names that the Rust side uses too.
-// What never came is left out.
-type Found map[string]float64
+// Results holds the statistics of one cluster, under the same names as in the Rust code. Statistics
+// with no value are omitted.
+type Results map[string]float64
 
-func span(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+func fromSeconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
-func (c *Cluster) run() Found {
-	c.w.lose(c.Loss)
+func (c *Cluster) run() Results {
+	c.w.setLoss(c.Loss)
 	if c.Loss > 0 && c.Kind != "loss" {
 		time.Sleep(5 * time.Second)
 	}
@@ -25,17 +25,18 @@ func (c *Cluster) run() Found {
 	case "restart":
 		return c.restarts()
 	case "loss":
-		time.Sleep(span(c.After))
+		time.Sleep(fromSeconds(c.After))
 		return c.counts(0, nil)
 	case "freeze":
-		return c.freezes()
+		return c.pauses()
 	case "cut":
-		return c.cuts()
+		return c.partition()
 	}
 	panic("kind " + c.Kind)
 }
 
-// means of trials, over those in which a measure came at all, and the share in which `all` did not.
+// means averages each statistic over the trials that reached it, and tracks the fraction of trials
+// that never reached all nodes.
 type means struct {
 	sum, n map[string]float64
 	trials float64
@@ -54,26 +55,27 @@ func (m *means) add(first, half, all float64) {
 	}
 }
 
-func (m *means) found() Found {
-	f := Found{"not_reached": 1 - m.n["all"]/m.trials}
+func (m *means) results() Results {
+	f := Results{"not_reached": 1 - m.n["all"]/m.trials}
 	for k, v := range m.sum {
 		f[k] = v / m.n[k]
 	}
 	return f
 }
 
-// follow waits until all `of` observers have noted the event, or patience ends; in milliseconds since now.
-func (c *Cluster) follow(of int, patience time.Duration, is func(Event) bool) (first, half, all float64) {
-	seen, begun := len(c.since(0)), time.Since(c.begun)
+// timeSpread waits until n observers have recorded a matching event, or until the timeout. It
+// returns the times to the first, half and all of them, in milliseconds.
+func (c *Cluster) timeSpread(n int, maxWait time.Duration, matches func(Event) bool) (first, half, all float64) {
+	seen, startedAt := len(c.eventsFrom(0)), time.Since(c.startedAt)
 	heard, at := map[int]bool{}, []float64{}
-	for end := time.Now().Add(patience); len(at) < of && time.Now().Before(end); {
+	for end := time.Now().Add(maxWait); len(at) < n && time.Now().Before(end); {
 		time.Sleep(20 * time.Millisecond)
-		events := c.since(seen)
+		events := c.eventsFrom(seen)
 		seen += len(events)
 		for _, e := range events {
-			if is(e) && !heard[e.By] && e.T-begun <= patience {
-				heard[e.By] = true
-				at = append(at, float64((e.T-begun).Microseconds())/1000)
+			if matches(e) && !heard[e.Observer] && e.T-startedAt <= maxWait {
+				heard[e.Observer] = true
+				at = append(at, float64((e.T-startedAt).Microseconds())/1000)
 			}
 		}
 	}
@@ -84,89 +86,92 @@ func (c *Cluster) follow(of int, patience time.Duration, is func(Event) bool) (f
 		}
 		return math.NaN()
 	}
-	return nth(1), nth((of + 1) / 2), nth(of)
+	return nth(1), nth((n + 1) / 2), nth(n)
 }
 
-func (c *Cluster) pause(from, to float64) {
-	time.Sleep(span(from + (to-from)*c.rng.Float64()))
+func (c *Cluster) sleepBetween(from, to float64) {
+	time.Sleep(fromSeconds(from + (to-from)*c.rng.Float64()))
 }
 
-// crashes kills one node after another, each 4 to 6 s after the last death was known to all.
-func (c *Cluster) crashes() Found {
+// crashes kills one node at a time, each 4s to 6s after all nodes detected the previous crash.
+func (c *Cluster) crashes() Results {
 	var m means
 	alive := c.rng.Perm(c.Nodes)
 	for range c.Times {
-		c.pause(4, 6)
+		c.sleepBetween(4, 6)
 		victim := c.nodes[alive[0]]
 		alive = alive[1:]
 		c.crash(victim)
-		m.add(c.follow(len(alive), 90*time.Second, func(e Event) bool {
-			return e.What == Gone && e.Of == victim.i && !c.nodes[e.By].crashed
+		m.add(c.timeSpread(len(alive), 90*time.Second, func(e Event) bool {
+			return e.Kind == MarkedDead && e.Subject == victim.i && !c.nodes[e.Observer].crashed
 		}))
 	}
-	return m.found()
+	return m.results()
 }
 
-// updates lets a random node change its metadata every five seconds; what takes over three is not gossip.
-func (c *Cluster) updates() Found {
+// updates changes a random node's metadata every 5s. An update that takes more than 3s counts as
+// not delivered by gossip.
+func (c *Cluster) updates() Results {
 	var m means
 	for i := range c.Times {
-		begun := time.Now()
-		c.pause(1, 2)
+		startedAt := time.Now()
+		c.sleepBetween(1, 2)
 		n := c.nodes[c.rng.Intn(c.Nodes)]
 		n.meta = string([]byte{'u', byte('0' + i/100%10), byte('0' + i/10%10), byte('0' + i%10), '0', '0', '0', '0'})
 		meta := n.meta
 		go n.m.UpdateNode(10 * time.Second)
-		m.add(c.follow(c.Nodes-1, 3*time.Second, func(e Event) bool {
-			return e.What == Updated && e.Of == n.i && e.By != n.i && e.Meta == meta
+		m.add(c.timeSpread(c.Nodes-1, 3*time.Second, func(e Event) bool {
+			return e.Kind == Updated && e.Subject == n.i && e.Observer != n.i && e.Meta == meta
 		}))
-		time.Sleep(5*time.Second - time.Since(begun))
+		time.Sleep(5*time.Second - time.Since(startedAt))
 	}
-	return m.found()
+	return m.results()
 }
 
-// restarts kills a random node and starts its process again, without a memory; it joins the first two.
-func (c *Cluster) restarts() Found {
-	first := len(c.since(0))
+// restarts kills a random node and restarts it with no state. It rejoins through the first two
+// nodes.
+func (c *Cluster) restarts() Results {
+	first := len(c.eventsFrom(0))
 	for range c.Times {
-		c.pause(4, 6)
+		c.sleepBetween(4, 6)
 		n := c.nodes[c.rng.Intn(c.Nodes)]
 		c.crash(n)
-		time.Sleep(span(c.For))
+		time.Sleep(fromSeconds(c.For))
 		c.join(c.add(n), 0, 1)
-		time.Sleep(span(c.After))
+		time.Sleep(fromSeconds(c.After))
 	}
 	return c.counts(first, nil)
 }
 
-// counts what happened since an event: among the nodes in `ill`, about them, and of the others.
-func (c *Cluster) counts(first int, ill map[int]bool) Found {
-	f := Found{"suspicions": 0, "refutations": 0, "deaths": 0}
-	if ill != nil {
+// counts tallies the events from index first onward. Deaths are split by whether the subject and
+// the observer are paused nodes.
+func (c *Cluster) counts(first int, pausedNodes map[int]bool) Results {
+	f := Results{"suspicions": 0, "refutations": 0, "deaths": 0}
+	if pausedNodes != nil {
 		f["ill_dead"], f["deaths_of_ill"], f["deaths_of_healthy"], f["deaths_of_healthy_at_all"] = 0, 0, 0, 0
 	}
 	dead := map[int]bool{}
-	for _, e := range c.since(first) {
-		switch e.What {
-		case Accused:
+	for _, e := range c.eventsFrom(first) {
+		switch e.Kind {
+		case Suspected:
 			f["suspicions"]++
 		case Refuted:
 			f["refutations"]++
-		case Gone:
+		case MarkedDead:
 			f["deaths"]++
-			if ill == nil {
+			if pausedNodes == nil {
 				continue
 			}
-			if ill[e.Of] && !dead[e.Of] {
-				dead[e.Of] = true
+			if pausedNodes[e.Subject] && !dead[e.Subject] {
+				dead[e.Subject] = true
 				f["ill_dead"]++
 			}
-			if !ill[e.Of] {
+			if !pausedNodes[e.Subject] {
 				f["deaths_of_healthy_at_all"]++
 			}
-			if ill[e.Of] && !ill[e.By] {
+			if pausedNodes[e.Subject] && !pausedNodes[e.Observer] {
 				f["deaths_of_ill"]++
-			} else if !ill[e.Of] && !ill[e.By] {
+			} else if !pausedNodes[e.Subject] && !pausedNodes[e.Observer] {
 				f["deaths_of_healthy"]++
 			}
 		}
@@ -174,41 +179,42 @@ func (c *Cluster) counts(first int, ill map[int]bool) Found {
 	return f
 }
 
-// freezes stops the same nodes together, again and again.
-func (c *Cluster) freezes() Found {
-	first, ill := len(c.since(0)), map[int]bool{}
+// pauses repeatedly pauses the same set of nodes.
+func (c *Cluster) pauses() Results {
+	first, pausedNodes := len(c.eventsFrom(0)), map[int]bool{}
 	chosen := c.rng.Perm(c.Nodes)[:c.Picked]
 	for _, i := range chosen {
-		ill[i] = true
+		pausedNodes[i] = true
 	}
 	for range c.Times {
 		for _, i := range chosen {
-			c.nodes[i].p.freeze()
+			c.nodes[i].p.pause()
 		}
-		time.Sleep(span(c.For))
+		time.Sleep(fromSeconds(c.For))
 		for _, i := range c.rng.Perm(len(chosen)) {
-			c.nodes[chosen[i]].p.thaw()
+			c.nodes[chosen[i]].p.resume()
 		}
-		time.Sleep(span(c.Awake))
+		time.Sleep(fromSeconds(c.Awake))
 	}
-	time.Sleep(span(c.After))
-	return c.counts(first, ill)
+	time.Sleep(fromSeconds(c.After))
+	return c.counts(first, pausedNodes)
 }
 
-// cuts some nodes off at a random time of a minute. Nodes that start together push and pull in the same part
-// of each (from 33 on), so that a fixed time would heal too fast or too slowly.
-func (c *Cluster) cuts() Found {
-	time.Sleep(span(38+60*c.rng.Float64()) - time.Since(c.begun))
+// partition isolates some nodes at a random time within one minute. From 33 nodes up, nodes that
+// start together run push/pull in the same part of each minute, so a fixed start time would bias
+// the time to heal.
+func (c *Cluster) partition() Results {
+	time.Sleep(fromSeconds(38+60*c.rng.Float64()) - time.Since(c.startedAt))
 	for _, i := range c.rng.Perm(c.Nodes)[:c.Picked] {
 		c.nodes[i].p.side = 1
 	}
-	c.w.cutOff(true)
-	time.Sleep(span(c.For))
-	c.w.cutOff(false)
-	for healed := time.Now(); time.Since(healed) < span(c.After); time.Sleep(100 * time.Millisecond) {
-		if c.whole() {
-			return Found{"split": 0, "heal_s": time.Since(healed).Seconds()}
+	c.w.setPartitioned(true)
+	time.Sleep(fromSeconds(c.For))
+	c.w.setPartitioned(false)
+	for healed := time.Now(); time.Since(healed) < fromSeconds(c.After); time.Sleep(100 * time.Millisecond) {
+		if c.converged() {
+			return Results{"split": 0, "heal_s": time.Since(healed).Seconds()}
 		}
 	}
-	return Found{"split": 1}
+	return Results{"split": 1}
 }

@@ -1,9 +1,9 @@
 package rig
 
-// An in-memory memberlist.Transport for virtual time: a datagram or a byte of a
-// stream arrives one latency after it was sent, in the order of sending. Datagrams
-// are lost at the sender, each for itself. A node can freeze (its sends block, its
-// receives wait) and crash. A cut keeps nodes of different sides apart.
+// This file implements an in-memory memberlist.Transport for virtual time. UDP packets and TCP data
+// arrive in order, one latency after they were sent. Each packet is dropped independently, at the
+// sender. A node can crash or pause, which blocks its sends and delays its receives. A partition
+// blocks all traffic between nodes on different sides.
 
 import (
 	"errors"
@@ -24,34 +24,34 @@ type address string
 func (a address) Network() string { return "udp" }
 func (a address) String() string  { return string(a) }
 
-// wire carries everything that is under way in one cluster. All latencies are
-// equal, so what was sent first arrives first and one timer is enough.
-type wire struct {
-	latency    time.Duration
-	loss       float64
-	processors int
-	rng        *rand.Rand // under mu once nodes run
-	mu         sync.Mutex
-	ports      map[string]*port
-	way        []arrival
-	timer      *time.Timer
-	packets    int
-	cut        bool
+// network carries all in-flight traffic of one cluster. All latencies are equal, so traffic arrives
+// in send order and one timer is enough.
+type network struct {
+	latency     time.Duration
+	loss        float64
+	processors  int
+	rng         *rand.Rand // guarded by mu once nodes are running
+	mu          sync.Mutex
+	transports  map[string]*transport
+	inFlight    []arrival
+	timer       *time.Timer
+	packets     int
+	partitioned bool
 }
 
-func (w *wire) lose(share float64) {
+func (w *network) setLoss(rate float64) {
 	w.mu.Lock()
-	w.loss = share
+	w.loss = rate
 	w.mu.Unlock()
 }
 
-func (w *wire) cutOff(on bool) {
+func (w *network) setPartitioned(on bool) {
 	w.mu.Lock()
-	w.cut = on
+	w.partitioned = on
 	w.mu.Unlock()
 }
 
-func (w *wire) sent() int {
+func (w *network) sent() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.packets
@@ -59,16 +59,16 @@ func (w *wire) sent() int {
 
 type arrival struct {
 	at   time.Time
-	to   *port
+	to   *transport
 	data *memberlist.Packet
 	do   func()
 }
 
-func (w *wire) carry(a arrival) {
+func (w *network) enqueue(a arrival) {
 	a.at = time.Now().Add(w.latency)
 	w.mu.Lock()
-	w.way = append(w.way, a)
-	if len(w.way) == 1 {
+	w.inFlight = append(w.inFlight, a)
+	if len(w.inFlight) == 1 {
 		if w.timer == nil {
 			w.timer = time.AfterFunc(w.latency, w.deliver)
 		} else {
@@ -78,34 +78,34 @@ func (w *wire) carry(a arrival) {
 	w.mu.Unlock()
 }
 
-func (w *wire) deliver() {
+func (w *network) deliver() {
 	for {
 		w.mu.Lock()
-		if len(w.way) == 0 {
+		if len(w.inFlight) == 0 {
 			w.mu.Unlock()
 			return
 		}
-		a := w.way[0]
+		a := w.inFlight[0]
 		if left := time.Until(a.at); left > 0 {
 			w.timer.Reset(left)
 			w.mu.Unlock()
 			return
 		}
-		w.way[0] = arrival{}
-		w.way = w.way[1:]
+		w.inFlight[0] = arrival{}
+		w.inFlight = w.inFlight[1:]
 		w.mu.Unlock()
 		w.arrive(a)
 	}
 }
 
-// apart tells whether a cut lies between two nodes now: what one sends is lost.
-func (w *wire) apart(p, q *port) bool {
+// separates reports whether a partition currently separates two nodes.
+func (w *network) separates(p, q *transport) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.cut && p.side != q.side
+	return w.partitioned && p.side != q.side
 }
 
-func (w *wire) arrive(a arrival) {
+func (w *network) arrive(a arrival) {
 	if a.do != nil {
 		a.do()
 		return
@@ -115,67 +115,68 @@ func (w *wire) arrive(a arrival) {
 	if !p.dead {
 		a.data.Timestamp = time.Now()
 		p.inbox = append(p.inbox, a.data)
-		p.some.Signal()
+		p.changed.Signal()
 	}
 	p.mu.Unlock()
 }
 
-// port is the transport of one node.
-type port struct {
-	w       *wire
+// transport is one node's memberlist.Transport.
+type transport struct {
+	w       *network
 	ip      net.IP
 	name    address
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 	closed  chan struct{}
-	side    int // of a cut
+	side    int // the node's side of a partition
 
-	mu     sync.Mutex
-	some   *sync.Cond // something in the inbox, or no longer frozen, or closed
-	inbox  []*memberlist.Packet
-	over   bool
-	dead   bool
-	frozen bool
-	thawed chan struct{}
-	asleep int // datagrams that are still read before the handler of news has woken, from the first with news on
-	called bool
-	conns  map[*conn]bool
+	mu              sync.Mutex
+	changed         *sync.Cond // signaled on a new packet, a resume or a shutdown
+	inbox           []*memberlist.Packet
+	shutDown        bool
+	dead            bool
+	paused          bool
+	resumed         chan struct{}
+	wakeUpCountdown int // packets to read, from the first with gossip, before the handler wakes
+	sawGossip       bool
+	conns           map[*conn]bool
 }
 
 const gossipPort = 7946
 
-func (w *wire) port(ip net.IP) *port {
-	p := &port{w: w, ip: ip, name: address(ip.String() + ":7946"), packets: make(chan *memberlist.Packet),
+func (w *network) newTransport(ip net.IP) *transport {
+	p := &transport{w: w, ip: ip, name: address(ip.String() + ":7946"), packets: make(chan *memberlist.Packet),
 		streams: make(chan net.Conn), closed: make(chan struct{}), conns: map[*conn]bool{}}
-	p.some = sync.NewCond(&p.mu)
+	p.changed = sync.NewCond(&p.mu)
 	w.mu.Lock()
-	w.ports[string(p.name)] = p
+	w.transports[string(p.name)] = p
 	w.mu.Unlock()
 	go p.listen()
 	return p
 }
 
-// wakeUp is how many datagrams are read in the mean before another processor has woken the goroutine that
-// handles their news, as processes that were stopped and continued did; see docs/accuracy.md.
-const wakeUp = 20
+// meanWakeUpPackets is the mean number of packets that are read before another processor wakes the
+// gossip handler. It was measured on paused and resumed processes; see docs/accuracy.md.
+const meanWakeUpPackets = 20
 
-// listen stands for the goroutine that reads a socket. Go's run queue would let it go on until the socket is
-// empty, as it does on a single processor. With more, the handler of news keeps up with it once it is awake.
-func (p *port) listen() {
+// listen models the goroutine that reads the UDP socket. On one processor, Go's scheduler lets it
+// run until the socket is empty. With more processors, the gossip handler keeps up once it is
+// awake.
+func (p *transport) listen() {
 	for {
 		p.mu.Lock()
-		for !p.over && (p.frozen || len(p.inbox) == 0) {
-			p.some.Wait()
+		for !p.shutDown && (p.paused || len(p.inbox) == 0) {
+			p.changed.Wait()
 		}
-		if p.over {
+		if p.shutDown {
 			p.mu.Unlock()
 			return
 		}
 		packet := p.inbox[0]
 		p.inbox = p.inbox[1:]
-		awake := p.asleep == 0
-		if p.called = p.called || carriesNews(packet.Buf); p.called {
-			p.asleep = max(p.asleep-1, 0)
+		awake := p.wakeUpCountdown == 0
+		if p.sawGossip = p.sawGossip || carriesGossip(packet.Buf); p.sawGossip {
+			p.wakeUpCountdown = max(p.wakeUpCountdown-1, 0)
 		}
 		p.mu.Unlock()
 		select {
@@ -191,89 +192,92 @@ func (p *port) listen() {
 	}
 }
 
-// carriesNews tells whether a datagram has more than a part of a probe (net.go: handleCommand), which the listener answers
-// without the handler of news.
-func carriesNews(datagram []byte) bool {
-	if len(datagram) > 5 && datagram[0] == 12 { // a checksum of four bytes stands before the rest
-		datagram = datagram[5:]
+// carriesGossip reports whether a packet needs the gossip handler. The listener handles probe
+// messages itself (net.go: handleCommand).
+func carriesGossip(buf []byte) bool {
+	if len(buf) > 5 && buf[0] == 12 { // skip the CRC header
+		buf = buf[5:]
 	}
-	return len(datagram) > 0 && !slices.Contains([]byte{0, 1, 2, 11}, datagram[0]) // ping, indirect ping, ack, nack
+	// The probe messages are ping, indirect ping, ack and nack.
+	return len(buf) > 0 && !slices.Contains([]byte{0, 1, 2, 11}, buf[0])
 }
 
-func (p *port) freeze() {
+func (p *transport) pause() {
 	p.mu.Lock()
-	p.frozen, p.thawed = true, make(chan struct{})
+	p.paused, p.resumed = true, make(chan struct{})
 	p.mu.Unlock()
 }
 
-// thaw lets go what blocked while sending, and what waits to be received.
-func (p *port) thaw() {
+// resume unblocks the node's pending sends and receives.
+func (p *transport) resume() {
 	p.w.mu.Lock()
-	asleep := 0
-	for p.w.rng.Intn(wakeUp) != 0 {
-		asleep++
+	wakeUpCountdown := 0
+	for p.w.rng.Intn(meanWakeUpPackets) != 0 {
+		wakeUpCountdown++
 	}
 	p.w.mu.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.thawed != nil {
-		close(p.thawed)
-		p.thawed = nil
+	if p.resumed != nil {
+		close(p.resumed)
+		p.resumed = nil
 	}
-	p.frozen, p.asleep, p.called = false, asleep, false
-	p.some.Broadcast()
+	p.paused, p.wakeUpCountdown, p.sawGossip = false, wakeUpCountdown, false
+	p.changed.Broadcast()
 }
 
-// wait blocks as long as the node's sends do.
-func (p *port) wait() {
+// wait blocks while the node is paused.
+func (p *transport) wait() {
 	p.mu.Lock()
-	thawed := p.thawed
+	resumed := p.resumed
 	p.mu.Unlock()
-	if thawed != nil {
+	if resumed != nil {
 		select {
-		case <-thawed:
+		case <-resumed:
 		case <-p.closed:
 		}
 	}
 }
 
-func (p *port) FinalAdvertiseAddr(string, int) (net.IP, int, error) { return p.ip, gossipPort, nil }
-func (p *port) PacketCh() <-chan *memberlist.Packet                 { return p.packets }
-func (p *port) StreamCh() <-chan net.Conn                           { return p.streams }
+func (p *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+	return p.ip, gossipPort, nil
+}
+func (p *transport) PacketCh() <-chan *memberlist.Packet { return p.packets }
+func (p *transport) StreamCh() <-chan net.Conn           { return p.streams }
 
-func (p *port) WriteTo(b []byte, to string) (time.Time, error) {
+func (p *transport) WriteTo(b []byte, to string) (time.Time, error) {
 	p.wait()
 	w := p.w
 	w.mu.Lock()
 	w.packets++
-	other, lost := w.ports[to], w.loss > 0 && w.rng.Float64() < w.loss
+	other, lost := w.transports[to], w.loss > 0 && w.rng.Float64() < w.loss
 	w.mu.Unlock()
-	if now := time.Now(); lost || p.isDead() || other == nil || p.w.apart(p, other) {
+	if now := time.Now(); lost || p.isDead() || other == nil || p.w.separates(p, other) {
 		return now, nil
 	}
-	w.carry(arrival{to: other, data: &memberlist.Packet{Buf: b, From: p.name}})
+	w.enqueue(arrival{to: other, data: &memberlist.Packet{Buf: b, From: p.name}})
 	return time.Now(), nil
 }
 
-func (p *port) isDead() bool {
+func (p *transport) isDead() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.dead
 }
 
-func (p *port) Shutdown() error {
+func (p *transport) Shutdown() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.over {
-		p.over = true
+	if !p.shutDown {
+		p.shutDown = true
 		close(p.closed)
-		p.some.Broadcast()
+		p.changed.Broadcast()
 	}
 	return nil
 }
 
-// crash: from now on nothing leaves and nothing arrives, and open streams end.
-func (p *port) crash() {
+// crash stops all traffic to and from the node, and closes its TCP connections.
+func (p *transport) crash() {
 	p.mu.Lock()
 	p.dead = true
 	conns := p.conns
@@ -284,60 +288,60 @@ func (p *port) crash() {
 	}
 }
 
-func failure(op string, err error) error { return &net.OpError{Op: op, Net: "tcp", Err: err} }
+func tcpError(op string, err error) error { return &net.OpError{Op: op, Net: "tcp", Err: err} }
 
-func (p *port) DialTimeout(to string, timeout time.Duration) (net.Conn, error) {
-	begun := time.Now()
+func (p *transport) DialTimeout(to string, timeout time.Duration) (net.Conn, error) {
+	startedAt := time.Now()
 	p.wait()
-	trip, left := 2*p.w.latency, timeout-time.Since(begun)
-	if left <= trip {
+	roundTrip, left := 2*p.w.latency, timeout-time.Since(startedAt)
+	if left <= roundTrip {
 		time.Sleep(max(left, 0))
-		return nil, failure("dial", os.ErrDeadlineExceeded)
+		return nil, tcpError("dial", os.ErrDeadlineExceeded)
 	}
-	time.Sleep(trip)
+	time.Sleep(roundTrip)
 	p.w.mu.Lock()
-	other := p.w.ports[to]
+	other := p.w.transports[to]
 	p.w.mu.Unlock()
-	// Across a cut the handshake is tried again after 1, 3, 7 s, as TCP does.
-	for again := time.Second; other != nil && p.w.apart(p, other); again *= 2 {
-		left = timeout - time.Since(begun)
-		time.Sleep(min(again, left))
-		if left <= again {
-			return nil, failure("dial", os.ErrDeadlineExceeded)
+	// During a partition, the handshake is retried after 1s, 3s and 7s, as in TCP.
+	for backoff := time.Second; other != nil && p.w.separates(p, other); backoff *= 2 {
+		left = timeout - time.Since(startedAt)
+		time.Sleep(min(backoff, left))
+		if left <= backoff {
+			return nil, tcpError("dial", os.ErrDeadlineExceeded)
 		}
 	}
 	if other == nil || other.isDead() || p.isDead() {
-		return nil, failure("dial", errors.New("connection refused"))
+		return nil, tcpError("dial", errors.New("connection refused"))
 	}
-	there, back := newPipe(), newPipe()
-	near, far := &conn{p: p, peer: other, in: back, out: there}, &conn{p: other, peer: p, in: there, out: back}
-	for _, c := range []*conn{near, far} {
+	forward, reverse := newPipe(), newPipe()
+	client, server := &conn{p: p, peer: other, in: reverse, out: forward}, &conn{p: other, peer: p, in: forward, out: reverse}
+	for _, c := range []*conn{client, server} {
 		c.p.mu.Lock()
 		c.p.conns[c] = true
 		c.p.mu.Unlock()
 	}
-	p.w.carry(arrival{do: func() {
+	p.w.enqueue(arrival{do: func() {
 		go func() {
 			other.wait()
 			select {
-			case other.streams <- far:
+			case other.streams <- server:
 			case <-other.closed:
-				far.Close()
+				server.Close()
 			}
 		}()
 	}})
-	return near, nil
+	return client, nil
 }
 
-// pipe is one direction of a stream.
+// pipe is one direction of a TCP connection.
 type pipe struct {
 	mu    sync.Mutex
 	data  []byte
 	ended bool
-	news  chan struct{}
+	ready chan struct{}
 }
 
-func newPipe() *pipe { return &pipe{news: make(chan struct{}, 1)} }
+func newPipe() *pipe { return &pipe{ready: make(chan struct{}, 1)} }
 
 func (h *pipe) add(b []byte, end bool) {
 	h.mu.Lock()
@@ -349,30 +353,30 @@ func (h *pipe) add(b []byte, end bool) {
 
 func (h *pipe) wake() {
 	select {
-	case h.news <- struct{}{}:
+	case h.ready <- struct{}{}:
 	default:
 	}
 }
 
 type conn struct {
-	p, peer *port
-	in, out *pipe
-	mu      sync.Mutex
-	until   time.Time
-	closed  bool
+	p, peer  *transport
+	in, out  *pipe
+	mu       sync.Mutex
+	deadline time.Time
+	closed   bool
 }
 
 func (c *conn) state() (time.Time, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.until, c.closed
+	return c.deadline, c.closed
 }
 
 func (c *conn) Read(b []byte) (int, error) {
 	for {
-		until, closed := c.state()
+		deadline, closed := c.state()
 		if closed {
-			return 0, failure("read", net.ErrClosed)
+			return 0, tcpError("read", net.ErrClosed)
 		}
 		c.in.mu.Lock()
 		n := copy(b, c.in.data)
@@ -386,17 +390,17 @@ func (c *conn) Read(b []byte) (int, error) {
 		if ended {
 			return 0, io.EOF
 		}
-		patience := time.Hour
-		if !until.IsZero() {
-			patience = time.Until(until)
+		maxWait := time.Hour
+		if !deadline.IsZero() {
+			maxWait = time.Until(deadline)
 		}
-		if patience <= 0 {
-			return 0, failure("read", os.ErrDeadlineExceeded)
+		if maxWait <= 0 {
+			return 0, tcpError("read", os.ErrDeadlineExceeded)
 		}
-		timer := time.NewTimer(patience)
+		timer := time.NewTimer(maxWait)
 		select {
 		case <-timer.C:
-		case <-c.in.news:
+		case <-c.in.ready:
 		}
 		timer.Stop()
 	}
@@ -404,22 +408,22 @@ func (c *conn) Read(b []byte) (int, error) {
 
 func (c *conn) Write(b []byte) (int, error) {
 	c.p.wait()
-	until, closed := c.state()
+	deadline, closed := c.state()
 	if closed || c.p.isDead() {
-		return 0, failure("write", net.ErrClosed)
+		return 0, tcpError("write", net.ErrClosed)
 	}
-	if !until.IsZero() && time.Now().After(until) {
-		return 0, failure("write", os.ErrDeadlineExceeded)
+	if !deadline.IsZero() && time.Now().After(deadline) {
+		return 0, tcpError("write", os.ErrDeadlineExceeded)
 	}
 	data := append([]byte(nil), b...)
 	c.send(func() { c.out.add(data, false) })
 	return len(b), nil
 }
 
-// send: what is sent into a cut never arrives, so the stream ends by its deadline.
+// send drops data during a partition, so the connection eventually times out.
 func (c *conn) send(do func()) {
-	if !c.p.w.apart(c.p, c.peer) {
-		c.p.w.carry(arrival{do: do})
+	if !c.p.w.separates(c.p, c.peer) {
+		c.p.w.enqueue(arrival{do: do})
 	}
 }
 
@@ -442,7 +446,7 @@ func (c *conn) LocalAddr() net.Addr  { return c.p.name }
 func (c *conn) RemoteAddr() net.Addr { return c.peer.name }
 func (c *conn) SetDeadline(t time.Time) error {
 	c.mu.Lock()
-	c.until = t
+	c.deadline = t
 	c.mu.Unlock()
 	c.in.wake()
 	return nil

@@ -16,27 +16,28 @@ var (
 	seed     = flag.Int64("seed", 1, "seed of the first cluster")
 )
 
-// TestClusters runs clusters one after another, each in a bubble of virtual time, and prints a line of JSON for
-// each. Seeds fix starts, losses and victims, not the library's own random numbers.
+// TestClusters runs clusters one at a time, each in its own synctest bubble, and prints one line of
+// JSON per cluster. The seed determines start times, packet loss and the affected nodes, but not
+// memberlist's own random numbers.
 func TestClusters(t *testing.T) {
 	var s Settings
 	if err := json.Unmarshal([]byte(*settings), &s); err != nil {
 		t.Fatal(err)
 	}
-	for begun := time.Now(); time.Since(begun).Seconds() < *seconds; *seed++ {
-		var found Found
+	for startedAt := time.Now(); time.Since(startedAt).Seconds() < *seconds; *seed++ {
+		var results Results
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(s, *seed)
 			if c.start() {
-				found = c.run()
+				results = c.run()
 			}
 			c.stop()
 		})
-		if found == nil {
+		if results == nil {
 			fmt.Fprintln(os.Stderr, "the cluster of seed", *seed, "did not come to rest")
 			continue
 		}
-		line, _ := json.Marshal(found)
+		line, _ := json.Marshal(results)
 		fmt.Println(string(line))
 	}
 }

@@ -37,5 +37,5 @@ export async function checkLook(page, what, width) {
   check(`${what}: nothing is wider than the screen`, await page.evaluate(`document.documentElement.scrollWidth <= ${width}`));
   await page.evaluate(`${axe}; 0`);
   const found = await page.evaluate("axe.run().then(({ violations }) => violations.filter(({ impact }) => ['serious', 'critical'].includes(impact)).map(({ id, nodes }) => `${id} (${nodes[0].target})`).join(', '))");
-  check(`${what}: axe finds nothing serious`, found === "", found);
+  check(`${what}: axe finds no serious violations`, found === "", found);
 }

@@ -97,7 +97,7 @@ export default async function play(open) {
   await after(() => press("Update"));
   check("“Update” adds an event with a curve and a progress bar", /update: \{nodes: node-00\}/.test(await scenario()) && (await count("#curves .current[points]")) === 4 && (await count(".updates li")) === 1);
   await agrees("after an update");
-  check("pausing has one name", !/fr(eez|oz)/i.test((await texts(".stage button, .stage option, .legend")).join()));
+  check("the UI says “pause”, not “freeze”", !/fr(eez|oz)/i.test((await texts(".stage button, .stage option, .legend")).join()));
 
   // Drag the slider back and forth around 64 nodes.
   await after(() => press("Undo all changes"));

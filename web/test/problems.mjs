@@ -33,13 +33,13 @@ export default async function problems(open) {
     const isClosed = () => page.evaluate("document.getElementById('explanation').hidden");
 
     const seeds = await texts("#problems li .note");
-    check(`${what}: the list starts like the binary's`, listed.slice(0, 3).every(({ seed }, index) => seeds[index] === `seed ${seed}`), seeds);
+    check(`${what}: the first problems match the binary's`, listed.slice(0, 3).every(({ seed }, index) => seeds[index] === `seed ${seed}`), seeds);
     await page.evaluate("document.querySelector('#problems li button').focus()");
     await page.key("Enter", "\r");
     await explained();
     const [cause] = await texts(".cause"), chain = await texts(".chain li");
-    check(`${what}: the cause is the binary's`, cause === `Cause: frozen node. ${plain(explanation.cause.sentence)}.`, cause);
-    check(`${what}: the events are the binary's`, chain.length === explanation.chain.length && explanation.chain.every(({ text }, index) => chain[index].endsWith(plain(text))));
+    check(`${what}: the cause matches the binary's`, cause === `Cause: frozen node. ${plain(explanation.cause.sentence)}.`, cause);
+    check(`${what}: the events match the binary's`, chain.length === explanation.chain.length && explanation.chain.every(({ text }, index) => chain[index].endsWith(plain(text))));
     check(`${what}: the explanation has the focus`, await page.evaluate("document.activeElement.id === 'explanation'"));
     check(`${what}: the changes are labeled as untested`, (await texts("#explanation h4")).includes("Changes to try (untested)"));
     await checkLook(page, what, width);

@@ -82,7 +82,7 @@ export default async function scripts() {
 
   const shared = locks({ locks: { contenders: [], overlaps: [[0, 0], [4e9, 1], [8e9, 0]] } });
   const holders = [1, 5, 9].map((seconds) => shared.summary(seconds).join()).join(";");
-  check("the summary names two holders only while they last", holders === ";two lock holders;" && shared.overlapTime() === 6, holders);
+  check("the summary reports two holders only during the overlap", holders === ";two lock holders;" && shared.overlapTime() === 6, holders);
 
   const decoded = ["", "m$", "#~*", "#~#~c", "#~".repeat(8)].map(unpackBase91);
   check("base91 decodes without extra bytes", decoded.map(({ length }) => length).join() === "0,1,2,4,13" && decoded.every((bytes) => bytes.every((byte) => byte === 255)));
@@ -112,7 +112,7 @@ export default async function scripts() {
   const formatted = values.map(([value, unit]) => quantity(value, unit)).join("; ");
   check("numbers are formatted as in reports", formatted === "9.4s; 233ms; 3m41s; 2.9 kB/s; 10,000; 1%", formatted);
 
-  // By chance one trial in 24 looks as good as 15 of 20 runs, and one in 388 as good as 17.
+  // By chance, one trial in 24 improves 15 of 20 runs, and one in 388 improves 17.
   const runs = (better) => ({ runs: Array.from({ length: 20 }, (_, seed) => [seed, seed < better ? 1 : 3]) });
   const before = { runs: runs(0).runs.map(([seed]) => [seed, 2]) };
   const gains = [[15, 1], [15, 18], [17, 18]].map(([better, trials]) => gain(before, runs(better), trials));

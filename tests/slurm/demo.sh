@@ -1,6 +1,6 @@
 #!/bin/bash
-# Runs a sweep on a single-machine Slurm cluster and with GNU parallel, and checks that both results are
-# byte-identical to a single-process sweep.
+# Runs a sweep on a single-machine Slurm cluster and with GNU parallel, and checks that both results
+# are byte-identical to a single-process sweep.
 #
 #   tests/slurm/demo.sh WAVETANK_BINARY
 #

@@ -141,7 +141,7 @@ impl Population {
                     });
                     claim(kind, held);
                 }
-                // The hardest limits are those just beside the truth.
+                // The hardest limits are those closest to the true value.
                 let verdicts = [0.999, 1.001].into_iter().filter_map(|factor| {
                     let value = (of_a * factor).min(1e15);
                     let expression = format!("{name} <= 0");

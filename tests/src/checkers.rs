@@ -330,7 +330,7 @@ mod tests {
 
     use super::*;
 
-    /// Members 0 to 3, and a function that makes beliefs about them.
+    /// Returns an interner with members 0 to 3, and a function that interns states for them.
     fn world() -> (Interner, impl Fn(&mut Interner, u32, Status, u32, u32) -> BeliefId) {
         let mut interner = Interner::new(16);
         for name in ["a", "b", "c", "d"] {
@@ -358,10 +358,10 @@ mod tests {
         HistoryChecker { member_of: (0..4).map(MemberId).collect(), ..HistoryChecker::default() }
     }
 
-    /// A change of belief: member, old, new, from.
+    /// A state transition: member, old state, new state and sender.
     type Transition = (u32, (Status, u32), (Status, u32), u32);
 
-    /// What a checker reports about a list of changes at slot 0.
+    /// Returns the violations that a checker reports for these transitions at slot 0.
     fn violations(changes: &[Transition]) -> Vec<String> {
         let (mut interner, belief) = world();
         let mut checker = checker();
@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn each_broken_history_is_objected_to() {
+    fn each_invalid_transition_is_reported() {
         use Status::{Alive, Dead, Left, Suspect};
         let said = |changes: &[_], what: &str| {
             let violations = violations(changes);
@@ -400,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn time_self_probes_and_odd_packets_are_objected_to() {
+    fn backward_time_self_probes_and_invalid_reaps_are_reported() {
         let (mut interner, belief) = world();
         let alive = belief(&mut interner, 1, Status::Alive, 1, 1);
         let payloads = &PayloadTable::default();
@@ -415,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_counts_are_seen() {
+    fn mismatched_counters_are_detected() {
         let text = "version: 1\nname: t\nduration: 9s\ncluster: {nodes: 4}\n";
         let plan = wavetank_scenarios::load(
             wavetank_scenarios::Source::new("t", text),

@@ -140,7 +140,7 @@ pub fn input(seed: u64, number: u64) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// The text of a random built-in scenario.
+/// Returns the text of a random built-in scenario.
 fn library_text(rng: &mut CounterRng) -> &'static str {
     let all = library::list();
     all[rng.below(all.len() as u32) as usize].text
@@ -158,7 +158,7 @@ fn pieces(rng: &mut CounterRng) -> Vec<u8> {
     (0..rng.below(60)).flat_map(|_| piece(rng).bytes()).collect()
 }
 
-/// A random range of at most `most` bytes.
+/// Returns a random range of at most `most` bytes.
 fn range(len: usize, most: u32, rng: &mut CounterRng) -> std::ops::Range<usize> {
     let from = rng.below(len as u32 + 1) as usize;
     from..(from + rng.below(most) as usize).min(len)
@@ -217,15 +217,15 @@ pub fn check_input(text: &str) -> bool {
             let resolved = scenario.resolved();
             let again = match load(Source::new("resolved", &resolved), &Overrides::default()) {
                 Ok(again) => again,
-                Err(problems) => panic!("the resolved form is refused:\n{problems}\n{resolved}"),
+                Err(problems) => panic!("the resolved form is invalid:\n{problems}\n{resolved}"),
             };
-            assert_eq!(again.hash, scenario.hash, "the resolved form means something else");
+            assert_eq!(again.hash, scenario.hash, "the resolved form has a different hash");
             true
         }
         Err(problems) => {
-            assert!(!problems.is_empty(), "refused without a reason");
+            assert!(!problems.is_empty(), "rejected without an error");
             for problem in &problems.0 {
-                assert!(problem.line > 0 && problem.column > 0, "a problem without a place");
+                assert!(problem.line > 0 && problem.column > 0, "an error has no position");
                 assert!(!problem.render(true).is_empty());
             }
             false
@@ -237,9 +237,9 @@ pub fn check_input(text: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// `make fuzz` tries a million.
+    /// `make fuzz` runs a million inputs.
     #[test]
-    fn twenty_thousand_hostile_scenarios_get_an_answer() {
+    fn mutated_scenarios_load_or_report_an_error() {
         let mut accepted = 0;
         for number in 0..20_000 {
             let text = input(1, number);
@@ -247,13 +247,12 @@ mod tests {
             let Some(yes) = answer else { panic!("input {number} of seed 1:\n{text}") };
             accepted += u32::from(yes);
         }
-        // Some mutations have to leave the scenario valid, or nothing behind the parser would be
-        // reached.
-        assert!((200..19_000).contains(&accepted), "{accepted} of 20000 were scenarios");
+        // Some mutations must leave the scenario valid, or only the parser would be tested.
+        assert!((200..19_000).contains(&accepted), "{accepted} of 20000 were valid");
     }
 
     #[test]
-    fn inputs_repeat() {
+    fn inputs_are_deterministic() {
         assert_eq!(input(3, 5), input(3, 5));
         assert_ne!(input(3, 5), input(3, 6));
     }

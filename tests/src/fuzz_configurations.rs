@@ -108,7 +108,7 @@ pub fn check_input(name: &str, text: &str, product: Option<Product>) -> Result<b
     let answer = import(&[File { name, text }], product, Pool::Lan);
     let (output, accepted) = match &answer {
         Err(problems) => {
-            assert!(!problems.is_empty(), "refused without a reason");
+            assert!(!problems.is_empty(), "rejected without an error");
             (problems.render(false), false)
         }
         Ok(imported) => {
@@ -120,7 +120,7 @@ pub fn check_input(name: &str, text: &str, product: Option<Product>) -> Result<b
             };
             let written = export(imported.product, Pool::Lan, &imported.config, options);
             let mut output = notes.collect::<String>() + &format!("{:?}", imported.settings);
-            // Labels and tags are not secret: the scenario contains those of the file.
+            // Labels and tags are not secret, so the scenario may contain them.
             if !imported.cluster.iter().any(|(_, value)| value.contains(PASSWORD)) {
                 output += &imported.scenario(64, None, None);
                 output += &written.map_or_else(|_| String::new(), |written| written.text);
@@ -141,9 +141,9 @@ pub fn check_input(name: &str, text: &str, product: Option<Product>) -> Result<b
 mod tests {
     use super::*;
 
-    /// `make fuzz` tries more.
+    /// `make fuzz` runs more inputs.
     #[test]
-    fn hostile_configurations_give_nothing_away() {
+    fn hostile_configurations_do_not_leak_injected_text() {
         let inputs = std::env::var("FUZZ_INPUTS").map_or(300, |n| n.parse().expect("a number"));
         let files = files();
         let mut accepted = 0;
@@ -163,11 +163,7 @@ mod tests {
                 }
             }
         }
-        // Some mutations have to leave the file valid, or nothing behind the parsers would be
-        // reached.
-        assert!(
-            (inputs / 10..inputs).contains(&accepted),
-            "{accepted} of {inputs} were configurations"
-        );
+        // Some mutations must leave the file valid, or only the parsers would be tested.
+        assert!((inputs / 10..inputs).contains(&accepted), "{accepted} of {inputs} were valid");
     }
 }

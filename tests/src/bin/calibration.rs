@@ -1,4 +1,4 @@
-//! `make calibration`: checks confidence claims against a large-sample truth.
+//! `make calibration`: checks confidence claims against the true values from a large sample.
 
 use wavetank_tests::calibration::{Population, Row};
 

@@ -35,7 +35,7 @@ const REPLICATES: usize = 1000;
 /// The ports for RPC, LAN gossip and WAN gossip.
 const PORTS: [u16; 3] = [18_300, 18_301, 18_302];
 
-/// A fault of the leader, at `raft_multiplier` 1.
+/// A leader fault, with `raft_multiplier` 1.
 struct Case {
     servers: usize,
     /// The scenario action, and the signal that has the same effect.
@@ -50,7 +50,7 @@ const CASES: [Case; 3] = [
     Case { servers: 5, fault: ("crash", "KILL"), clusters: 2 },
 ];
 
-/// The seconds from the fault until a new leader, and the number of terms that this took.
+/// The time in seconds from the fault to a new leader, and the number of terms that it took.
 type Trial = (f64, f64);
 
 fn main() -> ExitCode {

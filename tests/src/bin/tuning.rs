@@ -15,7 +15,7 @@ use wavetank::{
 
 /// The seeds on which each recommendation is checked.
 const SEEDS: std::ops::RangeInclusive<u64> = 7_000_001..=7_000_200;
-/// The fewest problems that must end confirmed, and the most of those that may fail.
+/// The minimum number of problems that must be confirmed, and the maximum of those that may fail.
 const MIN_CONFIRMED: usize = 15;
 const MAX_FAILED: usize = 1;
 

@@ -28,7 +28,7 @@ static BOMB: LazyLock<Vec<u8>> = LazyLock::new(|| {
 /// The node under attack, and the members that it knows.
 #[derive(Clone, Debug)]
 pub struct Target {
-    /// Names and addresses that mean something to the node.
+    /// Names and addresses that the node recognizes.
     pub members: Vec<(String, SocketAddr)>,
     /// The node's key, if any.
     pub key: Option<Key>,

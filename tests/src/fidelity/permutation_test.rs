@@ -132,7 +132,7 @@ mod tests {
         let mut found = Vec::new();
         for i in 0..measured + simulated {
             let shift = if i < measured { shift } else { 0.0 };
-            // The second measure follows the first; the third is rare and great.
+            // The second statistic is proportional to the first. The third is rare but large.
             let value = f64::from(rng.below(1000)) + shift;
             let rare = if rng.below(50) == 0 { 500.0 } else { 0.0 };
             found.push(
@@ -144,16 +144,16 @@ mod tests {
         Clusters { found, measured }
     }
 
-    /// Tables from one distribution fail rarely enough, and one wrong cell is found among many.
+    /// Tables drawn from one distribution rarely fail, and one shifted cell among many is detected.
     #[test]
-    fn chance_passes_and_a_shift_does_not() {
+    fn random_variation_passes_and_a_shift_fails() {
         let mut rng = RngKeys::new(7).stream(0);
         let mut failed = 0;
         for _ in 0..40 {
             let cells: Vec<Clusters> = (0..6).map(|_| clusters(&mut rng, 8, 30, 0.0)).collect();
             failed += usize::from(!judge(&cells).holds());
         }
-        assert!(failed <= 3, "{failed} of 40 right tables failed");
+        assert!(failed <= 3, "{failed} of 40 unshifted tables failed");
         let mut cells: Vec<Clusters> = (0..6).map(|_| clusters(&mut rng, 8, 30, 0.0)).collect();
         cells.push(clusters(&mut rng, 8, 30, 700.0));
         let judgement = judge(&cells);

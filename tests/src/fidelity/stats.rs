@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quantiles_and_distances() {
+    fn quantiles_and_ks_distances_are_correct() {
         let a = [1.0, 2.0, 3.0, 4.0];
         assert_eq!((quantile(&a, 0.5), quantile(&a, 0.0), quantile(&a, 1.0)), (2.5, 1.0, 4.0));
         assert_eq!(ks_distance(&a, &a), 0.0);
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_is_reached_by_the_one_that_completes_it() {
+    fn quantile_time_is_the_arrival_that_reaches_the_fraction() {
         let times = [Some(4.0), Some(1.0), None, Some(2.0)];
         assert_eq!(quantile_time(&times, 0.5), Some(2.0));
         assert_eq!(quantile_time(&times, 0.6), Some(4.0));

@@ -96,7 +96,7 @@ impl Case {
             scenario_head(self.nodes, &config)
         };
         if self.trial == Trial::Join {
-            // The groups contain the newcomers, which do not run at first; the last one never does.
+            // The groups contain the joining nodes, which start stopped. The last one never starts.
             let groups = format!(
                 "  groups:\n    - {{name: node, nodes: {}}}\n    - {{name: late, nodes: 11, start: stopped}}\n",
                 self.nodes
@@ -122,7 +122,7 @@ impl Case {
                 (Trial::Crash | Trial::AgentCrash, _) => {
                     format!("after: {{event: t{}, known: all, delay: {{from: 4s, to: 6s}}}}", i - 1)
                 }
-                // A newcomer runs alone for some time before it joins.
+                // A new node runs alone for some time before it joins.
                 (Trial::Join, _) => {
                     format!("after: {{event: s{i}, known: none, delay: {{from: 1s, to: 2s}}}}")
                 }

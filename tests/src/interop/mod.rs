@@ -54,7 +54,8 @@ impl Lab<'_> {
         self.guard.folder().join(format!("{}-{name}", self.case))
     }
 
-    /// Returns a command line, split at spaces. `wavetank` and `agent` are the project's own.
+    /// Builds a command from a space-separated line. `wavetank` and `agent` resolve to the
+    /// project's binaries.
     fn command(&self, line: &str) -> Command {
         let mut words = line.split_whitespace();
         let program = match words.next().unwrap_or_default() {

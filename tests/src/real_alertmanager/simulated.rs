@@ -80,7 +80,7 @@ mod tests {
     fn each_case_can_be_simulated() {
         for case in &CASES {
             let found = runs(case, "alertmanager, version 0.25.0 (branch: x)", 1)
-                .expect("its scenario is valid");
+                .expect("a valid scenario");
             let wanted = case.alerts.map_or(SILENCES, |alerts| alerts.groups as usize);
             assert!(found.iter().all(|found| found.len() == wanted), "{}", case.name);
         }

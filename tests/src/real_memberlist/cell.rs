@@ -20,7 +20,7 @@ pub enum CellKind {
     Cut,
 }
 
-/// One experiment, a cell of the table. `tests/memberlist/cluster.go` has the same fields.
+/// One experiment (a cell of the table). `tests/memberlist/cluster.go` has the same fields.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Cell {

@@ -50,7 +50,8 @@ impl Simulated {
         }
     }
 
-    /// Means over the trials in which a measure was reached within `patience` milliseconds.
+    /// Returns each statistic's mean over the trials that reached it within `patience`
+    /// milliseconds.
     fn trials(&self, outcome: &Outcome, curve: &str, patience: f64) -> Measurements {
         let mut sums = [
             ("first", 0.0, 0.0),
@@ -96,7 +97,7 @@ impl Simulated {
         .map(|(name, value)| (name.to_owned(), value))
         .into();
         if self.cell.kind == CellKind::Freeze {
-            // The Go harness calls paused nodes "ill".
+            // The statistic names call paused nodes "ill", as in the Go harness.
             let dead = |slot: &&Slot| deaths.iter().any(|d| d.subject == **slot);
             found.insert(
                 "ill_dead".to_owned(),
@@ -255,10 +256,10 @@ mod tests {
         assert!(packets_after(2) > 0);
     }
 
-    /// On one processor a thawed member answers waiting pings before it handles gossip, so without
-    /// its refutation.
+    /// On one processor, a resumed member answers queued pings before it handles gossip, so its
+    /// acks do not carry a refutation.
     #[test]
-    fn on_one_processor_more_thawed_members_are_declared_dead() {
+    fn on_one_processor_more_resumed_members_are_declared_dead() {
         let frozen = Cell {
             kind: CellKind::Freeze,
             nodes: 64,

@@ -64,7 +64,7 @@ impl Guard {
 fn enter(command: &mut Command, group: i32) {
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(command, group);
-    // Other systems have no `/bin/sh` either, so no guard starts there.
+    // Non-Unix systems have no `/bin/sh`, so the guard never starts there.
     #[cfg(not(unix))]
     let _ = (command, group);
 }
@@ -82,14 +82,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ends_what_it_holds() {
+    fn dropping_the_guard_kills_processes_and_removes_the_directory() {
         let guard = Guard::start(Duration::from_secs(60)).expect("a shell starts");
         let folder = guard.folder().to_owned();
         std::fs::write(folder.join("file"), "x").expect("the folder can be written");
-        let mut sleeper = guard.command(Path::new("sleep")).arg("60").spawn().expect("it starts");
+        let mut sleeper =
+            guard.command(Path::new("sleep")).arg("60").spawn().expect("sleep starts");
         drop(guard);
-        // A signal ended it: there is no exit code.
-        assert_eq!(sleeper.wait().expect("it was started").code(), None);
+        // A process that a signal killed has no exit code.
+        assert_eq!(sleeper.wait().expect("an exit status").code(), None);
         assert!(!folder.exists());
     }
 }

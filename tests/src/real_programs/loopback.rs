@@ -6,7 +6,7 @@ use std::{
     sync::atomic::{AtomicU8, Ordering},
 };
 
-/// The blocks of addresses: the `n` of `127.84.n`.
+/// The address blocks: the `n` in `127.84.n`.
 const BLOCKS: Range<u8> = 84..104;
 /// The next block to try. Each cluster in this process gets its own block.
 static NEXT: AtomicU8 = AtomicU8::new(BLOCKS.start);

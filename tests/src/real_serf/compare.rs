@@ -121,19 +121,19 @@ pub fn markdown(rows: &[Row], judgement: &Judgement) -> String {
 mod tests {
     use super::*;
 
-    /// The recorded file is what the program writes, its steps can be simulated, and a wrong
-    /// simulation is detected.
+    /// The recorded file round-trips, its steps can be simulated, and a wrong simulation is
+    /// detected.
     #[test]
-    fn the_record_is_compared() {
+    fn the_recorded_measurement_can_be_compared_with_a_simulation() {
         let text = include_str!("../../data/real-serf-16.json");
         let measured: Record = serde_json::from_str(text).expect("the record is valid JSON");
         assert_eq!(measured.json(), text);
-        let runs = simulated::runs(measured.delay_us, measured.handler_us, 8).expect("it runs");
+        let runs = simulated::runs(measured.delay_us, measured.handler_us, 8).expect("runs");
         let good = rows(&measured, &runs);
         assert_eq!(good.len(), STEPS.iter().map(|s| s.columns.len()).sum::<usize>());
         assert!(good.iter().all(|r| r.simulated[1] > 0.0 && r.simulated_missing < 0.1));
-        // It takes more than a hundred runs to find a difference at the level of one in a hundred.
-        let slow = simulated::runs(200_000, measured.handler_us, 120).expect("it runs");
+        // Detecting a difference at the 1% significance level takes more than 100 runs.
+        let slow = simulated::runs(200_000, measured.handler_us, 120).expect("runs");
         assert!(!table::judge(&medians(&rows(&measured, &slow))).holds());
     }
 }

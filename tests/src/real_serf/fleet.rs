@@ -128,7 +128,7 @@ impl<'a> Fleet<'a> {
             command.args(["-join", &self.address(via)]);
         }
         let mut child = command.spawn().map_err(|e| format!("cannot start agent {name}: {e}"))?;
-        let out = child.stdout.take().expect("its output is a pipe");
+        let out = child.stdout.take().expect("stdout is piped");
         Arc::clone(&self.lines).read(who, out);
         self.agents[who] = Some(child);
         Ok(())
@@ -165,7 +165,7 @@ impl<'a> Fleet<'a> {
             .map_err(|e| format!("cannot start `serf {command}`: {e}"))?;
         let number = self.next_client;
         self.next_client += 1;
-        let out = child.stdout.take().expect("its output is a pipe");
+        let out = child.stdout.take().expect("stdout is piped");
         Arc::clone(&self.lines).read(number, out);
         thread::spawn(move || child.wait());
         Ok(number)

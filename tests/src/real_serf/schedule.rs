@@ -29,13 +29,13 @@ pub struct Step {
 }
 
 impl Step {
-    /// The earliest time of repetition `i`.
+    /// Returns the earliest time of repetition `i`.
     pub const fn at(&self, i: usize) -> u64 {
         self.from + self.every * i as u64
     }
 }
 
-/// A newcomer runs alone for one to two seconds, then joins through a member.
+/// A new agent runs alone for one to two seconds, then joins through a member.
 pub const JOIN: Step = Step {
     name: "join",
     times: AGENTS - INITIAL_AGENTS,
@@ -93,9 +93,9 @@ pub const KILL_AFTER: u64 = 2_000;
 /// Time limit for all agents to detect a kill.
 pub const KILL_PATIENCE: u64 = 40_000;
 
-/// How long to wait for a log line that usually comes within a second.
+/// Timeout for log lines that usually arrive within a second.
 pub const SHORT_LOG_TIMEOUT: u64 = 3_000;
-/// How long to wait for a log line that may take some seconds.
+/// Timeout for log lines that can take several seconds.
 pub const LONG_LOG_TIMEOUT: u64 = 8_000;
 
 /// All steps in order.
@@ -107,22 +107,22 @@ pub fn name(who: usize) -> String {
     if who == 0 { "first-0".to_owned() } else { format!("node-{:02}", who - 1) }
 }
 
-/// The agent that newcomer number `i` joins through.
+/// Returns the agent that new agent `i` joins through.
 pub const fn via(i: usize) -> usize {
     (7 * i + 3) % INITIAL_AGENTS
 }
 
-/// The agent that sends event or query number `i`.
+/// Returns the agent that sends event or query `i`.
 pub const fn sender(i: usize) -> usize {
     (5 * i + 2) % AGENTS
 }
 
-/// The agent that leaves.
+/// Returns the agent that leaves in repetition `i`.
 pub const fn leaver(i: usize) -> usize {
     4 * i + 1
 }
 
-/// The agent that is killed, which has not left before.
+/// Returns the agent that is killed in repetition `i`. It is never one that has left.
 pub const fn victim(i: usize) -> usize {
     4 * i + 3
 }
@@ -132,10 +132,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_follow_one_another_and_nobody_goes_twice() {
+    fn steps_do_not_overlap_and_no_agent_is_removed_twice() {
         for pair in STEPS.windows(2) {
             let last = pair[0].at(pair[0].times - 1) + pair[0].jitter;
-            assert!(last < pair[1].from, "{} runs into {}", pair[0].name, pair[1].name);
+            assert!(last < pair[1].from, "{} overlaps {}", pair[0].name, pair[1].name);
         }
         let mut gone: Vec<usize> = (0..LEAVE.times).map(leaver).collect();
         gone.extend((0..KILL.times).map(victim));

@@ -46,7 +46,7 @@ pub fn scenario(delay_us: u64, handler_us: u64) -> String {
         |least: u64, jitter: u64| format!("delay: {{from: {least}ms, to: {}ms}}", least + jitter);
     let times: Vec<(usize, String)> = each(&JOIN);
     for (i, when) in times {
-        // It joins through an agent that does not run, so it stays alone.
+        // The agent joins through a stopped agent, so it stays alone.
         let who = name(INITIAL_AGENTS + i);
         line(
             &mut text,

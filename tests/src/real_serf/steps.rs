@@ -86,21 +86,21 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    /// Waits until a time since the fleet's start and a random delay of at most `jitter`, in
-    /// milliseconds.
+    /// Waits until `at` milliseconds after the fleet's start, plus a random delay of up to
+    /// `jitter`.
     fn wait_until(&mut self, at: u64, jitter: u64) {
         let at = at as f64 + self.delays.up_to(jitter);
         self.fleet.sleep_until(Duration::from_secs_f64(at / 1e3));
     }
 
-    /// Waits for `least` milliseconds and a random delay of at most `jitter`.
+    /// Waits for `least` milliseconds plus a random delay of up to `jitter`.
     fn pause(&mut self, least: u64, jitter: u64) {
         let now = self.fleet.now().as_secs_f64() * 1e3;
         let at = now + least as f64 + self.delays.up_to(jitter);
         self.fleet.sleep_until(Duration::from_secs_f64(at / 1e3));
     }
 
-    /// The line that other agents log when this one joins.
+    /// Returns the line that other agents log when this one joins.
     fn join_line(&self, who: usize) -> String {
         format!("serf: EventMemberJoin: {} {}", name(who), self.fleet.address(who))
     }
@@ -231,8 +231,8 @@ impl Run<'_> {
         ]
     }
 
-    /// One-way delay in microseconds: half the median of round trips between pairs, as agents
-    /// estimate them.
+    /// Returns the one-way delay in microseconds: half the median round-trip time that the agents
+    /// estimate.
     fn delay(&mut self) -> u64 {
         let mut trips = Vec::new();
         for i in 0..12 {

@@ -67,7 +67,7 @@ struct Alerts {
 #[derive(Debug)]
 struct Taken {
     sent: u64,
-    /// The group of alerts, and whether it fires.
+    /// The alert group, and whether it is firing.
     of: (u64, bool),
     node: String,
     /// Window after a notification in which another one counts as a duplicate.
@@ -78,7 +78,7 @@ struct Taken {
 #[derive(Debug, Default)]
 pub struct Apps {
     messages: OpenSpreads<Message>,
-    /// By group, and whether it fires.
+    /// Alerts by group and firing state.
     alerts: BTreeMap<(u64, bool), Alerts>,
     /// Accepted notifications, in response order.
     taken: Vec<Taken>,

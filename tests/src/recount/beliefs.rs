@@ -26,7 +26,7 @@ struct Leave {
     returned: Option<u64>,
     /// Whether some node recorded it as a failure.
     failed: bool,
-    /// Whether another process has started in the place of this one.
+    /// Whether another process has replaced this one.
     is_over: bool,
 }
 
@@ -66,7 +66,7 @@ impl Beliefs {
                 .incidents
                 .remove_observer(slot, line.time, |of, member| (of, member) == (FOREIGN, about));
         }
-        // A Serf node decides by its own table.
+        // A Serf node uses its own member table instead.
         if new == "dead" && !world.node(slot).has_serf {
             self.left_as_failed(world, slot, about, recount);
         }

@@ -219,7 +219,7 @@ impl Verdict {
 }
 
 impl ScenarioResult {
-    /// The result if the run or the recount panicked.
+    /// Returns the result for a scenario whose run or recount panicked.
     fn panicked() -> Self {
         let differs = BTreeMap::from([("everything", "a panic".to_owned())]);
         Self { differs, ..Self::default() }
@@ -259,7 +259,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_difference_is_told_with_the_option_that_shows_it_again() {
+    fn a_mismatch_is_reported_with_the_option_that_reproduces_it() {
         let mut verdict = Verdict::default();
         for (option, number) in [("--only", 3), ("--application", 3), ("--only", 5)] {
             verdict.add(option, number, ScenarioResult::panicked());

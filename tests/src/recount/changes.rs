@@ -55,7 +55,7 @@ impl NodeChange {
 }
 
 impl Change {
-    /// Records which nodes know it by now.
+    /// Records which nodes now know about the change.
     fn update(&mut self, world: &World) {
         let now = world.now;
         // Nodes that crash simultaneously cannot detect each other.
@@ -137,8 +137,8 @@ impl Changes {
         self.open.push(change);
     }
 
-    /// Ends the changes of a node that something has undone, but not those of a process that had
-    /// another name.
+    /// Ends the measurement of a node's superseded changes, except those of a process with another
+    /// name.
     fn end_undone(
         &mut self,
         world: &World,
@@ -201,7 +201,7 @@ impl Changes {
         }
     }
 
-    /// A node has changed its own record.
+    /// Handles a change that a node makes to its own record.
     fn announced(&mut self, world: &World, line: &Line) {
         let slot = line.slot();
         if line.text("about") != world.node(slot).name || line.text("new") != "alive" {
@@ -227,7 +227,7 @@ impl MetricFamily for Changes {
                     self.begin(world, &slot, &event, NodeChange::Start(address));
                 }
             }
-            // Nodes that run already join again, unless they are leaving.
+            // Nodes that are already running rejoin, unless they are leaving.
             "script" if line.what() == "join" => {
                 for slot in line.names("nodes") {
                     let own = |node: &Node| world.owner(&node.name) == Some(&slot);

@@ -165,7 +165,7 @@ fn gauges(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
     }
 }
 
-/// A curve as the value from each time on.
+/// Converts a curve to a step function.
 fn steps(points: &[(u64, f64)]) -> Vec<(u64, f64)> {
     let mut steps: Vec<(u64, f64)> = Vec::new();
     for &(time, value) in points {

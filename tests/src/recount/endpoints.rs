@@ -21,13 +21,13 @@ const METRICS: [(&str, &str); 2] =
 #[derive(Debug)]
 struct Container {
     event: String,
-    /// Its node, by the scenario's name.
+    /// The scenario name of the container's node.
     slot: String,
-    /// The name that this node had then.
+    /// The node's member name when the container started.
     subject: String,
     network: u64,
     is_there: bool,
-    /// The nodes whose DNS has ever had it, and whether it has it now.
+    /// The nodes whose DNS has ever listed the container, and whether each still does.
     dns: BTreeMap<String, bool>,
 }
 
@@ -74,7 +74,7 @@ impl Endpoints {
             }
             _ => {}
         }
-        // A container that the timeline stops is missed by the nodes that saw none of its life.
+        // A container that the timeline stops counts as missed on the nodes that never saw it.
         let stopped =
             if line.what() == "container gone" { State::Missed } else { State::Superseded };
         for (spreads, gone) in [(&mut self.new, stopped), (&mut self.existing, State::Superseded)] {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::{Line, MetricFamily, Recount, World};
 
-/// Two nodes, by the scenario's names.
+/// The scenario names of two nodes.
 type Pair = (String, String);
 
 /// Metrics with incidents.
@@ -20,9 +20,9 @@ pub struct FalsePositives {
     cuts: BTreeMap<Pair, Vec<(u64, Option<u64>)>>,
     /// The last time that each member and incarnation was suspected by a node that could reach it.
     accused: BTreeMap<(String, u64), u64>,
-    /// When a node began to suspect a member last.
+    /// When each node last began to suspect each member.
     suspected: BTreeMap<(String, String), u64>,
-    /// By node and member: when the suspicion began with which the node last declared it dead.
+    /// The start of the suspicion that led each node to last declare each member dead.
     declared: BTreeMap<(String, String), u64>,
     /// When the last fault of a node ended.
     impaired: BTreeMap<String, u64>,

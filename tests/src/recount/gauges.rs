@@ -44,7 +44,7 @@ const LOADS: [(&str, &str, &str); 4] = [
     ("ping", "bandwidth.node.stream_ping", "bandwidth.stream_ping"),
 ];
 
-/// The listed name that equals `name`, as a key.
+/// Returns the static name that equals `name`, for use as a key.
 fn listed(name: &str) -> &'static str {
     let loads = LOADS.iter().map(|load| load.0);
     let mut all = QUEUES.iter().map(|queue| queue.0).chain(loads);

@@ -83,7 +83,7 @@ pub struct Recount {
     pub samples: Vec<Sample>,
     /// Counters.
     pub counters: BTreeMap<&'static str, u64>,
-    /// Gauges: a level for each node, sample or pair, and its weight in the mean.
+    /// Gauge values for each node, sample or pair, with their weights in the mean.
     pub gauges: BTreeMap<&'static str, Vec<(f64, f64)>>,
     /// Curves that must match the outcome point by point.
     pub curves: Vec<Curve>,

@@ -17,7 +17,7 @@ struct Coordinate {
 }
 
 impl Coordinate {
-    /// The estimated round trip in whole nanoseconds.
+    /// Returns the estimated round-trip time in whole nanoseconds.
     fn round_trip(&self, other: &Self) -> f64 {
         let squares = self.position.iter().zip(&other.position).map(|(a, b)| (a - b) * (a - b));
         let plain = squares.sum::<f64>().sqrt() + self.height + other.height;

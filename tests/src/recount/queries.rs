@@ -67,7 +67,7 @@ const ALL: [&str; 8] = [
     "query.duplicates",
 ];
 
-/// Whether the filters of a query select a node.
+/// Returns whether a query's filters select a node.
 fn is_addressed(query: &Line, node: &Node) -> bool {
     query.list("filters").iter().all(|filter| {
         if let Some(nodes) = filter["nodes"].as_array() {

@@ -15,11 +15,11 @@ pub(super) const LATEST: u32 = 60_000;
 /// Latest time of the failure that every scenario has, in milliseconds.
 pub(super) const LATEST_FAILURE: u32 = 40_000;
 
-/// Selectors of nodes that run, unless something else has stopped them.
+/// Selectors for nodes that are running, unless another event has stopped them.
 pub(super) const RUNNING_NODES: [&str; 5] =
     ["{pick: 1}", "{group: b}", "a-0", "[a-1, b-0]", "{group: a, pick: 1}"];
 
-/// Selectors of any nodes, some of which may not run.
+/// Selectors for any nodes, including stopped ones.
 pub(super) const ANY_NODES: [&str; 10] = [
     "{pick: 1}",
     "{pick: 1, repick: true}",
@@ -86,11 +86,11 @@ struct Draws {
     lasts: u32,
     who: String,
     whom: String,
-    /// From 1 to 40, for all other numbers.
+    /// A value from 1 to 40, from which all other numbers are derived.
     n: u32,
     /// For choices between two values.
     flips: [bool; 3],
-    /// Decides whether it ends and which paths it affects, and how it repeats.
+    /// Selects whether the event ends, which paths it affects, and how it repeats.
     how: (u32, u32),
 }
 
@@ -121,7 +121,7 @@ pub fn random_scenario() -> impl Strategy<Value = Scenario> {
     })
 }
 
-/// Two groups that run and one that does not, with short timers.
+/// Generates a cluster with short timers, two running groups and one stopped group.
 fn cluster(serf: bool) -> impl Strategy<Value = String> {
     let presets: &[&str] = if serf {
         &["serf-local", "serf-lan", "consul-dev"]
@@ -160,7 +160,7 @@ fn cluster(serf: bool) -> impl Strategy<Value = String> {
             String::new()
         };
         let tags = if serf { ", tags: {role: web}" } else { "" };
-        // Rarely one group has another label, so that it drops the packets of the others.
+        // Occasionally, one group has a different label and drops the other groups' packets.
         let odd = pick(flips == [true; 4], ", config: {label: blue}", "");
         format!(
             "{{preset: {preset}, start: {start}, {join}encryption: v1, groups: [\
@@ -179,7 +179,7 @@ fn cluster(serf: bool) -> impl Strategy<Value = String> {
     })
 }
 
-/// Random networks: good ones, bad ones, and ones that lose everything in one direction.
+/// Generates a network that is reliable, lossy, or drops everything in one direction.
 pub(super) fn network() -> impl Strategy<Value = String> {
     let links = select(vec![
         "",
@@ -334,8 +334,8 @@ fn write(verb: &str, draws: &Draws) -> String {
     }
 }
 
-/// A selector for one side of a path or partition: it picks only once, and leaves nodes for the
-/// other side.
+/// Returns a selector for one side of a path or partition. It picks only once, and leaves nodes for
+/// the other side.
 fn fixed_selector(who: &str) -> String {
     who.replace(", repick: true", "").replace("all", "{group: a}")
 }

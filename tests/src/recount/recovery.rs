@@ -106,8 +106,8 @@ impl Recovery {
         });
     }
 
-    /// Adds a missing sample for members that have stopped, are partitioned again or were removed from all
-    /// views.
+    /// Adds a missing sample for members that have stopped, are partitioned again or were removed
+    /// from all views.
     fn given_up(&mut self, world: &World, cuts_changed: bool, recount: &mut Recount) {
         self.reachable.retain(|slot, back| {
             let runs = world.node(slot).runs;

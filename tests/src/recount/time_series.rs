@@ -7,7 +7,7 @@ use super::{Line, MetricFamily, Record, Recount, World};
 /// The current values for each node.
 #[derive(Debug, Default)]
 pub struct TimeSeries {
-    /// By node: the length of memberlist's queue, and the health score.
+    /// Each node's memberlist queue length and health score.
     queues: BTreeMap<String, u64>,
     health: BTreeMap<String, u64>,
 }

@@ -49,7 +49,7 @@ pub struct Dns {
 }
 
 impl Instance {
-    /// Records that the catalog removed the instance, or else that the wait for that is over.
+    /// Ends the wait for the catalog to remove the instance, whether or not it was removed.
     fn end_wait(&mut self, service: &str, now: u64, is_removed: bool, recount: &mut Recount) {
         let Some(since) = self.failed_at.filter(|_| self.is_registered) else { return };
         if is_removed || self.removal_due.is_some_and(|due| now > due) {
@@ -142,7 +142,8 @@ impl Dns {
         }
     }
 
-    /// Compares all answers with all instances. `is_answer` is set if a new answer is the reason.
+    /// Compares all answers with all instances. `is_answer` is set if a new answer triggered the
+    /// call.
     fn compare_all(&mut self, truth: &Truth, is_answer: bool, recount: &mut Recount) {
         let now = truth.now;
         for ((resolver, name), answer) in &self.answers {
@@ -230,7 +231,8 @@ impl Who<'_> {
 }
 
 impl Observation {
-    /// Ends the wrong period, if there is one. Returns its length and start if it is a missing one.
+    /// Ends the current incorrect period, if any. Returns its length and start if the instance was
+    /// missing.
     fn end_wrong(
         &mut self,
         who: &Who<'_>,

@@ -24,7 +24,7 @@ struct Gap {
     since: u64,
     /// The index of the holding that failed.
     failed: usize,
-    /// From each time on, whether some contender could take over.
+    /// Whether some contender could take over, as pairs of a time and the new value.
     successors: Vec<(u64, bool)>,
 }
 

@@ -43,7 +43,7 @@ struct Agent {
     status: String,
     /// The status of each of its instances.
     services: BTreeMap<String, String>,
-    /// Whether the network keeps it from calling any server, and from calling a majority.
+    /// Whether the network blocks its calls to all servers, and to a majority of them.
     is_isolated: bool,
     lacks_majority: bool,
     unreachable: BTreeSet<String>,

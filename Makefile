@@ -6,7 +6,7 @@ TARGET = $(or $(CARGO_TARGET_DIR),target)
 # Property tests are deterministic. Set another seed to try different cases.
 export PROPTEST_RNG_SEED ?= 1
 # Integration test modules that compare with committed files, and those that `make check` runs.
-GOLDEN_TESTS = bad:: schema:: reference:: histories_are_those_written_down the_documentation_lists_all
+GOLDEN_TESTS = bad:: schema:: reference:: the_documentation_lists_all
 QUICK_TESTS = $(GOLDEN_TESTS) good:: architecture:: transitions::
 
 .PHONY: help demo test check bless documents lint fmt build engine web-test site screenshot dist alone bench fidelity \

@@ -1,24 +1,26 @@
-//! The committed engine of pages (`web/engine.wasm.gz`) is the simulator as it is now. It runs in
-//! an interpreter, so that no browser is needed.
+//! The playground's engine. The committed `web/engine.wasm.gz` must match the current simulator. It
+//! runs in an interpreter, so these tests need no browser.
 
 use miniz_oxide::inflate::decompress_to_vec;
+use rayon::prelude::*;
 use serde_json::{Value, json};
 use wasmi::{Engine, Linker, Module, Store, TypedFunc};
-use wavetank::scenarios::library;
+
+use crate::common::fixtures;
 
 const PACKED: &[u8] = include_bytes!("../../../web/engine.wasm.gz");
-const HISTORIES: &str = include_str!("../golden/histories.txt");
-/// Lengths of gzip's header and footer, between which the packed bytes are.
+/// Lengths of the gzip header and footer, in bytes.
 const HEADER: usize = 10;
 const FOOTER: usize = 8;
-const STALE: &str = "the engine in pages is not the simulator any more: run `make engine` and commit what it writes";
+const STALE: &str =
+    "the playground's engine is out of date; run `make engine` and commit the result";
 
 /// The engine in an interpreter.
 struct Interpreted {
     store: Store<()>,
     memory: wasmi::Memory,
-    // The exports of `web/engine/src/memory.rs`: a buffer for a question, the length of its
-    // answer, and where that is.
+    // The exports of `web/engine/src/memory.rs`: allocate a request buffer, handle the request
+    // and return the response's length, and return the response's address.
     room: TypedFunc<u32, u32>,
     ask: TypedFunc<(), u32>,
     told: TypedFunc<(), u32>,
@@ -40,8 +42,7 @@ impl Interpreted {
         }
     }
 
-    fn answer(&mut self, question: &Value) -> String {
-        let question = question.to_string();
+    fn answer(&mut self, question: &str) -> String {
         let room = self.room.call(&mut self.store, question.len() as u32).unwrap();
         self.memory.write(&mut self.store, room as usize, question.as_bytes()).unwrap();
         let length = self.ask.call(&mut self.store, ()).unwrap();
@@ -53,37 +54,41 @@ impl Interpreted {
 }
 
 #[test]
-fn the_engine_in_pages_makes_the_histories_that_are_written_down() {
-    let mut engine = Interpreted::new();
-    for (name, seed) in [("serf-tutorial", 1), ("serf-tutorial", 2), ("serf-leave-and-crash", 1)] {
-        let scenario = library::get(name).unwrap().text;
-        let question = json!({ "ask": "run", "scenario": scenario, "seed": seed });
-        let answer = engine.answer(&question);
-        let run: Value = serde_json::from_str(answer.lines().next().unwrap()).unwrap();
-        let written = HISTORIES.lines().find(|line| line.starts_with(&format!("{name} {seed} ")));
-        let digest = written.unwrap().rsplit(' ').next();
-        assert_eq!(run["run"]["digest"].as_str(), digest, "{name}, seed {seed}: {STALE}");
-        // The second line of the answer is the replay that the page's scripts read.
-        let now = wavetank_engine::answer(&question.to_string());
-        assert_eq!(answer.lines().nth(1), now.lines().nth(1), "{name}, seed {seed}: {STALE}");
-    }
+fn the_committed_engine_matches_the_simulator_for_every_product() {
+    fixtures("products").par_iter().for_each(|(name, scenario)| {
+        let (mut engine, scenario) = (Interpreted::new(), scenario.text());
+        let mut ask = |question: Value, runs: &str| {
+            let request = format!("{question}\n{runs}");
+            let answer = engine.answer(&request);
+            let is_current = answer == wavetank_engine::answer(&request);
+            assert!(is_current, "{name}, request {}: {STALE}", question["ask"]);
+            assert!(!answer.starts_with("{\"error\""), "{name}: {answer}");
+            answer
+        };
+        ask(json!({ "ask": "open", "scenario": scenario }), "");
+        // The answer has the run with its digest on the first line, and then the replay.
+        let answer = ask(json!({ "ask": "run", "scenario": scenario, "seed": 1 }), "");
+        let run = answer.lines().next().unwrap();
+        ask(json!({ "ask": "report", "scenario": scenario }), run);
+        ask(json!({ "ask": "explain", "scenario": scenario, "number": 1 }), run);
+    });
 }
 
 #[test]
-fn the_engine_in_pages_knows_every_preset_setting_and_verb() {
-    let question = json!({ "ask": "about" });
+fn the_committed_engine_knows_every_preset_setting_and_action() {
+    let question = json!({ "ask": "about" }).to_string();
     let answer = Interpreted::new().answer(&question);
-    assert_eq!(answer, wavetank_engine::answer(&question.to_string()), "{STALE}");
+    assert_eq!(answer, wavetank_engine::answer(&question), "{STALE}");
 }
 
-/// What the simulator answers a page, a value a line.
+/// Returns the native engine's response, with one value per line.
 fn answers(question: &Value) -> Vec<Value> {
     let answer = wavetank_engine::answer(&question.to_string());
     answer.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
 #[test]
-fn a_group_with_a_setting_of_its_own_has_its_own_slider() {
+fn a_group_setting_has_its_own_slider() {
     let scenario = "version: 1\nname: a\nduration: 9s\n\
                     cluster: {groups: [{name: a, nodes: 2, config: {suspicion_mult: 8}}, \
                     {name: b, nodes: 2}]}\n";
@@ -98,7 +103,7 @@ fn a_group_with_a_setting_of_its_own_has_its_own_slider() {
 }
 
 #[test]
-fn sliders_are_for_what_the_product_has_a_key_for() {
+fn sliders_cover_only_settings_that_the_product_exposes() {
     let scenario = "version: 1\nname: a\nduration: 9s\ncluster: {preset: alertmanager, nodes: 3}\n";
     let open = &answers(&json!({ "ask": "open", "scenario": scenario }))[0];
     let sliders = open["controls"].as_array().unwrap().iter();

@@ -15,15 +15,14 @@ use wavetank::{
 };
 use wavetank_tests::recount::campaign::Campaign;
 
+use crate::common;
+
 /// Returns the fixtures, or those whose names contain `CAUSE`.
 fn fixtures() -> Vec<Scenario> {
-    let files = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("data/causes")).unwrap();
-    let mut paths: Vec<_> = files.map(|file| file.unwrap().path()).collect();
-    paths.sort();
-    assert!(paths.len() >= 20);
+    let all = common::fixtures("causes");
+    assert!(all.len() >= 20);
     let wanted = env::var("CAUSE").unwrap_or_default();
-    paths.retain(|path| path.file_name().unwrap().to_string_lossy().contains(&wanted));
-    paths.iter().map(|path| Scenario::load(path).unwrap()).collect()
+    all.into_iter().filter(|(name, _)| name.contains(&wanted)).map(|(_, file)| file).collect()
 }
 
 /// Explains the worst problem of a scenario. Also returns the number of effects in its first run.

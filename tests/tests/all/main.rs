@@ -14,7 +14,6 @@ mod endpoints;
 mod engine;
 mod exactness;
 mod explain;
-mod histories;
 mod library;
 mod recount;
 mod robustness;

@@ -2,8 +2,9 @@
 
 #![allow(dead_code, reason = "each test binary uses only some of the helpers")]
 
-use std::fmt::Write as _;
+use std::{fmt::Write as _, fs, path::Path};
 
+use wavetank::Scenario;
 use wavetank_scenarios::{Overrides, Source, load};
 use wavetank_sim_core::plan::Plan;
 
@@ -31,4 +32,13 @@ pub fn text(cluster: &str, network: &str, duration: &str, timeline: &[impl AsRef
         let _ = writeln!(text, "  - {{{}}}", entry.as_ref());
     }
     text
+}
+
+/// Returns the names and scenarios of the files in a folder of `tests/data`, sorted by name.
+pub fn fixtures(folder: &str) -> Vec<(String, Scenario)> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("data").join(folder);
+    let mut paths: Vec<_> = fs::read_dir(folder).unwrap().map(|f| f.unwrap().path()).collect();
+    paths.sort();
+    let name = |path: &Path| path.file_stem().unwrap().to_string_lossy().into_owned();
+    paths.iter().map(|path| (name(path), Scenario::load(path).unwrap())).collect()
 }
